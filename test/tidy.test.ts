@@ -204,6 +204,11 @@ test('comments and strings, which the formatter leaves alone, fit its line width
   expect(wrong).toEqual([]);
 });
 
+test('one file reads the space of a disk, because its unit is easy to get wrong', () => {
+  const readers = sources.filter(({ text }) => /\bstatfs(Sync)?\b/.test(code(text)));
+  expect(readers.map(({ path }) => path)).toEqual(['src/system/disk-space.ts']);
+});
+
 test('nothing is left for later', () => {
   const wrong: string[] = [];
   const all = [

@@ -3,11 +3,13 @@
  * against that limit. CPU usage is measured between two readings at least a second apart, so it is
  * null at first.
  */
-import { readFile, statfs } from 'node:fs/promises';
+
+import { readFile } from 'node:fs/promises';
 import { availableParallelism, cpus, freemem, loadavg, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { processorsIn } from '../daemons/limits.ts';
 import { type CpuLimit, cpuLimitOf, memoryLimitOf } from '../system/cgroup.ts';
+import { diskSpaceOf } from '../system/disk-space.ts';
 import type { Resources } from '../wire/health-record.ts';
 import { createGpuProbe } from './gpu.ts';
 
@@ -80,14 +82,14 @@ export function createResources(
     if (now() - last.atMs >= sampleMsMin) await sampleCpu();
     const memoryBytes = memoryLimit?.bytes ?? totalmem();
     const usedBytes = (await memoryLimit?.usedBytes()) ?? totalmem() - freemem();
-    const disk = await statfs(dataFolder);
+    const disk = await diskSpaceOf(dataFolder);
     const [one = 0, five = 0, fifteen = 0] = loadavg();
     const cores = Math.min(availableParallelism(), Math.ceil(cpuLimit?.cores ?? Infinity));
     return {
       cpuPercent,
       memoryPercent: percent(usedBytes / memoryBytes) ?? 0,
-      diskPercent: percent(1 - disk.bavail / disk.blocks),
-      diskFreeBytes: disk.bavail * disk.bsize,
+      diskPercent: percent(1 - disk.freeBytes / disk.totalBytes),
+      diskFreeBytes: disk.freeBytes,
       load: [one, five, fifteen],
       gpu: gpus.read(),
       capacity: { cores, memoryBytes },

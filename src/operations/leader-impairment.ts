@@ -4,7 +4,9 @@
  * the consensus core decides what follows. One bad check is enough, because a leader resigns only
  * if the condition lasts.
  */
-import { diskFreeBytesMin, freeBytesOf } from '../store/disk.ts';
+
+import { diskFreeBytesMin } from '../store/disk.ts';
+import { freeBytesOf } from '../system/disk-space.ts';
 
 export interface ImpairmentDeps {
   readonly folder: string;

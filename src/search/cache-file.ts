@@ -2,10 +2,11 @@
  * Writes a downloaded file with a pinned hash into a cache that several agents share. There is no
  * fsync: a file that a power cut has torn fails its next check, and is replaced.
  */
+
 import { randomUUID } from 'node:crypto';
 import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { freeBytesOf } from '../store/disk.ts';
+import { freeBytesOf } from '../system/disk-space.ts';
 
 /** Those that killed writers left, and those of running ones, which `writeCached` allows for. */
 async function removeDrafts(path: string): Promise<void> {

@@ -2,6 +2,7 @@
  * Wires up search on one node: the leader's scheduler, this node's indexer, its search index and
  * its embedder. None of them starts a process or a reader thread before there is work.
  */
+
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Ms, PeerId, Term } from '../base/brand.ts';
@@ -10,7 +11,7 @@ import { asAgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { IndexConfig } from '../node/config/search-schema.ts';
 import type { Node } from '../node/node.ts';
-import { freeBytesOf } from '../store/disk.ts';
+import { freeBytesOf } from '../system/disk-space.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';

@@ -54,11 +54,6 @@ export async function readOrEmpty(disk: Disk, path: string): Promise<Buffer | nu
 /** Below this the next segment may not fit, and a failed log write is permanent. */
 export const diskFreeBytesMin = 64 * 1024 * 1024;
 
-export async function freeBytesOf(folder: string): Promise<number> {
-  const { bavail, bsize } = await fs.statfs(folder);
-  return bavail * bsize;
-}
-
 /** What a failed disk operation means to the caller: a full disk has its own code. */
 export function diskError(thrown: unknown, what: string): AgentError {
   if (thrown instanceof AgentError) return thrown;

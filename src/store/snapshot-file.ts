@@ -4,6 +4,7 @@
  * chunk is used, and a partial file never replaces anything. The calls are synchronous because they
  * run in the catalog's threads.
  */
+
 import { createHash } from 'node:crypto';
 import {
   closeSync,
@@ -14,12 +15,12 @@ import {
   readSync,
   renameSync,
   rmSync,
-  statfsSync,
   writeSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
 import type { LogIndex } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { freeBytesOfSync } from '../system/disk-space.ts';
 import { diskError, diskFreeBytesMin } from './disk.ts';
 
 const magic = Buffer.from('BWSNAP1\n', 'latin1');
@@ -51,11 +52,6 @@ function writeAll(file: number, bytes: Uint8Array): void {
   while (done < bytes.length) done += writeSync(file, bytes, done);
 }
 
-function freeBytesIn(dir: string): number {
-  const { bavail, bsize } = statfsSync(dir);
-  return bavail * bsize;
-}
-
 /**
  * Writes the file under a temporary name and renames it; it is durable on return. Throws
  * `disk-full`, leaving no file, if the log might run out of space meanwhile. A failed log write
@@ -65,7 +61,7 @@ export function writeSnapshot(
   path: string,
   index: LogIndex,
   chunks: Iterable<Uint8Array>,
-  freeBytes = freeBytesIn,
+  freeBytes = freeBytesOfSync,
 ): SnapshotStats {
   const tempPath = `${path}.tmp`;
   const file = openSync(tempPath, 'w', 0o600);

@@ -2,20 +2,14 @@
  * Prepares a demo's folder, ports, keys and certificates, and the lock against a second demo.
  * Problems are reported here, before any agent starts.
  */
-import {
-  existsSync,
-  linkSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statfsSync,
-  writeFileSync,
-} from 'node:fs';
+
+import { existsSync, linkSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { errorText, systemCode } from '../../base/error.ts';
 import type { EngineName } from '../../node/config/engine.ts';
+import { freeBytesOfSync } from '../../system/disk-space.ts';
 import { makeFolder } from '../../system/make-folder.ts';
 import { readProcFile, statFields } from '../../system/process-identity.ts';
 import type { Role } from '../../wire/member.ts';
@@ -77,12 +71,12 @@ async function portFor(preferred: number | null, taken: Set<number>): Promise<nu
 }
 
 function checkDisk(folder: string, bytes: number): void {
-  const { bavail, bsize } = statfsSync(folder);
+  const free = freeBytesOfSync(folder);
   const wanted = bytes * copiesOnDisk + spareBytes;
-  if (bavail * bsize < wanted)
+  if (free < wanted)
     throw new ExitError(
       'failure',
-      `not enough space in ${folder}: ${sizeOf(wanted)} wanted, ${sizeOf(bavail * bsize)} free`,
+      `not enough space in ${folder}: ${sizeOf(wanted)} wanted, ${sizeOf(free)} free`,
     );
 }
 

@@ -2,12 +2,13 @@
  * Checks what an agent needs from this machine: daemon programs, ports and free disk space. It
  * changes nothing, and gives a remedy for each problem.
  */
-import { statfs } from 'node:fs/promises';
+
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
 import { type DaemonType, daemonTypes } from '../../daemons/api.ts';
 import { findBinary, installAdvice, shippedFile } from '../../daemons/binaries.ts';
 import { holderOf, type Protocol } from '../../daemons/proc.ts';
+import { freeBytesOf } from '../../system/disk-space.ts';
 import { run } from '../../system/run.ts';
 
 const versionMsMax = 10_000;
@@ -131,8 +132,7 @@ async function portFinding(
 }
 
 async function freeSpaceFinding(folder: string): Promise<Finding> {
-  const { bavail, bsize } = await statfs(folder);
-  const free = bavail * bsize;
+  const free = await freeBytesOf(folder);
   const what = 'room on the disk';
   const detail = `${(free / 1e9).toFixed(1)} GB free in ${folder}`;
   if (free >= bytesLow) return { state: 'ok', what, detail, remedy: null };

@@ -3,9 +3,11 @@
  * without the content thread or a running agent, which is how a restore imports a backup's blocks
  * into a new folder.
  */
-import { mkdirSync, readdirSync, statfsSync, statSync } from 'node:fs';
+
+import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { present } from '../../base/assert.ts';
+import { freeBytesOfSync } from '../../system/disk-space.ts';
 import { type CarStats, readCar } from '../formats/car-file.ts';
 import { parseCid } from '../formats/cid-text.ts';
 import { listDag } from '../formats/dag.ts';
@@ -23,11 +25,6 @@ const reserveBytesDefault = 256 * 1024 * 1024;
 export interface StorageDeps {
   /** Free bytes of the disk that holds `dir`; tests hand in a small disk. */
   readonly diskFree?: (dir: string) => number;
-}
-
-function statDiskFree(dir: string): number {
-  const { bavail, bsize } = statfsSync(dir);
-  return bavail * bsize;
 }
 
 function largestDatabase(dir: string): number {
@@ -56,7 +53,7 @@ export function openStorage(
   mkdirSync(options.dir, { recursive: true, mode: 0o700 });
   const { storeBytesMax = null } = options;
   const monoMs = (): number => performance.now();
-  const diskFree = (): number => (deps.diskFree ?? statDiskFree)(options.dir);
+  const diskFree = (): number => (deps.diskFree ?? freeBytesOfSync)(options.dir);
   const tables = openContentDb(options.dir);
   const { local, damage, hasUnsalvaged } =
     deps.files === undefined

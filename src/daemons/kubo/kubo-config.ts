@@ -3,8 +3,8 @@
  * settings change. A repo that the agent created also gets its ports and the settings for the
  * node's role. Every change backs up the file and goes through `ipfs config`.
  */
+
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { statfs } from 'node:fs/promises';
 import { BlockList } from 'node:net';
 import os from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +12,7 @@ import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import { networkedAddresses } from '../../base/network-cards.ts';
+import { diskSpaceOf } from '../../system/disk-space.ts';
 import { copyDurably, syncPath, writeDurably } from '../../system/durable-file.ts';
 import { firstIssues } from '../../wire/decode-checked.ts';
 import type { Role } from '../../wire/member.ts';
@@ -321,12 +322,12 @@ export async function prepareRepo(
   const current = readKuboConfig(folder);
   if (current === null)
     throw new CauseError('bad-config', `ipfs init created no config in ${folder}`);
-  const { blocks, bsize } = await statfs(folder);
+  const { totalBytes } = await diskSpaceOf(folder);
   const confines = options.privateNetwork === true || options.network === 'local';
   if (confines) await keepBeforeNetwork(folder, current, ours);
   const original = readKuboConfig(folder, beforeNetwork);
   const base = applied(current, original ? [undoSettings(current, original)] : []) as KuboConfig;
-  const next = wantedConfig(base, context, { role, ours, isStore, diskBytes: blocks * bsize });
+  const next = wantedConfig(base, context, { role, ours, isStore, diskBytes: totalBytes });
   checkReachable(next, context);
   if (JSON.stringify(next) !== JSON.stringify(current)) await replaceConfig(context, current, next);
   if (!confines) rmSync(join(folder, beforeNetwork), { force: true });

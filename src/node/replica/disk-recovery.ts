@@ -4,12 +4,14 @@
  * the data folder accepts a write and a sync, and then requests a restart. A folder that was
  * removed or replaced, and failures that a restart can't fix, are left to the operator.
  */
+
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, systemCode } from '../../base/error.ts';
 import type { LogStore } from '../../store/api.ts';
-import { createDisk, diskFreeBytesMin, freeBytesOf } from '../../store/disk.ts';
+import { createDisk, diskFreeBytesMin } from '../../store/disk.ts';
+import { freeBytesOf } from '../../system/disk-space.ts';
 
 const probeMsMin: Ms = 5000;
 const probeMsMax: Ms = 60_000;

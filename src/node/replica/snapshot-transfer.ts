@@ -5,13 +5,15 @@
  * a time and at most `heldMax` files are kept, so disk use is bounded. A file that is being
  * installed is never removed.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { diskError, diskFreeBytesMin, freeBytesOf } from '../../store/disk.ts';
+import { diskError, diskFreeBytesMin } from '../../store/disk.ts';
+import { freeBytesOf } from '../../system/disk-space.ts';
 import { configurationSchema } from '../../wire/configuration.ts';
 import { checked, fromPeer } from '../../wire/decode-checked.ts';
 import { createOutgoing, type OutgoingDeps, type SnapshotWant } from './snapshot-sender.ts';

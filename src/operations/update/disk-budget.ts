@@ -1,6 +1,8 @@
 /** Limits what an update writes, so that it never fills the disk under the running agent. */
+
 import { AgentError } from '../../base/error.ts';
-import { diskFreeBytesMin, freeBytesOf } from '../../store/disk.ts';
+import { diskFreeBytesMin } from '../../store/disk.ts';
+import { freeBytesOf } from '../../system/disk-space.ts';
 
 const reserveBytes = 2 * diskFreeBytesMin;
 

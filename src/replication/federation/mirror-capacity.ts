@@ -4,9 +4,10 @@
  * costs a node its leadership, and the next leader would then fill its own. So a pin waits until
  * every node that is to get it has space.
  */
+
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
-import { freeBytesOf } from '../../store/disk.ts';
+import { freeBytesOf } from '../../system/disk-space.ts';
 import type { Wanted } from './mirrored-pin.ts';
 
 /** Kept free on every disk, because the agent needs space and peers' reports are a little old. */

@@ -2,9 +2,10 @@
  * The two limits on what kubo may store: the free space of its disk, and `Datastore.StorageMax`.
  * Both are measured now and then, and what was written since is subtracted.
  */
-import { statfs } from 'node:fs/promises';
+
 import { join } from 'node:path';
 import { AgentError } from '../../../base/error.ts';
+import { freeBytesOf } from '../../../system/disk-space.ts';
 import type { KuboApi } from './kubo-api.ts';
 
 /** Space is short when less than this share of StorageMax is free. */
@@ -20,8 +21,7 @@ export function createKuboSpace(kubo: KuboApi) {
     const link = kubo.link();
     if (link.state !== 'up' || link.folder === undefined) return null;
     // Only the flatfs datastore has this folder.
-    const disk = await statfs(join(link.folder, 'blocks')).catch(() => null);
-    return disk === null ? null : disk.bavail * disk.bsize;
+    return freeBytesOf(join(link.folder, 'blocks')).catch(() => null);
   }
 
   const belowLimit = (): number =>

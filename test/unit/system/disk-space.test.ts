@@ -1,0 +1,28 @@
+import { tmpdir } from 'node:os';
+import { expect, test, vi } from 'vitest';
+import { createResources } from '../../../src/health/resources.ts';
+import { diskSpaceOf, freeBytesOf, freeBytesOfSync } from '../../../src/system/disk-space.ts';
+
+const disk = vi.hoisted(() => ({ bsize: 0, frsize: 0, blocks: 1_000_000, bavail: 150_000 }));
+
+vi.mock('node:fs', async (original) => ({ ...(await original()), statfsSync: () => disk }));
+vi.mock('node:fs/promises', async (original) => ({
+  ...(await original()),
+  statfs: async () => disk,
+}));
+
+test.each([
+  ['ext4', { bsize: 4096, frsize: 4096 }],
+  ['virtiofs', { bsize: 1024 * 1024, frsize: 4096 }],
+  ['a file system without fragments', { bsize: 4096, frsize: 0 }],
+])('space is counted in the unit of %s', async (_name, sizes) => {
+  Object.assign(disk, sizes);
+  const freeBytes = 614_400_000;
+  expect(await createResources(tmpdir())()).toMatchObject({
+    diskFreeBytes: freeBytes,
+    diskPercent: 85,
+  });
+  expect(await diskSpaceOf(tmpdir())).toEqual({ totalBytes: 4_096_000_000, freeBytes });
+  expect(await freeBytesOf(tmpdir())).toBe(freeBytes);
+  expect(freeBytesOfSync(tmpdir())).toBe(freeBytes);
+});
