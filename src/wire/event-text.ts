@@ -70,6 +70,8 @@ const titles: Readonly<Record<string, (subject: Subject) => string>> = {
   'member-removed': ({ member, how, by }) =>
     how === 'left' ? `${member} has left the cluster` : `${member} was forgotten by ${by}`,
   'health-changed': ({ self, to, score }) => `${self} is ${to}, score ${score}`,
+  // The event marks the attempt. A link that comes back has an event of its own.
+  'mesh-healed': ({ self }) => `${self} tries to repair its links`,
   'api-token-created': ({ id, scope, by }) => `API token ${id} (${scope}) was created by ${by}`,
   'api-token-revoked': ({ id, scope, by }) => `API token ${id} (${scope}) was revoked by ${by}`,
   'token-created': ({ self, role }) => `${self} made a join token for a ${role}`,

@@ -38,7 +38,7 @@ export interface MemberSituation {
   readonly draining: boolean;
   readonly alarms: readonly string[];
   /** null unless the record is current. */
-  readonly record: Pick<HealthGossip, 'daemons'> | null;
+  readonly record: Pick<HealthGossip, 'daemons' | 'figures' | 'grade' | 'reasons'> | null;
 }
 
 /** Numbers of pins, by their allocations. */
@@ -107,6 +107,8 @@ type Sentences = readonly (string | false | null)[];
 const incidentsMax = 20;
 /** Every new pin lacks copies for a moment. */
 const shortMsMin: Ms = 10_000;
+/** A store with less room cannot take a block of the usual size. */
+const roomBytesMin = 1024 * 1024;
 
 export const isDown = ({ state }: Pick<MemberSituation, 'state'>): boolean =>
   state === 'failed' || state === 'left';
@@ -127,18 +129,25 @@ function whereToRun({ self, members }: Situation): string {
   return ` on ${able[0]?.name ?? 'a master or worker'}`;
 }
 
-/** For how long all of them have been silent; null if one was never heard. */
-const silentMsOf = (members: Members): Ms | null =>
+/** The shortest or the longest of their silences; null if one was never heard. */
+const silentMsOf = (members: Members, pick: (...spans: Ms[]) => Ms): Ms | null =>
   members.some(({ lastSeenMs }) => lastSeenMs === null)
     ? null
-    : Math.min(...members.map(({ lastSeenMs }) => lastSeenMs ?? 0));
+    : pick(...members.map(({ lastSeenMs }) => lastSeenMs ?? 0));
 
-function downSentence(down: Members, self: string): string {
-  const subject = `${listOf(namesOf(down))} ${down.length === 1 ? 'has' : 'have'}`;
-  const forMs = silentMsOf(down);
-  if (forMs === null) return `${subject} not answered since ${self} started.`;
-  const state = down.every((member) => member.state === 'left') ? 'stopped' : 'down';
-  return `${subject} been ${state} for ${spanOf(forMs)}.`;
+/** Members share a sentence only if the same words are true of each. */
+function downSentences(down: Members, self: string): string {
+  const groups = Map.groupBy(down, ({ state, lastSeenMs }) =>
+    lastSeenMs === null
+      ? `not answered since ${self} started`
+      : `been ${state === 'left' ? 'stopped' : 'down'} for ${spanOf(lastSeenMs)}`,
+  );
+  return textOf(
+    [...groups].map(
+      ([words, group]) =>
+        `${listOf(namesOf(group))} ${group.length === 1 ? 'has' : 'have'} ${words}.`,
+    ),
+  );
 }
 
 function unreadableSentence({ outlook }: Situation): string | null {
@@ -157,7 +166,7 @@ function noQuorum(situation: Situation): Incident {
   const text = textOf([
     `There is no quorum: ${self} counts ${voting} of ${plural(voters.length, 'voter')}`,
     `and needs ${quorum}, so nothing can be changed or repaired.`,
-    silent.length > 0 && downSentence(silent, self),
+    silent.length > 0 && downSentences(silent, self),
     unreadableSentence(situation),
     mute.length > 0 && `${listOf(namesOf(mute))} cannot vote; ${run('health NAME')} says why.`,
     silent.length > 0 &&
@@ -165,7 +174,7 @@ function noQuorum(situation: Situation): Incident {
         `${run('recover --force-new-epoch')}${whereToRun(situation)}.`,
   ]);
   const nodes = namesOf([...silent, ...mute]);
-  const forMs = silent.length > 0 ? silentMsOf(silent) : null;
+  const forMs = silent.length > 0 ? silentMsOf(silent, Math.min) : null;
   return { code: 'no-quorum', severity: 'critical', nodes, forMs, text };
 }
 
@@ -290,8 +299,8 @@ function membersDown(situation: Situation): Incident[] {
     (member) => isDown(member) && !(isLost && member.isVoter) && !strays.includes(member.name),
   );
   if (down.length === 0) return [];
-  const base = { code: 'member-down', nodes: namesOf(down), forMs: silentMsOf(down) };
-  const since = downSentence(down, self);
+  const base = { code: 'member-down', nodes: namesOf(down), forMs: silentMsOf(down, Math.max) };
+  const since = downSentences(down, self);
   if (isLost) return [{ ...base, severity: 'warning', text: since }];
   const isLastVoter = failureTolerance === 0 && down.some(({ isVoter }) => isVoter);
   const lacking = outlook ? outlook.unreadable + outlook.repairable + outlook.stuck : 0;
@@ -359,6 +368,27 @@ function copiesUnknown(situation: Situation): Incident[] {
         `node can take them, ${repairClause(situation, [node])}. Run ${run(`health ${node}`)}.`;
       return { code: 'copies-unknown', severity: 'warning', nodes: [node], forMs, text };
     });
+}
+
+/** A store that is down has no room either, and an incident of its own. */
+function storesFull({ members, replication }: Situation): Incident[] {
+  const isStoreDown = (name: string): boolean =>
+    replication?.unknown?.some(({ node, cause }) => node === name && cause === 'store-down') ??
+    false;
+  const stores = members.filter((one) => mayLead(one) && !isDown(one) && !one.draining);
+  const full = stores.filter(
+    ({ name, record }) =>
+      (record?.figures?.bytes_free ?? Infinity) < roomBytesMin && !isStoreDown(name),
+  );
+  if (full.length === 0) return [];
+  const isAll = full.length === stores.length;
+  const text = textOf([
+    `${listOf(namesOf(full))} ${full.length === 1 ? 'has' : 'have'} no room for more content.`,
+    isAll ? 'No node can take an add or a repair.' : 'New copies go to the other nodes.',
+    `Free space, raise content.storeBytesMax or add a machine. Run ${run('usage')}.`,
+  ]);
+  const severity = isAll ? 'critical' : 'warning';
+  return [{ code: 'store-full', severity, nodes: namesOf(full), forMs: null, text }];
 }
 
 /** The pins below their minimum that no member's outage accounts for. */
@@ -430,6 +460,19 @@ function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[
     });
 }
 
+/** Unhealthy members that no other incident names. A degraded cluster lowers every score. */
+function membersUnhealthy(situation: Situation, told: readonly Incident[]): Incident[] {
+  if (situation.degradedReason !== null) return [];
+  return situation.members
+    .filter((member) => member.record?.grade === 'unhealthy' && !isDown(member))
+    .filter(({ name }) => !told.some(({ nodes }) => nodes.includes(name)))
+    .map(({ name, record }) => {
+      const why = record?.reasons[0]?.detail;
+      const text = `${name} is unhealthy${why ? `: ${why}` : ''}. Run ${run(`health ${name}`)}.`;
+      return { code: 'unhealthy', severity: 'warning', nodes: [name], forMs: null, text };
+    });
+}
+
 /** What an operator has asked for, and may have forgotten. */
 function maintenance(situation: Situation): Incident[] {
   const { pause, members } = situation;
@@ -453,16 +496,17 @@ function maintenance(situation: Situation): Incident[] {
 /** The most severe first, and causes before their effects. */
 export function incidentsOf(situation: Situation): Incident[] {
   const ofStores = [...memberAlarms(situation), ...copiesUnknown(situation)];
-  const all = [
+  const faults = [
     ...degraded(situation),
     ...membersDown(situation),
     ...daemonsDown(situation),
     ...ofStores,
+    ...storesFull(situation),
     ...pinsShort(situation),
     ...rulesUnmet(situation),
     ...otherAlerts(situation, ofStores),
-    ...maintenance(situation),
   ];
+  const all = [...faults, ...membersUnhealthy(situation, faults), ...maintenance(situation)];
   const weightOf = ({ severity }: Incident): number => severities.indexOf(severity);
   return all.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, incidentsMax);
 }

@@ -19,6 +19,7 @@ test.each([
   ],
   ['plan-allocate', { cid, peers: [peer] }, 'Copies of "photos" go to w1'],
   ['content-pin-lost', { cid: `${cid}c` }, 'Content pin lost on m1: bafybbbbb…bbbbbbc'],
+  ['mesh-healed', { why: 'no-peers', redialled: ['w1'] }, 'm1 tries to repair its links'],
   ['constructor', {}, 'Constructor on m1'],
 ])('%s', (type, data, title) => {
   expect(eventText(event(type, data), names).title).toBe(title);

@@ -11,6 +11,7 @@ import { Badge, Card, Empty, Loaded, Stat } from '../parts/layout.tsx';
 import { Timeline, useEvents } from '../parts/timeline.tsx';
 import { linkTo } from '../route.ts';
 import { firing, namesDown, type PageProps } from './page.ts';
+import { pinsNote } from './pins-note.ts';
 
 const dayMs = 86_400_000;
 
@@ -26,9 +27,6 @@ function Figures({ status }: { status: StatusPage }): VNode {
   const { leader, voters, quorum, failureTolerance: spare } = election;
   const up = voters.filter(({ state }) => ['leader', 'follower', 'alive'].includes(state)).length;
   const hasQuorum = status.degradedReason !== 'no-quorum';
-  const short = replication?.underReplicated ?? 0;
-  const checking = replication?.checking ?? 0;
-  const pinsNote = checking > 0 ? `${count(checking)} being checked` : 'none lacks copies';
   return (
     <dl class="stats">
       <Stat
@@ -53,18 +51,7 @@ function Figures({ status }: { status: StatusPage }): VNode {
         note={membersNote(status)}
         tone={counts.healthy === counts.total ? 'good' : 'warn'}
       />
-      <Stat
-        label="Pins"
-        value={count(replication?.pins)}
-        note={
-          replication === null
-            ? 'no leader reports'
-            : short > 0
-              ? `${count(short)} short of copies`
-              : pinsNote
-        }
-        tone={replication === null || short > 0 ? 'warn' : checking > 0 ? 'plain' : 'good'}
-      />
+      <Stat label="Pins" value={count(replication?.pins)} {...pinsNote(status)} />
       <Stat
         label="Stored here"
         value={size(replication?.bytesStored)}

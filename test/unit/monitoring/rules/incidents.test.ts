@@ -32,6 +32,10 @@ const leaderSays = (underReplicated: number, forMs = minutes(4.2), cause = 'sile
 const alert = (rule: string, node: string | null, forMs: number, notifies = true) =>
   ({ rule, node, forMs, notifies, severity: 'warning', detail: 'disk use is 95%' }) as const;
 
+const reporting = (record: Partial<MemberSituation['record']>): Partial<MemberSituation> => ({
+  record: { daemons: [], reasons: [], grade: 'healthy', ...record },
+});
+
 /** The texts for a cluster of five, whose first three members vote. */
 function textsOf(
   changes: Record<string, Partial<MemberSituation>>,
@@ -152,14 +156,16 @@ test('a daemon that should run is named with its machine, and one that was stopp
   const kubo = { type: 'ipfs', mode: 'managed', state: 'crash-loop', score: 0, version: null };
   const daemons = [kubo, { ...kubo, type: 'lotus', state: 'stopped', score: null }];
   const alerts = [alert('daemon-down', 'worker-1', minutes(3))];
-  expect(textsOf({ 'worker-1': { record: { daemons } } }, { alerts })).toEqual([
+  expect(textsOf({ 'worker-1': reporting({ daemons }) }, { alerts })).toEqual([
     'kubo on worker-1 keeps crashing. It has been down for 3 min. ' +
       'Run `bellwether daemon logs ipfs --node worker-1` to see why.',
   ]);
   // An older member relays nothing, and a leecher may not ask.
   const there = 'Run `bellwether daemon logs ipfs` on worker-1 to see why.';
-  expect(textsOf({ 'worker-1': { record: { daemons }, version: '0.1.0' } })[0]).toContain(there);
-  expect(textsOf({ 'worker-1': { record: { daemons } } }, { self: 'leecher-1' })[0]).toContain(
+  expect(textsOf({ 'worker-1': { ...reporting({ daemons }), version: '0.1.0' } })[0]).toContain(
+    there,
+  );
+  expect(textsOf({ 'worker-1': reporting({ daemons }) }, { self: 'leecher-1' })[0]).toContain(
     there,
   );
 });
@@ -209,8 +215,48 @@ test('the most severe come first', () => {
 
 test('a crash loop stays an incident during each new try, and a first start is none', () => {
   const kubo = { type: 'ipfs', mode: 'managed', state: 'starting', score: 50, version: null };
-  const changes = { 'worker-1': { record: { daemons: [kubo] } } };
+  const changes = { 'worker-1': reporting({ daemons: [kubo] }) };
   const alerts = [{ ...alert('daemon-down', 'worker-1', 0), detail: 'kubo keeps crashing' }];
   expect(textsOf(changes, { alerts })[0]).toMatch(/^kubo on worker-1 keeps crashing/);
   expect(textsOf(changes)).toEqual([]);
+});
+
+test('each member that is down is given its own downtime', () => {
+  const [text] = textsOf({
+    'worker-1': { ...down, state: 'left', lastSeenMs: minutes(2) },
+    'worker-2': { ...down, lastSeenMs: minutes(30) },
+    'leecher-1': { ...down, lastSeenMs: null },
+  });
+  expect(text).toContain(
+    'worker-1 has been stopped for 2 min. worker-2 has been down for 30 min. ' +
+      'leecher-1 has not answered since master-1 started.',
+  );
+});
+
+test('full stores are an incident, but not on a leecher or where the store is down', () => {
+  const full = reporting({ figures: { bytes_free: 0 } });
+  const remedy =
+    'Free space, raise content.storeBytesMax or add a machine. Run `bellwether usage`.';
+  expect(textsOf({ 'worker-2': reporting({ figures: { bytes_free: 900 } }) })).toEqual([
+    `worker-2 has no room for more content. New copies go to the other nodes. ${remedy}`,
+  ]);
+  const all = { 'master-1': full, 'master-2': full, 'worker-1': full, 'worker-2': full };
+  expect(textsOf(all)).toEqual([
+    'master-1, master-2, worker-1 and 1 more have no room for more content. ' +
+      `No node can take an add or a repair. ${remedy}`,
+  ]);
+  expect(textsOf({ 'leecher-1': full })).toEqual([]);
+  expect(textsOf({ 'worker-2': full }, { replication: leaderSays(0, 1000, 'store-down') })).toEqual(
+    [expect.stringContaining('its content store is down')],
+  );
+});
+
+test('an unhealthy member is an incident, unless another one names it', () => {
+  const detail = 'the content store is not open';
+  const reasons = [{ component: 'agent', code: 'content-failed', deduction: 45, detail }];
+  const unhealthy = { 'worker-2': reporting({ grade: 'unhealthy', reasons }) };
+  expect(textsOf(unhealthy)).toEqual([
+    `worker-2 is unhealthy: ${detail}. Run \`bellwether health worker-2\`.`,
+  ]);
+  expect(textsOf(unhealthy, { replication: leaderSays(0, 1000, 'store-down') })).toHaveLength(1);
 });

@@ -1,0 +1,20 @@
+/** The Overview's note on copies. It is green only if no incident says that copies are missing. */
+import type { StatusPage } from '../../../src/agent/status-document.ts';
+import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import { count } from '../format.ts';
+
+export function pinsNote({ replication, members }: Pick<StatusPage, 'replication' | 'members'>): {
+  note: string;
+  tone: 'good' | 'plain' | 'warn';
+} {
+  if (replication === null) return { note: 'no leader reports', tone: 'warn' };
+  const { pins, underReplicated, checking, unknown = [] } = replication;
+  if (underReplicated > 0)
+    return { note: `${count(underReplicated)} short of copies`, tone: 'warn' };
+  if (checking) return { note: `${count(checking)} being checked`, tone: 'plain' };
+  const stores = members.filter(({ role }) => role === 'master' || role === 'worker');
+  // The leader counts a pin only once it is below its minimum.
+  if (pins > 0 && (stores.some(isDown) || unknown.length > 0))
+    return { note: 'none below its minimum', tone: 'warn' };
+  return { note: 'none lacks copies', tone: 'good' };
+}
