@@ -1,12 +1,12 @@
 /** ipfs-cluster's REST API and kubo's RPC, as dialects of our HTTP server. */
 import type { Agent } from '../../agent/api.ts';
 import type { Dialect } from '../dialect.ts';
+import { rpcPrefix } from './options.ts';
 import { factorsReversed } from './rest-json.ts';
 import { createPeerRoutes } from './rest-peers.ts';
 import { createPinRoutes } from './rest-pins.ts';
 import { createGcRoute } from './rest-upkeep.ts';
 import { createRpcBlockRoutes } from './rpc-blocks.ts';
-import { rpcPrefix } from './rpc-command.ts';
 import { createRpcPinRoutes } from './rpc-pins.ts';
 import { createRpcReadRoutes } from './rpc-reads.ts';
 

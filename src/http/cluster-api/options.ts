@@ -19,6 +19,8 @@ export interface Options {
   prefixed(prefix: string): Record<string, string>;
 }
 
+export const rpcPrefix = '/api/v0/';
+
 export const off = ['false'];
 
 export const unsupported = (what: string, instead = ''): AgentError =>
@@ -27,14 +29,19 @@ export const unsupported = (what: string, instead = ''): AgentError =>
     `${what} is not supported by Bellwether${instead && `; ${instead}`}`,
   );
 
-export function optionsOf({ url }: FastifyRequest, rules: readonly OptionRules[]): Options {
+export function optionsOf(request: FastifyRequest, rules: readonly OptionRules[]): Options {
+  const { url, routeOptions } = request;
   const query = new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : '');
+  // kubo reads a flag without a value as true. ipfs-cluster reads any such option as not given.
+  const isKubo = routeOptions.url?.startsWith(rpcPrefix) === true;
   const known = rules.flatMap((each) => each.known ?? []);
   const fixed = new Map(rules.flatMap((each) => Object.entries(each.fixed ?? {})));
   const isKnown = (name: string): boolean =>
     known.some((each) => (each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name));
-  for (const [name, value] of query) {
+  for (const [name, given] of query) {
     const values = fixed.get(name);
+    const mayBeFlag = values === undefined || values.some((one) => /^(true|false)$/.test(one));
+    const value = given === '' && isKubo && mayBeFlag ? 'true' : given;
     if (value === '' || isKnown(name) || values?.includes(value)) continue;
     const instead = values?.[0] === undefined ? '' : `it takes ${values[0]}`;
     throw unsupported(`the option ${name}=${value.slice(0, 200)}`, instead);
@@ -46,7 +53,7 @@ export function optionsOf({ url }: FastifyRequest, rules: readonly OptionRules[]
     text,
     flag: (name, otherwise = false) => {
       const value = query.get(name);
-      if (value === null) return otherwise;
+      if (value === null || (value === '' && !isKubo)) return otherwise;
       if (/^(|1|t|true)$/i.test(value)) return true;
       if (/^(0|f|false)$/i.test(value)) return false;
       throw wrong(name, 'true or false');

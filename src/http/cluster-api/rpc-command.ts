@@ -2,9 +2,7 @@
 import { AgentError } from '../../base/error.ts';
 import type { Route } from '../route.ts';
 import { command, type Handler, type Kind } from './command.ts';
-import type { OptionRules, Options } from './options.ts';
-
-export const rpcPrefix = '/api/v0/';
+import { type OptionRules, type Options, rpcPrefix } from './options.ts';
 
 const common: OptionRules = {
   // kubo-rpc-client also puts its own `headers` into the query.

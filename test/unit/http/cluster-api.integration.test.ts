@@ -170,6 +170,8 @@ test.each([
   ['add?chunker=rabin', 'chunker=rabin is not supported'],
   ['add?nocopy=true', 'nocopy=true is not supported'],
   ['add?only-hash=true', 'only-hash=true is not supported'],
+  ['add?only-hash', 'only-hash=true is not supported'],
+  ['add?n=', 'n=true is not supported'],
   ['add?to-files=/a', 'to-files=/a is not supported'],
   ['add?cid-version=1&raw-leaves=false', 'cid-version=1 with raw-leaves=false'],
   ['add?pin=maybe', 'pin takes true or false'],
@@ -195,6 +197,12 @@ test.each([
   const { rest } = await setUp();
   const { body } = await post(`${rest}/${path}`, { body: form() });
   expect(body).toEqual({ code: 400, message: expect.stringContaining(why) });
+});
+
+test('ipfs-cluster takes an option without a value as not given', async () => {
+  const { rest, agent } = await setUp();
+  await post(`${rest}/add?no-pin=&shard=&format=`, { body: form() });
+  expect((await agent.pins(null, 2)).pins).toHaveLength(1);
 });
 
 test.each([0, 10, 100_000])('an upload that ends after %i bytes pins nothing', async (length) => {
