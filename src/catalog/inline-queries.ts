@@ -36,6 +36,7 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'holds.get',
   'pins.predecessors',
   'index.list',
+  'public.among',
   'names.withIpns',
   'names.withSurplus',
   'allocations.forPeer',

@@ -35,6 +35,8 @@ export interface Ipns {
   readonly id: string;
   /** The secret key, encrypted so that only masters can read it. */
   readonly sealedKey: string;
+  /** Set once it is known that no master can read `sealedKey`, as after a restore without keys. */
+  readonly isKeyMissing?: true;
   /** No record so far has a higher one. */
   readonly sequence: number;
   /** The last one signed. The name may have moved since. */

@@ -8,9 +8,9 @@ import { z } from 'zod';
 import type { CidText } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
-import { holdsGet } from './holds.ts';
+import { namesHolding } from './holds.ts';
 import { allNames, namesGet } from './names.ts';
-import { defineQuery } from './query.ts';
+import { defineQuery, pageLimitMax } from './query.ts';
 import { type IndexRecord, indexGet, indexList } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
 
@@ -22,16 +22,26 @@ export const publicPinsMax = 10_000;
 const marks = (row: IndexRecord | null, pin: PinRecord | null): boolean =>
   pin !== null && row?.value.createdIndex === pin.createdIndex;
 
-/** Whether this CID is the root of something public. */
-export const publicHas = defineQuery(z.object({ cid: z.string() }), (db, { cid }): boolean => {
-  const [holds] = holdsGet(db, { cids: [cid] });
-  if (!holds?.pin) return false;
-  if (marks(indexGet(db, { index, key: prefix + cid }), holds.pin)) return true;
-  return holds.names.some((name) => {
+function isPublicRoot(db: DatabaseSync, cid: CidText): boolean {
+  const row = indexGet(db, { index, key: prefix + cid });
+  if (row !== null && marks(row, pinsGet(db, { cid }))) return true;
+  const isCurrent = namesHolding(db, cid).some((name) => {
     const record = namesGet(db, { name });
     return record?.settings.public === true && record.versions[0].cid === cid;
   });
-});
+  return isCurrent && pinsGet(db, { cid }) !== null;
+}
+
+/** Whether this CID is the root of something public. */
+export const publicHas = defineQuery(z.object({ cid: z.string() }), (db, { cid }) =>
+  isPublicRoot(db, cid),
+);
+
+/** Those of the CIDs that are the root of something public. */
+export const publicAmong = defineQuery(
+  z.object({ cids: z.array(z.string()).max(pageLimitMax) }),
+  (db, { cids }): CidText[] => cids.filter((cid) => isPublicRoot(db, cid)),
+);
 
 function* markRows(db: DatabaseSync): Generator<IndexRecord> {
   let after: string | null = null;

@@ -16,7 +16,7 @@ import {
   namesWithIpns,
   namesWithSurplus,
 } from './names.ts';
-import { publicHas, publicList } from './public.ts';
+import { publicAmong, publicHas, publicList } from './public.ts';
 import type { Query } from './query.ts';
 import { federationGet } from './query-federation.ts';
 import { pinsSorted } from './query-files.ts';
@@ -55,6 +55,7 @@ import {
 } from './query-pins.ts';
 import {
   allocationsCount,
+  placementsAbsent,
   placementsAtRisk,
   placementsBound,
   placementsOutlook,
@@ -85,6 +86,7 @@ const table = {
   'placements.unsettled': placementsUnsettled,
   'placements.movable': placementsMovable,
   'placements.outlook': placementsOutlook,
+  'placements.absent': placementsAbsent,
   'placements.bound': placementsBound,
   'placements.atRisk': placementsAtRisk,
   'clusterPins.get': clusterPinsGet,
@@ -106,6 +108,7 @@ const table = {
   'names.withSurplus': namesWithSurplus,
   'names.superseded': namesSuperseded,
   'public.has': publicHas,
+  'public.among': publicAmong,
   'public.list': publicList,
   'monitoring.changed': monitoringChanged,
   'ballots.list': ballotsList,

@@ -2,7 +2,7 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, PeerId } from '../base/brand.ts';
-import { matches, type Rule, type Tagged } from '../wire/pin-rule.ts';
+import { absentNodesOf, matches, type Rule, type Tagged } from '../wire/pin-rule.ts';
 import { ruleSql } from './pin-labels.ts';
 import {
   expectedStateOf,
@@ -179,6 +179,21 @@ export const placementsBound = defineQuery(
       if (matching < Math.min(min, others.length)) count += pins - packs;
     }
     return { count };
+  },
+);
+
+/** The nodes that rules name although they are none of `members`, and how many pins name them. */
+export const placementsAbsent = defineQuery(
+  z.object({ members: z.array(z.string()) }),
+  (db, { members }) => {
+    const nodes = new Set<string>();
+    let count = 0;
+    for (const { on, pins, packs } of placementsOf(db)) {
+      const absent = pins > packs ? absentNodesOf(on, members) : [];
+      if (absent.length > 0) count += pins - packs;
+      for (const node of absent) nodes.add(node);
+    }
+    return { pins: count, nodes: [...nodes].sort() };
   },
 );
 

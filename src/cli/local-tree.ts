@@ -13,7 +13,7 @@ import { systemReason } from '../base/system-reason.ts';
 import { pathInside, readTar, type TarItem, writeTar } from '../http/tar-folder.ts';
 import { syncPath } from '../system/durable-file.ts';
 import { intoFile, writeAtomically } from './atomic-output.ts';
-import { isExcluded } from './exclude.ts';
+import { isExcluded, spellingsOf } from './exclude.ts';
 import { ExitError } from './exit-code.ts';
 import { openStable, unreadable } from './stable-file.ts';
 
@@ -31,14 +31,24 @@ export interface Tree {
   readonly skipped: readonly string[];
   /** The included entries whose name starts with a dot, without what is inside them. */
   readonly hidden: readonly string[];
+  /** The entries that are left out because their name starts with a dot. */
+  readonly hiddenLeftOut: readonly string[];
+  /** The globs of `exclude` that matched no entry. */
+  readonly unmatched: readonly string[];
 }
 
 export interface TreeFilter {
   /** Whether entries whose name starts with a dot are included. @default true */
   readonly hidden?: boolean | undefined;
   readonly exclude?: readonly string[] | undefined;
-  /** Asked for each hidden entry that would be left out. */
-  readonly keepsHidden?: (path: string) => boolean;
+  /** Whether `/.well-known`, which sites need, is included although hidden entries are not. */
+  readonly keepsWellKnown?: boolean;
+}
+
+interface Glob {
+  readonly text: string;
+  readonly spellings: readonly string[];
+  hasMatched: boolean;
 }
 
 interface Walk {
@@ -47,6 +57,8 @@ interface Walk {
   readonly items: TreeItem[];
   readonly skipped: string[];
   readonly hidden: string[];
+  readonly hiddenLeftOut: string[];
+  readonly globs: readonly Glob[];
 }
 
 const notUtf8 = 'the name is not UTF-8, so it cannot be stored; rename it, for example with convmv';
@@ -59,8 +71,19 @@ export async function treeOf(path: string, filter: TreeFilter = {}): Promise<Tre
     if (path.includes('\ufffd')) throw new ExitError('usage', `${path}: not found, or ${notUtf8}`);
     throw new ExitError('not found', `${path}: ${systemReason(cause)}`, { cause });
   });
-  const found: Walk = { top: path, filter, items: [], skipped: [], hidden: [] };
-  const { items, skipped, hidden } = found;
+  const globs = (filter.exclude ?? []).map(
+    (text): Glob => ({ text, spellings: spellingsOf(text, path), hasMatched: false }),
+  );
+  const found: Walk = {
+    top: path,
+    filter,
+    items: [],
+    skipped: [],
+    hidden: [],
+    hiddenLeftOut: [],
+    globs,
+  };
+  const { items, skipped, hidden, hiddenLeftOut } = found;
   if (top.isFile()) items.push({ path: '', type: 'file', bytes: top.size });
   else if (top.isDirectory()) await walk(found, '');
   else
@@ -73,6 +96,8 @@ export async function treeOf(path: string, filter: TreeFilter = {}): Promise<Tre
     bytes: files.reduce((sum, { bytes }) => sum + bytes, 0),
     skipped,
     hidden,
+    hiddenLeftOut,
+    unmatched: globs.filter(({ hasMatched }) => !hasMatched).map(({ text }) => text),
   };
 }
 
@@ -90,9 +115,15 @@ function infoOf(path: Buffer): Stats {
   }
 }
 
+function excludes({ globs }: Walk, path: string, isFolder: boolean): boolean {
+  const matching = globs.filter(({ spellings }) => isExcluded(spellings, path, isFolder));
+  for (const glob of matching) glob.hasMatched = true;
+  return matching.length > 0;
+}
+
 async function walk(found: Walk, below: string): Promise<void> {
   const { top, items } = found;
-  const { hidden = true, exclude = [] } = found.filter;
+  const { hidden = true, keepsWellKnown = false } = found.filter;
   const folder = join(top, below);
   const names = await readdir(folder, 'buffer').catch((cause: unknown) => {
     throw unreadable(folder, cause);
@@ -101,10 +132,13 @@ async function walk(found: Walk, below: string): Promise<void> {
     const name = raw.toString('utf8');
     const isHidden = name.startsWith('.');
     const path = below === '' ? name : `${below}/${name}`;
-    if (isExcluded(exclude, path, false)) continue;
-    if (isHidden && !hidden && !found.filter.keepsHidden?.(path)) continue;
+    if (excludes(found, path, false)) continue;
+    if (isHidden && !hidden && !(keepsWellKnown && path === '.well-known')) {
+      if (!excludes(found, path, true)) found.hiddenLeftOut.push(path);
+      continue;
+    }
     const info = infoOf(Buffer.concat([Buffer.from(`${folder}/`), raw]));
-    if (info.isDirectory() && isExcluded(exclude, path, true)) continue;
+    if (info.isDirectory() && excludes(found, path, true)) continue;
     if (!info.isDirectory() && !info.isFile()) {
       found.skipped.push(path);
       continue;

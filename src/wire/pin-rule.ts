@@ -39,6 +39,10 @@ export const tagRows = { index: 'content_metadata', prefix: `${reservedPrefix}ta
 
 export const isTag = (term: string): boolean => term.includes('=');
 
+/** The nodes that the rule names, and that are none of `members`. */
+export const absentNodesOf = (rule: Rule | undefined, members: readonly string[]): string[] =>
+  (rule ?? []).filter((term) => !isTag(term) && !members.includes(term));
+
 export const termsOf = (tags: Tags): string[] =>
   Object.entries(tags).map(([key, value]) => `${key}=${value}`);
 

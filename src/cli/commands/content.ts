@@ -16,6 +16,7 @@ import { symlinkTarget } from '../../http/tar-folder.ts';
 import { writeAtomically } from '../atomic-output.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
+import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import {
   bytesOf,
@@ -28,7 +29,9 @@ import {
 import { keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
 import { withPinResolved } from '../pin-name.ts';
 import { createProgress } from '../progress.ts';
+import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
 import { ruleFieldsOf, withRuleOptions } from '../rule-options.ts';
+import { watchHead } from '../secrets.ts';
 import { clean, sizeOf } from '../table.ts';
 import { columns, widthOf, wrapped } from '../terminal.ts';
 import {
@@ -52,18 +55,27 @@ const appliedMsMax = 10_000;
 const isLikeKubo = ({ profile }: UploadOptions): boolean =>
   profile !== undefined && profile !== importProfileDefault;
 
+function namesText(paths: readonly string[]): string {
+  const more = paths.length - hiddenShownMax;
+  return clean(paths.slice(0, hiddenShownMax).join(', ')) + (more > 0 ? ` and ${more} more` : '');
+}
+
 /** Names what the user may not expect to be left out, or to be stored. */
-function tellOf({ io, options }: Context, path: string, { skipped, hidden }: Tree): void {
+function tellOf({ io, options }: Context, path: string, tree: Tree): void {
+  const { skipped, hidden, hiddenLeftOut } = tree;
   for (const each of skipped)
     io.err(`bellwether: left out ${clean(each)}: neither a file nor a folder\n`);
   if (skipped.length > 0 && isLikeKubo(options))
     io.err(
       'bellwether: ipfs add stores symbolic links, so its CID differs; add --car keeps them\n',
     );
-  if (hidden.length === 0) return;
-  const more = hidden.length - hiddenShownMax;
-  const names = hidden.slice(0, hiddenShownMax).join(', ') + (more > 0 ? ` and ${more} more` : '');
-  io.err(`bellwether: ${clean(`${path} includes hidden ${names}`)}; --no-hidden leaves them out\n`);
+  if (options.public && options.hidden === undefined) {
+    if (hiddenLeftOut.length > 0)
+      io.err(`bellwether: left out ${namesText(hiddenLeftOut)}: hidden; --hidden includes them\n`);
+  } else if (hidden.length > 0) {
+    const text = `${clean(path)} includes hidden ${namesText(hidden)}`;
+    io.err(`bellwether: ${text}; --no-hidden leaves them out\n`);
+  }
 }
 
 type Labels = Readonly<Record<string, string>>;
@@ -84,14 +96,16 @@ type Send = (how: UploadOptions) => Promise<AddedContent>;
 
 /** A null tree stands for standard input. */
 async function addOne(context: Context, path: string, tree: Tree | null): Promise<void> {
-  const { client } = context;
+  const { client, options } = context;
   if (tree !== null) tellOf(context, path, tree);
-  const send: Send = (how) =>
-    tree
-      ? upload(client, path, tree, how)
-      : // After a refusal, an open pipe would keep the process alive.
-        uploadStream(client, process.stdin, how).finally(() => process.stdin.destroy());
-  await store(context, path, tree, send);
+  async function sendInput(how: UploadOptions): Promise<AddedContent> {
+    const { bytes, secret } = watchHead(process.stdin);
+    // After a refusal, an open pipe would keep the process alive.
+    const added = await uploadStream(client, bytes, how).finally(() => process.stdin.destroy());
+    if (options.public && !how.car) guardStream(context, added.cid, added.name, secret());
+    return added;
+  }
+  await store(context, path, tree, tree ? (how) => upload(client, path, tree, how) : sendInput);
 }
 
 /** Files that each hold whole DAGs of their own get a pin name each. Others are one import. */
@@ -144,6 +158,7 @@ async function store(
   }
   if (options.label !== undefined)
     await addLabels(client, { ...added, roots }, options.label as Labels);
+  if (options.public && car) for (const root of roots) await guardStored(context, root);
   let marked = '';
   for (const root of roots) marked += await markAsAsked(context, root);
   if (min !== undefined || limitMs > 0) await warnOfTooFewNodes(context, added.min);
@@ -165,6 +180,24 @@ async function store(
   });
 }
 
+/** `ipfs add` leaves all hidden entries out. So does `--public`, apart from `/.well-known`. */
+function filterOf(options: Context['options']): TreeFilter {
+  const { hidden, exclude } = options as TreeFilter;
+  if (hidden !== undefined || isLikeKubo(options)) return { hidden: hidden ?? false, exclude };
+  return { hidden: options.public !== true, keepsWellKnown: true, exclude };
+}
+
+/** Checks all paths before any is sent. A glob need match in only one of them. */
+function checkTrees(context: Context, listed: readonly [string, Tree | null][]): void {
+  const { io, options } = context;
+  const unmatched = (filterOf(options).exclude ?? []).filter((glob) =>
+    listed.every(([, tree]) => tree?.unmatched.includes(glob) ?? true),
+  );
+  for (const glob of unmatched) io.err(`bellwether: ${clean(unmatchedText(glob))}\n`);
+  if (options.public !== true || options.car === true) return;
+  for (const [path, tree] of listed) if (tree) guardTree(context, path, { ...tree, unmatched });
+}
+
 async function add(context: Context): Promise<void> {
   const paths = context.args.map(String);
   const areCarFiles = context.options.car === true && paths.length > 1 && !paths.includes('-');
@@ -177,14 +210,14 @@ async function add(context: Context): Promise<void> {
   // List all paths first, so that a wrong one stops the command before anything is sent.
   const listed: [string, Tree | null][] = [];
   const { options } = context;
-  // `ipfs add` leaves hidden files out.
-  const filter: TreeFilter = { hidden: !isLikeKubo(options), ...options };
+  const filter = filterOf(options);
   for (const path of paths) {
     const tree = path === '-' ? null : await treeOf(path, filter);
     if (options.car === true && tree?.isFolder)
       throw new ExitError('usage', `${path} is a folder, but --car takes a CAR file`);
     listed.push([path, tree]);
   }
+  checkTrees(context, listed);
   if (areCarFiles) return addCars(context, listed as [string, Tree][]);
   for (const [path, tree] of listed) await addOne(context, path, tree);
 }
@@ -265,7 +298,7 @@ async function get({
 }
 
 export function addContentCommands(program: Command, act: Act): void {
-  withRuleOptions(program.command('add'))
+  withSecretOption(withRuleOptions(program.command('add')))
     .description('store files or folders, with one pin for each path')
     .argument('<path...>', 'file or folder whose names are UTF-8, or - for standard input')
     .option('--name <name>', 'name of the pin (default: the name of the file or folder)')
@@ -300,10 +333,13 @@ export function addContentCommands(program: Command, act: Act): void {
         'kubo-cidv1 (with --cid-version=1) or kubo-raw-leaves (with --raw-leaves)',
     )
     .option('--label <key=value>', 'label the pin; repeat for each label', keyValue)
-    .option('--public', 'let the public gateway serve it')
+    .option('--public', 'let the public gateway serve it; of hidden names only /.well-known')
     .option('-Q, --quiet', 'print only the CID')
     .option('--no-index', 'do not extract, embed or search its text')
-    .option('--hidden', 'include names that start with a dot (default, except with a kubo profile)')
+    .option(
+      '--hidden',
+      'include names that start with a dot (default, except with --public or a kubo profile)',
+    )
     .option('--no-hidden', 'leave out files and folders whose name starts with a dot')
     .option(
       '--exclude <glob>',

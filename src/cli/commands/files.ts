@@ -54,10 +54,13 @@ async function pinsIn(client: Client, order: Order, limit: number): Promise<File
 async function listPins({ client, io, options, print }: Context): Promise<void> {
   const { sort = 'name', limit = pageSize } = options as Order & { limit?: number };
   const page = await pinsIn(client, { sort, descending: sort !== 'name' }, limit);
-  const rows = page.pins.map(({ name, bytes, createdAt, given }) => {
-    return [name || '(no name)', sizeOf(bytes), createdAt.slice(0, 10), given];
+  const hasPublic = page.pins.some((pin) => pin.public);
+  const rows = page.pins.map(({ name, bytes, createdAt, given, public: isPublic }) => {
+    const mark = hasPublic ? [isPublic ? 'yes' : 'no'] : [];
+    return [name || '(no name)', sizeOf(bytes), createdAt.slice(0, 10), given, ...mark];
   });
-  print(page, () => tableOf(['NAME', 'SIZE', 'ADDED', 'CID'], rows));
+  const titles = ['NAME', 'SIZE', 'ADDED', 'CID', ...(hasPublic ? ['PUBLIC'] : [])];
+  print(page, () => tableOf(titles, rows));
   if (rows.length < page.total)
     io.err(`bellwether: ${plural(rows.length, 'pin')} shown; --limit ${page.total} shows all\n`);
 }

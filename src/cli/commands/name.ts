@@ -5,11 +5,14 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { systemReason } from '../../base/system-reason.ts';
-import type { Name, NameHistory, NameWritten } from '../../client/index.ts';
+import type { Client, InputOf, Name, NameHistory, NameWritten } from '../../client/index.ts';
+import { asMissing } from '../client/failure.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { bytesOf } from '../local-tree.ts';
 import { wholeNumber } from '../option-values.ts';
+import { isConfirmed } from '../prompt.ts';
+import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, tableOf } from '../table.ts';
 import { publicText } from './public.ts';
@@ -26,14 +29,32 @@ interface Options {
   readonly limit?: number;
   readonly ifVersion?: number;
   readonly confirmMany?: true;
+  readonly deleteKey?: true;
 }
 
 /** Takes `@NAME` too. */
 const nameIn = ({ args: [name = ''] }: Context): string => name.replace(/^@/, '');
 
-export const movedText = ({ name, cid, version, moved, ...rest }: NameWritten): string =>
-  `@${name} is ${moved ? 'now' : 'still'} ${cid}, version ${version}\n` +
-  (rest.public ? publicText(rest.url) : '');
+const stillPublicText = (cid: string): string =>
+  `${cid} is PUBLIC all the same, as a pin or by another name; 'bellwether public' shows which, ` +
+  `and 'bellwether pin add ${cid} --no-public' makes the pin private\n`;
+
+const keyMissingText = ({ name, ipns }: Pick<Name, 'name' | 'ipns'>): string =>
+  `/ipns/${ipns} is NOT updated, because a restore left its key out; ` +
+  `'bellwether name import ${name} FILE' gives it back\n`;
+
+export function movedText(done: NameWritten): string {
+  const { name, cid, version, moved } = done;
+  const head = `@${name} is ${moved ? 'now' : 'still'} ${cid}, version ${version}\n`;
+  if (!done.public) return head + (done.cidPublic ? stillPublicText(cid) : '');
+  return head + publicText(done.url) + (done.ipnsKeyMissing ? keyMissingText(done) : '');
+}
+
+/** null if there is no such name. */
+export async function currentOf({ client }: Context, name: string): Promise<Name | null> {
+  const found = await client.getName({ name, consistency: 'linearizable' }).catch(asMissing);
+  return 'cid' in found ? found : null;
+}
 
 async function set(context: Context): Promise<void> {
   const { client, args, options, print } = context;
@@ -44,6 +65,8 @@ async function set(context: Context): Promise<void> {
     public: isPublic,
     domain: domain === false ? null : domain,
   };
+  if (isPublic ?? (await currentOf(context, nameIn(context)))?.public)
+    await guardStored(context, body.cid);
   const done = await client.putName({ name: nameIn(context), expectedVersion, body });
   print(done, () => movedText(done));
 }
@@ -51,37 +74,62 @@ async function set(context: Context): Promise<void> {
 async function rollback(context: Context): Promise<void> {
   const { to, ifVersion: expectedVersion } = context.options as Options;
   const name = nameIn(context);
+  if ((await currentOf(context, name))?.public) {
+    const { versions } = await context.client.getNameHistory({ name });
+    const earlier = to === undefined ? versions[1] : versions.find(({ version }) => version === to);
+    if (earlier !== undefined) await guardStored(context, earlier.cid);
+  }
   const done = await context.client.rollbackName({ name, expectedVersion, body: { to } });
   context.print(done, () => movedText(done));
 }
 
-async function list(context: Context): Promise<void> {
+/** All names, and how stale each page of them was. */
+export async function namesIn(
+  client: Client,
+  consistency?: InputOf<'listNames'>['consistency'],
+): Promise<{ names: Name[]; ages: (number | null)[] }> {
   const names: Name[] = [];
   const ages: (number | null)[] = [];
   let after: string | undefined;
   do {
-    const page = await context.client.listNames({ after });
+    const page = await client.listNames({ after, consistency });
     names.push(...page.names);
     ages.push(page.staleMs);
     after = page.next ?? undefined;
   } while (after !== undefined);
+  return { names, ages };
+}
+
+const publicCell = ({ public: isPublic, cidPublic }: Name): string =>
+  isPublic ? 'yes' : cidPublic ? 'by CID' : 'no';
+
+async function list(context: Context): Promise<void> {
+  const { names, ages } = await namesIn(context.client);
   warnIfStale(context, ages);
   const rows = names.map((one) => [
     ...[one.name, one.cid, one.version, one.updatedAt, one.keep],
-    ...[one.public ? 'yes' : 'no', one.follows === null ? one.ipns : `follows ${one.follows}`],
+    ...[publicCell(one), one.follows === null ? one.ipns : `follows ${one.follows}`],
   ]);
   const titles = ['NAME', 'CID', 'VERSION', 'UPDATED', 'KEEP', 'PUBLIC', 'IPNS'];
   context.print(names, () => tableOf(titles, rows));
   for (const { name, followError } of names)
     if (followError) context.io.err(`bellwether: @${name} may be behind: ${clean(followError)}\n`);
+  for (const one of names)
+    if (one.ipnsKeyMissing) context.io.err(`bellwether: ${keyMissingText(one)}`);
 }
 
 const pinTexts = { name: 'goes with the name', user: 'stays until pin rm', missing: 'missing' };
 
 const historyText = ({ versions }: NameHistory): string =>
   tableOf(
-    ['VERSION', 'CID', 'CREATED', 'PIN'],
-    versions.map(({ version, cid, createdAt, pin }) => [version, cid, createdAt, pinTexts[pin]]),
+    ['VERSION', 'CID', 'CREATED', 'PIN', 'PUBLIC'],
+    versions.map(({ version, cid, createdAt, pin, public: isPublic }) => [
+      version,
+      cid,
+      createdAt,
+      pinTexts[pin],
+      isPublic ? 'yes' : 'no',
+    ]),
   );
 
 async function history(context: Context): Promise<void> {
@@ -127,12 +175,29 @@ async function unfollow(context: Context): Promise<void> {
   context.print(done, () => `@${done.name} stays at ${done.cid}\n`);
 }
 
+/** Nobody can publish under an IPNS name again once its key is gone. */
+async function confirmKeyLoss({ client, io }: Context, name: string): Promise<void> {
+  const { ipns, ipnsKeyMissing } = await client.getName({ name, consistency: 'linearizable' });
+  if (ipns === null || ipnsKeyMissing) return;
+  const problem = `removing @${name} deletes the secret key of /ipns/${ipns} for good`;
+  if (await isConfirmed(io, problem)) return;
+  throw new ExitError(
+    'conflict',
+    `${problem}, so it is unchanged. --delete-key confirms; ` +
+      `'bellwether name export ${name} FILE' saves the key, and ` +
+      `'bellwether name set ${name} --no-public' only takes the name offline`,
+  );
+}
+
 async function remove(context: Context): Promise<void> {
-  const { ifVersion: expectedVersion, confirmMany } = context.options as Options;
+  const { ifVersion: expectedVersion, confirmMany, deleteKey } = context.options as Options;
   const name = nameIn(context);
+  if (!deleteKey) await confirmKeyLoss(context, name);
   const done = await context.client.deleteName({ name, expectedVersion, confirmMany });
   const unpinned = done.unpinned.map((cid) => `unpinned ${cid}\n`);
-  context.print(done, () => `removed @${name}\n${unpinned.join('')}`);
+  const key = done.ipns ? `deleted the key of /ipns/${done.ipns}\n` : '';
+  const stays = done.cidPublic ? stillPublicText(done.cid) : '';
+  context.print(done, () => `removed @${name}\n${key}${unpinned.join('')}${stays}`);
 }
 
 export function addNameCommands(program: Command, act: Act): void {
@@ -143,7 +208,7 @@ export function addNameCommands(program: Command, act: Act): void {
       .description(description)
       .argument('<name>', 'lower-case letters, digits and hyphens')
       .option('--if-version <version>', 'only if it is at this version; 0: absent', wholeNumber);
-  change('set', 'point a name to a CID, and pin that')
+  withSecretOption(change('set', 'point a name to a CID, and pin that'))
     .argument(
       '[cid]',
       'CID, @NAME[/path], /ipfs/CID, ipfs://CID or gateway URL (default: its current one)',
@@ -172,7 +237,7 @@ export function addNameCommands(program: Command, act: Act): void {
     .option('--to <version>', 'the new version (default: the current)', wholeNumber)
     .option('--limit <count>', 'maximum number of paths, up to 10000 (default: 1000)', wholeNumber)
     .action(act(diff));
-  change('rollback', 'point a name to an earlier CID again, as a new version')
+  withSecretOption(change('rollback', 'point a name to an earlier CID again, as a new version'))
     .option('--to <version>', 'a version from name history (default: the previous)', wholeNumber)
     .action(act(rollback));
   name
@@ -199,7 +264,8 @@ export function addNameCommands(program: Command, act: Act): void {
     .description('stop following; the name keeps its versions')
     .argument('<name>')
     .action(act(unfollow));
-  change('rm', 'remove a name, and the pins that nothing else wants')
+  change('rm', 'remove a name, its IPNS key, and the pins that nothing else wants')
+    .option('--delete-key', 'confirm, although the name has an IPNS key')
     .option('--confirm-many', 'confirm, although many pins were removed within the last hour')
     .action(act(remove));
 }

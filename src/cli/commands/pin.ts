@@ -11,6 +11,7 @@ import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
 import { withPinResolved } from '../pin-name.ts';
 import { progressColumns } from '../progress.ts';
+import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { ruleFieldsOf, withRuleOptions } from '../rule-options.ts';
 import { warnIfStale } from '../staleness.ts';
 import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
@@ -76,6 +77,7 @@ export function pinText(pin: Pin): string {
     `${pin.cid}  ${clean(pin.name)}\n` +
     (spellingOf(pin) === null ? '' : `given as ${clean(pin.given ?? '')}\n`) +
     `size ${sizeOf(pin.bytes)}, verified copies: ${copiesText(pin)}, version ${pin.version}\n` +
+    (pin.public ? 'public\n' : '') +
     (pin.on === undefined ? '' : `only on ${clean(pin.on.join(', '))}\n`) +
     (pin.why === undefined ? '' : `${clean(pin.why)}\n`) +
     (labels === '' ? '' : `labels ${clean(labels)}\n`) +
@@ -97,7 +99,7 @@ export function pinText(pin: Pin): string {
   );
 }
 
-/** One row per pin; the label and expiry columns appear only when needed. */
+/** One row per pin; the columns that few pins need appear only if one does. */
 export function pinsText(pins: readonly Pin[]): string {
   const columns: [string, (pin: Pin) => string | null][] = [
     ['CID', ({ cid }) => cid],
@@ -106,6 +108,8 @@ export function pinsText(pins: readonly Pin[]): string {
     ['COPIES', copiesText],
     ['NODES', holdersText],
   ];
+  if (pins.some((pin) => pin.public))
+    columns.push(['PUBLIC', (pin) => (pin.public ? 'yes' : 'no')]);
   if (pins.some(({ expiresAt }) => expiresAt !== null))
     columns.push(['ENDS', ({ expiresAt }) => expiresAt]);
   if (pins.some((pin) => labelsText(pin) !== '')) columns.push(['LABELS', labelsText]);
@@ -220,7 +224,7 @@ const withFilters = (command: Command): Command =>
 
 export function addPinCommands(program: Command, act: Act): void {
   const pin = program.command('pin').description('manage pins and their replication');
-  withRuleOptions(pin.command('add'))
+  withSecretOption(withRuleOptions(pin.command('add')))
     .description('pin a CID, or change its policy')
     .argument('<cid>', `${cidHelp}, or a pin's name; optionally with a path`)
     .option('--name <name>', 'name of the pin')
@@ -261,6 +265,7 @@ export function addPinCommands(program: Command, act: Act): void {
           ...ruleFieldsOf(options),
         } as InputOf<'putPin'>['body'];
         const given = asGiven(await withPinResolved(client, cid));
+        if (options.public === true) await guardStored(context, given);
         const done = await client.putPin({ cid: given, confirmMany, index, body });
         const marked = await markAsAsked(context, done.cid);
         const limitMs = waitLimitMs(options);

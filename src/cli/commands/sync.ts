@@ -4,9 +4,11 @@ import { nameReferenceOf } from '../../http/names/reference.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Act, Context } from '../command.ts';
 import { reportError } from '../connection.ts';
+import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import { type TreeFilter, treeOf } from '../local-tree.ts';
 import { repeated, waitMs, wholeNumber } from '../option-values.ts';
+import { withSecretOption } from '../publish-guard.ts';
 import type { Listing } from '../sync/local-dag.ts';
 import { clean } from '../table.ts';
 
@@ -26,17 +28,12 @@ function listerOf({ io, options }: Context, folder: string): () => Promise<Listi
   }
   return async () => {
     const listedMs = Date.now();
-    const leftOut: string[] = [];
-    function keepsHidden(path: string): boolean {
-      if (path !== '.well-known') leftOut.push(path);
-      return path === '.well-known';
-    }
-    const tree = await treeOf(folder, { hidden, exclude, keepsHidden });
+    const tree = await treeOf(folder, { hidden, exclude, keepsWellKnown: true });
     if (!tree.isFolder)
       throw new ExitError('usage', `${folder} is a file; add it, then run 'bellwether name set'`);
-    tell(leftOut, 'hidden; --hidden includes such entries');
+    tell(tree.hiddenLeftOut, 'hidden; --hidden includes such entries');
     tell(tree.skipped, 'neither a file nor a folder');
-    told = new Set([...leftOut, ...tree.skipped]);
+    told = new Set([...tree.hiddenLeftOut, ...tree.skipped]);
     return { folder, tree, listedMs };
   };
 }
@@ -50,20 +47,22 @@ async function sync(context: Context): Promise<void> {
   limitYoungGeneration();
   const list = listerOf(context, folder);
   const first = await list();
-  const { syncFolder } = await import('../sync/sync-folder.ts');
-  if (context.options.watch !== true) return syncFolder(context, first, name);
+  for (const glob of first.tree.unmatched)
+    context.io.err(`bellwether: ${clean(unmatchedText(glob))}\n`);
+  const { createSync } = await import('../sync/sync-folder.ts');
+  const syncFolder = createSync(context, name);
+  if (context.options.watch !== true) return syncFolder(first);
   const { watchFolder } = await import('../sync/watch-folder.ts');
   const exit = await watchFolder({
     list,
-    sync: (listing) => syncFolder(context, listing, name),
+    sync: syncFolder,
     report: (thrown) => reportError(thrown, context.io, context.json),
   });
   context.exit(exit);
 }
 
 export function addSyncCommand(program: Command, act: Act): void {
-  program
-    .command('sync')
+  withSecretOption(program.command('sync'))
     .description('make a folder the next version of a name, sending only what changed')
     .argument('<path>', 'the folder')
     .argument('<name>', 'lower-case letters, digits and hyphens')

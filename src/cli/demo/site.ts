@@ -3,7 +3,8 @@ import type { Client } from '../../client/index.ts';
 import type { Context } from '../command.ts';
 import type { Io } from '../io.ts';
 import { treeOf } from '../local-tree.ts';
-import { syncFolder } from '../sync/sync-folder.ts';
+import { SecretsError } from '../publish-guard.ts';
+import { createSync } from '../sync/sync-folder.ts';
 
 export interface DemoSite {
   readonly name: string;
@@ -17,7 +18,7 @@ interface Files {
   readonly cacheFolder: string;
 }
 
-/** null for a single file, which cannot be synced. */
+/** null for a single file, which cannot be synced, and for a folder that seems to hold secrets. */
 export async function publishFiles(client: Client, files: Files, io: Io): Promise<DemoSite | null> {
   const listedMs = Date.now();
   const tree = await treeOf(files.path, { hidden: false });
@@ -34,6 +35,12 @@ export async function publishFiles(client: Client, files: Files, io: Io): Promis
     print: () => undefined,
     exit: () => undefined,
   };
-  await syncFolder(context, { folder: files.path, tree, listedMs }, name);
+  try {
+    await createSync(context, name)({ folder: files.path, tree, listedMs });
+  } catch (thrown) {
+    if (!(thrown instanceof SecretsError)) throw thrown;
+    io.err('bellwether: the files are not shown as a site, because some look like secrets\n');
+    return null;
+  }
   return { name, url: (await client.getName({ name })).url };
 }

@@ -15,10 +15,17 @@ import type { TreeItem } from '../local-tree.ts';
 /** File times advance in ticks of up to 2 s, and a second write in one tick may not change them. */
 const tickMsMax = 2000;
 
-const cacheSchema = z.array(z.tuple([z.string(), z.base64(), z.int().min(0)]));
+const cacheSchema = z.array(
+  z.tuple([z.string(), z.base64(), z.int().min(0), z.string().nullable()]),
+);
+
+export interface HashedFile extends TreeNode {
+  /** What `secretIn` says of its content. */
+  readonly secret: string | null;
+}
 
 /** By `stampOf`. */
-export type FileCache = ReadonlyMap<string, TreeNode>;
+export type FileCache = ReadonlyMap<string, HashedFile>;
 
 /** Changes whenever the file's content does. */
 export const stampOf = ({ path, bytes, version }: TreeItem): string =>
@@ -40,9 +47,9 @@ export async function readCache(file: string | null): Promise<FileCache> {
   try {
     const rows = cacheSchema.parse(JSON.parse(await readFile(file, 'utf8')));
     return new Map(
-      rows.map(([stamp, cid, size]) => [
+      rows.map(([stamp, cid, size, secret]) => [
         stamp,
-        { cid: CID.decode(Buffer.from(cid, 'base64')), size: BigInt(size) },
+        { cid: CID.decode(Buffer.from(cid, 'base64')), size: BigInt(size), secret },
       ]),
     );
   } catch {
@@ -52,10 +59,11 @@ export async function readCache(file: string | null): Promise<FileCache> {
 
 export async function writeCache(file: string | null, cache: FileCache): Promise<void> {
   if (file === null) return;
-  const rows = [...cache].map(([stamp, { cid, size }]) => [
+  const rows = [...cache].map(([stamp, { cid, size, secret }]) => [
     stamp,
     Buffer.from(cid.bytes).toString('base64'),
     Number(size),
+    secret,
   ]);
   const draft = `${file}.${process.pid}`;
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });

@@ -14,8 +14,9 @@ import {
 } from '../../content/formats/unixfs-import.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { Tree } from '../local-tree.ts';
+import { watchHead } from '../secrets.ts';
 import { openStable } from '../stable-file.ts';
-import { type FileCache, isSettled, stampOf } from './file-cache.ts';
+import { type FileCache, type HashedFile, isSettled, stampOf } from './file-cache.ts';
 
 export const filesAtOnce = 8;
 
@@ -31,6 +32,8 @@ export interface LocalDag {
   readonly folderBlocks: ReadonlyMap<WalkKey, Uint8Array>;
   /** A path on this machine for the CID of each file. */
   readonly files: ReadonlyMap<WalkKey, string>;
+  /** What the files hold whose content looks secret, by their paths in the folder. */
+  readonly secrets: ReadonlyMap<string, string>;
   readonly filesRead: number;
   /** For the next sync. */
   readonly cache: FileCache;
@@ -41,11 +44,12 @@ export async function readBlocks(
   path: string,
   put: PutBlock,
   onBytes: (count: number) => void = () => undefined,
-): Promise<TreeNode> {
+): Promise<HashedFile> {
   const file = await openStable(path, false);
   try {
-    const { cid, size } = await importFileNode(put, file.read(onBytes, file.bytes));
-    return { cid, size };
+    const { bytes, secret } = watchHead(file.read(onBytes, file.bytes));
+    const { cid, size } = await importFileNode(put, bytes);
+    return { cid, size, secret: secret() };
   } finally {
     await file.close();
   }
@@ -56,7 +60,8 @@ export async function localDagOf(
   known: FileCache,
   onBytes: (count: number) => void,
 ): Promise<LocalDag> {
-  const cache = new Map<string, TreeNode>();
+  const cache = new Map<string, HashedFile>();
+  const secrets = new Map<string, string>();
   const files = new Map<WalkKey, string>();
   const folderBlocks = new Map<WalkKey, Uint8Array>();
   const folders = new Map<string, Map<string, TreeNode>>([['', new Map()]]);
@@ -70,7 +75,7 @@ export async function localDagOf(
     parent.set(path.slice(at + 1), node);
   }
 
-  function read(path: string): Promise<TreeNode> {
+  function read(path: string): Promise<HashedFile> {
     filesRead += 1;
     return readers.run(async () => {
       failed.signal.throwIfAborted();
@@ -85,6 +90,7 @@ export async function localDagOf(
     const node = known.get(stamp) ?? (await read(path));
     if (isSettled(item, listedMs)) cache.set(stamp, node);
     files.set(walkKey(node.cid), path);
+    if (node.secret !== null) secrets.set(item.path, node.secret);
     link(item.path, node);
   });
   await Promise.all(hashing).finally(() => failed.abort());
@@ -94,5 +100,5 @@ export async function localDagOf(
   for (const [path, children] of [...folders].slice(1).reverse())
     link(path, await importFolderNode(keep, children));
   const { cid: root } = await importFolderNode(keep, present(folders.get(''), 'the top folder'));
-  return { root, folderBlocks, files, filesRead, cache };
+  return { root, folderBlocks, files, secrets, filesRead, cache };
 }

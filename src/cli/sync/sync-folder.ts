@@ -1,13 +1,14 @@
-/** One sync: hashes a listed folder, sends what the name's version lacks, and moves the name. */
-import { createInterface } from 'node:readline/promises';
+/** A sync hashes a listed folder, sends what the name's version lacks, and moves the name. */
 import { AgentError, errorText } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import { ClientError, type Name, type NameWritten } from '../../client/index.ts';
 import { asMissing } from '../client/failure.ts';
 import type { Context } from '../command.ts';
-import { movedText } from '../commands/name.ts';
+import { currentOf, movedText } from '../commands/name.ts';
 import { ExitError } from '../exit-code.ts';
 import { createProgress } from '../progress.ts';
+import { isConfirmed } from '../prompt.ts';
+import { guardTree } from '../publish-guard.ts';
 import { clean, sizeOf } from '../table.ts';
 import { waitForCopies, waitLimitMs } from '../upload.ts';
 import { type Comparison, compare, deltaCar } from './delta.ts';
@@ -30,21 +31,11 @@ export interface SyncOptions {
 
 const optionsOf = ({ options }: Context): SyncOptions => options as unknown as SyncOptions;
 
-async function currentOf({ client }: Context, name: string): Promise<Name | null> {
-  const found = await client.getName({ name, consistency: 'linearizable' }).catch(asMissing);
-  return 'cid' in found ? found : null;
-}
-
 async function confirmEmpty(context: Context, folder: string, name: string): Promise<void> {
   const { allowEmpty, watch } = optionsOf(context);
   if (allowEmpty) return;
   const problem = `${folder} has no files, so @${name} would be empty`;
-  if (context.io.watched && process.stdin.isTTY && !watch) {
-    const lines = createInterface({ input: process.stdin, output: process.stderr });
-    const answer = await lines.question(`${clean(problem)}. Go on? [y/N] `).catch(() => '');
-    lines.close();
-    if (/^y(es)?$/i.test(answer.trim())) return;
-  }
+  if (!watch && (await isConfirmed(context.io, problem))) return;
   throw new ExitError('conflict', `${problem}; it is unchanged. --allow-empty confirms`);
 }
 
@@ -69,10 +60,17 @@ const isLost = (thrown: unknown): boolean =>
 const isIncomparable = (thrown: unknown): boolean =>
   thrown instanceof AgentError && ['bad-request', 'too-large'].includes(thrown.code);
 
+interface Settings {
+  readonly keep?: number | undefined;
+  readonly public?: true | undefined;
+  readonly domain?: string | undefined;
+}
+
 interface Target {
   readonly name: string;
   readonly old: Name | null;
   readonly bytes: number;
+  readonly settings: Settings;
 }
 
 interface Sent extends NameWritten {
@@ -81,12 +79,19 @@ interface Sent extends NameWritten {
   readonly changes: Comparison['changes'] | null;
 }
 
-async function send(context: Context, dag: LocalDag, { name, old, bytes }: Target): Promise<Sent> {
+/** Whether the leader knows of a verified copy. */
+async function isWhole({ client }: Context, cid: string): Promise<boolean> {
+  const pin = await client.getPin({ cid }).catch(asMissing);
+  return !('detail' in pin) && (pin.verified ?? 0) > 0;
+}
+
+async function send(context: Context, dag: LocalDag, target: Target): Promise<Sent> {
+  const { name, old, bytes, settings } = target;
   const { client, io } = context;
-  const { keep, public: isPublic, domain, min, max, index, full } = optionsOf(context);
-  const settings = { keep, public: isPublic, domain };
+  const { min, max, index, full } = optionsOf(context);
   const expectedVersion = old?.version ?? 0;
-  if (old?.cid === `${dag.root}` && !full) {
+  // Otherwise the agent checks each block that is left out, and says if no node has it.
+  if (old?.cid === `${dag.root}` && !full && (await isWhole(context, old.cid))) {
     const same = await client.putName({
       name,
       expectedVersion,
@@ -168,14 +173,13 @@ async function warnIfCopiesStay(context: Context, { cid, name }: Sent): Promise<
   );
 }
 
-export async function syncFolder(context: Context, listing: Listing, name: string): Promise<void> {
-  const { files, bytes } = listing.tree;
-  // It is read first, so that a sync which began earlier and ends later is told.
-  const old = await currentOf(context, name);
-  const dag = await hashFolder(context, listing);
-  if (files === 0 && old !== null && old.cid !== `${dag.root}`)
-    await confirmEmpty(context, listing.folder, name);
-  const sent = await send(context, dag, { name, old, bytes }).catch(explainFailure);
+async function report(
+  context: Context,
+  { tree }: Listing,
+  dag: LocalDag,
+  sent: Sent,
+): Promise<void> {
+  const { files, bytes } = tree;
   await warnIfCopiesStay(context, sent);
   const limitMs = waitLimitMs(context.options);
   const pin =
@@ -191,4 +195,40 @@ export async function syncFolder(context: Context, listing: Listing, name: strin
       movedText(sent)
     );
   });
+}
+
+/**
+ * Returns a function that syncs a listed folder. Its settings apply once: in a watch, what someone
+ * changes later holds, so a name stays private or removed when it is taken down.
+ */
+export function createSync(context: Context, name: string): (listing: Listing) => Promise<void> {
+  const { keep, public: isPublic, domain } = optionsOf(context);
+  let settings: Settings = { keep, public: isPublic, domain };
+  let hasExisted = false;
+  /** The last attempt. It may have been committed although it failed. */
+  let tried: { readonly cid: string; readonly after: number } | null = null;
+
+  return async (listing) => {
+    const { folder, tree } = listing;
+    // It is read first, so that a sync which began earlier and ends later is told.
+    const old = await currentOf(context, name);
+    if (old === null && hasExisted)
+      throw new ExitError('refused', `@${name} was removed, so the watch ends`);
+    hasExisted = old !== null;
+    if (old !== null && old.cid === tried?.cid && old.version !== tried.after) settings = {};
+    if (old?.public) settings = { ...settings, public: undefined };
+    const dag = await hashFolder(context, listing);
+    if (settings.public || old?.public)
+      guardTree(context, folder, tree, (path) => dag.secrets.get(path) ?? null);
+    if (tree.files === 0 && old !== null && old.cid !== `${dag.root}`)
+      await confirmEmpty(context, folder, name);
+    tried = { cid: `${dag.root}`, after: old?.version ?? 0 };
+    const target = { name, old, bytes: tree.bytes, settings };
+    const sent = await send(context, dag, target).catch(explainFailure);
+    settings = {};
+    hasExisted = true;
+    if (isPublic && !sent.public)
+      context.io.err(`bellwether: @${name} was made private meanwhile, and stays so\n`);
+    await report(context, listing, dag, sent);
+  };
 }

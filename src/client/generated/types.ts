@@ -1513,7 +1513,7 @@ export interface Operations {
     };
     answer: NameWritten;
   };
-  /** Removes a name, and the pins that nothing else wants */
+  /** Removes a name, its IPNS key, and the pins that nothing else wants */
   deleteName: {
     input: {
       name: string;
@@ -3294,6 +3294,8 @@ export interface FilePage {
     name: string;
     bytes: number | null;
     createdAt: string;
+    /** Whether it is a public pin, or a public name's current version */
+    public: boolean;
   }[];
   /** Goes into `after`; null at the end */
   next: string | null;
@@ -3353,6 +3355,8 @@ export interface Pin {
   expiresAt: string | null;
   createdAt: string;
   version: number;
+  /** Whether it is a public pin, or a public name's current version */
+  public: boolean;
   allocations: string[];
   /** null while no leader knows */
   verified: number | null;
@@ -3411,6 +3415,8 @@ export interface FreshPin {
   expiresAt: string | null;
   createdAt: string;
   version: number;
+  /** Whether it is a public pin, or a public name's current version */
+  public: boolean;
   allocations: string[];
   /** null while no leader knows */
   verified: number | null;
@@ -3459,8 +3465,12 @@ export interface Name {
   version: number;
   /** Its IPNS name, once it has been public or was given a key */
   ipns: string | null;
+  /** A restore left the key out, so no new records are signed */
+  ipnsKeyMissing: boolean;
   /** Whether the public gateway serves its current version */
   public: boolean;
+  /** Whether its CID is public: by any name, or as a pin */
+  cidPublic: boolean;
   /** A host name of its own at the public gateway */
   domain: string | null;
   /** At this node's public gateway, if it has one and this is public */
@@ -3480,8 +3490,12 @@ export interface FreshName {
   version: number;
   /** Its IPNS name, once it has been public or was given a key */
   ipns: string | null;
+  /** A restore left the key out, so no new records are signed */
+  ipnsKeyMissing: boolean;
   /** Whether the public gateway serves its current version */
   public: boolean;
+  /** Whether its CID is public: by any name, or as a pin */
+  cidPublic: boolean;
   /** A host name of its own at the public gateway */
   domain: string | null;
   /** At this node's public gateway, if it has one and this is public */
@@ -3505,8 +3519,12 @@ export interface NameWritten {
   version: number;
   /** Its IPNS name, once it has been public or was given a key */
   ipns: string | null;
+  /** A restore left the key out, so no new records are signed */
+  ipnsKeyMissing: boolean;
   /** Whether the public gateway serves its current version */
   public: boolean;
+  /** Whether its CID is public: by any name, or as a pin */
+  cidPublic: boolean;
   /** A host name of its own at the public gateway */
   domain: string | null;
   /** At this node's public gateway, if it has one and this is public */
@@ -3520,6 +3538,12 @@ export interface NameRemoved {
   name: string;
   index: number;
   unpinned: string[];
+  /** Its last version */
+  cid: string;
+  /** Whether its CID is public: by any name, or as a pin */
+  cidPublic: boolean;
+  /** The IPNS name whose secret key was deleted with it */
+  ipns: string | null;
 }
 export interface NameHistory {
   name: string;
@@ -3530,6 +3554,8 @@ export interface NameHistory {
     createdAt: string;
     /** name: it goes when no name or pinning request needs it; user: it stays */
     pin: 'name' | 'user' | 'missing';
+    /** Whether its CID is public: by any name, or as a pin */
+    public: boolean;
   }[];
   /** The last log entry that this node has applied */
   appliedIndex: number;

@@ -34,9 +34,18 @@ export const ContentListing = z.object({
   ),
 });
 
+const isPublic = flag.describe("Whether it is a public pin, or a public name's current version");
+
 export const FilePage = z.object({
   pins: z.array(
-    z.object({ cid: text, given: text, name: text, bytes: int.nullable(), createdAt: time }),
+    z.object({
+      cid: text,
+      given: text,
+      name: text,
+      bytes: int.nullable(),
+      createdAt: time,
+      public: isPublic,
+    }),
   ),
   next,
   total: int.describe('The pins that match, on all pages'),
@@ -81,6 +90,7 @@ export const Pin = z.object({
   expiresAt: time.nullable(),
   createdAt: time,
   version: int,
+  public: isPublic,
   allocations: texts,
   verified: int.nullable().describe('null while no leader knows'),
   checking: int.nullable(),

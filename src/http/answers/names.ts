@@ -8,12 +8,16 @@ const url = text
 
 const follows = text.nullable().describe('The IPNS or DNSLink name that moves it');
 
+const cidPublic = flag.describe('Whether its CID is public: by any name, or as a pin');
+
 const fields = {
   name: text,
   cid: text,
   version: int.describe('The log index of the move to this CID'),
   ipns: text.nullable().describe('Its IPNS name, once it has been public or was given a key'),
+  ipnsKeyMissing: flag.describe('A restore left the key out, so no new records are signed'),
   public: flag.describe('Whether the public gateway serves its current version'),
+  cidPublic,
   domain: text.nullable().describe('A host name of its own at the public gateway'),
   url,
   keep: int.describe('The number of versions that stay pinned'),
@@ -42,6 +46,7 @@ export const NameHistory = z.object({
       pin: z
         .enum(['name', 'user', 'missing'])
         .describe('name: it goes when no name or pinning request needs it; user: it stays'),
+      public: cidPublic,
     }),
   ),
   ...freshness,
@@ -53,7 +58,14 @@ export const NameDiff = z.object({
   changes: z.array(z.object({ path: text, change: z.enum(['added', 'changed', 'removed']) })),
   truncated: flag,
 });
-export const NameRemoved = z.object({ name: text, index: int, unpinned: texts });
+export const NameRemoved = z.object({
+  name: text,
+  index: int,
+  unpinned: texts,
+  cid: text.describe('Its last version'),
+  cidPublic,
+  ipns: text.nullable().describe('The IPNS name whose secret key was deleted with it'),
+});
 export const PublicWritten = z.object({ cid: text, public: flag, url });
 export const PublicList = z.object({
   names: z.array(z.object({ name: text, cid: text, domain: text.nullable(), url })),

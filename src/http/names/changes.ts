@@ -29,6 +29,7 @@ import { holdsOf } from '../held-pins.ts';
 import { pinNow } from '../pin-listing.ts';
 import { supersedes } from '../pinning/status.ts';
 import { ProblemError } from '../problem.ts';
+import { checkAddresses } from './addresses.ts';
 import { beforeWrite, localRead, noName, resolveToCid } from './resolve.ts';
 
 export const keepMax = 50;
@@ -41,6 +42,8 @@ export interface Change {
   /** With null, whatever is there; with 0, the name must not exist. */
   readonly expectedVersion: LogIndex | null;
   readonly timeoutMs: Ms;
+  /** That of this node's public gateway. A change of `public` or `domain` is checked against it. */
+  readonly gatewayDomain?: string | null;
   /** Takes the place of the agent's own proposal. */
   readonly propose?: ProposeBatch;
 }
@@ -163,11 +166,9 @@ async function settingsOf(agent: Agent, move: Move, old: NameRecord | null): Pro
   // Its owner could link to any block of this cluster, and so make that public.
   if (settings.public && follow !== null)
     throw new AgentError('conflict', `name ${move.name} cannot both be public and follow another`);
-  const { domain } = settings;
-  if (domain === null || domain === before.domain) return settings;
-  const { value: owner } = await agent.query('names.find', { id: domain }, localRead);
-  if (owner === null) return settings;
-  throw new AgentError('conflict', `${domain} is the domain of the name ${owner.name}`);
+  const { name, gatewayDomain = null } = move;
+  await checkAddresses(agent, { name, before, after: settings, gatewayDomain });
+  return settings;
 }
 
 export function moveName(agent: Agent, move: Move): Promise<Moved> {
@@ -261,17 +262,24 @@ export async function trimCommands(
   ];
 }
 
-export function removeName(
-  agent: Agent,
-  change: Change,
-  isConfirmed: boolean,
-): Promise<{ name: string; index: LogIndex; unpinned: CidText[] }> {
+export interface Removed {
+  readonly name: string;
+  readonly index: LogIndex;
+  readonly unpinned: CidText[];
+  /** Its last version. */
+  readonly cid: CidText;
+  /** The IPNS name whose key went with it, or null. */
+  readonly ipns: string | null;
+}
+
+export function removeName(agent: Agent, change: Change, isConfirmed: boolean): Promise<Removed> {
   const { name } = change;
   return commit(agent, change, async (old) => {
     checkVersion(change, old);
     if (old === null) throw noName(name);
     const commands = await trimCommands(agent, old, { kept: 0, isConfirmed });
     const unpinned = commands.flatMap((one) => (one.type === 'pin.rm' ? [one.cid] : []));
-    return { commands, result: (index) => ({ name, index, unpinned }) };
+    const last = { cid: old.versions[0].cid, ipns: old.settings.ipns?.id ?? null };
+    return { commands, result: (index) => ({ name, index, unpinned, ...last }) };
   });
 }

@@ -13,15 +13,12 @@ import { type Change, commit } from './changes.ts';
 import { isDue, lifetimeMs, ttlMs } from './ipns-schedule.ts';
 import { beforeWrite, existingName, localRead, noName } from './resolve.ts';
 
-async function secretOf(agent: Agent, name: string, { sealedKey }: Ipns): Promise<Uint8Array> {
-  const secret = await agent.identity().vault.open(sealedKey);
-  if (secret !== null) return secret;
-  throw new AgentError(
+const missingKey = (name: string): AgentError =>
+  new AgentError(
     'not-found',
     `the key of name ${name} was encrypted for the cluster that this one was restored from; ` +
       `give it back with 'bellwether name import ${name} FILE'`,
   );
-}
 
 /**
  * The sequence is the time, unless that would not raise it. A restored cluster does not know the
@@ -42,18 +39,26 @@ async function signed(old: NameRecord, { id, secret }: NameKey, sealedKey: strin
 const withIpns = (old: NameRecord, ipns: Ipns) =>
   writeName(old.name, old, { versions: old.versions, settings: { ...old.settings, ipns } });
 
-/** Signs the name's record if one is due. */
-export function renewRecord(agent: Agent, change: Change): Promise<void> {
-  return commit(agent, change, async (old) => {
-    const result = (): void => undefined;
-    if (old === null || !isDue(old, Date.now())) return { commands: [], result };
+/** Signs the name's record if one is due. If its key is missing, notes that and throws. */
+export async function renewRecord(agent: Agent, change: Change): Promise<void> {
+  const isKeyMissing = await commit(agent, change, async (old) => {
+    if (old === null || !isDue(old, Date.now())) return { commands: [], result: () => false };
+    const { vault } = agent.identity();
+    const renewal = async (key: NameKey, sealedKey: string) => ({
+      commands: withIpns(old, await signed(old, key, sealedKey)),
+      result: () => false,
+    });
     const { ipns } = old.settings;
-    const key = ipns
-      ? { id: ipns.id, secret: await secretOf(agent, old.name, ipns) }
-      : await generateNameKey();
-    const sealedKey = ipns?.sealedKey ?? (await agent.identity().vault.seal(key.secret));
-    return { commands: withIpns(old, await signed(old, key, sealedKey)), result };
+    if (ipns === null) {
+      const key = await generateNameKey();
+      return renewal(key, await vault.seal(key.secret));
+    }
+    const secret = await vault.open(ipns.sealedKey);
+    if (secret !== null) return renewal({ id: ipns.id, secret }, ipns.sealedKey);
+    const commands = ipns.isKeyMissing ? [] : withIpns(old, { ...ipns, isKeyMissing: true });
+    return { commands, result: () => true };
   });
+  if (isKeyMissing) throw missingKey(change.name);
 }
 
 /** Resolves with the IPNS name. */
@@ -82,6 +87,9 @@ export async function importKey(
 
 export async function exportKey(agent: Agent, name: string, timeoutMs: Ms): Promise<NameKey> {
   const { ipns } = (await existingName(agent, name, beforeWrite(timeoutMs))).settings;
-  if (ipns !== null) return { id: ipns.id, secret: await secretOf(agent, name, ipns) };
-  throw new AgentError('not-found', `name ${name} has no key; it gets one when it is public`);
+  if (ipns === null)
+    throw new AgentError('not-found', `name ${name} has no key; it gets one when it is public`);
+  const secret = await agent.identity().vault.open(ipns.sealedKey);
+  if (secret === null) throw missingKey(name);
+  return { id: ipns.id, secret };
 }

@@ -22,6 +22,7 @@ import {
 } from '../fields.ts';
 import { carType } from '../media-type.ts';
 import { type PublicAddress, publicUrlOf } from '../public/address.ts';
+import { isPublicRoot, publicAmong, withPublicMarks } from '../public/marks.ts';
 import { readersOf } from '../readers.ts';
 import { reading, whole } from '../request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../route.ts';
@@ -59,27 +60,34 @@ function pinStateOf(holds: Holds | undefined): 'name' | 'user' | 'missing' {
 }
 
 export function createNameRoutes(agent: Agent, address: PublicAddress | null): Route[] {
+  const gatewayDomain = address?.domain ?? null;
+
   function shownSettings(name: string, cid: string, settings: NameSettings) {
     const { ipns, public: isPublic, domain, keep } = settings;
     const url = isPublic ? publicUrlOf(address, { name, cid, domain }) : null;
-    return { ipns: ipns?.id ?? null, public: isPublic, domain, url, keep };
+    const key = { ipns: ipns?.id ?? null, ipnsKeyMissing: ipns?.isKeyMissing === true };
+    return { ...key, public: isPublic, domain, url, keep };
   }
 
-  function shown({ name, versions: [current], settings }: NameRecord): Sent<'Name'> {
-    const { cid, version, atMs } = current;
+  function shown(record: NameRecord, cidPublic: boolean): Sent<'Name'> {
+    const { name, versions, settings } = record;
+    const { cid, version, atMs } = versions[0];
     return {
       name,
       cid,
       version,
       ...shownSettings(name, cid, settings),
+      cidPublic,
       updatedAt: timeText(atMs),
       follows: settings.follow?.source ?? null,
       followError: settings.follow?.error ?? null,
     };
   }
 
-  function written(name: string, { cid, version, settings, moved }: Moved): Sent<'NameWritten'> {
-    return { name, cid, version, ...shownSettings(name, cid, settings), moved };
+  async function written(name: string, done: Moved): Promise<Sent<'NameWritten'>> {
+    const { cid, version, settings, moved } = done;
+    const cidPublic = settings.public || (await isPublicRoot(agent, cid));
+    return { name, cid, version, ...shownSettings(name, cid, settings), cidPublic, moved };
   }
 
   async function read(name: string, how: Reading, { reply }: Exchange) {
@@ -106,6 +114,7 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
     const identity = JSON.stringify([key, request.method, request.body ?? {}, expected]);
     const done = await moveName(agent, {
       ...wanted,
+      gatewayDomain,
       expectedVersion: expected,
       timeoutMs: query.timeoutMs,
       request: key === null ? null : hash('sha256', identity, 'base64url').slice(0, 22),
@@ -129,7 +138,10 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       handle: async ({ query }, { reply }) => {
         const page = { after: query.after ?? null, limit: query.limit };
         const { value, ...fresh } = await agent.query('names.list', page, query);
-        return withFreshness(reply, fresh, { names: value.names.map(shown), next: value.next });
+        const current = value.names.map(({ versions }) => versions[0]);
+        const isPublic = await publicAmong(agent, current);
+        const names = value.names.map((one) => shown(one, isPublic(one.versions[0].cid)));
+        return withFreshness(reply, fresh, { names, next: value.next });
       },
     }),
     route({
@@ -144,7 +156,8 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       handle: async ({ params, query }, exchange) => {
         const { record, fresh } = await read(params.name, query, exchange);
         exchange.reply.header('etag', `"${record.versions[0].version}"`);
-        return withFreshness(exchange.reply, fresh, shown(record));
+        const cidPublic = await isPublicRoot(agent, record.versions[0].cid);
+        return withFreshness(exchange.reply, fresh, shown(record, cidPublic));
       },
     }),
     route({
@@ -160,12 +173,13 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
         const { record, fresh } = await read(name, query, exchange);
         const cids = record.versions.map(({ cid }) => cid);
         const { value: holds } = await agent.query('holds.get', { cids }, localRead);
-        const versions = record.versions.map(({ cid, version, atMs }, at) => ({
+        const kept = record.versions.map(({ cid, version, atMs }, at) => ({
           version,
           cid,
           createdAt: timeText(atMs),
           pin: pinStateOf(holds[at]),
         }));
+        const versions = await withPublicMarks(agent, kept);
         return withFreshness(exchange.reply, fresh, { name, keep: record.settings.keep, versions });
       },
     }),
@@ -249,7 +263,8 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
         const source = request.body;
         if (!(source instanceof Readable))
           throw new AgentError('bad-request', `the body is missing: send ${carType}`);
-        const change = { name, timeoutMs, expectedVersion: expectedVersionOf(request, given) };
+        const expected = expectedVersionOf(request, given);
+        const change = { name, timeoutMs, gatewayDomain, expectedVersion: expected };
         const upload = { min, max, index, bytes, settings };
         const done = await reading(source, (body) =>
           addVersion(agent, change, upload, whole(body)),
@@ -276,7 +291,7 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       operationId: 'deleteName',
       method: 'DELETE',
       url: '/v1/names/{name}',
-      summary: 'Removes a name, and the pins that nothing else wants',
+      summary: 'Removes a name, its IPNS key, and the pins that nothing else wants',
       access: 'write',
       params,
       query: writeQuery.extend({ confirmMany: z.stringbool().default(false) }),
@@ -291,7 +306,7 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
         const change = { name, expectedVersion: expected, timeoutMs: query.timeoutMs };
         const removed = await removeName(agent, change, query.confirmMany);
         await applyHere(name, query.timeoutMs);
-        return removed;
+        return { ...removed, cidPublic: await isPublicRoot(agent, removed.cid) };
       },
     }),
   ];

@@ -15,6 +15,19 @@ interface Published {
 
 export const labelCharactersMax = 63;
 
+export interface Subdomain {
+  readonly space: 'ipfs' | 'ipns' | 'name';
+  readonly id: string;
+}
+
+/** What a host stands for as a subdomain of the gateway's domain, or null. */
+export function subdomainOf(host: string, domain: string | null): Subdomain | null {
+  if (domain === null || !host.endsWith(`.${domain}`)) return null;
+  const labels = host.slice(0, -domain.length - 1);
+  const [, id, space = 'name'] = /^([^.]+)(?:\.(ipfs|ipns))?$/.exec(labels) ?? [];
+  return id === undefined ? null : { space: space as Subdomain['space'], id };
+}
+
 /** null if this node has no public gateway. */
 export function publicUrlOf(address: PublicAddress | null, what: Published): string | null {
   if (address === null) return null;

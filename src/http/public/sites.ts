@@ -15,7 +15,7 @@ import { type Mount, partsOf } from '../gateway/response.ts';
 import { localRead } from '../names/resolve.ts';
 import type { Exchange } from '../route.ts';
 import { validatorOf, wrongField } from '../validation.ts';
-import { labelCharactersMax } from './address.ts';
+import { labelCharactersMax, subdomainOf } from './address.ts';
 import { createCatalogCache } from './catalog-cache.ts';
 import { createRecords, type SendRecord } from './ipns-records.ts';
 
@@ -74,13 +74,12 @@ export function createSites(
     const { path } = partsOf(exchange);
     const host = hostOf(exchange);
     const own = { path, hasOwnOrigin: true };
-    if (host !== domain && host.includes('.') && (await nameOf(host)) !== null)
+    const sub = subdomainOf(host, domain);
+    // A name's own domain never takes over the address of other public content.
+    const isTaken = sub !== null && (sub.space !== 'name' || (await nameOf(sub.id)) !== null);
+    if (!isTaken && host !== domain && host.includes('.') && (await nameOf(host)) !== null)
       return { space: 'ipns', id: host, ...own };
-    if (domain !== null && host.endsWith(`.${domain}`)) {
-      const labels = host.slice(0, -domain.length - 1);
-      const [, id = '', space = 'ipns'] = /^([^.]+)(?:\.(ipfs|ipns))?$/.exec(labels) ?? [];
-      if (id !== '') return { space: space as Place['space'], id, ...own };
-    }
+    if (sub !== null) return { space: sub.space === 'ipfs' ? 'ipfs' : 'ipns', id: sub.id, ...own };
     const [, space, id = '', below = ''] = /^\/(ipfs|ipns)\/([^/]*)(.*)$/s.exec(path) ?? [];
     if (space === undefined) return null;
     return {

@@ -4,6 +4,7 @@ import type { Agent } from '../../agent/api.ts';
 import { cursorSchema, fileOrders, offsetMax } from '../../catalog/query-files.ts';
 import { cidField, limit, timeoutMsDefault, wholeNumber, withFreshness } from '../fields.ts';
 import type { DescribeEntry } from '../file-entry.ts';
+import { withPublicMarks } from '../public/marks.ts';
 import { type Route, route } from '../route.ts';
 
 const name = z.string().max(512).optional();
@@ -44,7 +45,7 @@ export function createFileRoutes(agent: Agent): Route[] {
           ...pin,
           createdAt: new Date(createdAtMs).toISOString(),
         }));
-        return withFreshness(reply, fresh, { ...value, pins });
+        return withFreshness(reply, fresh, { ...value, pins: await withPublicMarks(agent, pins) });
       },
     }),
     route({

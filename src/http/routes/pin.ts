@@ -37,6 +37,7 @@ import { listPins, pinFilter, pinNow } from '../pin-listing.ts';
 import { resolvePinPath } from '../pin-path.ts';
 import { placementOf } from '../pin-placement.ts';
 import { ProblemError } from '../problem.ts';
+import { isPublicRoot, withPublicMarks } from '../public/marks.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 import { wrongField } from '../validation.ts';
 import { checkIndexing } from './indexing.ts';
@@ -188,8 +189,8 @@ export function createPinRoutes(agent: Agent): Route[] {
       handle: async ({ query }, { reply }) => {
         // Read first, so that the response is at least as new as it claims.
         const fresh = agent.freshness();
-        const page = await listPins(agent, query);
-        return withFreshness(reply, fresh, page);
+        const { pins, next } = await listPins(agent, query);
+        return withFreshness(reply, fresh, { pins: await withPublicMarks(agent, pins), next });
       },
     }),
     route({
@@ -211,7 +212,7 @@ export function createPinRoutes(agent: Agent): Route[] {
         if (pin === null)
           throw new ProblemError('not-found', `no pin ${cid}`, withFreshness(reply, fresh, {}));
         reply.header('etag', `"${pin.version}"`);
-        return withFreshness(reply, fresh, pin);
+        return withFreshness(reply, fresh, { ...pin, public: await isPublicRoot(agent, cid) });
       },
     }),
     route({

@@ -206,6 +206,7 @@ test('no page reads a whole table', () => {
     'holds.get': [{ cids: [cidOf(1)] }],
     'names.find': [{ id: 'example.org' }],
     'public.has': [{ cid: cidOf(1) }],
+    'public.among': [{ cids: [cidOf(1)] }],
     'names.get': [{ name: 'site' }],
     'ballots.get': [{ term: 1 }],
     'tokens.refusal': [{ id: 'a', hash: 'b', peer: 'p', atMs: 1 }],
@@ -221,6 +222,7 @@ test('no page reads a whole table', () => {
     'placements.outlook': [{ down: [], running: [], holders: [], takers: [] }],
     'placements.unsettled': [{ holders: [] }],
     'placements.atRisk': [{ peer: 'p', others: [], vouching: [], except: [] }],
+    'placements.absent': [{ members: [] }],
     'placements.bound': [{ peer: 'p', others: [] }],
     'placements.movable': [{ levels: [], bytesMin: 0 }],
   };

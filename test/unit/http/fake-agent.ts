@@ -276,6 +276,8 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
           }),
         );
       if (name === 'names.get') return answer(null);
+      if (name === 'public.has') return answer(false);
+      if (name === 'public.among') return answer([]);
       if (name === 'names.withSurplus' || name === 'names.withIpns') return answer([]);
       if (name === 'stats') return answer({ counts: { pins: pins.size } });
       const start = `${wanted.index}/${wanted.prefix ?? ''}`;

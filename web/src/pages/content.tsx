@@ -5,6 +5,7 @@ import { get, urlOf } from '../api.ts';
 import { count, shortCid, size } from '../format.ts';
 import { usePolled } from '../live.ts';
 import { Card, Loaded, Table } from '../parts/layout.tsx';
+import { PublicMark } from '../parts/publishing.tsx';
 import { Upload } from '../parts/upload.tsx';
 import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
 import { namesDown, type PageProps, whyNoChanges } from './page.ts';
@@ -16,7 +17,7 @@ const requestsMax = 5;
 const states = ['pinned', 'under-replicated', 'queued', 'fetching', 'failed', 'unavailable'];
 
 interface PinPage {
-  readonly pins: readonly ShownPin[];
+  readonly pins: readonly (ShownPin & { readonly public: boolean })[];
   readonly next: string | null;
 }
 
@@ -94,7 +95,10 @@ function Pins({ status, params }: PageProps): VNode {
               }
               columns={{
                 Name: (pin) => (
-                  <a href={linkTo('content', { cid: pin.cid })}>{pin.name || '(no name)'}</a>
+                  <>
+                    <a href={linkTo('content', { cid: pin.cid })}>{pin.name || '(no name)'}</a>
+                    <PublicMark of={pin} />
+                  </>
                 ),
                 CID: ({ given }) => <code title={given}>{shortCid(given)}</code>,
                 Size: ({ bytes }) => size(bytes),

@@ -8,6 +8,7 @@ import { send, urlOf } from '../api.ts';
 import { moment, plural, shortCid, size } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Card, Loaded, Table } from '../parts/layout.tsx';
+import { PublicMark } from '../parts/publishing.tsx';
 import { Upload } from '../parts/upload.tsx';
 import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
 import { FileView, Orders } from './file-view.tsx';
@@ -107,6 +108,7 @@ function Pins({ params, blocked }: { params: Params; blocked: string | null }): 
       <a class="file-name" href={linkTo('files', { cid: pin.cid })}>
         {pin.name || '(no name)'}
       </a>
+      <PublicMark of={pin} />
     </span>
   );
   return (

@@ -6,6 +6,7 @@ import type {
   NameDiff,
   NameHistory,
   NamePage,
+  NameRemoved,
   NameWritten,
 } from '../../../src/client/generated/types.ts';
 import { act } from '../actions.tsx';
@@ -13,7 +14,7 @@ import { send, urlOf } from '../api.ts';
 import { moment, plural, shortCid } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Badge, Blocked, Card, Empty, Facts, Loaded, Table } from '../parts/layout.tsx';
-import { PublicLink, PublishButton } from '../parts/publishing.tsx';
+import { PublicLink, PublicMark, PublishButton } from '../parts/publishing.tsx';
 import { goTo, linkTo, type Params } from '../route.ts';
 
 /** A cluster has no more. */
@@ -111,15 +112,24 @@ const remove = (name: Name): Promise<void> =>
     {
       title: `Remove @${name.name}?`,
       body: (
-        <p>Versions that nothing else pins are deleted on every node. This cannot be undone.</p>
+        <>
+          <p>Versions that nothing else pins are deleted on every node. This cannot be undone.</p>
+          {name.ipns !== null && !name.ipnsKeyMissing && (
+            <p>
+              The secret key of its IPNS name is deleted too. To keep that, first run{' '}
+              <code>bellwether name export {name.name} FILE</code>.
+            </p>
+          )}
+        </>
       ),
       confirm: 'Remove',
       harmful: true,
     },
     async () => {
-      await send('DELETE', urlAt(name));
+      const { cidPublic } = await send<NameRemoved>('DELETE', urlAt(name));
       goTo('files');
-      return `@${name.name} is removed.`;
+      const stays = cidPublic ? ' Its content stays public as a pin or by another name.' : '';
+      return `@${name.name} is removed.${stays}`;
     },
   );
 
@@ -179,11 +189,14 @@ function Versions({ name, blocked }: Changing & { name: Name }): VNode {
             columns={{
               Version: ({ version }) => version,
               Made: ({ createdAt }) => moment(createdAt),
-              Content: ({ cid, pin }) =>
+              Content: ({ cid, pin, ...version }) =>
                 pin === 'missing' ? (
                   <Badge tone="warn">not pinned</Badge>
                 ) : (
-                  <a href={linkTo('files', { cid, name: name.name })}>{shortCid(cid)}</a>
+                  <>
+                    <a href={linkTo('files', { cid, name: name.name })}>{shortCid(cid)}</a>
+                    <PublicMark of={version} />
+                  </>
                 ),
               Changes: ({ version }) =>
                 version === versions.at(-1)?.version ? (
@@ -226,6 +239,12 @@ export function NameDetail({ params, blocked }: Changing & { params: Params }): 
         <>
           <Card title={`@${name.name}`} aside={buttons(name)}>
             <Blocked reason={blocked} />
+            {name.ipnsKeyMissing && (
+              <p class="notice warn">
+                Its IPNS name is not updated, because a restore left the key out.{' '}
+                <code>bellwether name import</code> gives it back.
+              </p>
+            )}
             {name.followError !== null && <p class="notice warn">{name.followError}</p>}
             <p>
               <span class="muted">Public link: </span>

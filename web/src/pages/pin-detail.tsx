@@ -11,6 +11,7 @@ import { moment, size, unknown } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Download } from '../parts/download.tsx';
 import { Badge, Blocked, Card, Facts, Loaded, Meter, Table } from '../parts/layout.tsx';
+import { PublicMark } from '../parts/publishing.tsx';
 import { goTo, linkTo } from '../route.ts';
 import { namesDown, whyNoChanges } from './page.ts';
 
@@ -115,7 +116,10 @@ export function PinDetail({ cid, status }: { cid: string; status: StatusPage }):
   const blocked = whyNoChanges(status);
   const down = namesDown(status);
   const [isRemoving, setRemoving] = useState(false);
-  const live = useLive<ShownPin>(urlOf(['v1', 'pins', cid]), isRemoving ? 60_000 : 1000);
+  const live = useLive<ShownPin & { readonly public: boolean }>(
+    urlOf(['v1', 'pins', cid]),
+    isRemoving ? 60_000 : 1000,
+  );
   const remove = async (pin: ShownPin): Promise<void> => {
     const body = <p>Every node deletes its copy of “{pin.name || cid}”. This cannot be undone.</p>;
     setRemoving(true);
@@ -151,6 +155,7 @@ export function PinDetail({ cid, status }: { cid: string; status: StatusPage }):
             {pin.why && <p class="notice warn">{pin.why}</p>}
             <p>
               <code>{pin.given}</code>
+              <PublicMark of={pin} />
             </p>
             <Facts
               of={{

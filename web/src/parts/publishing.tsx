@@ -7,9 +7,21 @@ interface Published {
   readonly public: boolean;
   /** null if this node has no public gateway. */
   readonly url: string | null;
+  /** Of a name: whether its content is public as a pin, or by any name. */
+  readonly cidPublic?: boolean;
 }
 
+/** Follows the name of a pin in a list. */
+export const PublicMark = ({ of }: { of: Pick<Published, 'public'> }): VNode | null =>
+  of.public ? (
+    <>
+      {' '}
+      <Badge tone="warn">public</Badge>
+    </>
+  ) : null;
+
 export function PublicLink({ of }: { of: Published }): VNode {
+  if (!of.public && of.cidPublic) return <Badge tone="warn">public by its CID</Badge>;
   if (!of.public) return <span class="muted">private</span>;
   if (of.url === null)
     return (
@@ -29,7 +41,7 @@ interface ButtonProps {
   readonly title: string;
   readonly isPublic: boolean;
   readonly blocked: string | null;
-  set(isPublic: boolean): Promise<{ readonly public: boolean }>;
+  set(isPublic: boolean): Promise<Omit<Published, 'url'>>;
 }
 
 export function PublishButton({ title, isPublic, blocked, set }: ButtonProps): VNode {
@@ -41,7 +53,10 @@ export function PublishButton({ title, isPublic, blocked, set }: ButtonProps): V
   };
   const toggle = (): Promise<void> =>
     act(isPublic ? null : question, async () => {
-      if (!(await set(!isPublic)).public) return `${title} is private.`;
+      const now = await set(!isPublic);
+      if (!now.public && now.cidPublic)
+        return `${title} is private, but its content stays public as a pin or by another name.`;
+      if (!now.public) return `${title} is private.`;
       return isPublic
         ? `${title} stays public, because a public name points to it.`
         : `${title} is public.`;

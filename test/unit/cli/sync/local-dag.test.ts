@@ -38,6 +38,14 @@ test('a file is read again only if it may have changed', async () => {
   expect((await hash()).filesRead).toBe(2);
 });
 
+test('the cache remembers which files hold a secret', async () => {
+  const { write, hash } = setUp();
+  write('site/b.txt', '/key/swarm/psk/1.0.0/');
+  await hash();
+  const { filesRead, secrets } = await hash();
+  expect([filesRead, [...secrets.keys()]]).toEqual([0, ['b.txt']]);
+});
+
 test('a file that changes between hashing and sending fails the upload', async () => {
   const { write, hash } = setUp();
   const dag = await hash();

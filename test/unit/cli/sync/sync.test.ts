@@ -153,3 +153,21 @@ test('an agent that ends during a sync, or before it, is reported with what to d
   expect(await cli('sync', folder, 'site')).toMatchObject(advice);
   expect(await cli('name', 'ls')).toMatchObject(advice);
 });
+
+test('a key in a file that was synced privately stops the sync that would publish it', async () => {
+  const { folder, write, cli, sync } = await setUp();
+  write('site/notes.txt', `/key/swarm/psk/1.0.0/\n/base16/\n${'0'.repeat(64)}`);
+  await sync();
+  const stopped = { code: 4, err: expect.stringContaining('notes.txt: the key of a private') };
+  expect(await cli('sync', folder, 'site', '--public')).toMatchObject(stopped);
+  expect(await sync('--public', '--allow-secret', 'notes.txt')).toMatchObject({ public: true });
+});
+
+test('a takedown during a sync holds', async () => {
+  const { write, call, sync, meanwhile } = await setUp();
+  write('site/a.txt');
+  const { cid } = await sync('--public');
+  write('site/b.txt');
+  meanwhile.push(() => call('PUT', '/v1/names/site', { cid, public: false }));
+  expect(await sync('--public')).toMatchObject({ moved: true, public: false });
+});

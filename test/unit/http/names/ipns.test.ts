@@ -103,8 +103,10 @@ test('after a restore the record is served on, and the exported key signs above 
   await rounds().sign();
   expect(await idOf('young')).toMatch(/^k51/);
   expect((await call('GET', '/v1/names/site/key')).body.detail).toContain('name import site');
+  expect((await call('GET', '/v1/names/site')).body.ipnsKeyMissing).toBe(true);
   passMs(60_000);
   expect((await call('PUT', '/v1/names/site/key', { secret })).status).toBe(200);
+  expect((await call('GET', '/v1/names/site')).body.ipnsKeyMissing).toBe(false);
   expect(await served()).toMatchObject({ value: `/ipfs/${b}`, sequence: BigInt(Date.now()) });
 });
 

@@ -1,0 +1,136 @@
+/** Stops a command before it makes something public that the user may not mean to publish. */
+import { closeSync, constants, openSync, readSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
+import { json } from 'node:stream/consumers';
+import type { Command } from 'commander';
+import { listOf } from '../base/words.ts';
+import { ClientError, type ContentListing } from '../client/index.ts';
+import { isNameReference } from '../http/names/reference.ts';
+import { asMissing } from './client/failure.ts';
+import type { Context } from './command.ts';
+import { isList, spellingsOf } from './exclude.ts';
+import { ExitError } from './exit-code.ts';
+import type { Tree } from './local-tree.ts';
+import { repeated } from './option-values.ts';
+import { cidPlaceOf } from './pin-name.ts';
+import { type Examined, headBytes, secretIn, suspectsAmong } from './secrets.ts';
+import { unreadable } from './stable-file.ts';
+import { clean } from './table.ts';
+
+const suspectsShownMax = 20;
+
+export const withSecretOption = (command: Command): Command =>
+  command.option(
+    '--allow-secret <glob>',
+    'confirm that what matches may be public, although it looks like a secret; repeat for each',
+    repeated,
+  );
+
+const allowedIn = ({ options }: Context): readonly string[] =>
+  (options.allowSecret as string[] | undefined) ?? [];
+
+/** A stop at files that look secret. */
+export class SecretsError extends ExitError {}
+
+function refuseSecrets(entries: Examined[], allowed: readonly string[], remedy: string): void {
+  const suspects = suspectsAmong(entries, allowed);
+  if (suspects.length === 0) return;
+  const lines = suspects
+    .slice(0, suspectsShownMax)
+    .map(({ path, why }) => `  ${clean(path)}: ${why}\n`);
+  const more = suspects.length - lines.length;
+  throw new SecretsError(
+    'conflict',
+    `nothing was made public, because this looks secret:\n${lines.join('')}` +
+      `${more > 0 ? `  and ${more} more\n` : ''}${remedy}, or confirm with --allow-secret GLOB`,
+  );
+}
+
+/** It blocks, because a trip to the thread pool takes longer than the calls. */
+function secretInFile(path: string): string | null {
+  let file: number | null = null;
+  try {
+    file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+    const head = Buffer.allocUnsafe(headBytes);
+    return secretIn(head.subarray(0, readSync(file, head)));
+  } catch (cause) {
+    throw unreadable(path, cause);
+  } finally {
+    if (file !== null) closeSync(file);
+  }
+}
+
+/** `secretAt` stands in for reading the beginning of each file, by its path in the tree. */
+export function guardTree(
+  context: Context,
+  top: string,
+  tree: Tree,
+  secretAt = (path: string): string | null => secretInFile(join(top, path)),
+): void {
+  const list = tree.unmatched.find(isList);
+  if (list !== undefined)
+    throw new ExitError('usage', `--exclude takes one glob, not the list '${list}'; repeat it`);
+  const name = basename(resolve(top));
+  const entries: Examined[] = tree.items.map(({ path, type }) => ({
+    path: path || name,
+    type,
+    secret: type === 'file' ? secretAt(path) : null,
+  }));
+  if (tree.isFolder) entries.push({ path: name, type: 'directory' });
+  const allowed = allowedIn(context).flatMap((glob) => spellingsOf(glob, top));
+  refuseSecrets(
+    entries,
+    allowed,
+    tree.isFolder ? 'Leave it out with --exclude GLOB' : 'Leave --public out',
+  );
+}
+
+/** For a stream that has been stored as a private pin. `secret` is from `secretIn`. */
+export function guardStream(
+  context: Context,
+  cid: string,
+  path: string,
+  secret: string | null,
+): void {
+  const remedy = `It is stored as the private pin ${cid}. Leave it so`;
+  refuseSecrets([{ path, type: 'file', secret }], allowedIn(context), remedy);
+}
+
+/** The codes for content that has not arrived, or is no tree of files. */
+const unlistable = ['not-found', 'unavailable', 'timeout', 'bad-request', 'too-large'];
+
+/** The paths in stored content, or null if they can't be listed. What is public has none. */
+async function entriesOf({ client }: Context, target: string): Promise<Examined[] | null> {
+  const place = isNameReference(target) ? { cid: target, path: '' } : cidPlaceOf(target);
+  if (place === null) return [];
+  const { cid, path } = place;
+  const pin = await client.getPin({ cid }).catch(asMissing);
+  const isPinned = !('detail' in pin);
+  if (isPinned && pin.public) return [];
+  // A listing would wait for blocks that no node has yet.
+  if (isPinned && pin.bytes === null && !pin.verified) return null;
+  const { body } = await (path === ''
+    ? client.getContent({ cid, list: true })
+    : client.getContentPath({ cid, path, list: true }));
+  const listing = (await json(body)) as ContentListing;
+  const name = basename(listing.path || (isPinned ? pin.name : ''));
+  return listing.items.map((item) => ({ path: item.path || name, type: item.type }));
+}
+
+/** For content that is in the cluster already. It goes by names, and can leave nothing out. */
+export async function guardStored(context: Context, target: string): Promise<void> {
+  const entries = await entriesOf(context, target).catch((thrown: unknown) => {
+    if (thrown instanceof ClientError && unlistable.includes(thrown.code)) return null;
+    throw thrown;
+  });
+  const tell = (text: string): void => context.io.err(`bellwether: ${clean(text)}\n`);
+  if (entries === null) return tell(`${target} can't be listed, so it is not checked for secrets`);
+  refuseSecrets(
+    entries,
+    allowedIn(context),
+    'Add the files again with --public and --exclude GLOB',
+  );
+  const hidden = new Set(entries.flatMap(({ path }) => /^(.*?\/)??\.[^/]*/.exec(path)?.[0] ?? []));
+  hidden.delete('.well-known');
+  if (hidden.size > 0) tell(`${target} includes hidden ${listOf([...hidden])}`);
+}
