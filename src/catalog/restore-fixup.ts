@@ -6,16 +6,27 @@
  * It runs before the first new entry; other replicas get a snapshot.
  */
 import type { StatementSync } from 'node:sqlite';
+import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
+import { encode as encodeCbor } from '../wire/cbor.ts';
 import { clusterScope } from './apply-operations.ts';
 import type { PinRow, TombstoneRow } from './schema.ts';
 import type { Tables } from './tables.ts';
+
+/** A new value for an existing row of the shared index. The row keeps its version and its time. */
+export interface RowRewrite {
+  readonly index: string;
+  readonly key: string;
+  readonly value: Readonly<Record<string, unknown>>;
+}
 
 export interface RestoreFixup {
   /** Wall time before which no pin expires. */
   readonly endsAtMsMin: Ms;
   /** Whether to clear the cluster-wide pause too. */
   readonly endsPause: boolean;
+  /** The rows whose secrets were encrypted for the old cluster. */
+  readonly rewrites?: readonly RowRewrite[];
 }
 
 const pageRows = 1000;
@@ -32,7 +43,7 @@ function* leaving<R>(statement: StatementSync, ...args: number[]): Generator<R> 
 /** Returns the number of pins whose expiry was postponed. */
 export function fixUpAfterRestore(
   tables: Tables,
-  { endsAtMsMin, endsPause }: RestoreFixup,
+  { endsAtMsMin, endsPause, rewrites = [] }: RestoreFixup,
 ): number {
   const { tombstones, pins, pauses, counters } = tables;
   const page = `cid LIMIT ${pageRows}`;
@@ -47,5 +58,9 @@ export function fixUpAfterRestore(
   }
   const pause = pauses.get(clusterScope);
   if (endsPause && pause !== null) pauses.remove(pause);
+  for (const { index, key, value } of rewrites) {
+    const old = present(tables.index.get(index, key), 'the row to rewrite');
+    tables.index.put({ ...old, value: encodeCbor(value) }, old);
+  }
   return prolonged;
 }

@@ -1,8 +1,9 @@
 /**
  * The backup file format: a magic line, then parts (one letter, a four-byte length, the bytes),
- * then the SHA-256 of everything before it. The parts are the header, the chunks of the catalog
- * snapshot, optionally the blocks as CAR, and an end with the lengths and hashes of both. A backup
- * can be streamed while it is written, and is trusted only after it has been read completely.
+ * then the SHA-256 of everything before it. The parts are the header, optionally the sealed IPNS
+ * keys, the chunks of the catalog snapshot, optionally the blocks as CAR, and an end with the
+ * lengths and hashes of the last two. A backup can be streamed while it is written, and is trusted
+ * only after it has been read completely.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { once } from 'node:events';
@@ -21,6 +22,8 @@ const magic = Buffer.from('BWBACK1\n', 'latin1');
 const headBytes = 5;
 const hashBytes = 32;
 const partBytesMax = 1024 * 1024;
+/** Room for as many of the longest keys as there can be names. */
+const keyPartsMax = 24;
 
 const hex32 = z.string().regex(/^[0-9a-f]{32}$/);
 const hex64 = z.string().regex(/^[0-9a-f]{64}$/);
@@ -64,13 +67,22 @@ const endSchema = z.looseObject({
 });
 export type BackupEnd = z.infer<typeof endSchema>;
 
+const keysSchema = z.looseObject({
+  /** Stands for the way in which the passphrase becomes a key, with its costs. */
+  scheme: z.string().max(64),
+  salt: z.base64().max(128),
+  /** The encrypted secret keys, by IPNS name. */
+  sealed: z.record(z.string(), z.string()),
+});
+export type SealedKeys = z.infer<typeof keysSchema>;
+
 export interface BackupParts {
   readonly header: BackupHeader;
   readonly catalog: AsyncIterable<Uint8Array>;
   readonly blocks: AsyncIterable<Uint8Array> | null;
 }
 
-type Letter = 'H' | 'C' | 'B' | 'E';
+type Letter = 'H' | 'K' | 'C' | 'B' | 'E';
 
 function encodePart(letter: Letter, bytes: Uint8Array): Uint8Array {
   const out = Buffer.allocUnsafe(headBytes + bytes.length);
@@ -109,6 +121,48 @@ export async function* encodeBackup(parts: BackupParts): AsyncGenerator<Uint8Arr
   const end = { catalog, blocks, missing: [], missingCount: 0 } satisfies BackupEnd;
   yield seen(encodePart('E', json(end)));
   yield whole.digest();
+}
+
+/**
+ * The same backup with the keys after its header. The command adds them, so that the passphrase
+ * never reaches an agent. Throws `damaged` if the SHA-256 of what was received does not match.
+ */
+export async function* withKeys(
+  backup: AsyncIterable<Uint8Array>,
+  keys: SealedKeys,
+): AsyncGenerator<Uint8Array> {
+  const received = createHash('sha256');
+  const written = createHash('sha256');
+  let held: Buffer = Buffer.alloc(0);
+  let hasKeys = false;
+  function pass(count: number): Buffer {
+    const bytes = held.subarray(0, count);
+    held = held.subarray(count);
+    received.update(bytes);
+    written.update(bytes);
+    return bytes;
+  }
+  for await (const chunk of backup) {
+    held = Buffer.concat([held, chunk]);
+    if (!hasKeys) {
+      const headerAt = magic.length + headBytes;
+      if (held.length < headerAt) continue;
+      const headerEnd = headerAt + Math.min(partBytesMax, held.readUInt32BE(magic.length + 1));
+      if (held.length < headerEnd) continue;
+      yield pass(headerEnd);
+      const bytes = json(keys);
+      for (let at = 0; at < bytes.length; at += partBytesMax) {
+        const part = encodePart('K', bytes.subarray(at, at + partBytesMax));
+        written.update(part);
+        yield part;
+      }
+      hasKeys = true;
+    }
+    if (held.length > hashBytes) yield pass(held.length - hashBytes);
+  }
+  if (!received.digest().equals(held))
+    throw new AgentError('damaged', 'the backup that the agent sent does not match its SHA-256');
+  yield written.digest();
 }
 
 interface Part {
@@ -156,7 +210,7 @@ async function* partsOf(path: string): AsyncGenerator<Part> {
     throw damaged('the SHA-256 over the file does not match', end);
 }
 
-/** Validates the header or end part; `where` names the part and its offset. */
+/** Validates a part that holds JSON; `where` names the part and its offset. */
 function parsed<T>(schema: z.ZodType<T>, bytes: Buffer, where: string): T {
   let value: unknown;
   try {
@@ -216,6 +270,7 @@ async function readInto(path: string, catalog: Section, blocks: Section) {
   const damaged = (what: string) => new AgentError('damaged', `backup ${path}: ${what}`);
   let header: BackupHeader | null = null;
   let end: BackupEnd | null = null;
+  const keyParts: Buffer[] = [];
   for await (const { letter, bytes, offset } of partsOf(path)) {
     const where = `backup ${path}: the part at offset ${offset}`;
     if (end !== null) throw damaged(`a part after its end at offset ${offset}`);
@@ -224,8 +279,10 @@ async function readInto(path: string, catalog: Section, blocks: Section) {
       header = parsed(headerSchema, bytes, where);
     } else if (letter === 'C') await catalog.write(bytes);
     else if (letter === 'B') await blocks.write(bytes);
+    else if (letter === 'K') keyParts.push(Buffer.from(bytes));
     else if (letter === 'E') end = parsed(endSchema, bytes, where);
     // Parts that a later version adds are skipped; the file's hash still covers them.
+    if (keyParts.length > keyPartsMax) throw damaged(`too many keys at offset ${offset}`);
   }
   const sums = { catalog: await catalog.end(), blocks: await blocks.end() };
   if (header === null || end === null) throw damaged('it ends early');
@@ -234,12 +291,18 @@ async function readInto(path: string, catalog: Section, blocks: Section) {
     if (found.bytes !== told.bytes || found.sha256 !== told.sha256)
       throw damaged(`${name}: ${found.bytes} bytes of SHA-256 ${found.sha256} were read`);
   }
-  return { header, end };
+  const keys =
+    keyParts.length === 0
+      ? null
+      : parsed(keysSchema, Buffer.concat(keyParts), `backup ${path}: the part of its keys`);
+  return { header, end, keys };
 }
 
 export interface ExtractedBackup {
   readonly header: BackupHeader;
   readonly end: BackupEnd;
+  /** null if it was made without a passphrase. */
+  readonly keys: SealedKeys | null;
   readonly catalogPath: string;
   readonly blocksPath: string | null;
 }
@@ -256,10 +319,10 @@ export async function extractBackup(
   const [catalogPath, blocksPath] = [`${dir}/catalog.snapshot`, `${dir}/blocks.car`];
   const catalog = createSection(catalogPath);
   const blocks = createSection(withBlocks ? blocksPath : null);
-  const { header, end } = await readInto(path, catalog, blocks).finally(() =>
+  const { header, end, keys } = await readInto(path, catalog, blocks).finally(() =>
     Promise.all([catalog.close(), blocks.close()]),
   );
   const hasBlocks = end.blocks !== null && withBlocks;
   if (!hasBlocks) await rm(blocksPath, { force: true });
-  return { header, end, catalogPath, blocksPath: hasBlocks ? blocksPath : null };
+  return { header, end, keys, catalogPath, blocksPath: hasBlocks ? blocksPath : null };
 }

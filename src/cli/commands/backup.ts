@@ -7,7 +7,9 @@ import { lstatSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { plural } from '../../base/words.ts';
+import { listOf, plural } from '../../base/words.ts';
+import { type Client, ClientError } from '../../client/index.ts';
+import type { Secrets } from '../../operations/recovery/name-keys.ts';
 import type { BackupInfo, ReadBackup, Restored } from '../../operations/recovery/restore.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import { intoFile, writeAtomically } from '../atomic-output.ts';
@@ -15,7 +17,11 @@ import type { Run } from '../command.ts';
 import { clientOf, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
+import { passphraseOf, withPassphraseOptions } from '../passphrase.ts';
 import { programText } from '../program-name.ts';
+import { namesIn } from './name.ts';
+
+const publicShownMax = 100;
 
 const loadRestore = () => import('../../operations/recovery/restore.ts');
 
@@ -24,6 +30,17 @@ function missingText({ pinsMissing }: BackupInfo): string {
   const { count, first } = pinsMissing;
   const more = count > first.length ? ', ...' : '';
   return `NOT in it: the blocks of ${plural(count, 'pin')}: ${first.join(', ')}${more}\n`;
+}
+
+const keysOf = (names: readonly string[]): string =>
+  `the IPNS ${names.length === 1 ? 'key' : 'keys'} of ${listOf(names.map((name) => `@${name}`))}`;
+
+function keysText({ ipnsKeys: { included, leftOut } }: BackupInfo): string {
+  const advice = 'On a master, backup with --key-file or --ask-passphrase includes the keys';
+  return (
+    (included.length === 0 ? '' : `sealed in it: ${keysOf(included)}\n`) +
+    (leftOut.length === 0 ? '' : `NOT in it: ${keysOf(leftOut)}. ${advice}\n`)
+  );
 }
 
 function backupText(facts: BackupInfo): string {
@@ -63,10 +80,13 @@ function targetOf(file: string): string {
 }
 
 /** What the backup lacks that an earlier one may have, or null. */
-function lackOf({ pinsMissing, linearizable }: BackupInfo): string | null {
+function lackOf(facts: BackupInfo, wantsKeys: boolean): string | null {
+  const { pinsMissing, linearizable, ipnsKeys } = facts;
   const { count } = pinsMissing ?? { count: 0 };
   if (count > 0) return `no member had all blocks of ${plural(count, 'pin')}; the rest is in it`;
-  return linearizable ? null : 'no leader could be asked: it may lack what was written last';
+  if (!linearizable) return 'no leader could be asked: it may lack what was written last';
+  if (!wantsKeys || ipnsKeys.leftOut.length === 0) return null;
+  return `the agent could not give ${keysOf(ipnsKeys.leftOut)}; the rest is in it`;
 }
 
 /** Whether the earlier backup has what this one lacks. */
@@ -78,21 +98,59 @@ async function hasMore(earlier: string, { facts, missing }: ReadBackup): Promise
   const { epoch, index } = before.facts;
   const isContained = epoch === facts.epoch && index <= facts.index;
   if (!facts.linearizable && !isContained) return true;
+  if (before.facts.ipnsKeys.included.some((name) => facts.ipnsKeys.leftOut.includes(name)))
+    return true;
   const whole = new Set(before.whole);
   return missing === null ? whole.size > 0 : missing.some((cid) => whole.has(cid));
 }
 
+/** The keys that the agent can give. A backup without some is better than none in an outage. */
+async function secretsOf(client: Client): Promise<Secrets> {
+  const secrets = new Map<string, Uint8Array>();
+  const codeOf = (thrown: unknown): string => (thrown instanceof ClientError ? thrown.code : '');
+  try {
+    for (const { name, ipns } of (await namesIn(client, 'linearizable')).names) {
+      if (ipns === null) continue;
+      const key = await client
+        .exportNameKey({ name })
+        .catch((thrown: unknown) =>
+          codeOf(thrown) === 'not-found' ? null : Promise.reject(thrown),
+        );
+      if (key !== null) secrets.set(key.ipns, Buffer.from(key.secret, 'base64'));
+    }
+  } catch (cause) {
+    if (cause instanceof ClientError && cause.code === 'forbidden') {
+      const text = `a backup with IPNS keys needs a master and an admin token: ${cause.message}`;
+      throw new ExitError('refused', text, { cause });
+    }
+    if (!['not-leader', 'no-quorum', 'timeout'].includes(codeOf(cause))) throw cause;
+  }
+  return secrets;
+}
+
+async function download(
+  client: Client,
+  options: Options,
+  passphrase: Uint8Array | undefined,
+): Promise<AsyncIterable<Uint8Array>> {
+  const query = { blocks: options.withBlocks === true || undefined };
+  if (passphrase === undefined) return (await client.getBackup(query)).body;
+  const { withSealedKeys } = await import('../../operations/recovery/name-keys.ts');
+  const secrets = await secretsOf(client);
+  return withSealedKeys((await client.getBackup(query)).body, secrets, passphrase);
+}
+
 async function makeBackup(file: string, options: Options, io: Io) {
   const path = targetOf(file);
+  const passphrase = await passphraseOf(options, io, { isNew: true });
   const client = clientOf(options, io);
   const make = async (draft: string) => {
-    const { body } = await client.getBackup({ blocks: options.withBlocks === true || undefined });
-    await intoFile(draft, body, 0o600);
+    await intoFile(draft, await download(client, options, passphrase), 0o600);
     await syncPath(draft);
     const { readBackup } = await loadRestore();
-    const made = await readBackup(draft);
+    const made = await readBackup(draft, passphrase);
     const { facts } = made;
-    const lacks = lackOf(facts);
+    const lacks = lackOf(facts, passphrase !== undefined);
     // Keep the earlier backup: it may hold the only copy of what is missing.
     const isBeside = lacks !== null && (await hasMore(path, made));
     const to = isBeside ? `${path}.incomplete` : path;
@@ -100,7 +158,7 @@ async function makeBackup(file: string, options: Options, io: Io) {
     await syncPath(dirname(to));
     return {
       value: { file: to, ...facts },
-      text: `${to} was read back whole\n${backupText(facts)}`,
+      text: `${to} was read back whole\n${backupText(facts)}${keysText(facts)}`,
       lacks: isBeside ? `${lacks}. ${path} stays as it was` : lacks,
     };
   };
@@ -111,10 +169,13 @@ async function makeBackup(file: string, options: Options, io: Io) {
   }
 }
 
-async function verify(file: string) {
+async function verify(file: string, options: Options, io: Io) {
+  const passphrase = await passphraseOf(options, io, { isNew: false });
   const { verifyBackup } = await loadRestore();
-  const facts = await verifyBackup(resolve(file));
-  return { value: { file, ...facts }, text: `${file} is whole\n${backupText(facts)}` };
+  const facts = await verifyBackup(resolve(file), passphrase);
+  const opens = passphrase && facts.ipnsKeys.included.length > 0 ? 'the keys open\n' : '';
+  const text = `${file} is whole\n${backupText(facts)}${keysText(facts)}${opens}`;
+  return { value: { file, ...facts }, text };
 }
 
 function keptText({ count, until }: Restored['pinsKept']): string {
@@ -125,19 +186,56 @@ function keptText({ count, until }: Restored['pinsKept']): string {
   );
 }
 
-async function restore(file: string, options: Options) {
+function restoredKeysText({ ipnsKeys, ipnsKeysRestored: { included, leftOut } }: Restored): string {
+  const restored = included.length === 0 ? '' : `restored: ${keysOf(included)}\n`;
+  if (leftOut.length === 0) return restored;
+  const isSealed = ipnsKeys.included.length > included.length;
+  const remedy = isSealed
+    ? 'The backup has sealed keys: restore into an empty folder with --key-file or --ask-passphrase'
+    : "It is not in the backup; 'name import' gives back a key from 'name export'";
+  const loss = `NOT restored: ${keysOf(leftOut)}, so no new IPNS records are signed`;
+  return `${restored}${loss}. ${remedy}\n`;
+}
+
+function publicAgainText({ names, pins }: Restored['public']): string {
+  const all = [...names.map((name) => `@${name}`), ...pins];
+  if (all.length === 0) return '';
+  const lines = all.slice(0, publicShownMax).map((one) => `  ${one}\n`);
+  const more = all.length - lines.length;
+  return (
+    'PUBLIC again on each node with gateway.port, even if made private after the backup:\n' +
+    lines.join('') +
+    (more > 0 ? `  and ${more} more, which --json and 'bellwether public' list\n` : '')
+  );
+}
+
+function rulesText({ pins, nodes }: Restored['absentInRules']): string {
+  if (pins === 0) return '';
+  return (
+    `Rules of ${plural(pins, 'pin')} name nodes of the old cluster: ${nodes.join(', ')}. ` +
+    'Join the machines under those names, or such a pin may lack copies until ' +
+    "'pin add CID --on NODE' or '--anywhere' changes its rule.\n"
+  );
+}
+
+async function restore(file: string, options: Options, io: Io) {
+  const passphrase = await passphraseOf(options, io, { isNew: false });
   const { restoreBackup } = await loadRestore();
   const made = await restoreBackup({
     file: resolve(file),
     data: String(options.data),
     name: typeof options.name === 'string' ? options.name : null,
     withBlocks: options.blocks !== false,
+    passphrase,
     wallMs: Date.now(),
   });
   const text =
     `${made.data} holds the first master of a new cluster and was read back whole\n` +
     `${backupText(made)}\nnew cluster ${made.newClusterId}, epoch 1 (${made.newEpoch})\n` +
     keptText(made.pinsKept) +
+    restoredKeysText(made) +
+    publicAgainText(made.public) +
+    rulesText(made.absentInRules) +
     `start it: ${programText()} agent --role master --node-id ${made.name} --data ${made.data}\n` +
     'The others join it anew, with their blocks after `repair --as-new-node --force` on each; ' +
     'the old cluster is untouched and knows nothing of it.\n';
@@ -156,7 +254,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
     .description('write and verify a consistent backup of a running cluster')
     .action(async (file: string, other: string | undefined, options: Options) => {
       const work = async () => {
-        if (file === 'verify' && other !== undefined) return verify(other);
+        if (file === 'verify' && other !== undefined) return verify(other, options, io);
         if (file !== 'verify' && other === undefined) return makeBackup(file, options, io);
         throw new ExitError(
           'usage',
@@ -166,8 +264,8 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       };
       await runAndReport(io, exit, options.json === true, work);
     });
-  withConnection(backup);
-  program
+  withConnection(withPassphraseOptions(backup, 'seal the IPNS keys, or check them,'));
+  const restoreCommand = program
     .command('restore')
     .argument('<file>', 'a backup')
     .requiredOption(
@@ -179,6 +277,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
     .option('--json', 'print the result as JSON')
     .description('create the first master of a new cluster from a backup')
     .action((file: string, options: Options) =>
-      runAndReport(io, exit, options.json === true, () => restore(file, options)),
+      runAndReport(io, exit, options.json === true, () => restore(file, options, io)),
     );
+  withPassphraseOptions(restoreCommand, 'open the IPNS keys');
 }

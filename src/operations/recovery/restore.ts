@@ -10,6 +10,7 @@ import { mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { AgentError, systemCode } from '../../base/error.ts';
+import type { RowRewrite } from '../../catalog/restore-fixup.ts';
 import { legacyOfBackup } from '../../consensus/new-log.ts';
 import { type CarStats, readCar } from '../../content/formats/car-file.ts';
 import { importBlocks } from '../../content/pins/content-storage.ts';
@@ -24,6 +25,7 @@ import { createDisk } from '../../store/disk.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { makeFolder } from '../../system/make-folder.ts';
 import { withTempFiles } from '../../system/temp-files.ts';
+import { type KeyReport, keyReportOf, keyRewrites, openKeys, type Secrets } from './name-keys.ts';
 import {
   type CatalogInfo,
   firstMaster,
@@ -50,6 +52,7 @@ export interface BackupInfo {
   readonly pinsWithBlocks: number;
   /** Pins with missing blocks: their number and first CIDs. Null if made without blocks. */
   readonly pinsMissing: { readonly count: number; readonly first: readonly string[] } | null;
+  readonly ipnsKeys: KeyReport;
 }
 
 const missingShownMax = 100;
@@ -60,7 +63,7 @@ function missingIn({ pins }: CatalogInfo, { roots }: CarStats): readonly string[
 }
 
 function backupInfoOf(
-  { header }: ExtractedBackup,
+  { header, keys }: ExtractedBackup,
   catalog: CatalogInfo,
   car: CarStats | null,
 ): BackupInfo {
@@ -81,6 +84,7 @@ function backupInfoOf(
     blockBytes: car?.bytes ?? 0,
     pinsWithBlocks: car?.roots.length ?? 0,
     pinsMissing: missing && { count: missing.length, first: missing.slice(0, missingShownMax) },
+    ipnsKeys: keyReportOf(catalog.names, Object.keys(keys?.sealed ?? {})),
   };
 }
 
@@ -97,6 +101,9 @@ async function unpack(file: string, dir: string, withBlocks = true) {
   await rm(extracted.catalogPath);
   return { extracted, catalog };
 }
+
+const secretsIn = async ({ keys }: ExtractedBackup, passphrase?: Uint8Array): Promise<Secrets> =>
+  keys === null || passphrase === undefined ? new Map() : openKeys(keys, passphrase);
 
 /** Creates a work folder beside the backup, or in the temp folder if that location is read-only. */
 async function makeWorkFolder(file: string): Promise<string> {
@@ -118,11 +125,12 @@ export interface ReadBackup {
 }
 
 /** Reads a backup back as a restore would, and leaves nothing behind. */
-export async function readBackup(file: string): Promise<ReadBackup> {
+export async function readBackup(file: string, passphrase?: Uint8Array): Promise<ReadBackup> {
   if (!existsSync(file)) throw new AgentError('not-found', `there is no file ${file}`);
   const dir = await makeWorkFolder(file);
   return withTempFiles(dir, async () => {
     const { extracted, catalog } = await unpack(file, dir);
+    await secretsIn(extracted, passphrase);
     const { blocksPath } = extracted;
     const car =
       blocksPath === null
@@ -133,8 +141,8 @@ export async function readBackup(file: string): Promise<ReadBackup> {
   });
 }
 
-export const verifyBackup = async (file: string): Promise<BackupInfo> =>
-  (await readBackup(file)).facts;
+export const verifyBackup = async (file: string, passphrase?: Uint8Array): Promise<BackupInfo> =>
+  (await readBackup(file, passphrase)).facts;
 
 const nodeFile = 'node.json';
 const draftName = '.restoring';
@@ -165,6 +173,12 @@ export interface Restored extends BackupInfo {
   readonly newEpoch: string;
   /** Pins whose expiry was postponed, because they may have been extended after the backup. */
   readonly pinsKept: PinsKept;
+  /** The IPNS keys that the new cluster has. `ipnsKeys` tells which the backup has. */
+  readonly ipnsKeysRestored: KeyReport;
+  /** What its public gateways serve, even if that was made private after the backup. */
+  readonly public: { readonly names: readonly string[]; readonly pins: readonly string[] };
+  /** The nodes of the old cluster that rules name, and the number of pins with those rules. */
+  readonly absentInRules: { readonly pins: number; readonly nodes: readonly string[] };
 }
 
 /** Verifies and imports the backup's blocks, so that their pins need no fetching. */
@@ -186,6 +200,8 @@ export interface RestoreOptions {
   readonly name: string | null;
   /** Whether to take the blocks that are in it. @default true */
   readonly withBlocks?: boolean;
+  /** Without it, the IPNS keys are left out. */
+  readonly passphrase?: Uint8Array | undefined;
   readonly wallMs: number;
 }
 
@@ -227,6 +243,8 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
   const { extracted, catalog } = await unpack(options.file, dir, options.withBlocks);
   const { meta, node } = extracted.header;
   const name = options.name ?? node.name;
+  // A wrong passphrase must fail before anything is written outside of `dir`.
+  const secrets = await secretsIn(extracted, options.passphrase);
   // Existing blocks stay, and the backup's blocks are added to them.
   const own = join(data, contentName);
   const content = existsSync(own) ? own : join(dir, contentName);
@@ -237,7 +255,7 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
   const clusterId = randomBytes(16).toString('hex');
   const epoch = randomBytes(16).toString('hex');
   const first = { peerId, name, zone: certificate.zone, rank: 0, workersMayLead: true };
-  await makeAuthority(dir, clusterId, first, Date.now(), meta.index);
+  const { pair } = await makeAuthority(dir, clusterId, first, Date.now(), meta.index);
   const logDir = join(dir, 'log');
   const legacy = legacyOfBackup(meta, certificate);
   await seedLog(logDir, { clusterId, epoch, certificate, legacy });
@@ -254,11 +272,22 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
     bootstrap: false,
   };
   await writeDurably(join(dir, nodeFile), `${JSON.stringify(member, null, 1)}\n`);
-  const pinsKept = await finish(dir, member, catalog, options.wallMs);
+  const rewrites = keyRewrites(catalog.names, secrets, pair);
+  const fixed = await finish(dir, member, catalog, { wallMs: options.wallMs, rewrites });
   await mustBeEmpty(data);
   await putInPlace(dir, data);
   const facts = backupInfoOf(extracted, catalog, car);
-  return { ...facts, data, name, newClusterId: clusterId, newEpoch: epoch, pinsKept };
+  const { names, pins } = catalog.publicRoots;
+  return {
+    ...facts,
+    data,
+    name,
+    newClusterId: clusterId,
+    newEpoch: epoch,
+    ...fixed,
+    ipnsKeysRestored: keyReportOf(catalog.names, secrets.keys()),
+    public: { names: names.map((one) => one.name), pins: pins.map(({ cid }) => cid) },
+  };
 }
 
 /** Opens the result as an agent would, compares it with the backup, and fixes up the catalog. */
@@ -266,8 +295,8 @@ async function finish(
   dir: string,
   member: MemberFile,
   catalog: CatalogInfo,
-  wallMs: number,
-): Promise<PinsKept> {
+  how: { readonly wallMs: number; readonly rewrites: readonly RowRewrite[] },
+): Promise<Pick<Restored, 'pinsKept' | 'absentInRules'>> {
   const stores = await openStores({
     catalogDir: join(dir, 'catalog'),
     log: {
@@ -286,7 +315,9 @@ async function finish(
     if (stores.log.lastIndex() !== index + 1)
       throw new AgentError('internal', `the log in ${dir} ends at ${stores.log.lastIndex()}`);
     // A pause was meant for the old cluster. Here it would keep every new node from voting.
-    return await fixUpCatalog(stores.catalog, { wallMs, endsPause: true });
+    const pinsKept = await fixUpCatalog(stores.catalog, { ...how, endsPause: true });
+    const absent = await stores.catalog.query('placements.absent', { members: [member.name] });
+    return { pinsKept, absentInRules: absent.value };
   } finally {
     await stores.close();
   }

@@ -4,6 +4,9 @@
  */
 
 import type { EpochId, LogIndex, Ms } from '../../base/brand.ts';
+import type { NameRecord } from '../../catalog/names.ts';
+import type { PublicRoots } from '../../catalog/public.ts';
+import type { RestoreFixup } from '../../catalog/restore-fixup.ts';
 import { beginLog, type Legacy } from '../../consensus/new-log.ts';
 import type { CatalogStore, IndexedResult } from '../../store/api.ts';
 import { openCatalogStore } from '../../store/catalog-store.ts';
@@ -57,10 +60,10 @@ export interface PinsKept {
 /** The entries after this state are lost, so its tombstones and expiries must delete nothing. */
 export async function fixUpCatalog(
   catalog: CatalogStore,
-  { wallMs, endsPause }: { readonly wallMs: Ms; readonly endsPause: boolean },
+  { wallMs, ...how }: { readonly wallMs: Ms } & Omit<RestoreFixup, 'endsAtMsMin'>,
 ): Promise<PinsKept> {
   const endsAtMsMin = wallMs + pinsStayMs;
-  const count = await catalog.revive({ endsAtMsMin, endsPause });
+  const count = await catalog.revive({ endsAtMsMin, ...how });
   await catalog.checkpoint();
   return { count, until: new Date(endsAtMsMin).toISOString() };
 }
@@ -70,9 +73,22 @@ export interface CatalogInfo {
   readonly index: LogIndex;
   readonly digest: string;
   readonly pins: readonly string[];
+  readonly names: readonly NameRecord[];
+  readonly publicRoots: PublicRoots;
 }
 
 const pageLimit = 500;
+
+async function namesIn(catalog: CatalogStore): Promise<NameRecord[]> {
+  const names: NameRecord[] = [];
+  let after: string | null = null;
+  do {
+    const page: IndexedResult<'names.list'> = await catalog.query('names.list', { after });
+    names.push(...page.value.names);
+    after = page.value.next;
+  } while (after !== null);
+  return names;
+}
 
 /** Installs a snapshot as the catalog in `dir`, and reads it back. */
 export async function installCatalog(dir: string, snapshot: string): Promise<CatalogInfo> {
@@ -95,7 +111,9 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
       pins.push(...page.value.pins.filter((pin) => !isPackPin(pin)).map(({ cid }) => cid));
       after = page.value.next;
     } while (after !== null);
-    return { index, digest: await catalog.digest(), pins };
+    const names = await namesIn(catalog);
+    const { value: publicRoots } = await catalog.query('public.list', {});
+    return { index, digest: await catalog.digest(), pins, names, publicRoots };
   } finally {
     await catalog.close();
   }

@@ -4,10 +4,11 @@
  * encrypted with a key derived from the CA's secret. A rotation adds a copy for the next CA key
  * before that takes over. A restored cluster has a new CA, and begins a new vault key.
  */
-import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
+import { hkdfSync, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import type { LogIndex } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
+import { decrypt, encrypt } from '../../../system/sealing.ts';
 import type { Command, CommandResult } from '../../../wire/command.ts';
 import type { AuthorityPair } from '../../../wire/enrolment.ts';
 import { reservedPrefix } from '../../../wire/reserved-keys.ts';
@@ -18,8 +19,6 @@ export const vaultRow = { index: 'content_metadata', key: `${reservedPrefix}vaul
 /** Rotations that began at the same time each need their copy, so a few are kept. */
 const copiesMax = 16;
 const attemptsMax = 5;
-const nonceBytes = 12;
-const tagBytes = 16;
 
 const rowSchema = z.object({ copies: z.array(z.string()) }).catch({ copies: [] });
 
@@ -32,28 +31,18 @@ export interface VaultDeps {
   readonly propose: (command: Command) => Promise<CommandResult>;
 }
 
-function encrypt(key: Uint8Array, plain: Uint8Array): string {
-  const nonce = randomBytes(nonceBytes);
-  const cipher = createCipheriv('aes-256-gcm', key, nonce);
-  const body = Buffer.concat([cipher.update(plain), cipher.final()]);
-  return Buffer.concat([nonce, cipher.getAuthTag(), body]).toString('base64');
-}
-
-/** null if another key encrypted it, or it was changed. */
-function decrypt(key: Uint8Array, sealed: string): Buffer | null {
-  const bytes = Buffer.from(sealed, 'base64');
-  try {
-    const nonce = bytes.subarray(0, nonceBytes);
-    const cipher = createDecipheriv('aes-256-gcm', key, nonce, { authTagLength: tagBytes });
-    cipher.setAuthTag(bytes.subarray(nonceBytes, nonceBytes + tagBytes));
-    return Buffer.concat([cipher.update(bytes.subarray(nonceBytes + tagBytes)), cipher.final()]);
-  } catch {
-    return null;
-  }
-}
-
 const keyOf = ({ d }: AuthorityPair): Buffer =>
   Buffer.from(hkdfSync('sha256', Buffer.from(d, 'base64url'), '', 'bellwether vault', 32));
+
+/** A vault for a cluster that does not run yet: the value of its row, and its way to seal. */
+export function beginVault(authority: AuthorityPair): {
+  readonly value: z.infer<typeof rowSchema>;
+  seal(secret: Uint8Array): string;
+} {
+  const key = randomBytes(32);
+  const value = { copies: [encrypt(keyOf(authority), key)] };
+  return { value, seal: (secret) => encrypt(key, secret) };
+}
 
 export function createVault(
   deps: VaultDeps,

@@ -1,0 +1,90 @@
+/**
+ * Carries the IPNS keys through a backup. The catalog has them encrypted for the CA, and a restored
+ * cluster has a new one. So a backup holds them a second time, sealed with the operator's
+ * passphrase, and a restore encrypts them for the new CA.
+ */
+import { randomBytes, scrypt } from 'node:crypto';
+import { AgentError } from '../../base/error.ts';
+import { type Ipns, type NameRecord, writeName } from '../../catalog/names.ts';
+import type { RowRewrite } from '../../catalog/restore-fixup.ts';
+import { beginVault, vaultRow } from '../../node/trust/ca/vault.ts';
+import { type SealedKeys, withKeys } from '../../store/backup-file.ts';
+import { decrypt, encrypt } from '../../system/sealing.ts';
+import type { AuthorityPair } from '../../wire/enrolment.ts';
+
+/** Secret keys by their IPNS names. */
+export type Secrets = ReadonlyMap<string, Uint8Array>;
+
+const scheme = 'scrypt-17-8-1/aes-256-gcm';
+/** It takes 128 MiB. */
+const costs = { N: 2 ** 17, r: 8, p: 1, maxmem: 256 * 1024 * 1024 };
+
+const keyOf = (passphrase: Uint8Array, salt: Uint8Array): Promise<Buffer> =>
+  new Promise((resolve, reject) =>
+    scrypt(passphrase, salt, 32, costs, (error, key) => (error ? reject(error) : resolve(key))),
+  );
+
+/** The same backup with these keys in it. */
+export async function* withSealedKeys(
+  backup: AsyncIterable<Uint8Array>,
+  secrets: Secrets,
+  passphrase: Uint8Array,
+): AsyncGenerator<Uint8Array> {
+  const salt = randomBytes(16);
+  const key = await keyOf(passphrase, salt);
+  const sealed = Object.fromEntries([...secrets].map(([id, secret]) => [id, encrypt(key, secret)]));
+  yield* withKeys(backup, { scheme, salt: salt.toString('base64'), sealed });
+}
+
+/** Throws `forbidden` for a wrong passphrase. The file's hash has ruled out damage. */
+export async function openKeys(keys: SealedKeys, passphrase: Uint8Array): Promise<Secrets> {
+  if (keys.scheme !== scheme)
+    throw new AgentError('not-built', `the keys are sealed by ${keys.scheme}; use a later release`);
+  const key = await keyOf(passphrase, Buffer.from(keys.salt, 'base64'));
+  const secrets = new Map<string, Uint8Array>();
+  for (const [id, sealed] of Object.entries(keys.sealed)) {
+    const secret = decrypt(key, sealed);
+    if (secret === null)
+      throw new AgentError(
+        'forbidden',
+        "this passphrase or key file does not open the backup's IPNS keys; nothing was changed",
+      );
+    secrets.set(id, secret);
+  }
+  return secrets;
+}
+
+/** The names that have an IPNS key. */
+export interface KeyReport {
+  readonly included: readonly string[];
+  readonly leftOut: readonly string[];
+}
+
+export function keyReportOf(names: readonly NameRecord[], ids: Iterable<string>): KeyReport {
+  const known = new Set(ids);
+  const included: string[] = [];
+  const leftOut: string[] = [];
+  for (const { name, settings } of names)
+    if (settings.ipns !== null) (known.has(settings.ipns.id) ? included : leftOut).push(name);
+  return { included, leftOut };
+}
+
+/** The rows that give the new CA these secrets, and mark the other keys as missing. */
+export function keyRewrites(
+  names: readonly NameRecord[],
+  secrets: Secrets,
+  authority: AuthorityPair,
+): RowRewrite[] {
+  const vault = beginVault(authority);
+  function restored({ isKeyMissing: _, ...ipns }: Ipns): Ipns {
+    const secret = secrets.get(ipns.id);
+    return secret ? { ...ipns, sealedKey: vault.seal(secret) } : { ...ipns, isKeyMissing: true };
+  }
+  const rows = names.flatMap((old) => {
+    if (old.settings.ipns === null) return [];
+    const settings = { ...old.settings, ipns: restored(old.settings.ipns) };
+    const commands = writeName(old.name, old, { versions: old.versions, settings });
+    return commands.filter((command) => command.type === 'index.put');
+  });
+  return rows.length === 0 ? [] : [...rows, { ...vaultRow, value: vault.value }];
+}
