@@ -17,7 +17,8 @@ if (existsSync(dir)) {
   process.exit(2);
 }
 await recordFormats(dir);
-await recordAgent(join(dir, 'agent'));
+await recordAgent(join(dir, 'agent'), 'kubo');
+await recordAgent(join(dir, 'agent-embedded'), 'embedded');
 const commands = await commandsOf((words) => runCommand(join(root, 'dist/bellwether.mjs'), words));
 writeFileSync(join(root, 'test/fixtures/commands', `${version}.txt`), `${commands.join('\n')}\n`);
 process.stdout.write(`recorded ${dir}\n`);

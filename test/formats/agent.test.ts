@@ -12,7 +12,7 @@ import { runCommand } from '../e2e/command.ts';
 import { readJson } from './readers.ts';
 import { createLoneMaster, type Exchange, name, type Recording, send } from './recorded-agent.ts';
 
-const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent'));
+const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent*'));
 
 /** Certificates, silences and the history expire, so the clock continues from the recording. */
 function clockAt(wallMs: number): Record<string, string> {
@@ -39,10 +39,11 @@ test('some agent is recorded', () => {
   expect(folders.length).toBeGreaterThan(0);
 });
 
-describe.each(folders.map((folder) => [basename(dirname(folder)), folder]))(
-  'the agent of release %s',
-  (_, folder) => {
-    const { endedAtMs, kuboPins, exchanges } = readJson(join(folder, 'answers.json')) as Recording;
+describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder)), folder]))(
+  'the %s of release %s',
+  (_, __, folder) => {
+    const recording = readJson(join(folder, 'answers.json')) as Recording;
+    const { engine = 'kubo', endedAtMs, kuboPins, exchanges } = recording;
     const env = clockAt(endedAtMs);
     const adminToken = exchanges.find(({ path }) => path === '/v1/api-tokens')?.token;
 
@@ -57,7 +58,7 @@ describe.each(folders.map((folder) => [basename(dirname(folder)), folder]))(
     }
 
     test('its data folder opens completely', async () => {
-      const cluster = await createLoneMaster({ env });
+      const cluster = await createLoneMaster({ env, engine });
       onTestFinished(cluster.end);
       const { data } = cluster.node(name);
       mkdirSync(data, { mode: 0o700 });
@@ -67,7 +68,7 @@ describe.each(folders.map((folder) => [basename(dirname(folder)), folder]))(
     });
 
     test('its backup restores completely', async () => {
-      const cluster = await createLoneMaster({ env });
+      const cluster = await createLoneMaster({ env, engine });
       onTestFinished(cluster.end);
       const backup = join(folder, 'cluster.backup');
       const words = ['restore', backup, '--name', name, '--data', cluster.node(name).data];

@@ -1,6 +1,7 @@
 /**
  * Records what a running agent stores: its data folder, a backup, and its answers about both. The
- * agent uses search, API tokens, settings, history, pinning requests and the engine kubo.
+ * agent uses search, API tokens, settings, history, pinning requests, names with their IPNS keys,
+ * rules and public pins.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,7 +12,14 @@ import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';
 import { until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
-import { createLoneMaster, type Exchange, name, type Recording, send } from './recorded-agent.ts';
+import {
+  createLoneMaster,
+  type Engine,
+  type Exchange,
+  name,
+  type Recording,
+  send,
+} from './recorded-agent.ts';
 
 type Fields = Record<string, unknown>;
 
@@ -21,8 +29,10 @@ const passingFields = new Set([
   ...['copies', 'allocations', 'verified', 'checking', 'followerCopies'],
 ]);
 
-const stored = (answer: unknown): unknown =>
-  JSON.parse(JSON.stringify(answer, (key, value) => (passingFields.has(key) ? undefined : value)));
+function stored(answer: unknown, without?: string): unknown {
+  const isLeftOut = (key: string): boolean => passingFields.has(key) || key === without;
+  return JSON.parse(JSON.stringify(answer, (key, value) => (isLeftOut(key) ? undefined : value)));
+}
 
 async function fill(cluster: DaemonCluster, run: (...args: string[]) => Promise<string>) {
   const token = cluster.token(name);
@@ -57,7 +67,21 @@ async function fill(cluster: DaemonCluster, run: (...args: string[]) => Promise<
   const pin = { cid: requested[1], name: 'site', meta: { app: 'recorder' } };
   await change('POST', `/pinning/pins/${first.requestid}`, pin);
   await change('POST', '/pinning/pins', { cid, name: 'flock' });
-  return { cid, requested: requested[1], reader, admin, revoked };
+
+  const site = join(cluster.dir, 'site');
+  mkdirSync(site);
+  // Larger than a block that is stored as a row.
+  writeFileSync(join(site, 'large.bin'), Buffer.alloc(20_000, 1));
+  for (const text of ['The pasture opens in May.', 'The pasture opens in June.']) {
+    // Long enough for its search results to be a pack.
+    writeFileSync(join(site, 'index.html'), `<p>${text}</p>`.repeat(50));
+    await run('sync', site, 'site', '--public', '--domain', 'example.org', '--keep', '3');
+  }
+  await run('name', 'set', 'private', cid);
+  writeFileSync(join(cluster.dir, 'notice.txt'), 'Shearing is on Monday.\n');
+  const policy = ['--on', name, '--label', 'owner=ann', '--public', '--quiet'];
+  const notice = (await run('add', join(cluster.dir, 'notice.txt'), ...policy)).trim();
+  return { cid, notice, requested: requested[1], reader, admin, revoked };
 }
 
 async function exchangesOf(
@@ -76,11 +100,20 @@ async function exchangesOf(
     ((answer[field] as unknown[] | undefined)?.length ?? 0) >= count;
   const history = '/v1/history?metric=disk_percent&step=10000';
   await waitFor('/pinning/pins', has('results', 2));
-  await waitFor('/v1/search?q=wether&mode=semantic', has('hits', 2));
+  await waitFor('/v1/search?q=pasture&mode=text', has('hits', 1));
+  await waitFor('/v1/search?q=shearing&mode=text', has('hits', 1));
+  await waitFor('/v1/search?q=wether&mode=semantic', has('hits', 4));
+  await waitFor('/v1/index/content_metadata?prefix=$bw/pack/', has('entries', 1));
+  for (const kind of ['queue', 'embed'])
+    await waitFor(
+      `/v1/index/content_metadata?prefix=$bw/${kind}/`,
+      (page) => !has('entries', 1)(page),
+    );
+  await waitFor('/v1/names/site', ({ ipns }) => typeof ipns === 'string');
   await waitFor(history, has('points', 3));
   // The newest slot may still get samples.
   const range = `from=${Date.now() - 600_000}&to=${Date.now() - 10_000}`;
-  const asked: (Pick<Exchange, 'path' | 'body'> & Partial<Exchange>)[] = [
+  const asked: (Pick<Exchange, 'path' | 'body'> & Partial<Exchange> & { without?: string })[] = [
     { path: '/v1/pins' },
     { path: '/pinning/pins?status=queued,pinning,pinned,failed' },
     { path: '/v1/settings/history' },
@@ -97,14 +130,24 @@ async function exchangesOf(
     { path: `${history}&${range}`, inBackup: false },
     { path: `/v1/content/${made.cid}/sheep.txt` },
     { path: `/v1/content/${made.requested}` },
+    { path: '/v1/search?q=pasture&mode=text' },
+    { path: '/v1/public' },
+    { path: `/v1/content/${made.notice}` },
+    { path: '/v1/names/site/history' },
+    { path: '/v1/content/@site/index.html' },
+    { path: '/v1/content/@site/large.bin' },
+    // A restore can't open the IPNS keys, which the cluster's CA has sealed.
+    { path: '/v1/names', without: 'ipns' },
+    { path: '/v1/names', inBackup: false },
+    { path: '/v1/names/site/key', token: String(made.admin.token), inBackup: false },
   ];
   const exchanges: Exchange[] = [];
-  for (const one of asked) {
+  for (const { without, ...one } of asked) {
     const request = { token, inBackup: true, ...one };
     const { status, answer } = await send(cluster, request);
     if (status !== (request.token === made.revoked.token ? 401 : 200))
       throw new Error(`${one.path}: ${JSON.stringify(answer)}`);
-    exchanges.push({ ...request, status, answer: stored(answer) });
+    exchanges.push({ ...request, status, answer: stored(answer, without) });
   }
   return exchanges;
 }
@@ -130,9 +173,9 @@ function pack(cluster: DaemonCluster, archive: string): void {
 }
 
 /** Records the agent of this checkout, or another program, into `dir`. */
-export async function recordAgent(dir: string, program?: string): Promise<void> {
+export async function recordAgent(dir: string, engine: Engine, program?: string): Promise<void> {
   mkdirSync(dir, { recursive: true });
-  const cluster = await createLoneMaster({ programOf: () => program });
+  const cluster = await createLoneMaster({ engine, programOf: () => program });
   const { data } = cluster.node(name);
   async function run(...args: string[]): Promise<string> {
     const ended = await runCommand(program ?? cluster.program, [...args, '--data', data]);
@@ -149,7 +192,7 @@ export async function recordAgent(dir: string, program?: string): Promise<void> 
     await run('backup', join(dir, 'cluster.backup'), '--with-blocks');
     await cluster.signal(name, 'SIGTERM');
     pack(cluster, join(dir, 'data.tar.gz'));
-    const recording: Recording = { endedAtMs: Date.now(), kuboPins, exchanges };
+    const recording: Recording = { engine, endedAtMs: Date.now(), kuboPins, exchanges };
     writeFileSync(join(dir, 'answers.json'), `${JSON.stringify(recording, null, 1)}\n`);
   } finally {
     await cluster.end();

@@ -22,7 +22,11 @@ export interface Exchange {
   readonly inBackup: boolean;
 }
 
+export type Engine = 'embedded' | 'kubo';
+
 export interface Recording {
+  /** @default kubo */
+  readonly engine?: Engine;
   readonly endedAtMs: number;
   /** The recursive pins of the node's kubo, with their names. */
   readonly kuboPins: readonly string[];
@@ -44,9 +48,9 @@ async function serveEmbeddings(): Promise<{ url: string; close(): void }> {
   return { url: `http://127.0.0.1:${port}`, close: () => server.close().closeAllConnections() };
 }
 
-/** One master with the engine kubo. The caller makes its data folder. */
+/** One master that runs kubo. The caller makes its data folder. */
 export async function createLoneMaster(
-  options: Pick<DaemonClusterOptions, 'env' | 'programOf'>,
+  options: Pick<DaemonClusterOptions, 'env' | 'programOf'> & { readonly engine: Engine },
 ): Promise<DaemonCluster> {
   const embeddings = await serveEmbeddings();
   const cluster = await createDaemonCluster({
@@ -54,7 +58,7 @@ export async function createLoneMaster(
     names: [name],
     bare: [name],
     workersMayLead: true,
-    engine: 'kubo',
+    daemonsOf: () => ({ ipfs_cluster_service: {}, ipfs_cluster_follow: {} }),
     env: { ...options.env, BELLWETHER_INDEX_EMBEDDER: embeddings.url },
     more: { index: { model: 'vowels' } },
   });

@@ -3,7 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 
 /** Release 0.2.0 reports its version as 0.1.0. */
-export const releasedCommits = { '0.1.0': '913e821', '0.2.0': '2dd68d22' } as const;
+export const releasedCommits = {
+  '0.1.0': '913e821',
+  '0.2.0': '2dd68d22',
+  '0.3.0': 'b188ba50',
+} as const;
 
 /** Builds the commit unless it is cached, and returns the path of its program. */
 export function programOfCommit(commit: string): string {

@@ -80,7 +80,8 @@ const allHealthy = (cluster: Cluster) =>
 
 test.for(releases)(
   'a rolling upgrade from %s loses no write, file or public name',
-  async ([, commit]) => {
+  async ([release, commit]) => {
+    const lacksRows = release === '0.1.0' || release === '0.2.0';
     const upgraded = new Set<string>();
     const cluster = await startReleased(programOfCommit(commit), upgraded);
     const identities = async () =>
@@ -149,7 +150,8 @@ test.for(releases)(
       await underAdds(async () => {
         await cluster.signal(name, 'SIGTERM');
         await moreWrites();
-        expect(nodesWithRows()).toEqual([]);
+        // Rows wait until every member can read them.
+        if (lacksRows) expect(nodesWithRows()).toEqual([]);
         upgraded.add(name);
         cluster.start(name);
         await cluster.voters(3);
