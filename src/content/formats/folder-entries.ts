@@ -10,6 +10,7 @@ import { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { type WalkKey, walkKey } from './dag-walk.ts';
+import { mendSizes } from './legacy/malformed-sizes.ts';
 
 export type Source = Parameters<typeof exporter>[1];
 export type Directory = Extract<UnixFSEntry, { type: 'directory' }>;
@@ -21,11 +22,15 @@ interface Child {
   readonly bytes: number | undefined;
 }
 
-/** Lets the exporter read blocks from `load`. It may bring CIDs of its own library version. */
+/**
+ * Lets the exporter read blocks from `load`. It may bring CIDs of its own library version. Every
+ * UnixFS node is decoded through here, so this is where malformed sizes are mended.
+ */
 export function sourceOf(load: (cid: CID) => Promise<Uint8Array>): Source {
   const source = {
-    async *get(cid: CID): AsyncGenerator<Uint8Array> {
-      yield await load(CID.decode(cid.bytes));
+    async *get(given: CID): AsyncGenerator<Uint8Array> {
+      const cid = CID.decode(given.bytes);
+      yield await mendSizes(cid, await load(cid), load);
     },
   };
   return source as unknown as Source;

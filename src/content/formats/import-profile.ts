@@ -14,3 +14,20 @@ export const importProfiles = [
 ] as const;
 export type ImportProfile = (typeof importProfiles)[number];
 export const importProfileDefault: ImportProfile = 'unixfs-v1-2025';
+
+export interface FileShape {
+  /** Of the dag-pb nodes. A raw leaf always has a CIDv1. */
+  readonly cidVersion: 0 | 1;
+  readonly hasRawLeaves: boolean;
+  readonly leafBytes: number;
+  readonly linksMax: number;
+}
+
+const kuboTree = { leafBytes: 256 * 1024, linksMax: 174 } as const;
+
+export const fileShapes: Readonly<Record<ImportProfile, FileShape>> = {
+  'unixfs-v1-2025': { cidVersion: 1, hasRawLeaves: true, leafBytes: 1024 * 1024, linksMax: 1024 },
+  'unixfs-v0-2015': { cidVersion: 0, hasRawLeaves: false, ...kuboTree },
+  'kubo-cidv1': { cidVersion: 1, hasRawLeaves: true, ...kuboTree },
+  'kubo-raw-leaves': { cidVersion: 0, hasRawLeaves: true, ...kuboTree },
+};

@@ -42,10 +42,10 @@ const stepOf = (cid: CID, at: number | null = null): Step => ({
 const cidOf = ({ link }: Step): CID => CID.decode(Buffer.from(link, 'latin1'));
 
 /** The rest of a file or of a sharded folder, without the folder's entries. */
-async function entitySteps(step: Step, block: Uint8Array, { bytes }: CarScope): Promise<Step[]> {
+async function entitySteps(step: Step, load: BlockLoader, { bytes }: CarScope): Promise<Step[]> {
   const cid = cidOf(step);
   if (cid.code !== dagPbCode) return [];
-  const entry = await loadEntry(cid, async () => block);
+  const entry = await loadEntry(cid, load);
   if (entry.type !== 'file' && entry.type !== 'directory') return [];
   const { unixfs, node } = entry;
   if (unixfs.type === 'hamt-sharded-directory') {
@@ -65,9 +65,15 @@ async function entitySteps(step: Step, block: Uint8Array, { bytes }: CarScope): 
   });
 }
 
-async function stepsBelow(step: Step, block: Uint8Array, wanted: CarScope): Promise<Step[]> {
+async function stepsBelow(
+  step: Step,
+  block: Uint8Array,
+  wanted: CarScope,
+  load: BlockLoader,
+): Promise<Step[]> {
   if (wanted.scope === 'block') return [];
-  if (wanted.scope === 'entity') return entitySteps(step, block, wanted);
+  const loadOnce: BlockLoader = async (cid) => (cid.equals(cidOf(step)) ? block : load(cid));
+  if (wanted.scope === 'entity') return entitySteps(step, loadOnce, wanted);
   return writtenLinksOf(cidOf(step), block).map(({ cid }) => stepOf(cid));
 }
 
@@ -126,7 +132,7 @@ export async function* carStream(
     if (fruitless > fruitlessMax)
       throw new AgentError('too-large', `${fruitlessMax} blocks in a row add nothing to the CAR`);
     const block = await (step.loading ?? load(cid));
-    for (const below of (await stepsBelow(step, block, wanted)).reverse()) stack.push(below);
+    for (const below of (await stepsBelow(step, block, wanted, load)).reverse()) stack.push(below);
     if (sent.size > freeEntries && !share.resize(usedBytes())) sent.clear();
     mustResize(share, usedBytes());
     loadAhead();

@@ -5,33 +5,25 @@
  */
 
 import { Readable } from 'node:stream';
-import { encode as encodePb } from '@ipld/dag-pb';
-import {
-  type ImporterOptions,
-  type ImportResult,
-  importer,
-  importFile,
-} from 'ipfs-unixfs-importer';
+import { type ImporterOptions, type ImportResult, importer } from 'ipfs-unixfs-importer';
 import { pipe } from 'it-pipe';
-import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import type { AddEntry, SmallFile } from '../api.ts';
-import { dagPbCode, rawCode } from './cid-text.ts';
+import { countFolderLinks, misbuilt } from './built-nodes.ts';
+import { rawCode } from './cid-text.ts';
 import { entryNames } from './entry-path.ts';
-import { type ImportProfile, importProfileDefault } from './import-profile.ts';
+import { type FileNode, type PutBlock, storeFile, storeSymlink } from './file-nodes.ts';
+import { fileShapes, type ImportProfile, importProfileDefault } from './import-profile.ts';
 
 const filesAtOnceMax = 8;
-/** A block is passed on as soon as it is cut. The store overlaps the writes. */
-const blockWriteConcurrency = 1;
 const entriesMax = 2_000_000;
 
 export type ImportEntry = AddEntry;
 
-/** Stores a block. */
-export type PutBlock = (cid: CID, bytes: Uint8Array) => Promise<void>;
+export type { PutBlock };
 
 export interface Imported {
   readonly root: CID;
@@ -81,24 +73,21 @@ function countingContent(content: AsyncIterable<Uint8Array>, onBytes: Progress) 
   })();
 }
 
-/** `size` is that of its blocks, and `bytes` that of its content. */
-type StoredFile = Pick<ImportResult, 'cid' | 'size'> & { readonly bytes: number };
-
 /** A stored file, or (with null) a folder that has yet to be made. */
 interface Stored {
   readonly path: string;
-  readonly file: StoredFile | null;
+  readonly file: FileNode | null;
   /** For a hard link: the path of its file, which may still be on its way. */
   readonly sameAs?: string;
 }
 
 type Target = Parameters<typeof importer>[1];
 
-const profileOptions: Readonly<Record<ImportProfile, ImporterOptions>> = {
+const folderOptions: Readonly<Record<ImportProfile, ImporterOptions>> = {
   'unixfs-v1-2025': { profile: 'unixfs-v1-2025' },
   'unixfs-v0-2015': { profile: 'unixfs-v0-2015' },
-  'kubo-cidv1': { profile: 'unixfs-v0-2015', cidVersion: 1, rawLeaves: true },
-  'kubo-raw-leaves': { profile: 'unixfs-v0-2015', rawLeaves: true },
+  'kubo-cidv1': { profile: 'unixfs-v0-2015', cidVersion: 1 },
+  'kubo-raw-leaves': { profile: 'unixfs-v0-2015' },
 };
 
 /** Stores up to `filesAtOnceMax` files concurrently and yields each as it completes. */
@@ -131,9 +120,9 @@ async function* importFiles(
 /** Gives each hard link the result of its file, once all files are stored. */
 async function* withHardLinks(
   stored: AsyncIterable<Stored>,
-  onCopy: (file: StoredFile) => void,
+  onCopy: (file: FileNode) => void,
 ): AsyncGenerator<Stored> {
-  const files = new Map<string, StoredFile>();
+  const files = new Map<string, FileNode>();
   const links = new Map<string, string>();
   for await (const one of stored) {
     if (one.file !== null) files.set(one.path, one.file);
@@ -147,65 +136,32 @@ async function* withHardLinks(
   }
 }
 
-/** The importer makes no symbolic links. The node's data is UnixFS type 4 with the target. */
-async function importSymlink(
-  put: PutBlock,
-  target: string,
-  profile: ImportProfile,
-): Promise<StoredFile> {
-  const text = Buffer.from(target);
-  const length = varint.encodeTo(text.length, new Uint8Array(varint.encodingLength(text.length)));
-  const bytes = encodePb({ Data: Buffer.concat([Buffer.of(8, 4, 0x12), length, text]), Links: [] });
-  const version = profile === 'unixfs-v0-2015' || profile === 'kubo-raw-leaves' ? 0 : 1;
-  const cid = CID.create(version, dagPbCode, await sha256.digest(bytes));
-  const size = BigInt(bytes.length);
-  await put(cid, bytes);
-  return { cid, size, bytes: 0 };
-}
-
 export async function importUnixfs(
   put: PutBlock,
   entries: AsyncIterable<ImportEntry>,
   onProgress: Progress,
   profile: ImportProfile = importProfileDefault,
 ): Promise<Imported> {
-  const options = profileOptions[profile];
+  const shape = fileShapes[profile];
   const note = createPathLedger();
   let bytes = 0;
   let files = 0;
-  const blocks = {
-    put: async (cid: CID, block: Uint8Array): Promise<CID> => {
-      await put(cid, block);
-      return cid;
-    },
-  };
-  // The importer's own types ask for a whole store; it only ever puts.
-  const target = blocks as unknown as Target;
   const onBytes = (count: number): void => {
     bytes += count;
     onProgress(bytes);
   };
 
-  const onCopy = (file: StoredFile): void => {
+  const onCopy = (file: FileNode): void => {
     files += 1;
     onBytes(file.bytes);
   };
 
   async function storeOne({ path, content, link }: ImportEntry): Promise<Stored> {
     if (link?.type === 'hard') return { path, file: null, sameAs: link.target };
-    if (link !== undefined) return { path, file: await importSymlink(put, link.target, profile) };
+    if (link !== undefined) return { path, file: await storeSymlink(put, shape, link.target) };
     if (content === null) return { path, file: null };
     files += 1;
-    let own = 0;
-    const counted = countingContent(content, (count) => {
-      own += count;
-      onBytes(count);
-    });
-    const { cid, size } = await importFile({ content: counted }, target, {
-      ...options,
-      blockWriteConcurrency,
-    });
-    return { path, file: { cid, size, bytes: own } };
+    return { path, file: await storeFile(put, shape, countingContent(content, onBytes)) };
   }
 
   async function* checkPaths(source: AsyncIterable<ImportEntry>): AsyncGenerator<ImportEntry> {
@@ -220,7 +176,7 @@ export async function importUnixfs(
     checkPaths,
     (checked) => importFiles(checked, storeOne),
     (stored) => withHardLinks(stored, onCopy),
-    (stored) => buildTree(stored, (children) => makeFolder(children, target, options)),
+    (stored) => buildTree(stored, (children) => makeFolder(put, children, profile)),
   );
   return { root, bytes, files };
 }
@@ -287,40 +243,48 @@ async function buildTree(
 }
 
 async function makeFolder(
+  put: PutBlock,
   children: ReadonlyMap<string, ImportResult>,
-  target: Target,
-  options: ImporterOptions,
+  profile: ImportProfile,
 ): Promise<ImportResult> {
-  const results = importer([], target, {
-    ...options,
+  // Every block but the root is itself the target of one link.
+  let entries = 1;
+  const blocks = {
+    put: async (cid: CID, block: Uint8Array): Promise<CID> => {
+      const links = await countFolderLinks(cid, block);
+      entries += links - 1;
+      await put(cid, block);
+      return cid;
+    },
+  };
+  // The importer's own types ask for a whole store; it only ever puts.
+  const results = importer([], blocks as unknown as Target, {
+    ...folderOptions[profile],
     wrapWithDirectory: true,
     // All in it is stored already: its results go straight to the tree builder.
     dagBuilder: async function* () {
       for (const [path, made] of children) yield async () => ({ ...made, path });
     },
   });
-  for await (const made of results) if (made.path === '') return made;
+  for await (const made of results) {
+    if (made.path !== '') continue;
+    if (entries === children.size) return made;
+    throw misbuilt(made.cid, `it has ${entries} entries, not ${children.size}`);
+  }
   throw new AgentError('internal', 'the importer made no folder');
 }
 
 /** A file or folder as its parent links to it. `size` is that of all its blocks. */
 export type TreeNode = Pick<ImportResult, 'cid' | 'size'>;
 
-const targetOf = (put: PutBlock): Target =>
-  ({ put: (cid: CID, block: Uint8Array) => put(cid, block).then(() => cid) }) as unknown as Target;
-
 /** One file under the default profile, for a caller that builds the tree itself. */
 export const importFileNode = (
   put: PutBlock,
   content: AsyncIterable<Uint8Array>,
-): Promise<TreeNode> =>
-  importFile({ content }, targetOf(put), {
-    ...profileOptions[importProfileDefault],
-    blockWriteConcurrency,
-  });
+): Promise<TreeNode> => storeFile(put, fileShapes[importProfileDefault], content);
 
 /** One folder of finished entries under the default profile. */
 export const importFolderNode = (
   put: PutBlock,
   children: ReadonlyMap<string, TreeNode>,
-): Promise<TreeNode> => makeFolder(children, targetOf(put), profileOptions[importProfileDefault]);
+): Promise<TreeNode> => makeFolder(put, children, importProfileDefault);

@@ -8,6 +8,7 @@ import { openCatalog } from '../../../src/catalog/catalog.ts';
 import { readCar } from '../../../src/content/formats/car-file.ts';
 import { dagPbCode } from '../../../src/content/formats/cid-text.ts';
 import { linksOf } from '../../../src/content/formats/dag.ts';
+import { mendSizes } from '../../../src/content/formats/legacy/malformed-sizes.ts';
 import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
 import * as daemonAnswers from '../../../src/daemons/answer-schemas.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
@@ -153,6 +154,7 @@ export const fromPeers: Decoders = {
   ),
   decodeMdnsText,
   linksOf: (bytes) => linksOf(block, bytes),
+  mendSizes: (bytes) => mendSizes(block, bytes, async () => bytes),
   decodeMdns: (bytes) => decodeMdns(Buffer.from(bytes), [networkKey]),
 };
 
