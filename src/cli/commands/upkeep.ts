@@ -1,4 +1,4 @@
-/** The `usage`, `gc`, `pin verify` and `pin retry` commands. */
+/** The `usage`, `gc`, `pin verify`, `pin retry` and `pin reencode` commands. */
 import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
 import { listOf, plural, spanOf } from '../../base/words.ts';
@@ -161,6 +161,11 @@ export function addUpkeepCommands(program: Command, pin: Command, act: Act): voi
         );
       }),
     );
+  pin
+    .command('reencode')
+    .description('add the malformed large files that doctor lists again, so that kubo reads them')
+    .argument('[cid]', "CID or a pin's name (default: all pins)")
+    .action(act(async (context) => (await import('../legacy/reencode.ts')).reencode(context)));
   program
     .command('usage')
     .description('show what each node stores and runs, when it will be full, and totals by label')

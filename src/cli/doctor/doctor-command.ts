@@ -93,18 +93,20 @@ export function addDoctorCommand(program: Command, act: Act): void {
         const dataFolder = resolve(data ? expandHome(data, io.env) : join(home, '.bellwether'));
         let folder = dataFolder;
         while (!existsSync(folder)) folder = dirname(folder);
-        const [machine, cluster, page] = await Promise.all([
+        const { checkEncoding } = await import('../legacy/malformed-pins.ts');
+        const [machine, cluster, encoding, page] = await Promise.all([
           checkMachine({
             env: io.env,
             folder,
             listening: { tcp: listeningPorts(), udp: listeningPorts('udp') },
           }),
           checkCluster(client),
+          checkEncoding(client),
           client.getStatus().catch(() => null),
         ]);
         const engine = engineFinding(engineFor(installs), page?.content?.engine ?? null);
         const libraries = await checkNativeLibraries(dataFolder);
-        const findings = [...machine, ...libraries, engine, ...cluster];
+        const findings = [...machine, ...libraries, engine, ...cluster, ...encoding];
         const problems = findings.filter(({ state }) => state === 'problem').length;
         const incidents = page?.incidents;
         const untold = findings.filter((finding) => !isToldBy(incidents ?? [], finding));

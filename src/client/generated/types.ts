@@ -1307,6 +1307,7 @@ export interface Operations {
       profile?: 'unixfs-v1-2025' | 'unixfs-v0-2015' | 'kubo-cidv1' | 'kubo-raw-leaves';
       car?: boolean;
       root?: string | string[];
+      base?: string;
       index?: boolean;
       bytes?: number;
       wait?: boolean;

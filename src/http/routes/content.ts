@@ -62,6 +62,8 @@ const addQuery = z.strictObject({
   car: z.stringbool().default(false),
   /** For CARs: the roots to pin, in place of those in the headers. */
   root: z.union([cidField, z.array(cidField).max(100)]).optional(),
+  /** For CARs: a pin whose blocks they may leave out. */
+  base: cidField.optional(),
   index: z.stringbool().default(true),
   /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
   bytes: wholeNumber(0).optional(),
@@ -147,6 +149,8 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     throw wrongField('query.profile', profile, 'It takes none for a CAR, whose blocks are final');
   if (!isCar && query.root !== undefined)
     throw wrongField('query.root', query.root, 'Only a CAR takes it');
+  if (!isCar && query.base !== undefined)
+    throw wrongField('query.base', query.base, 'Only a CAR takes it');
   const asked = [query.root ?? []].flat().map(rootOf);
   const bytesTotal = query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null);
   let renamedFrom: string | undefined;
@@ -160,6 +164,7 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     bytesTotal,
     ...placed,
     profile,
+    replaces: query.base === undefined ? undefined : contentCidOf(query.base),
     alongside: query.index && agent.search().isEnabled ? requestIndexing : undefined,
     idempotencyKey: idempotencyKeyOf(request),
   };
