@@ -61,7 +61,14 @@ const pinataPin = z.object({
   metadata: z.object({ name: z.unknown(), keyvalues: z.unknown() }).partial().nullish(),
 });
 
-const refuse = (why: string): AgentError => new AgentError('bad-request', why);
+/** A list can have a bad item every three bytes, and a stack trace would be most of its cost. */
+function refuse(why: string): AgentError {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  const refusal = new AgentError('bad-request', why);
+  Error.stackTraceLimit = stackTraceLimit;
+  return refusal;
+}
 
 function kuboLine(cid: string, type: string, name: string): PinLine {
   // A pin of an agent protects a copy. It is no wish of a user, and its name is not the content's.

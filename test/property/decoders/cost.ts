@@ -1,7 +1,7 @@
 /**
- * What decoding may cost. Processor time of this thread and allocated memory, both as a part that
- * is free and a part for each byte of the input, far above what is usual: a machine may be slow,
- * but no input may be the reason.
+ * What decoding may cost: processor time of this thread and allocated memory, each with a free part
+ * and a part for each byte of the input. Time is counted in runs of a reference that is measured on
+ * the same thread, so the speed of the machine does not matter.
  */
 import { setImmediate as turn } from 'node:timers/promises';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
@@ -13,8 +13,8 @@ interface Cost {
 }
 
 /** For an input of so many bytes. */
-const limitFor = (length: number): Cost => ({
-  cpuMs: 100 + length / 200,
+const limitFor = (length: number): { references: number; bytes: number } => ({
+  references: 6 + length / 3000,
   bytes: 8 * 1024 * 1024 + length * 2048,
 });
 /** Now and then an input pays for the garbage or the compiled code of others. */
@@ -45,13 +45,27 @@ async function costOf(work: () => unknown): Promise<Cost> {
   return { cpuMs: (user + system) / 1000, bytes: allocated() - bytes };
 }
 
+const referenceText = JSON.stringify(
+  Array.from({ length: 1000 }, (_, i) => ({ name: `item ${i}`, sizes: [i, i * i] })),
+);
+
+/** Decodes and encodes 750 kB of JSON. It is long enough for a coarse clock. */
+export function runReference(): void {
+  for (let i = 0; i < 20; i++) JSON.stringify(JSON.parse(referenceText));
+}
+
+/** The time of the last reference. Most inputs cost far less, and need no new measurement. */
+let referenceMs = 0;
+
 /** What is too much about the cost of `work` on an input of so many bytes; null: nothing. */
 export async function excessOf(work: () => unknown, length: number): Promise<string | null> {
   const limit = limitFor(length);
   for (let tries = 1; ; tries++) {
     const { cpuMs, bytes } = await costOf(work);
     if (bytes > limit.bytes) return `${length} bytes took ${bytes} bytes of memory`;
-    if (cpuMs <= limit.cpuMs) return null;
-    if (tries === triesMax) return `${length} bytes took ${cpuMs.toFixed()} ms of processor time`;
+    if (cpuMs > referenceMs) referenceMs = (await costOf(runReference)).cpuMs;
+    if (cpuMs <= limit.references * referenceMs) return null;
+    if (tries === triesMax)
+      return `${length} bytes took as long as ${(cpuMs / referenceMs).toFixed(1)} references`;
   }
 }

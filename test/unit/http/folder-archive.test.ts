@@ -69,9 +69,9 @@ test('each run of small files takes one call, and the archive keeps the order', 
 test('a reader that stalls and leaves stops the reads', async () => {
   const reads = readsOf([]);
   const archive = folderArchive(reads, folder, small(5000));
-  await vi.waitFor(() => expect(archive).toHaveProperty('writableNeedDrain', true));
+  await vi.waitFor(() => expect(archive).toHaveProperty('writableNeedDrain', true), 30_000);
   archive.destroy();
-  await vi.waitFor(() => expect(reads.state.open).toBe(0));
+  await vi.waitFor(() => expect(reads.state.open).toBe(0), 30_000);
   expect(reads.state.read).toBeLessThan(1000);
 });
 

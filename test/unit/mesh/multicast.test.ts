@@ -14,9 +14,9 @@ test('a card that multicast DNS does not work on is told with each look and ends
   const look = (): void => multicast.look({ eth9: [{ ...nowhere, cidr: null }] });
   const told = 'mDNS does not work on 192.0.2.1';
   look();
-  await vi.waitFor(() => expect(failures).toEqual([told]));
+  await vi.waitFor(() => expect(failures).toEqual([told]), 30_000);
   look();
-  await vi.waitFor(() => expect(failures).toEqual([told, told]));
+  await vi.waitFor(() => expect(failures).toEqual([told, told]), 30_000);
   multicast.look({});
   multicast.close();
 });

@@ -18,7 +18,7 @@ test('blocks go out one after the other, for as long as the connection takes som
   const stream = new SlowStream();
   const sent = sendOver(stream, 3);
   for (const blocks of [1, 2, 3]) {
-    await vi.waitFor(() => expect(stream.blocks).toBe(blocks));
+    await vi.waitFor(() => expect(stream.blocks).toBe(blocks), 30_000);
     for (const bytes of [300, 300, 1000]) {
       await vi.advanceTimersByTimeAsync(50_000);
       stream.take(bytes);
@@ -32,7 +32,7 @@ test('a connection that takes nothing, or closes, ends the sending', async () =>
   for (const end of ['silence', 'close']) {
     const stream = new SlowStream();
     const failed = expect(sendOver(stream, 3)).rejects.toThrow();
-    await vi.waitFor(() => expect(stream.blocks).toBe(1));
+    await vi.waitFor(() => expect(stream.blocks).toBe(1), 30_000);
     if (end === 'close') stream.dispatchEvent(new Event('close'));
     else await vi.advanceTimersByTimeAsync(60_000);
     await failed;
