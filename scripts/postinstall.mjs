@@ -8,8 +8,12 @@ import { installNode } from './install-node.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
-// A checkout has its native packages in native/, and its set-up installs Node.
-if (existsSync(join(root, 'native'))) process.exit(0);
+// A checkout has its native packages in native/, and its set-up installs Node. npm runs this file
+// during that set-up; a person runs it on the advice of the command.
+if (existsSync(join(root, 'native'))) {
+  if (process.env.npm_lifecycle_event !== 'postinstall') await import('./setup.mjs');
+  process.exit(0);
+}
 
 const { nodesWanted, packagedNode, platformRefusal, runsOn } = await import(
   new URL('../dist/node-version.mjs', import.meta.url).href

@@ -33,6 +33,8 @@ const ownInstall = {
   npm_config_global: 'false',
   npm_config_location: 'project',
   npm_config_dry_run: 'false',
+  // npm refuses this setting in a project, whose package.json has its own list.
+  npm_config_allow_scripts: '',
   // Read by prepare.mjs.
   BELLWETHER_SETTING_UP: realpathSync(root),
 };

@@ -126,3 +126,17 @@ test("a failed release shows npm's error, or the usage", async () => {
       stderr: expect.stringContaining('usage: '),
     });
 });
+
+test('a command whose install script was blocked prints how to run that script', async () => {
+  const installed = join(root, "ann's packages");
+  for (const file of ['main.ts', 'node-version.ts'])
+    cpSync(join(repository, 'src/cli', file), join(installed, 'dist', file));
+  mkdirSync(join(installed, 'scripts'));
+  writeFileSync(join(installed, 'scripts/postinstall.mjs'), "console.log('completed')");
+  const oldNode = "Object.defineProperty(process.versions, 'node', { value: '22.22.2' })";
+  const args = [`--import=data:text/javascript,${oldNode}`, join(installed, 'dist/main.ts')];
+  const { exitCode, stderr } = await execa(process.execPath, args, { reject: false });
+  expect(exitCode).toBe(1);
+  const advice = stderr.split('\n').at(-1) ?? '';
+  expect((await execa('sh', ['-c', advice])).stdout).toBe('completed');
+});

@@ -108,9 +108,11 @@ if (refusal !== null) {
   hideJoinToken();
   await runBy(other);
 } else {
+  const script = fileURLToPath(new URL('../scripts/postinstall.mjs', import.meta.url));
   process.stderr.write(
-    `bellwether: it needs ${nodesWanted}; this is ${process.version}, and the package 'node' is ` +
-      'not installed beside it: repeat the npm install, with --ignore-scripts=false\n',
+    `bellwether: it needs ${nodesWanted}; this is ${process.version}, and npm has not run the ` +
+      'script that installs one beside it. Run that as the user who installed the package:\n' +
+      `  node '${script.replaceAll("'", "'\\''")}'\n`,
   );
   process.exitCode = 1;
 }
