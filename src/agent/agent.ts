@@ -229,6 +229,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       contentUp: () =>
         started.certificate().role === 'witness' || (replication?.provider() ?? null) !== null,
       contentFailed: () => stopping === null && (replication?.contentGone() ?? false),
+      storeConditions: () => replication?.conditions() ?? null,
       daemons: daemons.views,
       figures: createGossipedFigures(() => ({
         daemons: daemons.views(),

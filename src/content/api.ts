@@ -113,8 +113,14 @@ export interface Damage {
   readonly detail: string;
 }
 
+/** Conditions that lower the node's health for as long as they last. They are not logged. */
+export type ConditionEvent =
+  | { readonly type: 'content-silent'; readonly hosts: readonly string[] }
+  | { readonly type: 'content-collecting'; readonly isCollecting: boolean };
+
 /** What the backend reports to the agent. */
 export type BackendEvent =
+  | ConditionEvent
   | { readonly type: 'content-pin-lost'; readonly cid: CidText }
   | { readonly type: 'content-engine-changed'; readonly copies: number }
   | { readonly type: 'damage-repaired'; readonly what: 'block'; readonly detail: string }

@@ -143,8 +143,22 @@ export async function openContentService(
     store.release(holder);
   }
 
+  function onSilence(hosts: readonly string[]): void {
+    deps.onBackend?.({ type: 'content-silent', hosts });
+    try {
+      // The pins that failed meanwhile need not wait out their backoff.
+      runner.hurry();
+    } catch (thrown) {
+      deps.onBackend?.({ type: 'content-failure', error: String(thrown) });
+    }
+  }
+
   const host = createContentHost(
-    { store: { bytesOf: backend.served.bytesOf, get: serve }, onRefused: deps.onRefused },
+    {
+      store: { bytesOf: backend.served.bytesOf, get: serve },
+      onRefused: deps.onRefused,
+      onSilence,
+    },
     {
       privateKey: await openHostKey(options.dir, (detail) =>
         deps.onDamage({ what: 'host-key', detail }),

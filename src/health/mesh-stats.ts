@@ -22,6 +22,8 @@ export function meshStatsOf(input: {
   const open = links.filter(({ peerId, connected }) => connected && isMember.has(peerId));
   const linked = new Set(open.map(({ peerId }) => peerId));
   const wanted = links.filter(({ peerId, wanted }) => wanted && input.alive(peerId));
+  const namesOf = (some: readonly MeshLink[]): string[] =>
+    some.map(({ peerId }) => directory.nameOf(peerId));
   return {
     members: members.length,
     discovered: members.filter(
@@ -33,7 +35,8 @@ export function meshStatsOf(input: {
     roundTripsMs: open.flatMap(({ rttMs }) => (rttMs === null ? [] : [rttMs])),
     gossipAgeMs: input.gossipAgeMs,
     upForMs: input.upForMs,
-    oneSided: open.filter(({ oneSided }) => oneSided).map(({ peerId }) => directory.nameOf(peerId)),
+    oneSided: namesOf(open.filter(({ oneSided, silent }) => oneSided && !silent)),
+    silent: namesOf(open.filter(({ peerId, silent }) => silent && input.alive(peerId))),
   };
 }
 

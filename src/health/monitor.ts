@@ -55,6 +55,10 @@ export interface HealthWatchDeps {
   readonly resources: () => Promise<Resources>;
   readonly contentUp: () => boolean;
   readonly contentFailed?: () => boolean;
+  readonly storeConditions?: () => {
+    readonly silentPeers: readonly PeerId[];
+    readonly isCollecting: boolean;
+  } | null;
   readonly bootstrapPeers: number;
   readonly extraFields: () => Pick<
     HealthGossip,
@@ -107,12 +111,13 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     },
   });
 
+  const alive = (peer: PeerId): boolean => detector.view(peer)?.state === 'alive';
   const meshStats = () =>
     meshStatsOf({
       self,
       directory,
       links: mesh.links(),
-      alive: (peer) => detector.view(peer)?.state === 'alive',
+      alive,
       gossipAgeMs: gossipMs === null ? null : nowMs() - gossipMs,
       upForMs: nowMs() - startedMs,
     });
@@ -120,12 +125,16 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   function measure(): NodeScore {
     const settled = nowMs() - startedMs >= settleMs;
     const contentFailed = deps.contentFailed?.() ?? false;
+    const { silentPeers = [], isCollecting = false } = deps.storeConditions?.() ?? {};
     const components = [
       agentComponent({
         storeWritable: replica.storage.failure() === null,
         loopLagMs: replica.loopLagMs(),
         contentUp: (!settled && !contentFailed) || deps.contentUp(),
         contentFailed,
+        // A member that is down is silent too, and is reported as down.
+        silentContentLinks: silentPeers.filter(alive).map((peer) => directory.nameOf(peer)),
+        isCollecting,
         leaderKnown: !settled || node.leadership.view().leader !== null,
         identityClash: node.clashes.own() !== null,
         corrupt: replica.status().cannotLeadReason === 'corrupt',

@@ -19,6 +19,7 @@ export interface StartHealthDeps {
   readonly dataFolder: string;
   readonly contentUp: () => boolean;
   readonly contentFailed: () => boolean;
+  readonly storeConditions: HealthWatchDeps['storeConditions'];
   readonly bootstrapPeers: number;
   readonly dialOutOnly: boolean;
   readonly daemons: () => readonly DaemonView[];
@@ -94,6 +95,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
     clock,
     contentUp,
     contentFailed: deps.contentFailed,
+    storeConditions: deps.storeConditions,
     bootstrapPeers,
     extraFields: () => ({
       ...dialableOf(dialBack.found()),

@@ -23,6 +23,8 @@ export interface MeshLink {
   readonly wanted: boolean;
   /** Open, but the peer answers no ping or takes no gossip of ours. */
   readonly oneSided: boolean;
+  /** Open, but nothing has arrived since a ping or a probe. It is about to be replaced. */
+  readonly silent?: boolean;
 }
 
 /** What a repair of the mesh did. */

@@ -37,8 +37,8 @@ const inboundUpgradeTimeoutMs = 3000;
  */
 export const addressDialTimeoutMs = 3000;
 /**
- * Receive window of a stream. Kept at its first size (there is no keep-alive ping, hence no round
- * trip to grow it by), so that a snapshot has at most this much in flight before a heartbeat.
+ * Receive window of a stream. Kept at its first size, so that a snapshot has at most this much in
+ * flight before a heartbeat.
  */
 const streamWindowBytes = 256 * 1024;
 const gossipHeartbeatMs = 1000;

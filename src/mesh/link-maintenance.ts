@@ -8,6 +8,8 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import type { Asker } from './caller.ts';
 import type { Host } from './host.ts';
 import type { Links } from './links.ts';
+import { type SilenceWatch, silentMsMin } from './pnet/silence-watch.ts';
+import { watchedConnectionOf } from './pnet/watched-connection.ts';
 
 const roundMs: Ms = 5000;
 const pingTimeoutMs: Ms = 4000;
@@ -15,8 +17,12 @@ const pingTimeoutMs: Ms = 4000;
 const lateMsMax: Ms = 250;
 /** With more links than this they are measured in rotation; a leader has links to most members. */
 const measuredMax = 16;
-/** Unanswered pings in a row until the connections are given up. */
+/** Unanswered pings in a row until silent connections are given up. */
 const silentRoundsMax = 2;
+/** The same where other bytes still arrive. On a slow link, a ping waits behind what was sent. */
+const slowRoundsMax = 20;
+/** Longer than the pause between the probes of a peer that only receives. */
+const advancesWithinMs: Ms = 8000;
 /** Rounds in a row that a peer may lack our gossip stream. */
 const muteRoundsMax = 2;
 /** A surplus connection is left alone while it is young: streams are still being opened on it. */
@@ -27,6 +33,10 @@ export interface Upkeep {
   stop(): void;
   /** One round, for tests; otherwise every few seconds. */
   round(): Promise<void>;
+  /** Gives a connection its deadline, also where it is not among those that are measured. */
+  watch(connection: Connection): void;
+  /** Whether nothing has arrived from the peer since a ping or a probe that is overdue. */
+  isSilent(peer: PeerId): boolean;
   /** Peers that answered no ping, or took no gossip, in the last round. */
   oneSided(): ReadonlySet<PeerId>;
   /** Opens the gossip stream to everybody who lacks it, now; to whom. */
@@ -38,6 +48,7 @@ export interface UpkeepDeps {
   readonly host: Host;
   readonly links: Links;
   readonly self: PeerId;
+  readonly silence: SilenceWatch;
   readonly asker: (peer: PeerId) => Asker;
   readonly monoMs: () => Ms;
   /** Other work that runs with every round. */
@@ -51,6 +62,22 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
   const counts = { pings_lost_total: 0, gossip_mended_total: 0, surplus_closed_total: 0 };
   let timer: NodeJS.Timeout | null = null;
   let turn = 0;
+
+  const quietMsOf = (peer: PeerId): Ms => deps.silence.quietMsOf(peer) ?? Infinity;
+
+  function watch(connection: Connection): void {
+    const watched = watchedConnectionOf(connection);
+    const probe = (): void => {
+      watched.probe();
+      // The muxer sends no further ping while the answer to its last waits on a slow link.
+      if (connection === links.connection(watched.peer))
+        deps
+          .asker(watched.peer)
+          .ping(pingTimeoutMs)
+          .catch(() => undefined);
+    };
+    deps.silence.add({ ...watched, probe });
+  }
 
   /** Those that are measured in this round. */
   function next(peers: readonly PeerId[]): PeerId[] {
@@ -77,7 +104,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
       if (deps.monoMs() - startedMs > pingTimeoutMs + lateMsMax) return;
       const rounds = (silent.get(peer) ?? 0) + 1;
       silent.set(peer, rounds);
-      if (rounds < silentRoundsMax) return;
+      if (rounds < (quietMsOf(peer) < advancesWithinMs ? slowRoundsMax : silentRoundsMax)) return;
       silent.delete(peer);
       for (const connection of links.state(peer)?.connections ?? [])
         connection.abort(new Error(`no answer to ${rounds} pings`));
@@ -151,8 +178,11 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
     stop() {
       if (timer !== null) clearTimeout(timer);
       timer = null;
+      deps.silence.stop();
     },
     round,
+    watch,
+    isSilent: (peer) => quietMsOf(peer) >= (silent.has(peer) ? advancesWithinMs : silentMsMin),
     oneSided: () => new Set([...silent.keys(), ...mute.keys()]),
     repairGossip: async () => {
       const lacking = links.peers().filter((peer) => !takesGossip(peer));

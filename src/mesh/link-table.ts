@@ -9,6 +9,7 @@ export function listLinks(options: {
   readonly self: PeerId;
   readonly wanted: readonly PeerId[];
   readonly oneSided: ReadonlySet<PeerId>;
+  readonly isSilent: (peer: PeerId) => boolean;
 }): MeshLink[] {
   const { links } = options;
   const wanted = new Set(options.wanted);
@@ -28,6 +29,7 @@ export function listLinks(options: {
         sinceMs: state?.sinceMs ?? 0,
         wanted: wanted.has(peerId),
         oneSided: connections.length > 0 && options.oneSided.has(peerId),
+        silent: connections.length > 0 && options.isSilent(peerId),
       };
     });
 }

@@ -37,6 +37,8 @@ export interface LinksDeps {
   readonly monoMs: () => Ms;
   readonly handlers: Pick<MeshHandlers, 'knows' | 'onTurnedAway'>;
   readonly onChange: (peer: PeerId, change: 'opened' | 'closed') => void;
+  /** Every new connection, before it is reported as a link. */
+  readonly onConnection: (connection: Connection) => void;
   /** A further connection to a peer that has one. */
   readonly onSurplus: (peer: PeerId) => void;
 }
@@ -55,6 +57,7 @@ export function createLinks(deps: LinksDeps): Links {
   function opened(event: CustomEvent<Connection>): void {
     const connection = event.detail;
     if (connection.status !== 'open') return;
+    deps.onConnection(connection);
     const peer = connection.remotePeer.toString();
     const state = states.get(peer) ?? { connections: [], rttMs: null, sinceMs: monoMs() };
     states.set(peer, state);

@@ -23,6 +23,7 @@ import { chooseNeighbours, handfulSize } from './neighbours.ts';
 import { createNewerIncarnations } from './newer-incarnations.ts';
 import { createOnDemandLinks } from './on-demand-links.ts';
 import { bytesProtocol, createPeerStreams, type PeerStreams } from './peer-streams.ts';
+import { createSilenceWatch } from './pnet/silence-watch.ts';
 import { createReconnector } from './reconnector.ts';
 import { createRecords } from './records.ts';
 import { serve } from './serving.ts';
@@ -95,6 +96,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     host,
     monoMs,
     handlers,
+    onConnection: (connection) => upkeep.watch(connection),
     onChange: linkChanged,
     onSurplus: (peer) => void instances.examine(peer),
   });
@@ -150,6 +152,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     links,
     self,
     monoMs,
+    silence: createSilenceWatch(),
     asker: (peer) => linesTo(peer).asker,
     onRound: (linked) => {
       links.sendAway();
@@ -280,6 +283,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
         peers: new Set([...peers.keys(), ...links.peers()]),
         wanted: neighbours,
         oneSided: upkeep.oneSided(),
+        isSilent: upkeep.isSilent,
       }),
     protocols: () => host.getProtocols(),
     traffic: () => ({ ...traffic }),

@@ -18,6 +18,7 @@ import type { WaitForCopies } from './copy-waits.ts';
 import type { StopImpact } from './leader/api.ts';
 import type { PinReport } from './pin-reports.ts';
 import type { Rules } from './rules.ts';
+import type { StoreConditions } from './store-conditions.ts';
 import type { Task } from './tasks.ts';
 import type { Upkeep } from './upkeep.ts';
 
@@ -91,6 +92,7 @@ export interface Replication {
   provider(): Provider | null;
   /** This node should hold content, and its engine does not run. */
   contentGone(): boolean;
+  conditions(): StoreConditions;
   /** Whether this node holds copies, or may. */
   holdsCopies(): Promise<boolean>;
   /**

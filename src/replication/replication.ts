@@ -28,6 +28,7 @@ import { updatePeerRows } from './peer-rows.ts';
 import { createPinReports } from './pin-reports.ts';
 import { isStoring } from './plan/observed.ts';
 import { createRules } from './rules.ts';
+import { createStoreConditions } from './store-conditions.ts';
 import { createTasks } from './tasks.ts';
 import { createUpkeep } from './upkeep.ts';
 
@@ -42,6 +43,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
   const leads = (): boolean => leadership.view().state === 'leader';
   const { propose } = replica.proposer;
   const query = createCachedQuery(node.stores.catalog);
+  const conditions = createStoreConditions(directory);
   const engine = withFetchSpans(createNodeEngine({ ...deps, onKubo }, onEngine));
   const tasks = createTasks(wallMs);
   const leaderSummary = createLeaderSummary(
@@ -141,6 +143,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
   }
 
   function onEngine(event: EngineEvent): void {
+    conditions.note(event);
+    if (event.type === 'content-silent' || event.type === 'content-collecting') return;
     if (event.type === 'content-abandoned') holder.post({ type: 'blocks-abandoned' });
     else deps.onEngine(event);
     if (event.type === 'content-restarted') holder.post({ type: 'store-restarted' });
@@ -269,6 +273,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     finishAdds: () => tasks.finish('add', finishAddsMs),
     provider: () => (engineRuns(engine) ? engine.provider() : null),
     contentGone: () => isStoring(node.certificate().role) && everRan && !engineRuns(engine),
+    conditions: conditions.now,
     holdsCopies: async () =>
       engineRuns(engine) ? (await engine.pins(null, 1)).length > 0 : everRan,
     holding,

@@ -19,6 +19,7 @@ import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
 import type {
   AddEntry,
   BackendEvent,
+  ConditionEvent,
   ContentEngine,
   Damage,
   Listing,
@@ -45,7 +46,7 @@ const stopMsMax: Ms = 10_000;
 
 /** The events that are shown to operators. */
 export type ReportedEvent =
-  | BackendEvent
+  | Exclude<BackendEvent, ConditionEvent>
   | { readonly type: 'content-died'; readonly error: string; readonly restartInMs: Ms }
   | { readonly type: 'content-refused'; readonly error: string }
   | { readonly type: 'content-stranger'; readonly count: number; readonly last: RefusedPeer }
@@ -53,7 +54,7 @@ export type ReportedEvent =
   | { readonly type: 'content-found'; readonly blocks: number }
   | { readonly type: 'content-restarted' | 'content-moved'; readonly provider: Provider };
 
-export type EngineEvent = ReportedEvent | { readonly type: 'content-abandoned' };
+export type EngineEvent = ReportedEvent | ConditionEvent | { readonly type: 'content-abandoned' };
 
 export interface EngineDeps {
   readonly report: (event: EngineEvent) => void;

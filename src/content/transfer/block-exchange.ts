@@ -271,6 +271,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
     },
     onLink: (peer, connected) => {
       if (connected) {
+        lookups.heard(peer);
         lookups.check();
         pump();
       } else {
@@ -279,6 +280,16 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
         peers.delete(peer);
       }
     },
+    onWantsLost: (peer) => {
+      const state = stateOf(peer);
+      state.receivedMs = monoMs();
+      for (const { cid } of state.wants.values()) {
+        outbox.cancel(peer, cid);
+        outbox.want(peer, cid, 'block');
+      }
+      lookups.drop(peer);
+    },
+    onSilent: links.connect,
   };
 
   function begin(session: FetchSession, cid: CID, options: FetchOptions): BlockWant {

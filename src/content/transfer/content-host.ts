@@ -15,6 +15,7 @@ import {
   type PortOptions,
   remoteAddressOf,
 } from './content-port.ts';
+import { watchSilentPeers } from './silent-peers.ts';
 import { createTlsTransport, type TlsTransport } from './tls/tls-transport.ts';
 import type { BlockRequests, Transport, TransportDeps } from './transport.ts';
 
@@ -29,7 +30,10 @@ export interface ContentHost
 }
 
 export function createContentHost(
-  deps: Pick<TransportDeps, 'store' | 'onRefused'>,
+  deps: Pick<TransportDeps, 'store' | 'onRefused'> & {
+    /** Reports the content hosts whose connections have gone silent, whenever they change. */
+    readonly onSilence?: (hosts: readonly string[]) => void;
+  },
   options: PortOptions & Pick<TransportDeps, 'privateKey' | 'networkKeys'>,
 ): ContentHost {
   const peerId = peerIdFromPrivateKey(options.privateKey).toString();
@@ -43,6 +47,12 @@ export function createContentHost(
   } | null = null;
   let bitswap: Promise<Transport> | null = null;
   let olderPeers = new Set<string>();
+  let memberIds: readonly string[] = [];
+  const watch = watchSilentPeers({
+    members: () => memberIds,
+    redial: (peer) => started?.shared.handlers.onSilent(peer),
+    onChange: (silent) => deps.onSilence?.(silent),
+  });
 
   const tls = (): TlsTransport => present(started, 'a started host').tls;
 
@@ -86,14 +96,15 @@ export function createContentHost(
       ask: async (peer, request, signal) => linkTo(peer).ask(peer, request, signal),
     },
     start: async (serving) => {
-      const shared = { ...deps, ...options, ...serving, admission };
+      const shared = { ...deps, ...options, ...serving, admission, watch };
       const transport = createTlsTransport(shared);
       transports.push(transport);
       started = { shared, tls: transport, port: await openContentPort(options, onConnection) };
     },
     setMembers: (members) => {
       olderPeers = new Set(members.flatMap((one) => (one.tls === true ? [] : one.peerId)));
-      admission.set(members.map((one) => one.peerId));
+      memberIds = members.map((one) => one.peerId);
+      admission.set(memberIds);
       for (const transport of transports) transport.dropStrangers();
     },
     stop: async () => {
@@ -102,6 +113,7 @@ export function createContentHost(
       admission.stop();
       await Promise.allSettled([bitswap]);
       await Promise.all(transports.map((transport) => transport.stop()));
+      watch.stop();
     },
     addresses: () => {
       const end = `/p2p/${peerId}`;

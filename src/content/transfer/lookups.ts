@@ -15,6 +15,8 @@ import type { WantOutbox } from './want-outbox.ts';
 const silentMsMax: Ms = 3000;
 /** Once a provider has the root, the lookup closes at this age even if others are active. */
 const lateMsMax: Ms = 15_000;
+/** A silent provider is waited for again after this long, since its last answer may be lost. */
+const ignoredMsMax: Ms = 30_000;
 const lookupsMax = 2000;
 
 interface Lookup {
@@ -29,7 +31,7 @@ interface Lookup {
 export interface Lookups {
   find(cid: CID, signal: AbortSignal): Promise<FetchSession>;
   answer(peer: string, cid: CID, has: boolean): void;
-  /** Notes data from a provider. Its outstanding answers may be queued behind that data. */
+  /** Notes data or a new connection from a provider. Its outstanding answers may be queued behind that data. */
   heard(peer: string): void;
   /** Re-evaluates all lookups after a provider connected, disconnected or failed a dial. */
   check(): void;
@@ -56,7 +58,8 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
       if (lookup.asked.has(peer)) continue;
       lookup.asked.add(peer);
       lookup.open.add(peer);
-      if (!owesSinceMs.has(peer)) owesSinceMs.set(peer, monoMs());
+      const owedMs = monoMs() - (owesSinceMs.get(peer) ?? Number.NEGATIVE_INFINITY);
+      if (owedMs > ignoredMsMax) owesSinceMs.set(peer, monoMs());
       // It would replace the want for the block, whose answer settles the lookup too.
       if (!isFetching(peer, blockKey(lookup.cid))) outbox.want(peer, lookup.cid, 'have');
     }

@@ -38,6 +38,8 @@ export interface ProviderLinks {
   set(providers: readonly Provider[]): boolean;
   connected(): string[];
   isDialing(): boolean;
+  /** Dials the provider, unless it is connected or in backoff. */
+  connect(peerId: string): void;
   /** Dials every provider that is neither connected nor in backoff. */
   connectAll(): void;
   /** Dials providers that may be unable to dial this host, so that they can fetch from it. */
@@ -107,14 +109,16 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
     }
   }
 
-  function connectAll(reachMin: number = reaches.privateNetwork): void {
-    const nowMs = deps.monoMs();
-    for (const [peerId, link] of links) {
-      if (link.dialing || link.reach < reachMin || link.notBeforeMs > nowMs) continue;
-      if (deps.host.connected(peerId)) continue;
-      link.dialing = true;
-      void dial(peerId, link);
-    }
+  function connect(peerId: string, reachMin: number = reaches.privateNetwork): void {
+    const link = links.get(peerId);
+    if (link === undefined || link.dialing || link.reach < reachMin) return;
+    if (deps.host.connected(peerId) || link.notBeforeMs > deps.monoMs()) return;
+    link.dialing = true;
+    void dial(peerId, link);
+  }
+
+  function connectAll(reachMin?: number): void {
+    for (const peerId of links.keys()) connect(peerId, reachMin);
   }
 
   function keepLinked(): void {
@@ -137,6 +141,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
     set,
     connected: () => [...links.keys()].filter((peerId) => deps.host.connected(peerId)),
     isDialing: () => [...links.values()].some((link) => link.dialing),
+    connect: (peerId) => connect(peerId),
     connectAll: () => connectAll(),
     keepLinked,
     describe,

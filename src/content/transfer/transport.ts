@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { PrivateKey } from '@libp2p/interface';
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
+import type { SilenceWatch } from '../../mesh/pnet/silence-watch.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
@@ -35,7 +36,12 @@ export interface HostHandlers {
   /** The bytes match `cid`. */
   onBlock(from: string, cid: CID, bytes: Uint8Array): void;
   onPresence(from: string, cid: CID, has: boolean): void;
+  /** `connected` is reported for every new connection, and its opposite when the last one ends. */
   onLink(peer: string, connected: boolean): void;
+  /** One of several connections has ended, and the wants that it carried are lost. */
+  onWantsLost(peer: string): void;
+  /** The peer's connections were cut because they had gone silent, and none has replaced them. */
+  onSilent(peer: string): void;
 }
 
 /** A peer whose connection was refused. */
@@ -65,6 +71,7 @@ export interface TransportDeps {
   /** Called for every connection, because the keys may change while the host runs. */
   readonly networkKeys: () => NetworkKeys;
   readonly admission: Admission;
+  readonly watch: Pick<SilenceWatch, 'add'>;
   readonly store: ServedBlocks;
   readonly handlers: HostHandlers;
   /** null if this node answers no requests. */

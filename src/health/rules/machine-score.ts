@@ -1,5 +1,6 @@
 /** Scores the agent's process and its machine, from figures that are cheap to read. */
 import type { Ms } from '../../base/brand.ts';
+import { listOf } from '../../base/words.ts';
 import { type Component, componentOf, type Finding } from './score.ts';
 
 const lagSlowMs: Ms = 250;
@@ -16,6 +17,10 @@ export interface AgentStats {
   readonly contentUp: boolean;
   /** The engine has ended or could not open its store, as opposed to not having started yet. */
   readonly contentFailed?: boolean;
+  /** The running members whose content connection has gone silent. */
+  readonly silentContentLinks?: readonly string[];
+  /** kubo's garbage collection has been running for a long time. */
+  readonly isCollecting?: boolean;
   readonly leaderKnown: boolean;
   /** Another machine runs with this node's key. */
   readonly identityClash: boolean;
@@ -36,6 +41,13 @@ export function agentComponent(stats: AgentStats): Component {
   if (!stats.contentUp) findings.push({ code: 'content-down', detail: 'no content engine runs' });
   if (stats.contentFailed)
     findings.push({ code: 'content-failed', detail: 'the content store is not open' });
+  if (stats.silentContentLinks?.length)
+    findings.push({
+      code: 'content-link-silent',
+      detail: `no answer on the content connection to ${listOf(stats.silentContentLinks)}`,
+    });
+  if (stats.isCollecting)
+    findings.push({ code: 'kubo-collecting', detail: 'kubo runs a long garbage collection' });
   if (!stats.leaderKnown) findings.push({ code: 'no-leader', detail: 'no leader is known here' });
   return componentOf('agent', findings, { weight: 3, critical: true });
 }

@@ -3,6 +3,7 @@
  * open, round-trip times, whether gossip arrives, and links that work in one direction only.
  */
 import type { Ms } from '../../base/brand.ts';
+import { listOf } from '../../base/words.ts';
 import { type Component, componentOf, type Finding } from './score.ts';
 
 const roundTripMsMax: Ms = 500;
@@ -27,6 +28,8 @@ export interface MeshStats {
   readonly upForMs: Ms;
   /** Members that do not answer over their link, or do not receive our gossip. */
   readonly oneSided: readonly string[];
+  /** Running members whose open link carries nothing. */
+  readonly silent?: readonly string[];
 }
 
 function median(values: readonly number[]): number | null {
@@ -60,6 +63,11 @@ export function meshComponent(stats: MeshStats): Component {
     findings.push({
       code: 'gossip-undelivered',
       detail: `no gossip of another node for ${Math.round(silentMs / 1000)} s`,
+    });
+  if (stats.silent?.length)
+    findings.push({
+      code: 'mesh-link-silent',
+      detail: `no answer on the mesh connection to ${listOf(stats.silent)}`,
     });
   if (stats.oneSided.length > 0)
     findings.push({

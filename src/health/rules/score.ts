@@ -15,6 +15,8 @@ export const deductions = {
   'event-loop-slow': 20,
   'content-down': 30,
   'content-failed': 45,
+  'content-link-silent': 50,
+  'kubo-collecting': 20,
   'no-leader': 30,
   // machine
   'disk-full': 80,
@@ -26,6 +28,7 @@ export const deductions = {
   'undiscovered-members': 20,
   'slow-round-trips': 15,
   'gossip-undelivered': 25,
+  'mesh-link-silent': 15,
   'one-sided-link': 15,
   // daemons
   'daemon-stopped': 100,

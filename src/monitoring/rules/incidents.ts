@@ -460,6 +460,30 @@ function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[
     });
 }
 
+const linkAdvice =
+  'A silent connection is closed and dialled again. If this lasts or returns, check the ' +
+  'firewall or NAT between them.';
+
+/** The reasons of a health score that are incidents of their own, with what follows from each. */
+const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
+  ['content-link-silent', { severity: 'warning', advice: linkAdvice }],
+  ['mesh-link-silent', { severity: 'warning', advice: linkAdvice }],
+  [
+    'kubo-collecting',
+    { severity: 'info', advice: 'It gives way to adds and copies, unless space is short.' },
+  ],
+]);
+
+const healthReasons = ({ members }: Situation): Incident[] =>
+  members.flatMap(({ name, record }) =>
+    (record?.reasons ?? []).flatMap(({ code, detail }) => {
+      const told = reasonTexts.get(code);
+      if (told === undefined) return [];
+      const text = `On ${name}: ${detail}. ${told.advice}`;
+      return { code, severity: told.severity, nodes: [name], forMs: null, text };
+    }),
+  );
+
 /** Unhealthy members that no other incident names. A degraded cluster lowers every score. */
 function membersUnhealthy(situation: Situation, told: readonly Incident[]): Incident[] {
   if (situation.degradedReason !== null) return [];
@@ -502,6 +526,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...daemonsDown(situation),
     ...ofStores,
     ...storesFull(situation),
+    ...healthReasons(situation),
     ...pinsShort(situation),
     ...rulesUnmet(situation),
     ...otherAlerts(situation, ofStores),

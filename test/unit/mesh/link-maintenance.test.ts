@@ -5,6 +5,7 @@ import type { Asker } from '../../../src/mesh/caller.ts';
 import type { Host } from '../../../src/mesh/host.ts';
 import { createUpkeep } from '../../../src/mesh/link-maintenance.ts';
 import type { Links } from '../../../src/mesh/links.ts';
+import { createSilenceWatch } from '../../../src/mesh/pnet/silence-watch.ts';
 
 interface Setup {
   readonly self?: string;
@@ -13,12 +14,15 @@ interface Setup {
   readonly peers?: readonly string[];
   /** What a ping takes. */
   readonly tookMs?: number;
+  /** For how long no bytes have arrived. */
+  readonly quietMs?: number;
 }
 
 const gossiping = { direction: 'outbound', protocol: '/meshsub/1.2.0' };
 
 /** One peer `m`, or several, with the given connections, opened long ago. */
-function build({ self = 'a', connections, answers, peers = ['m'], tookMs = 0 }: Setup) {
+function build(setup: Setup) {
+  const { self = 'a', connections, answers, peers = ['m'], tookMs = 0, quietMs = 9000 } = setup;
   const pinged: string[] = [];
   const seen = { aborted: 0, closed: [] as number[], identified: 0, rtts: [] as number[] };
   const made = connections.map(({ streams }, i) => ({
@@ -56,7 +60,9 @@ function build({ self = 'a', connections, answers, peers = ['m'], tookMs = 0 }: 
     pinged.push(peer);
     return asker;
   };
-  return { seen, pinged, upkeep: createUpkeep({ host, links, self, asker: askerOf, monoMs }) };
+  const silence = { ...createSilenceWatch(), quietMsOf: () => quietMs };
+  const upkeep = createUpkeep({ host, links, self, silence, asker: askerOf, monoMs });
+  return { seen, pinged, upkeep };
 }
 
 test('an answering peer is measured and left alone', async () => {
@@ -73,6 +79,15 @@ test('a peer that answers nothing for two rounds loses all its connections', asy
   await upkeep.round();
   expect(seen.aborted).toBe(2);
   expect(upkeep.stats().pings_lost_total).toBe(2);
+});
+
+test('a link on which bytes arrive is kept while pings are late, but not for ever', async () => {
+  const connections = [{ streams: [gossiping] }];
+  const { seen, upkeep } = build({ connections, answers: false, quietMs: 5000 });
+  for (let i = 0; i < 19; i++) await upkeep.round();
+  expect([seen.aborted, upkeep.isSilent('m')]).toEqual([0, false]);
+  await upkeep.round();
+  expect(seen.aborted).toBe(1);
 });
 
 test('a node that stood still while it waited cuts no link', async () => {

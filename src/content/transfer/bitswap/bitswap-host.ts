@@ -24,6 +24,7 @@ import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-op
 import { createHandshakeLimiter } from '../../../mesh/pnet/handshake-limiter.ts';
 import { quietNoise } from '../../../mesh/pnet/noise.ts';
 import { createProtector } from '../../../mesh/pnet/protector.ts';
+import { watchedConnectionOf } from '../../../mesh/pnet/watched-connection.ts';
 import { membersMax } from '../../../wire/configuration.ts';
 import { createHandshakeWatch } from '../../../wire/handshake-watch.ts';
 import { blockKey } from '../../formats/cid-text.ts';
@@ -232,9 +233,15 @@ export async function startBitswapTransport(deps: TransportDeps): Promise<Transp
       const { sender, cid, has } = (event as PresenceEvent).detail;
       handlers.onPresence(sender.toString(), cid, has);
     });
-    libp2p.addEventListener('peer:connect', ({ detail: peer }) => {
-      linked.add(peer.toString());
-      handlers.onLink(peer.toString(), true);
+    libp2p.addEventListener('connection:open', ({ detail: connection }) => {
+      if (connection.status !== 'open') return;
+      deps.watch.add(watchedConnectionOf(connection));
+      linked.add(connection.remotePeer.toString());
+      handlers.onLink(connection.remotePeer.toString(), true);
+    });
+    libp2p.addEventListener('connection:close', ({ detail: { remotePeer } }) => {
+      if (libp2p.getConnections(remotePeer).some(({ status }) => status === 'open'))
+        handlers.onWantsLost(remotePeer.toString());
     });
     libp2p.addEventListener('peer:disconnect', ({ detail: peer }) => {
       linked.delete(peer.toString());

@@ -2,16 +2,25 @@
 import net, { type Socket } from 'node:net';
 import { getNetConfig } from '@libp2p/utils';
 import type { Multiaddr } from '@multiformats/multiaddr';
+import { CID } from 'multiformats/cid';
+import { create as createDigest } from 'multiformats/hashes/digest';
+import { sha256 } from 'multiformats/hashes/sha2';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError, errorText } from '../../../base/error.ts';
 import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-options.ts';
+import { rawCode } from '../../formats/cid-text.ts';
 import { remoteAddressOf, socketOptions } from '../content-port.ts';
-import type { Transport, TransportDeps } from '../transport.ts';
+import type { Transport, TransportDeps, Want } from '../transport.ts';
 import { type Secured, secureInbound, secureOutbound } from './handshake.ts';
 import { type Link, openLink } from './link.ts';
 
 /** Two hosts may dial each other at once. Beyond this, the oldest connection is closed. */
 const linksPerPeerMax = 3;
+/** Every release answers this question. No block has a hash of zeros. */
+const probeWant: Want = {
+  kind: 'have',
+  cid: CID.createV1(rawCode, createDigest(sha256.code, new Uint8Array(32))),
+};
 
 function connectTo(address: Multiaddr): { socket: Socket; connected: Promise<unknown> } {
   const { host, port = 0 } = getNetConfig(address);
@@ -46,14 +55,16 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
     if (all.length > linksPerPeerMax) all[0]?.close();
     socket.once('close', () => {
       const left = (links.get(peer) ?? []).filter((one) => one !== link);
-      // The wants on this connection are lost, even if another one remains.
-      links.delete(peer);
-      handlers.onLink(peer, false);
-      if (left.length === 0) return;
-      links.set(peer, left);
-      handlers.onLink(peer, true);
+      if (left.length > 0) {
+        links.set(peer, left);
+        handlers.onWantsLost(peer);
+      } else {
+        links.delete(peer);
+        handlers.onLink(peer, false);
+      }
     });
-    if (all.length === 1) handlers.onLink(peer, true);
+    deps.watch.add({ peer, socket, probe: () => link.send([probeWant]), cut: link.close });
+    handlers.onLink(peer, true);
   }
 
   async function accept(socket: Socket): Promise<void> {

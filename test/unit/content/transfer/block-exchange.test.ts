@@ -122,6 +122,31 @@ test('a provider whose answer stands behind a long block is waited for', async (
   expect([...(await found).peers]).toEqual(['provider']);
 });
 
+test.each([
+  ['has a new connection', () => exchange.handlers.onLink('provider', true)],
+  ['was not waited for in a long time', () => pass(31_000)],
+])('a provider that did not answer is waited for again once it %s', async (_, change) => {
+  const { signal } = new AbortController();
+  const cid = await cidOf(1);
+  const unanswered = exchange.lookup(cid, signal);
+  pass(4000);
+  await expect(unanswered).rejects.toMatchObject({ code: 'unavailable' });
+  change();
+  const found = exchange.lookup(cid, signal);
+  exchange.handlers.onPresence('provider', cid, true);
+  expect([...(await found).peers]).toEqual(['provider']);
+});
+
+test('the wants of a lost connection are repeated on the one that remains', async () => {
+  const [fetched] = await fetchBlocks(1);
+  asked = [];
+  exchange.handlers.onWantsLost('provider');
+  await nextTurn();
+  expect(asked).toHaveLength(1);
+  await answerAll(1);
+  expect(await fetched).toEqual(block);
+});
+
 test('every lookup of a root ends, however often it is read from several that have it', async () => {
   exchange.stop();
   // As bitswap does it: a want that is remembered is not answered again before it is cancelled.

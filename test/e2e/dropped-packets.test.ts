@@ -1,0 +1,8 @@
+import { test } from 'vitest';
+import { runBadLinks } from './run-bad-links.ts';
+
+test('a content connection that loses every packet is reported and replaced', (context) =>
+  runBadLinks(context, 'content'));
+
+test('a mesh connection that loses every packet is reported and replaced', (context) =>
+  runBadLinks(context, 'mesh'));

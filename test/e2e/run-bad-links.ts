@@ -1,0 +1,18 @@
+/** Runs a scenario of bad-links.ts in a network of its own. */
+import { join } from 'node:path';
+import type { TestContext } from 'vitest';
+import { sh } from '../chaos/shell.ts';
+import { needs, withNetwork } from '../machine.ts';
+import { nodeBinary } from './program.ts';
+
+/** Rejects with what was not so. One agent runs `olderProgram`, if that is given. */
+export async function runBadLinks(
+  context: TestContext,
+  scenario: 'content' | 'mesh' | 'slow',
+  ...olderProgram: string[]
+): Promise<void> {
+  needs('a packet filter in a network of its own (unshare --net, iptables)', context);
+  const [file = '', ...args] = withNetwork;
+  const script = join(import.meta.dirname, 'bad-links.ts');
+  await sh(file, ...args, nodeBinary(), script, scenario, ...olderProgram);
+}
