@@ -107,6 +107,16 @@ export interface LooseRoots {
   readonly next: number | null;
 }
 
+export interface Reclaimed {
+  /** The blocks are in a user's kubo, whose collection was not run. */
+  readonly leftInKubo: boolean;
+  /** What kubo has deleted since `collectGarbage` began; absent if no kubo was collected. */
+  readonly blocks?: number;
+  readonly bytes?: number;
+  /** kubo's collection gave way to writes, and did not reach its end. */
+  readonly unfinished?: boolean;
+}
+
 /** Stored data that was found damaged, and is fetched or made anew. */
 export interface Damage {
   readonly what: 'block' | 'host-key';
@@ -238,8 +248,8 @@ export interface ContentEngine {
   collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
   /**
    * Has kubo delete what `collectGarbage` has given up. In a user's kubo that also deletes the
-   * user's unpinned blocks, so it needs `inUsersKubo`. Resolves to false if it lacked that.
+   * user's unpinned blocks, so it needs `inUsersKubo`.
    */
-  reclaim(inUsersKubo: boolean): Promise<boolean>;
+  reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
   usage(): Promise<{ bytesStored: number; bytesFree: number; blocks: number }>;
 }

@@ -15,6 +15,7 @@ import {
   type PinStatus,
   type Provider,
   pinPageMax,
+  type Reclaimed,
 } from './api.ts';
 import { type BackendDeps, openBackend } from './backend.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
@@ -83,7 +84,7 @@ export interface ContentService extends Adds {
   looseRoots(after: number): LooseRoots;
   sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
   retry(cid: CidText | null): number;
-  reclaim(inUsersKubo: boolean): Promise<boolean>;
+  reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
   prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
   verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
   collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
@@ -339,7 +340,7 @@ export async function openContentService(
       runner.kick();
       return copies;
     },
-    reclaim: async () => true,
+    reclaim: async () => ({ leftInKubo: false }),
     prove: possession.prove,
     verify: possession.verify,
     collectGarbage: collect,

@@ -143,6 +143,7 @@ export function withKubo(
     collectGarbage: async (spared = []) => {
       // Without kubo, the blocks of unfinished and spared pins can't be listed.
       if (kubo.link().state !== 'up') return { blocks: 0, bytes: 0 };
+      storage.beginCount();
       const collected = await service.collectGarbage(spared);
       await storage.reclaim(spared.length === 0 ? 0 : sweepsApartMs);
       return collected;

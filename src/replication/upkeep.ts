@@ -53,7 +53,8 @@ export function createUpkeep(
         return { copies: await engine.retry(request.cid) };
       case 'collect': {
         const collected = await holder.request('collect', null);
-        return { ...collected, leftInKubo: !(await engine.reclaim(request.inUsersKubo)) };
+        // With the blocks in kubo, its figures replace those of the table.
+        return { ...collected, ...(await engine.reclaim(request.inUsersKubo)) };
       }
     }
   }

@@ -24,7 +24,12 @@ export const upkeepAnswerSchemas = {
   scrub: z.object({ running: z.boolean(), checked: count, total: count, damaged: count }),
   retry: z.object({ copies: count }),
   /** `leftInKubo`: the blocks are in a user's kubo, whose own collection was not run. */
-  collect: z.object({ blocks: count, bytes: count, leftInKubo: z.boolean() }),
+  collect: z.object({
+    blocks: count,
+    bytes: count,
+    leftInKubo: z.boolean(),
+    unfinished: z.boolean().optional(),
+  }),
 };
 export type UpkeepAnswers = {
   [Type in UpkeepRequest['type']]: z.infer<(typeof upkeepAnswerSchemas)[Type]>;

@@ -1,5 +1,5 @@
 /** Garbage collection in a real kubo, by the agent and by a user. Judged by kubo's files. */
-import { rmSync, writeFileSync } from 'node:fs';
+import { globSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { decode } from '@ipld/dag-pb';
@@ -20,8 +20,8 @@ describe.each(kuboEngines)('the engine %s', (name) => {
 
   const missingOf = (blocks: string[]): string[] => blocks.filter((cid) => !store.fileOf(cid));
 
-  async function garbage(seed: number): Promise<string> {
-    const cid = await add(store.engine, seed);
+  async function garbage(seed: number, bytes?: number): Promise<string> {
+    const cid = await add(store.engine, seed, bytes);
     await store.engine.unpin(cid);
     return cid;
   }
@@ -101,8 +101,54 @@ describe.each(kuboEngines)('the engine %s', (name) => {
     const kept = await add(engine, 21);
     const removed = await garbage(22);
     await engine.collectGarbage();
-    expect([await engine.reclaim(false), missingOf([kept, removed])]).toEqual([false, []]);
-    expect([await engine.reclaim(true), missingOf([kept, removed])]).toEqual([true, [removed]]);
+    expect(await engine.reclaim(false)).toEqual({ leftInKubo: true });
+    expect(missingOf([kept, removed])).toEqual([]);
+    expect(await engine.reclaim(true)).toMatchObject({ leftInKubo: false, unfinished: false });
+    expect(missingOf([kept, removed])).toEqual([removed]);
+  });
+
+  test('reports what kubo deleted, not what the table gave up', async () => {
+    const { engine, kubo } = store;
+    const files = (): string[] => globSync(join(kubo.folder, 'blocks', '*', '*.data'));
+    const bytesIn = (): number => files().reduce((sum, file) => sum + statSync(file).size, 0);
+    async function collect() {
+      await engine.collectGarbage();
+      return engine.reclaim(true);
+    }
+    // No collection runs by itself in a user's kubo, so the files show what this one deletes.
+    engine.setKubo({ ...linkTo(kubo.url), ownsRepo: false });
+    onTestFinished(() => engine.setKubo(linkTo(kubo.url)));
+    await collect();
+    await store.ipfsAdd(23, 2_000_000, '--pin=false');
+    const before = { blocks: files().length, bytes: bytesIn() };
+    const freed = await collect();
+    expect(freed.blocks).toBe(before.blocks - files().length);
+    expect(before.bytes - bytesIn()).toBeGreaterThan(2_000_000);
+    expect((freed.bytes ?? 0) / (before.bytes - bytesIn())).toBeCloseTo(1, 2);
+
+    const pinnedByUser = await garbage(24, 900_000);
+    await store.rpc(`pin/add?arg=${pinnedByUser}`);
+    expect((await collect()).bytes).toBeLessThan(10_000);
+    expect(missingOf([pinnedByUser])).toEqual([]);
+  });
+
+  test('a long collection on demand is reported, gives way to an add, and then ends', async () => {
+    const { engine } = store;
+    let collections = 0;
+    const restore = await store.intercept(async (url) => {
+      if (!url.includes('repo/gc') || collections++ > 0) return undefined;
+      return Promise.withResolvers<string>().promise;
+    }, false);
+    onTestFinished(restore);
+    const cid = await garbage(25);
+    await engine.collectGarbage();
+    const reclaimed = engine.reclaim(true);
+    const told = () => store.eventsOf('content-collecting').at(-1);
+    await poll(told).toMatchObject({ isCollecting: true });
+    const added = await add(engine, 26);
+    expect(await reclaimed).toMatchObject({ unfinished: false });
+    expect(told()).toMatchObject({ isCollecting: false });
+    expect(missingOf([cid, added])).toEqual([cid]);
   });
 
   test('frees space beside a running add, and keeps its blocks', async () => {

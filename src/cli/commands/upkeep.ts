@@ -99,12 +99,11 @@ async function collect(context: Context): Promise<void> {
     for (const [i, first] of nodes.entries()) {
       if (!first.leftInKubo) continue;
       const again = await client.collectGarbage({ node: first.node, inUsersKubo: true }, patient);
-      const { blocks = 0, bytes = 0, ...second } = again.nodes[0] ?? first;
-      const sums = { blocks: blocks + (first.blocks ?? 0), bytes: bytes + (first.bytes ?? 0) };
-      nodes[i] = { ...second, ...sums };
+      nodes[i] = again.nodes[0] ?? first;
     }
-  printResults(context, { nodes }, ({ blocks = 0, bytes = 0, leftInKubo }) => {
+  printResults(context, { nodes }, ({ blocks = 0, bytes = 0, leftInKubo, unfinished }) => {
     const what = `${sizeOf(bytes)} in ${plural(blocks, 'block')}`;
+    if (unfinished) return `freed ${what}, then gave way to adds and copies; run it again later`;
     return leftInKubo ? `unpinned ${what}, which kubo still keeps` : `freed ${what}`;
   });
   if (nodes.some(({ leftInKubo }) => leftInKubo))

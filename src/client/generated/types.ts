@@ -4120,6 +4120,7 @@ export interface CollectedGarbage {
     blocks?: number;
     bytes?: number;
     leftInKubo?: boolean;
+    unfinished?: boolean;
   }[];
 }
 export interface Transfer {

@@ -19,6 +19,7 @@ import type {
   LooseRoots,
   PinStatus,
   Provider,
+  Reclaimed,
   SmallFile,
   StoredItem,
 } from '../api.ts';
@@ -62,7 +63,7 @@ export interface Operations {
   looseRoots(after: number): LooseRoots;
   sizesOf(cids: readonly CidText[]): (CopySize | null)[];
   retry(cid: CidText | null): number;
-  reclaim(inUsersKubo: boolean): boolean;
+  reclaim(inUsersKubo: boolean): Reclaimed;
   prove(cid: CidText, blockIndex: number, nonce: string): string;
   verify(cid: CidText): { blocks: number; bytes: number };
   collectGarbage(spared: readonly CidText[]): { blocks: number; bytes: number };

@@ -125,7 +125,7 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     sizesOf: async (cids) => cids.map(() => null),
     retry: async () => 0,
     collectGarbage: () => Promise.resolve({ blocks: 0, bytes: 0 }),
-    reclaim: async () => true,
+    reclaim: async () => ({ leftInKubo: false }),
     usage: () => Promise.resolve({ bytesStored: 10, bytesFree: 1000, blocks: 3 }),
   };
 }

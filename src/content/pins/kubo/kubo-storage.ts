@@ -94,6 +94,7 @@ export function openKuboStorage(
     settle,
     wantedKeys: (signal) => wantedKeys(kubo, inner.table, signal),
     audit: () => audit(async () => undefined),
+    onLong: (isCollecting) => deps.onBackend({ type: 'content-collecting', isCollecting }),
     quietMs: auditMs,
   });
   const damage = createKuboDamage({
@@ -230,5 +231,6 @@ export function openKuboStorage(
     measure: space.measure,
     sweep: sweeper.sweep,
     sweepNow: sweeper.sweepNow,
+    beginCount: sweeper.beginCount,
   };
 }

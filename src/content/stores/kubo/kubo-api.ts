@@ -39,6 +39,7 @@ const pinningSchema = z.object({
 });
 const sizeSchema = z.object({ Size: z.int().min(0) });
 const removedSchema = z.object({ Error: z.string().optional() });
+const collectedSchema = z.object({ Key: z.unknown().optional() });
 const verifiedSchema = z.object({
   Cid: z.string().default(''),
   Err: z.string().optional(),
@@ -219,10 +220,12 @@ export function createKuboApi(first: KuboLink) {
       return running?.Command.replace('/', ' ') ?? null;
     });
 
-  async function collectGarbage(stop: AbortSignal): Promise<void> {
+  async function collectGarbage(stop: AbortSignal, onDeleted: () => void): Promise<void> {
     const work: Work<void> = (client, signal) => {
-      const ask = { ...rpc('repo/gc', signal), query: { silent: true } };
-      return client.each(z.unknown(), ask, () => undefined);
+      const ask = { ...rpc('repo/gc', signal), bytesMax: Infinity };
+      return client.each(collectedSchema, ask, ({ Key }) => {
+        if (Key) onDeleted();
+      });
     };
     try {
       await call(work, walkMsMax, stop);

@@ -6,11 +6,13 @@
  *
  * kubo pins nothing during a collection, and one takes as long as a walk of the whole repository.
  * So a write that has waited for two seconds cancels it, and the next one starts when the node is
- * quiet. Only if the garbage exceeds the free space does it run to its end while writes wait.
+ * quiet. That holds for a collection on demand too. Only if space is short and the garbage exceeds
+ * it does a collection run to its end while writes wait.
  */
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { pause } from '../../../system/deadline.ts';
+import type { Reclaimed } from '../../api.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import type { KuboApi } from './kubo-api.ts';
 import type { KuboHolds } from './kubo-holds.ts';
@@ -25,6 +27,14 @@ const failedRestMsMax: Ms = 600_000;
 /** What kubo caches for its own readers is collected too: daily, or hourly if space is short. */
 const cacheEveryMs: Ms = 86_400_000;
 const tightEveryMs: Ms = 3_600_000;
+/** With less room than this, space is short whatever kubo's limit is. */
+const roomBytesMin = 1024 ** 3;
+/** A collection that takes longer shows in the node's health. */
+const longMs: Ms = 5000;
+/** A collection on demand that was cancelled starts again this often, after a lull in the writes. */
+const triesMax = 5;
+const lullMs: Ms = 1000;
+const lullWaitMsMax: Ms = 10_000;
 
 export interface SweeperDeps {
   readonly kubo: KuboApi;
@@ -37,6 +47,8 @@ export interface SweeperDeps {
   readonly wantedKeys: (signal: AbortSignal) => KeyPages;
   /** Requeues the copies whose pins have vanished. */
   readonly audit: () => Promise<void>;
+  /** Reports that a collection has become long, and then its end. */
+  readonly onLong: (isRunning: boolean) => void;
   /** The node is quiet after this long without a write. */
   readonly quietMs: Ms;
 }
@@ -63,6 +75,9 @@ export function createKuboSweeper(deps: SweeperDeps) {
   let restEndsMs = 0;
   let failures = 0;
   let wasCancelled = false;
+  /** What kubo has deleted in all collections, and had when the table's last one began. */
+  let freed = { blocks: 0, bytes: 0 };
+  let freedBefore = freed;
 
   /** Runs a write outside any collection. `hasWaited`: one may have deleted what it read before. */
   async function writing<T>(work: (hasWaited: boolean) => Promise<T>): Promise<T> {
@@ -93,8 +108,34 @@ export function createKuboSweeper(deps: SweeperDeps) {
     signal.throwIfAborted();
     await deps.settle();
     if ((await kubo.pinningCommand(0)) !== null) return false;
-    await holds.during([[...sweep.used]], () => kubo.collectGarbage(signal));
+    await holds.during([[...sweep.used]], () => collectInKubo(signal));
     return true;
+  }
+
+  /** Counts what kubo deletes, also if it is cancelled. No write of ours changes its size now. */
+  async function collectInKubo(signal: AbortSignal): Promise<void> {
+    const { repoBytes } = await kubo.space();
+    let blocks = 0;
+    let isLong = false;
+    const timer = setTimeout(() => {
+      isLong = true;
+      deps.onLong(true);
+    }, longMs);
+    try {
+      await kubo.collectGarbage(signal, () => {
+        blocks += 1;
+      });
+    } finally {
+      clearTimeout(timer);
+      if (isLong) deps.onLong(false);
+      const bytes = blocks === 0 ? 0 : Math.max(0, repoBytes - (await kubo.space()).repoBytes);
+      freed = { blocks: freed.blocks + blocks, bytes: freed.bytes + bytes };
+    }
+  }
+
+  function lacksRoom(): boolean {
+    const bytesFree = deps.bytesFree();
+    return (garbageBytes ?? 0) > bytesFree && (bytesFree < roomBytesMin || deps.space.isTight());
   }
 
   function isDue(apartMs: Ms, isUrgent: boolean): boolean {
@@ -109,18 +150,44 @@ export function createKuboSweeper(deps: SweeperDeps) {
 
   /** Collects, if that is due and the last try is `apartMs` ago. Returns whether it did. */
   async function sweep(apartMs: Ms): Promise<boolean> {
-    const isUrgent = (garbageBytes ?? 0) > deps.bytesFree();
+    const isUrgent = lacksRoom();
     return isDue(apartMs, isUrgent) && run(isUrgent);
   }
 
-  /** Collects to the end. Returns false if the repository is a user's, who has not agreed. */
-  async function sweepNow(inUsersKubo: boolean): Promise<boolean> {
-    while (current !== null) await pause(100, new AbortController().signal);
+  const moment = (): Promise<void> => pause(100, new AbortController().signal);
+
+  /** Returns false if writes go on for too long. */
+  async function awaitLull(): Promise<boolean> {
+    const endMs = performance.now() + lullWaitMsMax;
+    while (writes > 0 || performance.now() < wroteMs + lullMs) {
+      if (performance.now() > endMs) return false;
+      await moment();
+    }
+    return true;
+  }
+
+  /** Returns false if writes kept it from its end. */
+  async function runOnDemand(): Promise<boolean> {
+    for (let tries = 1; tries <= triesMax; tries++) {
+      while (current !== null) await moment();
+      if (await run(lacksRoom())) return true;
+      if (tries === 1 && !wasCancelled)
+        throw new AgentError('unavailable', 'kubo is adding or pinning, so it was not collected');
+      if (!(await awaitLull())) break;
+    }
+    return false;
+  }
+
+  /** Collects now, unless the repository is a user's, who has not agreed. */
+  async function sweepNow(inUsersKubo: boolean): Promise<Reclaimed> {
+    const before = freedBefore;
     kubo.assertUp();
     const link = kubo.link();
-    if (link.state === 'up' && !link.ownsRepo && !inUsersKubo) return false;
-    if (await run(true)) return true;
-    throw new AgentError('unavailable', 'kubo is adding or pinning, so it was not collected');
+    if (link.state === 'up' && !link.ownsRepo && !inUsersKubo) return { leftInKubo: true };
+    const unfinished = !(await runOnDemand());
+    freedBefore = freed;
+    const blocks = freed.blocks - before.blocks;
+    return { leftInKubo: false, blocks, bytes: freed.bytes - before.bytes, unfinished };
   }
 
   async function run(isUrgent: boolean): Promise<boolean> {
@@ -163,6 +230,10 @@ export function createKuboSweeper(deps: SweeperDeps) {
     writing,
     sweep,
     sweepNow,
+    /** The table's collection begins. `sweepNow` reports what kubo deletes from here on. */
+    beginCount: (): void => {
+      freedBefore = freed;
+    },
     /** The block table has dropped blocks of this size. */
     dropped,
     /** An add or a pin needs this block. */
