@@ -16,6 +16,7 @@ import {
   namesWithIpns,
   namesWithSurplus,
 } from './names.ts';
+import { sizesMissing, sizesUnused } from './pin-sizes.ts';
 import { publicAmong, publicHas, publicList } from './public.ts';
 import type { Query } from './query.ts';
 import { federationGet } from './query-federation.ts';
@@ -78,6 +79,8 @@ const table = {
   'pins.expired': pinsExpired,
   'pins.changed': pinsChanged,
   'pins.changedCount': pinsChangedCount,
+  'sizes.missing': sizesMissing,
+  'sizes.unused': sizesUnused,
   'allocations.count': allocationsCount,
   'allocations.counts': allocationsCounts,
   'allocations.forPeer': allocationsForPeer,

@@ -6,12 +6,13 @@
 import { z } from 'zod';
 import { givenLabel } from './given-cid.ts';
 import { isPackPinSql } from './packs.ts';
+import { pinSizeSql } from './pin-sizes.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 
 export const fileOrders = ['name', 'size', 'date'] as const;
 const columns = {
   name: 'name COLLATE NOCASE',
-  size: 'coalesce(bytes, -1)',
+  size: `coalesce(${pinSizeSql}, -1)`,
   date: 'created_index',
 } as const;
 
@@ -40,7 +41,10 @@ export const pinsSorted = defineQuery(
     const matching = `FROM pins WHERE (:contains = '' OR instr(lower(name), lower(:contains)) > 0)
       AND (:name IS NULL OR name = :name) AND NOT (${isPackPinSql})`;
     const filter = { contains, name };
-    const totals = statement(db, `SELECT count(*) AS pins, total(bytes) AS bytes ${matching}`);
+    const totals = statement(
+      db,
+      `SELECT count(*) AS pins, total(${pinSizeSql}) AS bytes ${matching}`,
+    );
     const column = columns[sort];
     const direction = descending ? 'DESC' : 'ASC';
     const [afterCid = null, afterText = ''] = after?.split(/\/(.*)/s) ?? [];
@@ -48,7 +52,7 @@ export const pinsSorted = defineQuery(
     // The sorter holds only the keys, which matters with a large offset.
     const rows = statement(
       db,
-      `SELECT cid, value, name, bytes, created_at_ms, labels FROM (
+      `SELECT cid, value, name, ${pinSizeSql} AS bytes, created_at_ms, labels FROM (
          SELECT cid, ${column} AS value ${matching}
            AND (:afterCid IS NULL OR ${column} ${descending ? '<' : '>'} :afterValue
              OR (${column} = :afterValue AND cid > :afterCid))

@@ -7,6 +7,7 @@ import { type Tags, tagRows, tagsSchema } from '../wire/pin-rule.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
 import { givenLabel } from './given-cid.ts';
 import { isPackPinSql } from './packs.ts';
+import { pinSizeSql } from './pin-sizes.ts';
 import { defineQuery, pageLimitMax, statement } from './query.ts';
 import { placementsOf } from './query-placements.ts';
 
@@ -53,7 +54,7 @@ export const pinsByLabel = defineQuery(
   z.object({ limit: z.int().min(1).max(pageLimitMax) }),
   (db, { limit }): LabelTotal[] => {
     const sql = `SELECT label.key AS key, label.value AS value, count(*) AS pins,
-        total(bytes) AS bytes, total(bytes * copies) AS bytesWithCopies
+        total(${pinSizeSql}) AS bytes, total(${pinSizeSql} * copies) AS bytesWithCopies
       FROM pins, json_each(labels) AS label
       WHERE labels <> '{}' AND label.key <> ? AND instr(label.key, ?) <> 1
       GROUP BY 1, 2 ORDER BY 4 DESC, 3 DESC, 1, 2 LIMIT ?`;

@@ -9,6 +9,7 @@ import {
 import type { Rule } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
 import { parseLabels, ruleTextOf } from './pin-labels.ts';
+import { pinSizeSql } from './pin-sizes.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 import { type IndexRecord, indexGet } from './query-index.ts';
 import type { PinRow } from './schema.ts';
@@ -49,6 +50,8 @@ export interface PinGroup {
 
 export interface PinGroupPage {
   readonly groups: readonly PinGroup[];
+  /** The allocated pins of this page whose size is not known. */
+  readonly unsized: number;
   readonly next: CidText | null;
 }
 
@@ -56,8 +59,8 @@ export interface PinGroupPage {
 export const pinsGrouped = defineQuery(
   z.object({ after: pageArgs.after, limit: z.int().min(1).max(20_000).default(5000) }),
   (db, { after, limit }): PinGroupPage => {
-    const sql = `SELECT cid, name, peers, copies_min, copies_max, bytes, labels FROM pins
-      WHERE cid > ? ORDER BY cid LIMIT ?`;
+    const sql = `SELECT cid, name, peers, copies_min, copies_max, ${pinSizeSql} AS bytes, labels
+      FROM pins WHERE cid > ? ORDER BY cid LIMIT ?`;
     const groups = new Map<string, PinGroup & { pins: number; bytes: number }>();
     const rows = statement(db, sql).all(after ?? '', limit) as unknown as PinRow[];
     for (const { cid, name, peers, copies_min: min, copies_max: max, bytes, labels } of rows) {
@@ -75,6 +78,7 @@ export const pinsGrouped = defineQuery(
       group.bytes += bytes ?? 0;
       groups.set(key, group);
     }
-    return { groups: [...groups.values()], next: rows[limit - 1]?.cid ?? null };
+    const unsized = rows.filter(({ bytes, peers }) => bytes === null && peers !== '[]').length;
+    return { groups: [...groups.values()], unsized, next: rows[limit - 1]?.cid ?? null };
   },
 );

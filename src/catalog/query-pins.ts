@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { isPackPinSql } from './packs.ts';
 import { parseLabels, type StoredLabels } from './pin-labels.ts';
+import { pinSizeSql } from './pin-sizes.ts';
 import { defineQuery, pageArgs, pageLimitMax, pageOf, statement } from './query.ts';
 import type { PinRow } from './schema.ts';
 
@@ -11,6 +12,7 @@ import type { PinRow } from './schema.ts';
 export interface PinRecord extends StoredLabels {
   readonly cid: CidText;
   readonly name: string;
+  /** null until a pin that was made by CID has a complete copy. */
   readonly bytes: number | null;
   readonly blocks: number | null;
   readonly min: number;
@@ -46,16 +48,17 @@ export function mayDrop(pin: PinRecord, peer: PeerId): boolean {
   return !peers.includes(peer) && reliesOn.length >= Math.max(1, pin.min);
 }
 
+const columns = `*, ${pinSizeSql} AS size`;
 const cid = z.string().min(1).max(128);
 /** A string that sorts after every CID with this prefix. */
 const above = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 function pinRecord(raw: Record<string, unknown>): PinRecord {
-  const row = raw as PinRow;
+  const row = raw as PinRow & { size: number | null };
   return {
     cid: row.cid,
     name: row.name,
-    bytes: row.bytes,
+    bytes: row.size,
     blocks: row.blocks,
     min: row.copies_min,
     max: row.copies_max,
@@ -89,7 +92,7 @@ export const pinsList = defineQuery(
     }[state];
     const { items, next } = pageOf(
       db,
-      `SELECT * FROM pins WHERE cid > ? ${condition} ORDER BY cid LIMIT ?`,
+      `SELECT ${columns} FROM pins WHERE cid > ? ${condition} ORDER BY cid LIMIT ?`,
       { args: [after ?? ''], limit, item: pinRecord, keyOf: (pin) => pin.cid },
     );
     return { pins: items, next };
@@ -105,7 +108,7 @@ export const pinsPacks = defineQuery(
       after === null ? [name ?? '', ''] : [after.slice(space + 1), after.slice(0, space)];
     const { items, next } = pageOf(
       db,
-      `SELECT * FROM pins INDEXED BY pins_of_packs
+      `SELECT ${columns} FROM pins INDEXED BY pins_of_packs
        WHERE (name, cid) > (?, ?) AND name <= ? AND ${isPackPinSql} ORDER BY name, cid LIMIT ?`,
       {
         args: [...from, name ?? above('')],
@@ -119,7 +122,7 @@ export const pinsPacks = defineQuery(
 );
 
 function pinOf(db: DatabaseSync, wanted: CidText): PinRecord | null {
-  const row = statement(db, 'SELECT * FROM pins WHERE cid = ?').get(wanted);
+  const row = statement(db, `SELECT ${columns} FROM pins WHERE cid = ?`).get(wanted);
   return row === undefined ? null : pinRecord(row);
 }
 
@@ -138,7 +141,7 @@ export const pinsExpired = defineQuery(
   (db, { atMs, limit }) => ({
     pins: statement(
       db,
-      `SELECT * FROM pins WHERE expires_at_ms IS NOT NULL AND expires_at_ms <= ?
+      `SELECT ${columns} FROM pins WHERE expires_at_ms IS NOT NULL AND expires_at_ms <= ?
        ORDER BY expires_at_ms, cid LIMIT ?`,
     )
       .all(atMs, limit)

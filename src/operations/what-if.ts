@@ -8,7 +8,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { z } from 'zod';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import { listOf } from '../base/words.ts';
+import { listOf, plural } from '../base/words.ts';
 import type { PinGroup } from '../catalog/query-monitoring.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Node } from '../node/node.ts';
@@ -163,8 +163,12 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     return false;
   }
 
-  /** Visits all groups of pins, and yields to the event loop in between. */
-  async function eachGroup(signal: AbortSignal, visit: (group: PinGroup) => void): Promise<void> {
+  /** Visits all groups of pins, and yields in between. Returns a note if sizes are missing. */
+  async function eachGroup(
+    signal: AbortSignal,
+    visit: (group: PinGroup) => void,
+  ): Promise<string[]> {
+    let unsized = 0;
     let after: string | null = null;
     do {
       if (signal.aborted) throw new AgentError('unavailable', 'the request was cancelled');
@@ -172,6 +176,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
         after,
       });
       const { groups, next } = page.value;
+      unsized += page.value.unsized;
       let yieldAtMs = performance.now() + sliceMs;
       for (const group of groups) {
         visit(group);
@@ -181,6 +186,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       }
       after = next;
     } while (after !== null);
+    return unsized === 0 ? [] : [`the bytes leave out ${plural(unsized, 'pin')} of unknown size`];
   }
 
   async function countPins(members: AssumedMember[], repairs: boolean, signal: AbortSignal) {
@@ -189,14 +195,14 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       return { ...planner(group, gaps), ...(!repairs && { added: 0 }) };
     };
     const sums = { pins: 0, pinsBelowMin: 0, pinsLost: 0, pinsStayingBelowMin: 0, bytesToCopy: 0 };
-    await eachGroup(signal, (group) => {
+    const sizeNotes = await eachGroup(signal, (group) => {
       sums.pins += group.pins;
       tally(sums, group, plan(group), 1);
     });
     const knowsGaps = sums.pins === 0 || (await countGaps(sums, plan));
     // A pin that changed between the two passes may have been taken off without being counted.
     for (const key of Object.keys(sums) as (keyof Sums)[]) sums[key] = Math.max(0, sums[key]);
-    return { sums, knowsGaps };
+    return { sums, knowsGaps, sizeNotes };
   }
 
   async function inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -216,9 +222,11 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       const down = members.filter(({ isGone, name }) => isGone && !lose.includes(name));
       const halves = directory.configuration();
       const { leader, ...election } = electionAfter(halves, members, leadership.view().leader);
-      const { sums, knowsGaps } = await inTurn(() => countPins(members, leader !== null, signal));
+      const { sums, knowsGaps, sizeNotes } = await inTurn(() =>
+        countPins(members, leader !== null, signal),
+      );
       const alreadyDown = down.map(({ name }) => name).sort();
-      const notes = sums.pins === 0 ? [] : notesOf(deps, knowsGaps);
+      const notes = sums.pins === 0 ? [] : [...notesOf(deps, knowsGaps), ...sizeNotes];
       return { lose, alreadyDown, ...election, leader: leader?.name ?? null, ...sums, notes };
     },
     add: async (newcomer, signal) => {
@@ -231,8 +239,9 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
         bytesFree: one.bytesFree ?? 0,
       }));
       const estimate = createArrivalEstimate(newcomer, nodes);
-      await inTurn(() => eachGroup(signal, estimate.count));
+      const sizeNotes = await inTurn(() => eachGroup(signal, estimate.count));
       const arrival = estimate.finish(deps.rebalances());
+      arrival.notes.push(...sizeNotes);
       const unknown = storing.filter(({ bytesFree }) => bytesFree === null).map(({ name }) => name);
       if (unknown.length > 0)
         arrival.notes.push(`the usage of ${listOf(unknown)} is not known yet`);

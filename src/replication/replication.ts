@@ -28,6 +28,7 @@ import { updatePeerRows } from './peer-rows.ts';
 import { createPinReports } from './pin-reports.ts';
 import { isStoring } from './plan/observed.ts';
 import { createRules } from './rules.ts';
+import { createSizeRecorder } from './size-recorder.ts';
 import { createStoreConditions } from './store-conditions.ts';
 import { createTasks } from './tasks.ts';
 import { createUpkeep } from './upkeep.ts';
@@ -123,6 +124,15 @@ export function createReplication(deps: ReplicationDeps): Replication {
       }),
     onFailure: (error) => deps.onFailure('peer_lists was not updated', error),
   });
+  const sizes = createSizeRecorder({
+    mayAct: () => !deps.paused() && replica.mayAct() !== null,
+    appliedIndex: node.stores.catalog.appliedIndex,
+    isAlive: (peer) => deps.health.of(peer).state === 'alive',
+    query,
+    holdings: requests.holdings,
+    propose,
+    onFailure: (error) => deps.onFailure('the sizes of pins were not recorded', error),
+  });
   const reports = createPinReports({
     self,
     engine,
@@ -176,6 +186,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     leader.follow();
     holder.start();
     peerRows.start();
+    sizes.start();
     rules.start();
     if (first.status === 'rejected') throw first.reason;
   }
@@ -232,7 +243,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     },
     stop: async () => {
       leader.stop();
-      await Promise.all([peerRows.stop(), rules.stop(), holder.stop()]);
+      await Promise.all([peerRows.stop(), sizes.stop(), rules.stop(), holder.stop()]);
       await engine.stop();
     },
     onApplied: () => {

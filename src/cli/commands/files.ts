@@ -146,7 +146,7 @@ async function pinUsage(client: Client, limit: number): Promise<Usage> {
   return { bytes, count: total, entries };
 }
 
-/** The catalog knows the size only of what was added, not of what was pinned by its CID. */
+/** A pin that was made by CID has no size until a node has a complete copy. */
 async function hasUnmeasuredPins(client: Client): Promise<boolean> {
   const { pins } = await client.listFiles({ sort: 'size', limit: 1 });
   return pins[0]?.bytes === null;
@@ -163,7 +163,7 @@ async function du({ client, io, args: [text], options, print }: Context): Promis
   );
   print({ ...usage, entries }, () => lines.join(''));
   if (text === undefined && (await hasUnmeasuredPins(client)))
-    io.err('bellwether: the total leaves out pins made by CID; `du CID` measures one\n');
+    io.err('bellwether: the total leaves out pins that no node has fetched yet\n');
 }
 
 export function addFileCommands(program: Command, act: Act): void {

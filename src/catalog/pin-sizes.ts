@@ -1,0 +1,74 @@
+/**
+ * The sizes of pins that were made by CID. Only a complete copy shows the size, and writing it into
+ * the pin would change the version that users and holds compare. So it is a reserved row,
+ * `$bw/size/CID/BYTES`, which every release can store. The number is in the key, where SQL can read
+ * it.
+ */
+
+import { z } from 'zod';
+import type { CidText, PeerId } from '../base/brand.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { reservedPrefix } from '../wire/reserved-keys.ts';
+import { defineQuery, pageArgs, statement } from './query.ts';
+
+const index = 'content_metadata';
+const prefix = `${reservedPrefix}size/`;
+/** A page looks at this many rows, so it may be empty before the end. */
+const scannedMax = 10_000;
+
+/** The size of the row of `pins`, or NULL. `0` is the character after `/`. */
+export const pinSizeSql = `coalesce(pins.bytes, (
+  SELECT CAST(substr(size.key, ${prefix.length + 2} + length(pins.cid)) AS INTEGER)
+  FROM index_rows AS size WHERE size.type = '${index}'
+    AND size.key > '${prefix}' || pins.cid || '/' AND size.key < '${prefix}' || pins.cid || '0'))`;
+
+export const sizePut = (cid: CidText, bytes: number): SimpleCommand => ({
+  type: 'index.put',
+  index,
+  key: `${prefix}${cid}/${bytes}`,
+  value: {},
+  expectedVersion: null,
+});
+
+export const sizeRemove = (key: string): SimpleCommand => ({
+  type: 'index.rm',
+  index,
+  key,
+  expectedVersion: null,
+});
+
+export interface UnsizedPin {
+  readonly cid: CidText;
+  readonly peers: readonly PeerId[];
+}
+
+/** The next pins without a size, in CID order. */
+export const sizesMissing = defineQuery(z.object(pageArgs), (db, { after, limit }) => {
+  const sql = `SELECT cid, peers, ${pinSizeSql} AS size FROM pins WHERE cid > ? ORDER BY cid`;
+  const pins: UnsizedPin[] = [];
+  let scanned = 0;
+  for (const row of statement(db, sql).iterate(after ?? '')) {
+    const cid = String(row.cid);
+    if (row.size === null) pins.push({ cid, peers: JSON.parse(String(row.peers)) });
+    scanned += 1;
+    if (pins.length === limit || scanned === scannedMax) return { pins, next: cid };
+  }
+  return { pins, next: null };
+});
+
+/** The keys of the next sizes whose pin was removed. */
+export const sizesUnused = defineQuery(z.object(pageArgs), (db, { after, limit }) => {
+  const rest = `substr(key, ${prefix.length + 1})`;
+  const sql = `SELECT key,
+      EXISTS (SELECT 1 FROM pins WHERE cid = substr(${rest}, 1, instr(${rest}, '/') - 1)) AS used
+    FROM index_rows WHERE type = ? AND key > ? AND key < ? ORDER BY key`;
+  const keys: string[] = [];
+  let scanned = 0;
+  for (const row of statement(db, sql).iterate(index, after ?? prefix, `${prefix}\u{10ffff}`)) {
+    const key = String(row.key);
+    if (row.used === 0) keys.push(key);
+    scanned += 1;
+    if (keys.length === limit || scanned === scannedMax) return { keys, next: key };
+  }
+  return { keys, next: null };
+});
