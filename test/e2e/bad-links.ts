@@ -128,9 +128,9 @@ async function forgottenMeshConnection(): Promise<void> {
 }
 
 /** One block takes twice as long as a connection may be silent. */
-async function slowContentConnection(): Promise<void> {
+async function slowContentConnection(older: string): Promise<void> {
   const pair = ['master-1', 'worker-1'] as const;
-  const cluster = await start(pair, 'worker-1');
+  const cluster = await start(pair, older);
   const isCopied = async (cid: string): Promise<true | null> =>
     copiesOn(await pinOf(cluster, 'master-1', cid)).length === 2 ? true : null;
   const small = await addFile(cluster, 'master-1', 1, 2);
@@ -162,7 +162,8 @@ async function slowContentConnection(): Promise<void> {
 const scenarios: Readonly<Record<string, () => Promise<void>>> = {
   content: forgottenContentConnection,
   mesh: forgottenMeshConnection,
-  slow: slowContentConnection,
+  'slow-to': () => slowContentConnection('worker-1'),
+  'slow-from': () => slowContentConnection('master-1'),
 };
 const started: Cluster[] = [];
 

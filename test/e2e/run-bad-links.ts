@@ -8,7 +8,7 @@ import { nodeBinary } from './program.ts';
 /** Rejects with what was not so. One agent runs `olderProgram`, if that is given. */
 export async function runBadLinks(
   context: TestContext,
-  scenario: 'content' | 'mesh' | 'slow',
+  scenario: 'content' | 'mesh' | 'slow-to' | 'slow-from',
   ...olderProgram: string[]
 ): Promise<void> {
   needs('a packet filter in a network of its own (unshare --net, iptables)', context);

@@ -52,6 +52,7 @@ function doorOf(members: readonly string[]) {
       onTurnedAway: (peer) => turnedAway.push(peer),
     },
     onChange: () => undefined,
+    onConnection: () => undefined,
     onSurplus: () => undefined,
   });
   links.start();

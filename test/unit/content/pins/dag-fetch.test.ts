@@ -82,7 +82,14 @@ function exchangeOf(fetch: Fetch): BlockExchange {
   const unused = (): never => {
     throw new Error('not used here');
   };
-  const handlers = { onBlock: unused, onBytes: unused, onPresence: unused, onLink: unused };
+  const handlers = {
+    onBlock: unused,
+    onBytes: unused,
+    onPresence: unused,
+    onLink: unused,
+    onWantsLost: unused,
+    onSilent: unused,
+  };
   return {
     fetch: (_session, cid, { signal }) =>
       new Promise((resolve, reject) => {

@@ -47,7 +47,13 @@ async function openHost(
     },
   );
   const ignore = () => undefined;
-  const handlers = { onBytes: ignore, onPresence: ignore, onLink: ignore };
+  const handlers = {
+    onBytes: ignore,
+    onPresence: ignore,
+    onLink: ignore,
+    onWantsLost: ignore,
+    onSilent: ignore,
+  };
   await host.start({
     handlers: { ...handlers, onBlock: (_, cid) => onBlock(cid) },
     onRequest: null,
