@@ -31,7 +31,7 @@ interface Lookup {
 export interface Lookups {
   find(cid: CID, signal: AbortSignal): Promise<FetchSession>;
   answer(peer: string, cid: CID, has: boolean): void;
-  /** Notes data or a new connection from a provider. Its outstanding answers may be queued behind that data. */
+  /** Notes data or a new connection from a provider. Its answers may still be on their way. */
   heard(peer: string): void;
   /** Re-evaluates all lookups after a provider connected, disconnected or failed a dial. */
   check(): void;

@@ -31,7 +31,7 @@ const tightEveryMs: Ms = 3_600_000;
 const roomBytesMin = 1024 ** 3;
 /** A collection that takes longer shows in the node's health. */
 const longMs: Ms = 5000;
-/** A collection on demand that was cancelled starts again this often, after a lull in the writes. */
+/** A collection on demand is tried this often. Each further try waits for a lull in the writes. */
 const triesMax = 5;
 const lullMs: Ms = 1000;
 const lullWaitMsMax: Ms = 10_000;
