@@ -146,7 +146,7 @@ test('doctor lists both, and reencode gives them roots that kubo reads', async (
   expect(await endInKubo(now?.cid ?? '', '/old/disk.img')).toBe('last');
 
   expect(await listedByDoctor()).toEqual([]);
-  expect(await run('pin', 'reencode')).toEqual({ pins: [], unread: [] });
+  expect(await run('pin', 'reencode')).toEqual({ pins: [], failed: [] });
 });
 
 test('add and sync now give the CIDs that reencode gave', async () => {

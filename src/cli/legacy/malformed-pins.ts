@@ -25,7 +25,7 @@ export interface MalformedPin extends ListedPin {
 
 export interface Scan {
   readonly malformed: MalformedPin[];
-  readonly unread: { readonly cid: string; readonly detail: string }[];
+  readonly failed: { readonly cid: string; readonly detail: string }[];
 }
 
 export function nullIfMissing(thrown: unknown): null {
@@ -38,7 +38,7 @@ export async function scanPins(
   pins: readonly ListedPin[],
   signal?: AbortSignal,
 ): Promise<Scan> {
-  const scan: Scan = { malformed: [], unread: [] };
+  const scan: Scan = { malformed: [], failed: [] };
   const load: BlockLoader = async (cid) =>
     (await client.getGatewayContent({ cid: `${cid}`, format: 'raw' }, { signal })).bytes();
   const queue = pins.values();
@@ -49,7 +49,7 @@ export async function scanPins(
         const dag = await mendedDagOf(given.startsWith('Qm') ? root.toV0() : root, load);
         if (dag !== null) scan.malformed.push({ cid, given, name, dag });
       } catch (thrown) {
-        scan.unread.push({ cid, detail: errorText(thrown) });
+        scan.failed.push({ cid, detail: errorText(thrown) });
       }
     }
   }
@@ -97,7 +97,7 @@ function findingOf({ given, name, dag: { paths } }: MalformedPin): Finding {
 }
 
 async function findingsOf(client: Client, { pins, total }: FilePage): Promise<Finding[]> {
-  const { malformed, unread } = await scanPins(client, pins, AbortSignal.timeout(doctorMsMax));
+  const { malformed, failed } = await scanPins(client, pins, AbortSignal.timeout(doctorMsMax));
   const histories = malformed.length === 0 ? [] : await ownHistories(client);
   const findings: Finding[] = [];
   for (const pin of malformed) {
@@ -105,7 +105,7 @@ async function findingsOf(client: Client, { pins, total }: FilePage): Promise<Fi
     const mended = await client.getPin({ cid: cidText(pin.dag.root) }).catch(nullIfMissing);
     if (names.length > 0 || (isUsers && mended === null)) findings.push(findingOf(pin));
   }
-  const unchecked = total - pins.length + unread.length;
+  const unchecked = total - pins.length + failed.length;
   if (unchecked === 0) return findings;
   const detail = `${plural(unchecked, 'pin')} not checked for malformed files of 2 GiB or more`;
   const remedy = "if a release up to 0.3.0 added such files, run 'bellwether pin reencode'";

@@ -2,6 +2,7 @@
  * The `pin reencode` command. It sends only the mended nodes; the new pin shares all other blocks
  * with the malformed one, which stays. Every step can be repeated after an interruption.
  */
+import { errorText } from '../../base/error.ts';
 import type { Client, NameHistory, Pin } from '../../client/index.ts';
 import { carHeader, sectionHead } from '../../content/formats/car-file.ts';
 import { cidText } from '../../content/formats/cid-text.ts';
@@ -56,7 +57,8 @@ async function isIndexed(client: Client, cid: string): Promise<boolean> {
 async function pinMended(client: Client, old: Pin, dag: MendedDag, index: boolean): Promise<void> {
   const cid = cidText(dag.root);
   const known = await client.getPin({ cid }).catch(nullIfMissing);
-  const { name, min, max, on } = known ?? old;
+  const ownName = old.name.endsWith(oldSuffix) ? old.name.slice(0, -oldSuffix.length) : old.name;
+  const { name, min, max, on } = known ?? { ...old, name: ownName };
   const upload = { contentType: carType, body: carOf(dag), base: old.cid, index } as const;
   await client.addContent({ name, min, max, on: on?.join(','), ...upload });
   const labels = { ...old.labels, ...known?.labels };
@@ -64,7 +66,7 @@ async function pinMended(client: Client, old: Pin, dag: MendedDag, index: boolea
   await client.putPin({ cid, body: { labels, ...end } });
   const { pins: published } = await client.listPublic();
   if (published.some((pin) => pin.cid === old.cid)) await client.publishPin({ cid });
-  const renamed = old.name.slice(0, nameCharactersMax - oldSuffix.length) + oldSuffix;
+  const renamed = ownName.slice(0, nameCharactersMax - oldSuffix.length) + oldSuffix;
   await client.putPin({ cid: old.cid, body: { name: renamed } });
 }
 
@@ -103,13 +105,13 @@ async function reencodeOne(client: Client, pin: MalformedPin): Promise<Reencoded
   return { from: given, to: `${dag.root}`, name, paths: dag.paths, names: moved };
 }
 
-function resultText(pins: readonly Reencoded[], unread: Scan['unread']): string {
+function resultText(pins: readonly Reencoded[], failed: Scan['failed']): string {
   const lines = [
     ...pins.flatMap(({ from, to, name, names }) => [
       `${name} is now ${to}; ${from} stays pinned`,
       ...names.map((one) => `@${one} points to ${to}`),
     ]),
-    ...unread.map(({ cid, detail }) => `${cid} could not be checked: ${detail}`),
+    ...failed.map(({ cid, detail }) => `${cid} failed: ${detail}`),
   ];
   return lines.map((line) => `${clean(line)}\n`).join('') || 'no pin needs a new encoding\n';
 }
@@ -117,17 +119,21 @@ function resultText(pins: readonly Reencoded[], unread: Scan['unread']): string 
 export async function reencode(context: Context): Promise<void> {
   const { client, print, exit } = context;
   const malformed: MalformedPin[] = [];
-  const unread: Scan['unread'] = [];
+  const failed: Scan['failed'] = [];
   for await (const page of pagesToScan(context)) {
     const scan = await scanPins(client, page);
     malformed.push(...scan.malformed);
-    unread.push(...scan.unread);
+    failed.push(...scan.failed);
   }
   const pins: Reencoded[] = [];
   for (const pin of malformed) {
-    const done = await reencodeOne(client, pin);
-    if (done !== null) pins.push(done);
+    try {
+      const done = await reencodeOne(client, pin);
+      if (done !== null) pins.push(done);
+    } catch (thrown) {
+      failed.push({ cid: pin.cid, detail: errorText(thrown) });
+    }
   }
-  print({ pins, unread }, () => resultText(pins, unread));
-  if (unread.length > 0) exit(exitCodes.failure);
+  print({ pins, failed }, () => resultText(pins, failed));
+  if (failed.length > 0) exit(exitCodes.failure);
 }
