@@ -25,7 +25,7 @@ type Fields = Record<string, unknown>;
 
 /** What describes the running process or the machine, and not what is stored. */
 const passingFields = new Set([
-  ...['staleMs', 'appliedIndex', 'delegates', 'info', 'detail', 'notice'],
+  ...['staleMs', 'appliedIndex', 'delegates', 'info', 'detail', 'notice', 'why'],
   ...['copies', 'allocations', 'verified', 'checking', 'followerCopies'],
 ]);
 
