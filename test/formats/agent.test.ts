@@ -23,6 +23,12 @@ function clockAt(wallMs: number): Record<string, string> {
   return { LD_PRELOAD: library, FAKETIME: offset, FAKETIME_DONT_FAKE_MONOTONIC: '1' };
 }
 
+/** Releases did not know the size of a pin that was made by CID. The leader fills it in. */
+const withoutUnknownSizes = (answer: unknown): unknown =>
+  JSON.parse(JSON.stringify(answer), (key, value) =>
+    value === null && (key === 'bytes' || key === 'blocks') ? undefined : value,
+  );
+
 async function expectAnswers(cluster: DaemonCluster, exchanges: readonly Exchange[]) {
   cluster.start(name);
   await cluster.leader();
@@ -31,7 +37,7 @@ async function expectAnswers(cluster: DaemonCluster, exchanges: readonly Exchang
     const request = { ...asked, token: asked.token || cluster.token(name) };
     await expect
       .poll(() => send(cluster, request), { message: request.path, timeout: 60_000 })
-      .toMatchObject({ status, answer });
+      .toMatchObject({ status, answer: withoutUnknownSizes(answer) });
   }
 }
 
