@@ -53,11 +53,22 @@ export class AgentError extends Error {
 export const errorText = (thrown: unknown): string =>
   thrown instanceof Error ? thrown.message : String(thrown);
 
+/** EDQUOT on Linux and on macOS. Node has no name for it. */
+const quotaErrnos: readonly unknown[] = [-122, -69];
+
 /** The error code the operating system gave, or an empty text. */
 export function systemCode(thrown: unknown): string {
-  const code = (thrown as { code?: unknown } | null)?.code;
+  const { code, errno } = (thrown ?? {}) as { code?: unknown; errno?: unknown };
+  if (quotaErrnos.includes(errno)) return 'EDQUOT';
   return typeof code === 'string' ? code : '';
 }
+
+export const isDiskFull = (thrown: unknown): boolean =>
+  ['ENOSPC', 'EDQUOT'].includes(systemCode(thrown));
+
+/** Whether the process ran out of descriptors or memory, which says nothing about any file. */
+export const isExhaustion = (thrown: unknown): boolean =>
+  ['EMFILE', 'ENFILE', 'ENOMEM'].includes(systemCode(thrown));
 
 /** Whatever was thrown, as an AgentError; anything unknown becomes `internal`. */
 export function asAgentError(thrown: unknown): AgentError {

@@ -6,6 +6,7 @@ const reasons: Readonly<Record<string, string>> = {
   ENOENT: 'no such file or folder',
   EISDIR: 'it is a folder, not a file',
   ENOTDIR: 'a part of the path is a file, not a folder',
+  EDQUOT: 'the disk quota is exceeded',
   EEXIST: 'a file of that name is in the way',
 };
 

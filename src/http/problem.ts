@@ -3,7 +3,14 @@
  * stack trace never leaves the process.
  */
 import type { FastifyReply } from 'fastify';
-import { AgentError, asAgentError, type ErrorCode, errorText } from '../base/error.ts';
+import {
+  AgentError,
+  asAgentError,
+  type ErrorCode,
+  errorText,
+  isDiskFull,
+  systemCode,
+} from '../base/error.ts';
 
 interface ProblemKind {
   readonly status: number;
@@ -117,9 +124,18 @@ export function refusePart(range: string): void {
   );
 }
 
+/** A disk that is full, fails or denies access is no bug, whichever part has met it. */
+function blameDisk(error: AgentError): AgentError {
+  const { code, message, cause } = error;
+  if (code !== 'internal') return error;
+  if (isDiskFull(cause)) return new AgentError('disk-full', message, { cause });
+  const isFailing = ['EIO', 'EROFS', 'EACCES'].includes(systemCode(cause));
+  return isFailing ? new AgentError('unavailable', message, { cause }) : error;
+}
+
 function asRefusal(thrown: unknown): AgentError {
   const status = clientStatusOf(thrown);
-  if (thrown instanceof AgentError || status === null) return asAgentError(thrown);
+  if (thrown instanceof AgentError || status === null) return blameDisk(asAgentError(thrown));
   if (status === 415) return typeRefusal();
   const told = errorText(thrown);
   return new AgentError(status === 413 ? 'too-large' : 'bad-request', told, { cause: thrown });

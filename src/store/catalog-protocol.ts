@@ -10,6 +10,7 @@ import type { RowName } from '../catalog/index-changes.ts';
 import type { QueryName, QueryRequest } from '../catalog/queries.ts';
 import type { RestoreFixup } from '../catalog/restore-fixup.ts';
 import { type SerializedError, serializeError } from '../system/call-protocol.ts';
+import { sqliteFault } from '../system/sqlite.ts';
 import type { Entry } from '../wire/entry.ts';
 import { packEntries } from '../wire/entry-block.ts';
 import type { IndexedResult } from './api.ts';
@@ -45,19 +46,13 @@ export interface Applied {
   readonly changedRows: readonly RowName[];
 }
 
-/** The extended result code of a SQLite error, or 0. */
-function sqliteCode(thrown: unknown): number {
-  const code = (thrown as { errcode?: unknown } | null)?.errcode;
-  return typeof code === 'number' ? code : 0;
-}
-
 /** Gives SQLite's errors for a full disk, damage and failed I/O their own codes. */
 export function catalogErrorOf(thrown: unknown): SerializedError {
   const error = serializeError(thrown);
-  const primary = sqliteCode(thrown) & 0xff;
-  if (primary === 13) return { ...error, code: 'disk-full' };
-  if (primary === 11 || primary === 26) return { ...error, code: 'damaged' };
-  return primary === 10 ? { ...error, system: 'EIO' } : error;
+  const fault = sqliteFault(thrown);
+  if (fault === 'full') return { ...error, code: 'disk-full' };
+  if (fault === 'corrupt') return { ...error, code: 'damaged' };
+  return fault === 'io' || fault === 'unreadable' ? { ...error, system: 'EIO' } : error;
 }
 
 /** Packs a run of entries; their indexes must be consecutive. */

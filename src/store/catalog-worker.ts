@@ -7,14 +7,15 @@
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { DatabaseSync } from 'node:sqlite';
+import type { DatabaseSync } from 'node:sqlite';
 import { workerData } from 'node:worker_threads';
 import { present } from '../base/assert.ts';
-import { AgentError } from '../base/error.ts';
+import { AgentError, errorText } from '../base/error.ts';
 import { type CheckedCatalog, openCatalog } from '../catalog/catalog.ts';
 import { type QueryName, type QueryRequest, queries } from '../catalog/queries.ts';
 import { serveThread } from '../system/call-server.ts';
 import { limitOldGeneration } from '../system/old-generation.ts';
+import { isSqliteMisfit, openDatabase, sqliteCode } from '../system/sqlite.ts';
 import { unpackEntries } from '../wire/entry-block.ts';
 import type { IndexedResult } from './api.ts';
 import {
@@ -36,7 +37,7 @@ interface Connection {
 const busyTimeoutMs = 5000;
 
 function openWriter(path: string): Connection {
-  const db = new DatabaseSync(path, {
+  const db = openDatabase(path, {
     timeout: busyTimeoutMs,
     enableForeignKeyConstraints: false,
   });
@@ -55,7 +56,7 @@ function close({ db, files }: Connection): void {
 }
 
 function openReader(path: string): Connection {
-  const db = new DatabaseSync(path, { readOnly: true, timeout: busyTimeoutMs });
+  const db = openDatabase(path, { readOnly: true, timeout: busyTimeoutMs });
   db.exec('PRAGMA cache_size = -4000');
   return { db, catalog: openCatalog(db), files: null };
 }
@@ -86,15 +87,24 @@ function checkpoint({ db, catalog, files }: Connection): number {
 }
 
 /** SQLite keeps no checksums, so the digest over all rows detects corruption. */
-function verify({ db, catalog }: Connection, path: string): void {
-  reading(db, () => {
-    const rows = db.prepare('PRAGMA integrity_check(1)').all() as { integrity_check: string }[];
-    const found = rows[0]?.integrity_check ?? 'no answer';
-    if (found !== 'ok') throw new AgentError('damaged', `${path}: ${found}`);
-    const [kept, counted] = [catalog.digest(), catalog.recomputedDigest()];
-    if (kept !== counted)
-      throw new AgentError('damaged', `${path}: the rows have digest ${counted}, not ${kept}`);
-  });
+function findDamage({ db, catalog }: Connection): string | null {
+  const found = db.prepare('PRAGMA integrity_check(1)').get()?.integrity_check ?? 'no answer';
+  if (found !== 'ok') return `${found}`.replaceAll('\n', ' ');
+  const kept = catalog.digest();
+  const counted = catalog.recomputedDigest();
+  return kept === counted ? null : `the rows have digest ${counted}, not ${kept}`;
+}
+
+function verify(open: Connection, path: string): void {
+  let damage: string | null;
+  try {
+    damage = reading(open.db, () => findDamage(open));
+  } catch (thrown) {
+    // A row that can't be decoded throws any kind of error.
+    if (sqliteCode(thrown) !== 0 && !isSqliteMisfit(thrown)) throw thrown;
+    damage = errorText(thrown);
+  }
+  if (damage !== null) throw new AgentError('damaged', `${path}: ${damage}`);
 }
 
 function removeDatabase(path: string): void {
@@ -127,6 +137,16 @@ function restore(snapshot: string, path: string): number {
   }
 }
 
+/** Runs statements that fit every intact catalog, so that their failure means damage. */
+function orDamaged<T>(work: () => T): T {
+  try {
+    return work();
+  } catch (cause) {
+    if (!isSqliteMisfit(cause)) throw cause;
+    throw new AgentError('damaged', errorText(cause), { cause });
+  }
+}
+
 const { role } = workerData as WorkerInput;
 let openPath = '';
 let connection: Connection | null = null;
@@ -147,8 +167,8 @@ const functions: CatalogFunctions = {
     if (connection !== null) close(connection);
     connection = null;
     openPath = path;
-    connection = role === 'writer' ? openWriter(path) : openReader(path);
-    return connection.catalog.appliedIndex();
+    connection = orDamaged(() => (role === 'writer' ? openWriter(path) : openReader(path)));
+    return orDamaged(connection.catalog.appliedIndex);
   },
   apply: (block, previousIndex) => {
     const { catalog } = opened();

@@ -8,7 +8,7 @@ import { platform } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../base/brand.ts';
-import { AgentError, errorText, systemCode } from '../base/error.ts';
+import { AgentError, errorText, isDiskFull, systemCode } from '../base/error.ts';
 
 export interface DiskFile {
   /** Writes all of `bytes` at `position`. */
@@ -57,9 +57,8 @@ export const diskFreeBytesMin = 64 * 1024 * 1024;
 /** What a failed disk operation means to the caller: a full disk has its own code. */
 export function diskError(thrown: unknown, what: string): AgentError {
   if (thrown instanceof AgentError) return thrown;
-  const message = errorText(thrown);
-  const full = ['ENOSPC', 'EDQUOT'].includes(systemCode(thrown));
-  return new AgentError(full ? 'disk-full' : 'internal', `${what}: ${message}`, { cause: thrown });
+  const code = isDiskFull(thrown) ? 'disk-full' : 'internal';
+  return new AgentError(code, `${what}: ${errorText(thrown)}`, { cause: thrown });
 }
 
 const openAgainMs: Ms = 50;

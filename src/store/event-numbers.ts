@@ -25,7 +25,8 @@ export async function openEventNumbers(
   const { O_RDWR, O_CREAT } = constants;
   const file = await fs.open(join(dir, 'numbers'), O_RDWR | O_CREAT, 0o600);
   const bytes = Buffer.alloc(digits);
-  const { bytesRead } = await file.read(bytes, 0, digits, 0);
+  // Numbering then goes on from the last stored event, and the next write replaces the sector.
+  const { bytesRead } = await file.read(bytes, 0, digits, 0).catch(() => ({ bytesRead: 0 }));
   const text = bytes.toString('latin1', 0, bytesRead);
   /** Whether the file's name is durable; an earlier run may have ended before it was. */
   let named = false;

@@ -29,6 +29,8 @@ export interface ChildService<F extends Functions<F>> extends Calls<F> {
   isRunning(): boolean;
   /** Ends the child for good. */
   stop(): Promise<void>;
+  /** The same without a wait for its calls. */
+  kill(): void;
 }
 
 interface Running<F extends Functions<F>> {
@@ -156,6 +158,10 @@ export function createChildService<F extends Functions<F>>(options: ChildOptions
     stop: () => {
       isStopped = true;
       return end();
+    },
+    kill: () => {
+      isStopped = true;
+      running?.kill(new AgentError('stopped', `${name} was stopped`));
     },
   };
 }

@@ -3,8 +3,8 @@
  * are kept for a shorter time. Above the size cap, the periods are shortened: first those of the
  * other members, then this node's own. All calls block, so only the history process uses this.
  */
-import { DatabaseSync } from 'node:sqlite';
 import type { Ms } from '../../base/brand.ts';
+import { openDatabase } from '../../system/sqlite.ts';
 import type { HistoryQuery, Point } from '../api.ts';
 import { historyMetrics, type Sample, sampleMs } from './metrics.ts';
 
@@ -36,7 +36,7 @@ export interface HistoryDatabase {
 }
 
 export function openHistory(file: string, bytesMax: number): HistoryDatabase {
-  const db = new DatabaseSync(file, { timeout: 5000 });
+  const db = openDatabase(file, { timeout: 5000 });
   try {
     db.exec(schema);
   } catch (thrown) {

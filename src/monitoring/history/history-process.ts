@@ -1,7 +1,9 @@
 /** The child process that owns the history database. It runs only for queries and full journals. */
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parentInput, serveParent } from '../../system/child-server.ts';
+import { isSqliteMisfit } from '../../system/sqlite.ts';
+import { readStored } from '../../system/stored-file.ts';
 import type { HistoryQuery, Point } from '../api.ts';
 import { type HistoryDatabase, openHistory } from './database.ts';
 import { databaseFile, journalBytesMax, journalFile, readJournal } from './journal.ts';
@@ -16,10 +18,6 @@ export interface HistoryFunctions {
   absorb(nowMs: number): void;
   points(query: HistoryQuery): Point[] | null;
 }
-
-/** SQLITE_CORRUPT and SQLITE_NOTADB, with their extended codes. */
-const isDamage = (thrown: unknown): boolean =>
-  [11, 26].includes(((thrown as { errcode?: number }).errcode ?? 0) & 0xff);
 
 const { dir, bytesMax } = parentInput<HistoryInput>();
 const [file, journal] = [join(dir, databaseFile), join(dir, journalFile)];
@@ -36,7 +34,7 @@ function withDatabase<T>(work: (opened: HistoryDatabase) => T): T {
   } catch (thrown) {
     database?.close();
     database = null;
-    if (!isDamage(thrown)) throw thrown;
+    if (!isSqliteMisfit(thrown)) throw thrown;
     for (const path of [file, `${file}-journal`]) rmSync(path, { force: true });
     return attempt();
   }
@@ -44,8 +42,9 @@ function withDatabase<T>(work: (opened: HistoryDatabase) => T): T {
 
 serveParent<HistoryFunctions>({
   absorb: (nowMs) => {
-    if (!existsSync(journal)) return;
-    const samples = readJournal(readFileSync(journal, 'utf8'));
+    const text = readStored(journal);
+    if (text === null) return;
+    const samples = readJournal(text);
     withDatabase((opened) => opened.add(samples, nowMs));
     rmSync(journal);
   },

@@ -5,9 +5,11 @@
  */
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { DatabaseSync } from 'node:sqlite';
+import type { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
 import { statement } from '../../catalog/query.ts';
+import { openDatabase } from '../../system/sqlite.ts';
+import { findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
 import { holds } from '../plan/query.ts';
 
 /** Raise it with any change of the schema, or of what is derived from a row. */
@@ -65,14 +67,6 @@ export const isDeleted = ({ dir }: IndexLocation): boolean => !existsSync(fileIn
 export const discard = ({ dir }: IndexLocation): void =>
   rmSync(dir, { recursive: true, force: true });
 
-/** SQLITE_CORRUPT or SQLITE_NOTADB. */
-export const isCorruption = (thrown: unknown): boolean =>
-  [11, 26].includes(((thrown as { errcode?: number }).errcode ?? 0) & 0xff);
-
-/** SQLITE_IOERR or SQLITE_FULL. What was committed before can still be read. */
-export const isWriteFailure = (thrown: unknown): boolean =>
-  [10, 13].includes(((thrown as { errcode?: number }).errcode ?? 0) & 0xff);
-
 export const progressOf = (db: DatabaseSync, name: string): unknown =>
   statement(db, 'SELECT value FROM progress WHERE name = ?').get(name)?.value;
 
@@ -93,8 +87,12 @@ export function inTransaction<T>(db: DatabaseSync, work: () => T): T {
 
 function connect(dir: string): DatabaseSync {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  return new DatabaseSync(fileIn(dir), { timeout: 10_000 });
+  return openDatabase(fileIn(dir), { timeout: 10_000 });
 }
+
+/** A damaged index may give wrong answers and no error. A large one is not read for that. */
+const isWhole = ({ dir }: IndexLocation): boolean =>
+  !isSmallDatabase(fileIn(dir)) || findDefect({ path: fileIn(dir) }) === null;
 
 function isCurrent(db: DatabaseSync, origin: string): boolean {
   try {
@@ -107,6 +105,7 @@ function isCurrent(db: DatabaseSync, origin: string): boolean {
 export function openIndexDatabase(location: IndexLocation, catalogPath: string): DatabaseSync {
   // A deletion must compute the same terms as the insertion, and they depend on Unicode's tables.
   const origin = `${format} ${process.versions.unicode} ${location.epoch}`;
+  if (!isDeleted(location) && !isWhole(location)) discard(location);
   let db = connect(location.dir);
   if (!isCurrent(db, origin)) {
     db.close();

@@ -1,19 +1,13 @@
 /** The entry point of the process that keeps this node's search index and answers its queries. */
 import { AgentError } from '../../base/error.ts';
 import { parentInput, serveParent } from '../../system/child-server.ts';
+import { isSqliteDamage, isSqliteMisfit, sqliteFault } from '../../system/sqlite.ts';
 import type { FileQuery, NeighborsQuery, PathQuery, TextQuery, VectorQuery } from '../api.ts';
 import { findFiles, type Meaning } from '../find-files.ts';
 import { loadUsearch } from '../native/load.ts';
 import { decodePack } from '../packs/format.ts';
 import { type Changes, catchUp, readPack, unreadPacks } from './catch-up.ts';
-import {
-  discard,
-  type IndexLocation,
-  isCorruption,
-  isDeleted,
-  isWriteFailure,
-  openIndexDatabase,
-} from './database.ts';
+import { discard, type IndexLocation, isDeleted, openIndexDatabase } from './database.ts';
 import { createDerive } from './derive.ts';
 import { createFileLists } from './file-lists.ts';
 import { findNeighbors, findPath } from './graph-query.ts';
@@ -34,6 +28,16 @@ function openIndex(catalogPath: string) {
   return { catalogPath, db, spaces, totals, derive, isBuilding: false };
 }
 type Index = ReturnType<typeof openIndex>;
+
+/** The next catch-up builds a discarded index anew. */
+function openOrDiscard(catalogPath: string): Index {
+  try {
+    return openIndex(catalogPath);
+  } catch (thrown) {
+    if (isSqliteMisfit(thrown)) discard(location);
+    throw thrown;
+  }
+}
 
 const burstRows = 100;
 const pauseMs = 2000;
@@ -58,9 +62,10 @@ async function using<T>(work: (open: Index) => T | Promise<T>): Promise<T> {
   } catch (thrown) {
     if (thrown instanceof AgentError) throw thrown;
     if (index === open) close();
-    if (isCorruption(thrown)) discard(location);
+    if (isSqliteDamage(thrown)) discard(location);
     const { message } = thrown as Error;
-    if (!isWriteFailure(thrown))
+    // What was committed before a failed write can still be read.
+    if (sqliteFault(thrown) !== 'full' && sqliteFault(thrown) !== 'io')
       throw new AgentError('unavailable', `the search index failed: ${message}`);
     index ??= openIndex(open.catalogPath);
     throw new AgentError('disk-full', `the search index cannot be written: ${message}`);
@@ -88,7 +93,7 @@ const functions = {
   started: () => true,
   catchUp: async (changes: Changes) => {
     if (index?.catalogPath !== changes.catalogPath || isDeleted(location)) close();
-    index ??= openIndex(changes.catalogPath);
+    index ??= openOrDiscard(changes.catalogPath);
     await using(({ db, derive }) => catchUp(db, derive, changes, location.hasFiles));
     buildGraphsSoon(changes.rows?.length ?? 0);
   },

@@ -1,0 +1,71 @@
+/** Opens SQLite files, and tells what their errors mean. */
+import { accessSync, constants } from 'node:fs';
+import { DatabaseSync, type DatabaseSyncOptions } from 'node:sqlite';
+import { systemCode } from '../base/error.ts';
+
+export type SqliteFault = 'full' | 'corrupt' | 'unreadable' | 'io' | 'locked' | 'no-access';
+
+/** By result code (https://www.sqlite.org/rescode.html). An extended code overrides its primary. */
+const faults: ReadonlyMap<number, SqliteFault> = new Map([
+  [5, 'locked'], // BUSY
+  [6, 'locked'], // LOCKED
+  [8, 'no-access'], // READONLY
+  [10, 'io'], // IOERR
+  [11, 'corrupt'], // CORRUPT
+  [13, 'full'], // FULL
+  [14, 'no-access'], // CANTOPEN
+  [15, 'locked'], // PROTOCOL
+  [26, 'corrupt'], // NOTADB
+  [266, 'unreadable'], // IOERR_READ
+  [522, 'unreadable'], // IOERR_SHORT_READ
+  [4874, 'full'], // IOERR_SHMSIZE
+  [8458, 'unreadable'], // IOERR_CORRUPTFS
+]);
+
+/** The extended result code of an error of SQLite, or 0. */
+export function sqliteCode(thrown: unknown): number {
+  const code = (thrown as { errcode?: unknown } | null)?.errcode;
+  return typeof code === 'number' ? code : 0;
+}
+
+/** Returns null if the error is not SQLite's, or does not concern the file. */
+export function sqliteFault(thrown: unknown): SqliteFault | null {
+  const code = sqliteCode(thrown);
+  return faults.get(code) ?? faults.get(code & 0xff) ?? null;
+}
+
+/** Whether the file's content is wrong, or the disk cannot read it. */
+export const isSqliteDamage = (thrown: unknown): boolean =>
+  sqliteFault(thrown) === 'corrupt' || sqliteFault(thrown) === 'unreadable';
+
+/**
+ * The same for statements that fit every intact file. A damaged header or schema makes them fail
+ * with SQLITE_ERROR or SQLITE_READONLY.
+ */
+export const isSqliteMisfit = (thrown: unknown): boolean =>
+  isSqliteDamage(thrown) || [1, 8].includes(sqliteCode(thrown));
+
+/** SQLite opens a file that it may not write as read-only, and its errors name no file. */
+function ensureAccess(path: string, isReadOnly: boolean): void {
+  const mode = isReadOnly ? constants.R_OK : constants.R_OK | constants.W_OK;
+  for (const file of [path, `${path}-wal`, `${path}-shm`]) {
+    try {
+      accessSync(file, mode);
+    } catch (thrown) {
+      if (systemCode(thrown) !== 'ENOENT') throw thrown;
+    }
+  }
+}
+
+/** On macOS, SQLite's syncs leave the data in the drive's cache unless `fullfsync` is set. */
+export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
+  ensureAccess(path, options.readOnly === true);
+  const db = new DatabaseSync(path, options);
+  try {
+    db.exec('PRAGMA fullfsync = ON');
+    return db;
+  } catch (thrown) {
+    db.close();
+    throw thrown;
+  }
+}

@@ -1,0 +1,23 @@
+/** How SQLite files are opened. */
+import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { openDatabase } from '../../../src/system/sqlite.ts';
+
+test("syncs flush the drive's cache, which on macOS they do only on request", () => {
+  const dir = mkdtempSync(join(tmpdir(), 'bellwether-sqlite-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  using db = openDatabase(join(dir, 'some.sqlite'));
+  expect(db.prepare('PRAGMA fullfsync').get()).toEqual({ fullfsync: 1 });
+});
+
+test('every database that is written and kept is opened that way', () => {
+  const src = join(import.meta.dirname, '../../../src');
+  const opensFile = /new DatabaseSync\((?!':memory:'|''|.*readOnly: true)/;
+  const files = globSync('**/*.ts', { cwd: src }).filter((file) =>
+    opensFile.test(readFileSync(join(src, file), 'utf8')),
+  );
+  // The lock of the data folder holds no data.
+  expect(files.sort()).toEqual(['node/datadir/data-folder.ts', 'system/sqlite.ts']);
+});
