@@ -112,9 +112,14 @@ const holderStateSchema = z.discriminatedUnion('type', [
   z.object({
     type: z.enum(['starting', 'rehashing', 'store-down', 'overflow']),
     forMs: z.number().min(0),
+    /** When the work that ends this state last advanced. The grace time counts from then. */
+    advancedAgoMs: z.number().min(0).optional(),
+    /** While it re-hashes, it vouches as above for the copies whose CID is at most `upTo`. */
+    rehashed: z.object({ upTo: cid, through: z.int().min(0) }).optional(),
   }),
 ]);
 export type HolderState = z.infer<typeof holderStateSchema>;
+export type Unvouched = Exclude<HolderState, { type: 'vouching' }>;
 
 /** Observed state for the leader: everything (`full`) or what changed since the last report. */
 export const reportSchema = z.looseObject({

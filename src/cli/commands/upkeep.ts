@@ -120,7 +120,7 @@ async function verifyNode({ client, io, print, exit }: Context, name: string): P
     },
     limitMs: Number.POSITIVE_INFINITY,
   });
-  const found = pass.damaged > 0 ? `${pass.damaged} damaged and fetched again` : 'none damaged';
+  const found = pass.damaged > 0 ? `${pass.damaged} damaged and queued for repair` : 'none damaged';
   print(pass, () => `${name}: ${plural(pass.checked, 'copy', 'copies')} read, ${found}\n`);
   if (pass.damaged > 0) exit(exitCodes.failure);
 }

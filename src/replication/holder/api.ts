@@ -22,8 +22,10 @@ export const scrubStateSchema = z.object({
   checked: z.int().min(0),
   damaged: z.int().min(0),
   urgent: z.boolean(),
-  /** Damage was found after this urgent pass had begun, so another one follows. */
+  /** Damage was found after this urgent pass had begun, so a sample follows it. */
   again: z.boolean().optional(),
+  /** The wall time of a finding that has doubted only its own copies. */
+  foundAtMs: z.number().optional(),
   /** Wall times: when this pass began, and when the one before it ended. */
   begunAtMs: z.number(),
   finishedAtMs: z.number().nullable(),
@@ -81,6 +83,8 @@ export type HolderEvent =
   | { readonly type: 'copy-changed'; readonly status: CopyStatus }
   /** A read has found a corrupt or missing block. */
   | { readonly type: 'damage' }
+  /** A re-hash has read more blocks. One of a large copy takes hours. */
+  | { readonly type: 'rehash-advanced' }
   /** The store was opened again. It may have lost calls, or everything. */
   | { readonly type: 'store-restarted' }
   /** Blocks that a member sent during an add were given up, because no pin came for them. */

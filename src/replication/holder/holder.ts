@@ -5,7 +5,7 @@
 import { unreachable } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { HolderState } from '../../wire/node-message.ts';
+import type { HolderState, Unvouched } from '../../wire/node-message.ts';
 import { queryOf } from '../machine/catalog-calls.ts';
 import { createRuntime, immediately } from '../machine/runtime.ts';
 import type {
@@ -32,6 +32,8 @@ export function createHolder(view: HolderView, options: HolderOptions): Holder {
   const context: HolderContext = { ...view, ...options, runtime, query: queryOf(runtime) };
   /** When the node last stopped vouching; null while it vouches. */
   let unvouchedSinceMs: Ms | null = null;
+  /** When the work that ends that last advanced; null if it has not. */
+  let advancedMs: Ms | null = null;
 
   const added = createAddedCopies(options.limits.unsettledAdds);
   const garbage = createGarbage(context);
@@ -59,7 +61,7 @@ export function createHolder(view: HolderView, options: HolderOptions): Holder {
     onHeld: (copy) => reporter.copyChanged(copy.cid, copy),
     onVouched: () => reporter.hurry(),
   });
-  const scrub = createScrub(context, { store, onUrgency: () => reporter.hurry() });
+  const scrub = createScrub(context, { store, onUrgency: () => reporter.hurry(), onAdvanced });
   const reporter = createReporter(context, {
     exceptions,
     store,
@@ -71,16 +73,25 @@ export function createHolder(view: HolderView, options: HolderOptions): Holder {
     },
   });
 
+  function onAdvanced(): void {
+    advancedMs = runtime.nowMs();
+  }
+
   function state(): HolderState {
-    const unvouched = (type: Exclude<HolderState['type'], 'vouching'>): HolderState => {
-      unvouchedSinceMs ??= runtime.nowMs();
-      return { type, forMs: runtime.nowMs() - unvouchedSinceMs };
+    const unvouched = (type: Unvouched['type']): Unvouched => {
+      const nowMs = runtime.nowMs();
+      unvouchedSinceMs ??= nowMs;
+      const advanced = advancedMs !== null && { advancedAgoMs: nowMs - advancedMs };
+      return { type, forMs: nowMs - unvouchedSinceMs, ...advanced };
     };
     const through = tracker.through();
+    const upTo = scrub.readUpTo();
+    const rehashed = through !== null && upTo !== null && { rehashed: { upTo, through } };
     if (store.isDown()) return unvouched('store-down');
-    if (scrub.isUrgent()) return unvouched('rehashing');
+    if (scrub.isUrgent()) return { ...unvouched('rehashing'), ...rehashed };
     if (through === null) return unvouched(tracker.hasOverflowed() ? 'overflow' : 'starting');
     unvouchedSinceMs = null;
+    advancedMs = null;
     return { type: 'vouching', through, appliedIndex: view.appliedIndex() };
   }
 
@@ -96,9 +107,14 @@ export function createHolder(view: HolderView, options: HolderOptions): Holder {
       case 'copy-changed':
         reporter.copyChanged(event.status.cid, event.status);
         tracker.noticed(event.status);
+        // After the store's table was rebuilt, every copy is hashed again as if it were fetched.
+        if (event.status.state === 'pinned' && tracker.hasOverflowed()) onAdvanced();
         break;
       case 'damage':
         scrub.damaged();
+        break;
+      case 'rehash-advanced':
+        if (scrub.isUrgent()) onAdvanced();
         break;
       case 'store-restarted':
         tracker.rescan();

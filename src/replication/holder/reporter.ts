@@ -8,7 +8,13 @@
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { CopyStatus, HolderState, Report, ReportAnswer } from '../../wire/node-message.ts';
+import type {
+  CopyStatus,
+  HolderState,
+  Report,
+  ReportAnswer,
+  Unvouched,
+} from '../../wire/node-message.ts';
 import { firstReportMs, reportPeriodMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
@@ -99,9 +105,16 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
    */
   function stateToSend(): HolderState {
     const state = deps.state();
-    if (pending.size === 0 || state.type !== 'vouching') sentState = state;
+    if (pending.size === 0) sentState = state;
+    else if (state.type !== 'vouching') sentState = withoutNews(state);
     else if (sentState.type === 'vouching') sentState = { ...state, through: sentState.through };
     return sentState;
+  }
+
+  /** Vouches for no more re-hashed copies than the last report did. */
+  function withoutNews({ rehashed, ...state }: Unvouched): Unvouched {
+    const sent = sentState.type === 'vouching' ? undefined : sentState.rehashed;
+    return sent && rehashed && sent.upTo <= rehashed.upTo ? { ...state, rehashed: sent } : state;
   }
 
   /** Returns whether the leader has taken all parts. */

@@ -3,18 +3,22 @@
  * content that nobody reads. The store fetches a damaged copy again. The position survives a
  * restart.
  *
- * Damage is rarely alone. Once any read has found some, an urgent pass reads all copies at full
- * speed. The node vouches for none of them until one whole pass has followed the last finding.
+ * One bad block doubts only the copies that contain it, and starts a sample of the others. More
+ * damage soon afterwards starts an urgent pass, which reads all copies at full speed. The node then
+ * vouches only for those that the pass has read. If it finds more, another sample follows it.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { ErrorCode } from '../../base/error.ts';
 import type { UpkeepAnswers } from '../../wire/upkeep-message.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { Holder, HolderContext, ScrubState } from './api.ts';
+import { sampleCopies } from './damage-sample.ts';
 import type { StoreWatch } from './store-watch.ts';
 
 const tickMs: Ms = 5000;
 const saveEveryMs: Ms = 60_000;
+/** A finding this soon after another, or after its sample, is more than a single fault. */
+export const suspectMs: Ms = 3_600_000;
 const failureText = 'the scrub did not go on';
 
 /** After these errors the copy was not read, so the pass must not go past it. */
@@ -25,6 +29,8 @@ export interface Scrub {
   /** The store has found damage that it did not know of. */
   damaged(): void;
   isUrgent(): boolean;
+  /** The last copy that the pass has read, or null. */
+  readUpTo(): CidText | null;
   /** Begins a pass that is due at once, if asked to, and tells how that is going. */
   demand(begins: boolean): UpkeepAnswers['scrub'];
   readonly progress: Holder['scrub'];
@@ -34,18 +40,24 @@ export interface ScrubDeps {
   readonly store: StoreWatch;
   /** An urgent pass has begun or ended. */
   readonly onUrgency: () => void;
+  /** An urgent pass has read more copies. */
+  readonly onAdvanced: () => void;
 }
 
-export function createScrub(context: HolderContext, { store, onUrgency }: ScrubDeps): Scrub {
+export function createScrub(context: HolderContext, deps: ScrubDeps): Scrub {
+  const { store, onUrgency, onAdvanced } = deps;
   const { runtime, limits, wallMs, scrubPeriodMs: periodMs } = context;
   const newPass = (urgent: boolean, finishedAtMs: Ms | null): ScrubState => {
     return { after: null, checked: 0, damaged: 0, urgent, begunAtMs: wallMs(), finishedAtMs };
   };
   const due = runtime.signal();
   const unsaved = runtime.signal();
+  const suspected = runtime.signal();
   let pass = context.scrubState ?? newPass(false, null);
   /** Whether this pass has begun to read copies. */
   let hasRead = pass.after !== null;
+  let { foundAtMs } = pass;
+  let sample: 'none' | 'due' | 'running' = 'none';
   let total = 0;
   let lastPass = { checked: 0, damaged: 0 };
 
@@ -58,11 +70,36 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
     if (pass.urgent !== wasUrgent) onUrgency();
   }
 
+  function suspect(): void {
+    foundAtMs = wallMs();
+    sample = 'due';
+    suspected.raise();
+    unsaved.raise();
+  }
+
+  const isSuspect = (): boolean =>
+    sample !== 'none' || Math.abs(wallMs() - (foundAtMs ?? -Infinity)) < suspectMs;
+
   function damaged(): void {
-    if (!pass.urgent) begin({ ...newPass(true, pass.finishedAtMs), damaged: 1 });
-    else if (hasRead && !pass.again) {
-      pass.again = true;
+    if (pass.urgent) {
+      pass.again ||= hasRead;
       unsaved.raise();
+    } else if (isSuspect()) {
+      foundAtMs = undefined;
+      begin({ ...newPass(true, pass.finishedAtMs), damaged: Math.max(1, pass.damaged) });
+    } else suspect();
+  }
+
+  function* sampling(): Procedure {
+    for (;;) {
+      suspected.clear();
+      if (sample === 'due' && !store.isDown()) {
+        sample = 'running';
+        const outcome = yield* attempt(sampleCopies(context));
+        if (!outcome.ok) runtime.failure('no sample of the copies was read', outcome.error);
+        if (sample === 'running') sample = outcome.ok ? 'none' : 'due';
+      }
+      yield* suspected.wait(sample === 'due' ? tickMs : periodMs);
     }
   }
 
@@ -77,29 +114,30 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
     if (outcome.ok) return;
     const { error } = outcome;
     if (notRead.has(error.code)) throw error;
+    if (error.code === 'not-found') return; // it was dropped, or has never been complete
     // The store reports new damage as an event, as it does for every read.
-    if (error.code === 'damaged') current.damaged += 1;
-    // One unreadable copy must not keep the pass from the others. `not-found`: it was dropped.
-    else if (error.code !== 'not-found') runtime.failure('a copy was not read', error);
+    current.damaged += 1;
+    // One unreadable copy must not keep the pass from the others.
+    if (error.code !== 'damaged') runtime.failure('a copy was not read', error);
   }
 
   /** Reads the next copies. Returns true at the end of the pass. */
   function* read(current: ScrubState, limit: number): Procedure<boolean> {
     const storeChanges = store.changes();
-    // A store that is down shows its copies as incomplete, and the pass would skip them.
+    // What was read while the store went down or came back proves nothing.
     const isValid = (): boolean => current === pass && store.changes() === storeChanges;
     const page = yield* runtime.call('store.pins', { after: current.after, limit });
     const width = current.urgent ? limits.scrubWidth : 1;
     for (let at = 0; at < page.length && isValid(); at += width) {
       const begunMs = runtime.nowMs();
       const group = page.slice(at, at + width);
-      const complete = group.filter(({ state }) => state === 'pinned');
       hasRead = true;
-      for (const outcome of yield* runtime.all(complete.map(({ cid }) => verify(cid, current))))
+      for (const outcome of yield* runtime.all(group.map(({ cid }) => verify(cid, current))))
         if (!outcome.ok) throw outcome.error;
       if (!isValid()) return false;
       current.after = group.at(-1)?.cid ?? null;
       current.checked += group.length;
+      if (current.urgent) onAdvanced();
       // A pass that is behind, after a long downtime, leaves the disk idle half of the time.
       if (!current.urgent) yield* due.wait(runtime.nowMs() - begunMs);
     }
@@ -114,8 +152,8 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
     if (copies <= 0 || store.isDown()) return false;
     if (!(yield* read(current, Math.min(copies, limits.page)))) return copies > limits.page;
     lastPass = { checked: current.checked, damaged: current.damaged };
-    if (current.again) begin({ ...newPass(true, current.finishedAtMs), damaged: current.damaged });
-    else begin(newPass(false, wallMs()));
+    begin(newPass(false, wallMs()));
+    if (current.again) suspect();
     return false;
   }
 
@@ -143,9 +181,10 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
     let saved = JSON.stringify(context.scrubState);
     for (;;) {
       unsaved.clear();
-      const text = JSON.stringify(pass);
+      const state = { ...pass, foundAtMs };
+      const text = JSON.stringify(state);
       if (text !== saved) {
-        const outcome = yield* attempt(runtime.call('scrub.save', { ...pass }));
+        const outcome = yield* attempt(runtime.call('scrub.save', state));
         if (outcome.ok) saved = text;
         else runtime.failure("the scrub's position was not saved", outcome.error);
       }
@@ -156,10 +195,12 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
   return {
     start: () => {
       runtime.spawn(failureText, scrubbing());
+      runtime.spawn(failureText, sampling());
       runtime.spawn(failureText, saving());
     },
     damaged,
     isUrgent: () => pass.urgent,
+    readUpTo: () => pass.after,
     demand,
     progress: () => ({ ...pass, total: Math.max(total, pass.checked) }),
   };

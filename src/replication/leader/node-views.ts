@@ -66,6 +66,7 @@ function stateOf(node: ObservedNode | null, missed: number): NodeView['state'] {
 function currentClaim(node: ObservedNode | null, state: NodeView['state'], heardMs: Ms): Claim {
   if (node !== null && state === 'alive') return node.claim;
   const cause = state === 'suspect' && !node?.isComplete ? 'not-reported' : 'silent';
-  const earlierMs = node?.claim.type === 'none' ? node.claim.sinceMs : heardMs;
-  return { type: 'none', cause, sinceMs: Math.min(earlierMs, heardMs) };
+  const earlier = node?.claim.type === 'none' ? node.claim : null;
+  const sinceMs = Math.min(earlier?.sinceMs ?? heardMs, heardMs);
+  return { type: 'none', cause, sinceMs, advancedMs: earlier?.advancedMs };
 }

@@ -22,6 +22,9 @@ interface Arrival {
   readonly before: Claim | null;
 }
 
+const advancedOf = (claim: Claim | null): Ms | undefined =>
+  claim?.type === 'none' ? claim.advancedMs : undefined;
+
 /** What the last part of a report says about the node's unlisted copies. */
 export function claimOf({ state, through }: Report, arrival: Arrival): Claim {
   const { nowMs, appliedIndex, before } = arrival;
@@ -35,7 +38,10 @@ export function claimOf({ state, through }: Report, arrival: Arrival): Claim {
   // Neither a restart nor a change of the cause begins a new grace time.
   const earlierMs = before?.type === 'none' ? before.sinceMs : nowMs;
   const sinceMs = Math.min(earlierMs, nowMs - (stated?.forMs ?? 0));
-  return { type: 'none', cause: stated?.type ?? 'unstated', sinceMs };
+  const agoMs = stated?.advancedAgoMs;
+  const advancedMs = agoMs === undefined ? advancedOf(before) : nowMs - agoMs;
+  const { type: cause = 'unstated', rehashed } = stated ?? {};
+  return { type: 'none', cause, sinceMs, advancedMs, rehashed };
 }
 
 function* forgetUnpinned({ observed, query, limits }: LeaderContext, peer: PeerId): Procedure {
@@ -75,5 +81,5 @@ export function* takeReport(
 /** What of a claim the plan depends on, apart from the time. */
 function keyOf(claim: Claim | null): string | number | undefined {
   if (claim?.type === 'vouching') return claim.through;
-  return claim?.type === 'none' ? claim.cause : claim?.type;
+  return claim?.type === 'none' ? `${claim.cause} ${claim.rehashed?.upTo}` : claim?.type;
 }

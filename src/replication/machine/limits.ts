@@ -21,6 +21,10 @@ export const limits = {
   unsettledAdds: 10_000,
   /** Copies that an urgent scrub reads at once. */
   scrubWidth: 8,
+  /** Copies that are read after one bad block. */
+  sampledCopies: 32,
+  /** Blocks that are read of each of them. */
+  sampledBlocks: 64,
   /** Copies of no pin that the leader remembers for each node. */
   unpinned: 20_000,
   /** Pins with changed copies that one round of the leader examines. */

@@ -15,7 +15,7 @@ export type UnknownCause =
 export type CopyState =
   /** The leader had every block re-hashed a moment ago. Only this permits deleting another copy. */
   | { readonly type: 'proved' }
-  /** Its node has hashed every block since its last known damage, and says that it is complete. */
+  /** Its node has hashed every block, has no cause to doubt it, and says that it is complete. */
   | { readonly type: 'vouched' }
   /** It is never shown as a copy, but is not replaced before the grace time has passed. */
   | { readonly type: 'unknown'; readonly cause: UnknownCause; readonly sinceMs: Ms }
@@ -52,11 +52,20 @@ function proves(check: Check, { allocation }: Pin, node: NodeEvidence, nowMs: Ms
 
 /** The state of a copy that was allocated long ago, and that its node has nothing to say about. */
 export function restingStateOf(claim: Claim, moment: Moment): CopyState {
-  return claim.type === 'none' ? unknown(claim.cause, claim.sinceMs, moment) : vouched;
+  if (claim.type !== 'none') return vouched;
+  return unknown(claim.cause, Math.max(claim.sinceMs, claim.advancedMs ?? -Infinity), moment);
+}
+
+/** The node's claim about this copy. One that it has re-hashed counts again at once. */
+function claimOn({ cid, allocation }: Pin, claim: Claim): Claim {
+  const rehashed = claim.type === 'none' ? claim.rehashed : undefined;
+  if (rehashed === undefined || cid > rehashed.upTo || allocation.version > rehashed.through)
+    return claim;
+  return { type: 'vouching', through: rehashed.through, behindSinceMs: null };
 }
 
 export function copyStateOf(pin: Pin, node: NodeEvidence, moment: Moment): CopyState {
-  const { claim } = node;
+  const claim = claimOn(pin, node.claim);
   const listed = node.listed.get(pin.cid);
   if (listed === undefined && !pin.allocation.peers.includes(node.peer)) return absent;
   const resting = restingStateOf(claim, moment);

@@ -28,7 +28,15 @@ export type Claim =
     }
   /** It lists every copy that it has. */
   | { readonly type: 'listing' }
-  | { readonly type: 'none'; readonly cause: NodeCause; readonly sinceMs: Ms };
+  | {
+      readonly type: 'none';
+      readonly cause: NodeCause;
+      readonly sinceMs: Ms;
+      /** When its re-hash last advanced. Work that advances has no deadline. */
+      readonly advancedMs?: Ms | undefined;
+      /** It vouches for the copies up to this CID that were allocated to it up to `through`. */
+      readonly rehashed?: { readonly upTo: CidText; readonly through: LogIndex } | undefined;
+    };
 
 export interface ListedCopy {
   readonly status: CopyStatus;

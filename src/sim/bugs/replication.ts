@@ -161,28 +161,34 @@ const vouchingBugs: readonly PlantedBug[] = [
   {
     name: 'vouch-while-rehashing',
     what: 'a node goes on vouching during an urgent scrub',
-    directed: 'damage ends the vouching until all is re-hashed',
+    directed: 'repeated damage ends the vouching for what is not re-hashed',
     edits: [
       {
         file: 'replication/holder/holder.ts',
-        find: "    if (scrub.isUrgent()) return unvouched('rehashing');\n",
+        find: "    if (scrub.isUrgent()) return { ...unvouched('rehashing'), ...rehashed };\n",
         replace: '',
       },
     ],
   },
   {
     name: 'damage-starts-no-rehash',
-    what: 'damage that a read finds starts no urgent scrub',
-    directed: 'damage ends the vouching until all is re-hashed',
+    what: 'damage that reads find starts no urgent scrub',
+    directed: 'repeated damage ends the vouching for what is not re-hashed',
     edits: [
       { file: 'replication/holder/holder.ts', find: '        scrub.damaged();\n', replace: '' },
     ],
   },
   {
-    name: 'damage-during-rehash',
-    what: 'damage during an urgent scrub starts no new one',
-    directed: 'damage ends the vouching until all is re-hashed',
-    edits: [{ file: 'replication/holder/scrub.ts', find: 'pass.again = true;', replace: '' }],
+    name: 'vouch-ahead-of-rehash',
+    what: 'a node vouches for copies that its urgent scrub has not reached',
+    directed: 'repeated damage ends the vouching for what is not re-hashed',
+    edits: [
+      {
+        file: 'replication/holder/scrub.ts',
+        find: 'readUpTo: () => pass.after,',
+        replace: "readUpTo: () => 'z'.repeat(20),",
+      },
+    ],
   },
   {
     name: 'vouch-while-down',

@@ -4,8 +4,8 @@
  * - No deletion leaves a pin with fewer whole copies than its minimum, unless a fault has spoilt
  *   one after it could have been proved. An acknowledged add keeps its copy until then.
  * - A copy is released only on the copies of nodes that are reporting.
- * - A node vouches only while its store is up, and for copies that it has hashed since its last
- *   known damage.
+ * - A node vouches only while its store is up, and after two findings of damage only for copies
+ *   that it has hashed since.
  * - No answer shows a copy that its node never had, or lost long ago.
  * - A node is not called safe to stop while it has the only whole copy of a pin.
  * - A pin that has long been below its minimum is counted, and a node that has long been unknown is
@@ -51,7 +51,8 @@ export interface CopyChecks {
   onCopied(cid: CidText): void;
   onDrop(node: SimNode, cid: CidText): void;
   onCollect(node: SimNode, blocks: readonly CidText[]): void;
-  onVouch(node: SimNode, known: { damageMs: Ms; isLinked: boolean }): void;
+  /** `upTo`: the last copy that it vouches for; null for all. */
+  onVouch(node: SimNode, known: { damageMs: Ms; isLinked: boolean; upTo: CidText | null }): void;
   onReport(leader: Leading, from: PeerId, report: Report): void;
   onReleased(leader: Leading, to: PeerId, cids: readonly CidText[]): void;
   onCopies(leader: Leading, answer: CopiesAnswer): void;
@@ -149,18 +150,21 @@ export function createCopyChecks(deps: CopyChecksDeps): CopyChecks {
           fail('blocks-collected', `${node.id} collects the last blocks of ${cid}`);
       }
     },
-    onVouch: (node, { damageMs, isLinked }) => {
+    onVouch: (node, { damageMs, isLinked, upTo }) => {
       if (!isLinked) fail('vouched-while-down', `${node.id} vouches although its store is down`);
       for (const [cid, { state, hashedMs }] of disks.get(node.id)?.rows ?? [])
-        if (state === 'pinned' && hashedMs < damageMs)
+        if (state === 'pinned' && hashedMs < damageMs && cid <= (upTo ?? cid))
           fail('vouched-unhashed', `${node.id} has not hashed ${cid} since its last damage`);
     },
-    onReport: (leader, from, { more, through }) => {
+    onReport: (leader, from, { more, through, state }) => {
       const nodes = heard.get(leader) ?? new Map<PeerId, Heard>();
       heard.set(leader, nodes);
       const known = nodes.get(from) ?? { lastMs: 0, unvouchedMs: null };
       nodes.set(from, known);
       known.lastMs = queue.nowMs();
+      // A re-hash that advances has no deadline.
+      const agoMs = state?.type === 'vouching' ? undefined : state?.advancedAgoMs;
+      if (agoMs !== undefined) known.unvouchedMs = known.lastMs - agoMs / speedUp;
       if (!more) known.unvouchedMs = through === null ? (known.unvouchedMs ?? known.lastMs) : null;
     },
     onReleased: (leader, to, cids) => {

@@ -12,6 +12,7 @@ import type { Status } from '../../consensus/api.ts';
 import { isVoteless } from '../../consensus/voter-liveness.ts';
 import type { HolderCalls, HolderEvent, HolderServices } from '../../replication/holder/api.ts';
 import { createHolder } from '../../replication/holder/holder.ts';
+import { suspectMs } from '../../replication/holder/scrub.ts';
 import type {
   Leader,
   LeaderCalls,
@@ -96,8 +97,9 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
   let seenIndex = -1;
   let isLinked = true;
   disk.isKnownDown = false;
-  /** When the store found the last damage that the holder has heard of. */
+  /** When the store found damage for the second time in a row, which doubts all its copies. */
   let damageMs: Ms = -Infinity;
+  let singleDamageMs: Ms = -Infinity;
   let leading: Leading | null = null;
 
   const shared = {
@@ -128,6 +130,13 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     remoteCall(world, { from: node, to: world.node(to), timeoutMs, serve: onArrival }, done);
   }
 
+  function noteDamage(atMs: Ms): void {
+    const isCovered = holderMachine.scrub().urgent;
+    const isSecond = (queue.nowMs() - singleDamageMs) * speedUp < suspectMs / 2;
+    if (isSecond && !isCovered) damageMs = atMs;
+    singleDamageMs = isSecond || isCovered ? -Infinity : atMs;
+  }
+
   const store = createModelStore({
     ...deps,
     queue,
@@ -138,7 +147,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
         .filter((other) => other !== node && other.state() === 'running' && isLinkedTo(other))
         .flatMap((other) => deps.processOf(other.id)?.store ?? []),
     onEvent: (event, atMs) => {
-      if (event.type === 'damage') damageMs = atMs;
+      if (event.type === 'damage') noteDamage(atMs);
       holder.post(event);
     },
     onCopied: checks.onCopied,
@@ -161,7 +170,9 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       node.post({ type: 'read', ref, deadlineMs: node.now().monoMs + requestMs });
     },
     report: ({ leader, report }, done) => {
-      if (report.state?.type === 'vouching') checks.onVouch(node, { damageMs, isLinked });
+      const { state } = report;
+      const upTo = state?.type === 'vouching' ? null : state?.rehashed?.upTo;
+      if (upTo !== undefined) checks.onVouch(node, { damageMs, isLinked, upTo });
       const sent = deps.release === 'current' ? report : { ...report, state: undefined };
       callPeer<ReportAnswer>(
         { to: leader, timeoutMs: reportTimeoutMs },
@@ -173,21 +184,26 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       );
     },
   };
-  const holder = startSimDriver(
-    createHolder(
-      {
-        ...shared,
-        self: node.id,
-        incarnation: Math.floor(node.startedMs() * 1000),
-        epoch: () => node.epoch,
-        leader: () => (isVoteless(status.cannotLeadReason) ? null : status.leader),
-        members: () => status.configuration.members.length,
-        holdsContent: () => isStoring(node.certificate.role),
-      },
-      { limits, prng: prng.fork(), scrubPeriodMs, scrubState: disk.scrub && { ...disk.scrub } },
-    ),
-    { world, node, name: 'holder', isEnded, handlers: holderHandlers, onCall: deps.onCall },
+  const holderMachine = createHolder(
+    {
+      ...shared,
+      self: node.id,
+      incarnation: Math.floor(node.startedMs() * 1000),
+      epoch: () => node.epoch,
+      leader: () => (isVoteless(status.cannotLeadReason) ? null : status.leader),
+      members: () => status.configuration.members.length,
+      holdsContent: () => isStoring(node.certificate.role),
+    },
+    { limits, prng: prng.fork(), scrubPeriodMs, scrubState: disk.scrub && { ...disk.scrub } },
   );
+  const holder = startSimDriver(holderMachine, {
+    world,
+    node,
+    name: 'holder',
+    isEnded,
+    handlers: holderHandlers,
+    onCall: deps.onCall,
+  });
 
   function lead(term: number): Leading {
     const mayAct = (): boolean => core.mayAct(node.now())?.term === term;

@@ -141,21 +141,16 @@ function stopOfOnlyWholeCopy(stage: Stage): void {
   stage.run(1000);
 }
 
-function damageDuringRehash(stage: Stage): void {
+function repeatedDamage(stage: Stage): void {
   const { a, b, fleet } = stage;
   const cids = ['1', '2', '3'].map((name) => stage.hold(name, [a, b]));
-  const read = (cid: CidText): void => {
+  const verify = fleet.delay(a, 'store.verify');
+  for (const cid of cids.slice(0, 2)) {
     spoil(stage, a, cid);
     fleet.processOf(a.id)?.store.serve(cid);
-  };
-  const verify = fleet.delay(a, 'store.verify');
-  read(present(cids[0], 'a pin'));
+  }
   stage.run(500);
-  // The pass reads its copies, and its answers are still on their way when more damage is found.
-  stage.disk(a).callMs = 40;
   verify.resume();
-  stage.run(45);
-  read(present(cids[0], 'a pin'));
   stage.run(2000);
 }
 
@@ -172,7 +167,7 @@ function rehashNeverEnds(stage: Stage): void {
   const { a, b, fleet } = stage;
   const cid = stage.hold('file', [a]);
   fleet.delay(a, 'store.verify');
-  fleet.processOf(a.id)?.holder.post({ type: 'damage' });
+  for (let i = 0; i < 2; i++) fleet.processOf(a.id)?.holder.post({ type: 'damage' });
   stage.waitFor('it is copied', () => stage.disk(b).isWhole(cid));
 }
 
@@ -218,7 +213,7 @@ export const replicationScenarios: readonly Scenario[] = Object.entries<(stage: 
   'an old removal takes no new add': addedAgain,
   'a pinned part outlives its folder': partOfRemovedFolder,
   'the only whole holder may not stop': stopOfOnlyWholeCopy,
-  'damage ends the vouching until all is re-hashed': damageDuringRehash,
+  'repeated damage ends the vouching for what is not re-hashed': repeatedDamage,
   'a store that stays down is replaced': storeStaysDown,
   'a re-hash that never ends is repaired like a loss': rehashNeverEnds,
   'a node vouches with the last of its exceptions': exceptionsInParts,

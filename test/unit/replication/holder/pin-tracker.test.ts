@@ -85,6 +85,20 @@ test('a store that was emptied is compared again before the node vouches', () =>
   expect(holder.leader.listed.size).toBe(3);
 });
 
+test('after its store has restarted, the node vouches only once it has compared every page', () => {
+  const holder = startHolder({ pins: allocated(names(30)), held: names(30), limits: { page: 5 } });
+  holder.pass(1000);
+  expect(holder.state()?.type).toBe('vouching');
+  for (const cid of names(30).slice(-3)) holder.copies.delete(cid);
+  holder.hold('store.pins');
+  holder.post({ type: 'store-restarted' });
+  holder.pass(1000);
+  expect(holder.state()?.type).toBe('starting');
+  holder.release();
+  holder.pass(1000);
+  expect([holder.state()?.type, holder.leader.listed.size]).toEqual(['vouching', 3]);
+});
+
 test.each(['link', 'error', 'hang'])('a store that is down (%s) is reported as such', (how) => {
   const holder = startHolder({ pins: allocated(['a']), held: ['a'] });
   const usage = holder.handlers['store.usage'];

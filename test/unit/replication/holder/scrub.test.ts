@@ -1,16 +1,23 @@
-/** The scrub reads every copy once per period, and everything at once after damage. */
+/** The scrub reads every copy once per period, a sample after damage, and all after more. */
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
+import { suspectMs } from '../../../../src/replication/holder/scrub.ts';
+import { limits } from '../../../../src/replication/machine/limits.ts';
+import type { Unvouched } from '../../../../src/wire/node-message.ts';
+import { pinStatus } from '../fake-engine.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { scrubPeriodMs, startHolder } from './test-holder.ts';
 
 const held = Array.from({ length: 100 }, (_, i) => `pin${100 + i}`);
 const pins = held.map((cid) => pinRecord(cid, ['me']));
 
-/** A node that has found damage, and whose urgent pass waits for its first reads. */
+/** A node that has found damage twice, and whose urgent pass waits for its first reads. */
 function rehashing() {
   const holder = startHolder({ pins, held });
   holder.pass(1000);
+  holder.post({ type: 'damage' });
+  holder.pass(1000);
+  holder.seen.verified.length = 0;
   holder.hold('store.verify');
   holder.post({ type: 'damage' });
   holder.pass(1000);
@@ -29,6 +36,72 @@ test('it spreads one pass over the period, and goes on after a restart', () => {
   expect(second.seen.verified.length).toBeLessThan(60);
 });
 
+test('after one bad block the node reads a sample, and goes on vouching', () => {
+  const holder = startHolder({ pins, held });
+  holder.pass(1000);
+  holder.seen.reports.length = 0;
+  holder.post({ type: 'damage' });
+  holder.pass(5000);
+  expect(new Set(holder.seen.verified).size).toBe(limits.sampledCopies);
+  expect(new Set(holder.seen.reports.map(({ state }) => state?.type))).toEqual(
+    new Set(['vouching']),
+  );
+});
+
+test('a sample reads only some blocks of a large copy', () => {
+  const holder = startHolder({ pins: pins.slice(0, 1), held: held.slice(0, 1) });
+  holder.copies.set('pin100', { ...pinStatus('pin100'), blocks: 1_000_000 });
+  const read = new Set<number>();
+  holder.handlers['store.prove'] = ({ blockIndex }) => `${read.add(blockIndex).size}`;
+  holder.post({ type: 'damage' });
+  holder.pass(1000);
+  expect([read.size, holder.seen.verified]).toEqual([limits.sampledBlocks, []]);
+});
+
+test.each([
+  ['within an hour, also after a restart, doubts all copies', 60_000, 'rehashing'],
+  ['after an hour is a single fault again', suspectMs + 60_000, 'vouching'],
+])('a second finding %s', (_, laterMs, type) => {
+  const first = startHolder({ pins, held });
+  first.post({ type: 'damage' });
+  first.pass(1000);
+  const second = startHolder({ pins, held, scrubState: first.seen.scrubState, startMs: laterMs });
+  second.pass(1000);
+  second.hold('store.verify');
+  second.post({ type: 'damage' });
+  second.pass(1000);
+  expect(second.state()?.type).toBe(type);
+});
+
+test('an urgent pass vouches for what it has read, and says when it last advanced', () => {
+  const holder = rehashing();
+  expect(holder.state()).toEqual({ type: 'rehashing', forMs: expect.any(Number) });
+  holder.handlers['store.verify'] = ({ cid }) => {
+    if (cid === 'pin150') holder.hold('store.verify');
+    return { blocks: 1 };
+  };
+  holder.release();
+  holder.pass(60_000);
+  const upTo = 'pin147'; // it reads 8 copies at once
+  expect(holder.state()).toMatchObject({ type: 'rehashing', rehashed: { upTo } });
+  const agoMs = () => (holder.state() as Unvouched).advancedAgoMs;
+  expect(agoMs()).toBeGreaterThan(50_000);
+  holder.post({ type: 'rehash-advanced' });
+  holder.pass(3000);
+  expect(agoMs()).toBeLessThanOrEqual(3000);
+});
+
+test('a pass counts a copy that could not be read as damaged', () => {
+  const holder = startHolder({ pins, held });
+  holder.handlers['store.verify'] = ({ cid }) => {
+    if (cid === 'pin150') throw new AgentError('internal', 'an error that nobody expected');
+    return { blocks: 1 };
+  };
+  holder.ask('scrub', { begins: true });
+  holder.pass(5000);
+  expect(holder.ask('scrub', { begins: false })()).toMatchObject({ checked: 100, damaged: 1 });
+});
+
 test('a copy that is known to be damaged starts no further pass', () => {
   const holder = rehashing();
   const verify = holder.handlers['store.verify'];
@@ -41,7 +114,7 @@ test('a copy that is known to be damaged starts no further pass', () => {
   expect([holder.seen.verified.length, holder.state()?.type]).toEqual([99, 'vouching']);
 });
 
-test('after damage that a read finds, the node vouches for nothing until all is re-hashed', () => {
+test('after repeated damage the node stops vouching until all is re-hashed', () => {
   const holder = rehashing();
   expect(holder.seen.reports.at(-1)).toMatchObject({ state: { type: 'rehashing' }, through: null });
   holder.release();
@@ -49,12 +122,13 @@ test('after damage that a read finds, the node vouches for nothing until all is 
   expect([holder.seen.verified.length, holder.state()?.type]).toEqual([100, 'vouching']);
 });
 
-test('damage during an urgent pass is followed by another whole pass', () => {
+test('damage during an urgent pass is followed by a sample, and by no more doubt', () => {
   const holder = rehashing();
   holder.post({ type: 'damage' });
   holder.release();
   holder.pass(1000);
-  expect(holder.seen.verified).toHaveLength(200);
+  expect(holder.seen.verified).toHaveLength(100 + limits.sampledCopies);
+  expect(holder.state()?.type).toBe('vouching');
 });
 
 test('an urgent pass survives a restart', () => {

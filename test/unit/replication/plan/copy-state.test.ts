@@ -10,6 +10,10 @@ const vouching = (through: number, behindSinceMs: number | null = null): Claim =
   return { type: 'vouching', through, behindSinceMs };
 };
 const none = (cause: NodeCause, sinceMs = 501): Claim => ({ type: 'none', cause, sinceMs });
+/** A re-hash that began more than the grace time ago. */
+const rehashing = (more: Partial<Extract<Claim, { type: 'none' }>>): Claim => {
+  return { type: 'none', cause: 'rehashing', sinceMs: 0, ...more };
+};
 const proof: Check = { type: 'passed', untilMs: 1001, version: 7 };
 
 interface Evidence {
@@ -35,6 +39,13 @@ test.each<[Evidence, string]>([
   [{ claim: none('overflow', 500), listed: 'pinned' }, 'vouched'],
   [{ claim: none('overflow', 500), check: proof }, 'proved'],
   [{ claim: none('rehashing'), listed: 'pinned', check: proof }, 'unknown rehashing'],
+  [{ claim: rehashing({}) }, 'absent rehashing'],
+  [{ claim: rehashing({ advancedMs: 501 }) }, 'unknown rehashing'],
+  [{ claim: rehashing({ advancedMs: 500 }) }, 'absent rehashing'],
+  [{ claim: rehashing({ rehashed: { upTo: 'x', through: 7 } }) }, 'vouched'],
+  [{ claim: rehashing({ rehashed: { upTo: 'w', through: 7 } }) }, 'absent rehashing'],
+  [{ claim: rehashing({ rehashed: { upTo: 'x', through: 6 } }) }, 'absent rehashing'],
+  [{ claim: rehashing({ rehashed: { upTo: 'x', through: 7 } }), listed: 'queued' }, 'incomplete'],
   [{ claim: none('unstated'), listed: 'pinned' }, 'unknown unstated'],
   [{ claim: none('store-down'), listed: 'unavailable' }, 'incomplete'],
   [{ claim: none('store-down', 500), listed: 'unavailable' }, 'absent store-down'],
