@@ -159,6 +159,7 @@ const { metafile, outputFiles } = await build({
     'node-version': 'src/cli/node-version.ts',
     [`catalog-worker-${id}`]: 'src/store/catalog-worker.ts',
     [`content-worker-${id}`]: 'src/content/thread/content-worker.ts',
+    [`check-process-${id}`]: 'src/content/stores/check-process.ts',
     [`extract-process-${id}`]: 'src/search/extract/extract-process.ts',
     [`embed-process-${id}`]: 'src/search/embed/embed-process.ts',
     [`index-process-${id}`]: 'src/search/local/index-process.ts',

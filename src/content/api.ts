@@ -126,11 +126,21 @@ export interface Damage {
 /** Conditions that lower the node's health for as long as they last. They are not logged. */
 export type ConditionEvent =
   | { readonly type: 'content-silent'; readonly hosts: readonly string[] }
-  | { readonly type: 'content-collecting'; readonly isCollecting: boolean };
+  | { readonly type: 'content-collecting'; readonly isCollecting: boolean }
+  /** Names a needed block that is damaged and not repaired yet; null once there is none. */
+  | { readonly type: 'content-unrepaired'; readonly defect: string | null };
+
+/** What the engine tells its node, and no operator. */
+export type StoreSignal =
+  | ConditionEvent
+  /** Pushed blocks were given up, and may be garbage now. */
+  | { readonly type: 'content-abandoned' }
+  /** A verification has read more blocks. Sent at most once a second. */
+  | { readonly type: 'content-rehashed' };
 
 /** What the backend reports to the agent. */
 export type BackendEvent =
-  | ConditionEvent
+  | StoreSignal
   | { readonly type: 'content-pin-lost'; readonly cid: CidText }
   | { readonly type: 'content-engine-changed'; readonly copies: number }
   | { readonly type: 'damage-repaired'; readonly what: 'block'; readonly detail: string }

@@ -54,7 +54,7 @@ async function loadKubo(how: KuboOptions) {
 type LoadedKubo = Awaited<ReturnType<typeof loadKubo>>;
 
 /** The store of the other kind of engine, if this node has used one and can reach it. */
-function openOld(deps: StorageDeps, options: EmbeddedOptions, loaded: LoadedKubo | null) {
+function openOld(deps: BackendDeps, options: EmbeddedOptions, loaded: LoadedKubo | null) {
   if (loaded === null) return null;
   const { kubo, how, openKuboStorage } = loaded;
   const inKubo = how.engine === 'embedded';
@@ -63,6 +63,7 @@ function openOld(deps: StorageDeps, options: EmbeddedOptions, loaded: LoadedKubo
   const ofKubo = inKubo ? openKuboStorage({ ...deps, ...noReports, kubo }, options, how) : null;
   const storage = ofKubo ?? openStorage(deps, options);
   const { table, store, db } = storage;
+  for (const detail of storage.damage) deps.onDamage({ what: 'block', detail });
   let isOpen = true;
   const old: OldStore & OldBlocks = {
     table,
@@ -123,10 +124,10 @@ export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
       bytesOf: (key) => (isDown() ? null : holderOf(key).bytesOf(key)),
       get: (key) => holderOf(key).get(key),
     } satisfies Stored,
-    /** While the store is down, reads fetch their blocks from other members. */
+    /** A read fetches from other members what this store can't give, whatever the cause. */
     forReads: (sound: VerifiedBlocks): VerifiedBlocks => ({
       ...sound,
-      read: inKubo === null ? sound.read : (key) => sound.read(key).catch(() => null),
+      read: (key, allocate) => sound.read(key, allocate).catch(() => null),
     }),
     exchanges: (members: BlockExchange, requests: BlockRequests) => sources.open(members, requests),
     onRequest: sources.onRequest,

@@ -29,6 +29,7 @@ import { createPinRunner } from './pins/pin-runner.ts';
 import { statusOf } from './pins/pin-table.ts';
 import { createPossession } from './pins/possession.ts';
 import { createPushedBlocks } from './pins/pushed-blocks.ts';
+import { createUnrepaired } from './pins/unrepaired.ts';
 import { createVerifiedBlocks } from './pins/verified-blocks.ts';
 import {
   createLoader,
@@ -81,7 +82,7 @@ export interface ContentService extends Adds {
   pinsOf(cids: readonly CidText[]): PinStatus[];
   /** Returns those CIDs whose root is stored here and would go with the next collection. */
   abandoned(cids: readonly CidText[]): CidText[];
-  looseRoots(after: number): LooseRoots;
+  looseRoots(after: number): Promise<LooseRoots>;
   sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
   retry(cid: CidText | null): number;
   reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
@@ -96,8 +97,6 @@ export interface ServiceDeps extends BackendDeps {
   readonly onRefused: (refused: RefusedPeer) => void;
   /** Reports how many block files a new or outdated table did not list. */
   readonly onFound: (blocks: number) => void;
-  /** Reports that pushed blocks were given up, and may be garbage now. */
-  readonly onAbandoned?: () => void;
   /** Reports that this host's addresses changed. */
   readonly onMoved: (provider: Provider) => void;
 }
@@ -108,7 +107,8 @@ export async function openContentService(
 ): Promise<ContentService> {
   const backend = await openBackend(deps, options);
   const { db, files, store, table, generation, monoMs } = backend.storage;
-  const { local, damage } = backend.storage;
+  const { local, damage, places } = backend.storage;
+  const { onBackend = () => undefined } = deps;
   const watch = watchStore(db, options.dir, local);
   for (const detail of damage) backend.onDamage(detail);
   const found = await adoptOrphans({ db, store, files, generation, nowMs: Date.now() });
@@ -118,7 +118,13 @@ export async function openContentService(
   let keys = typeof given === 'string' ? onlyNetworkKey(given) : given;
   const stopping = new AbortController();
   const { signal } = stopping;
-  const collector = createCollector({ table, store, files, signal });
+  let lastHolder = 0;
+  /** The holders of adds, exports and pushed blocks are negative, those of pins positive. */
+  const newHolder = (): number => {
+    lastHolder -= 1;
+    return lastHolder;
+  };
+  const collector = createCollector({ table, store, files, newHolder, signal });
   const onLost = (status: PinStatus): void => {
     deps.onPinChange(status);
     collector.arrived([status.cid]); // its list may be what is damaged
@@ -145,7 +151,7 @@ export async function openContentService(
   }
 
   function onSilence(hosts: readonly string[]): void {
-    deps.onBackend?.({ type: 'content-silent', hosts });
+    onBackend({ type: 'content-silent', hosts });
     try {
       // The pins that failed meanwhile need not wait out their backoff.
       runner.hurry();
@@ -171,13 +177,7 @@ export async function openContentService(
   );
   const exchange = createBlockExchange({ host, monoMs, random: Math.random });
   const { forPins, forReads } = backend.exchanges(exchange, host.requests);
-  let lastHolder = 0;
-  /** The holders of adds, exports and pushed blocks are negative, those of pins positive. */
-  const newHolder = (): number => {
-    lastHolder -= 1;
-    return lastHolder;
-  };
-  const onAbandoned = (): void => deps.onAbandoned?.();
+  const onAbandoned = (): void => onBackend({ type: 'content-abandoned' });
   const pushed = createPushedBlocks({ store, sound, monoMs, newHolder, onAbandoned });
   const runner = createPinRunner(
     {
@@ -218,6 +218,18 @@ export async function openContentService(
     current = provider();
     if (current.addresses.join() !== last.addresses.join()) deps.onMoved(current);
   }, addressCheckMs);
+  const findUnrepaired = createUnrepaired({ table, store, sound, places });
+  let unrepaired: string | null = null;
+  let hasRehashed = false;
+
+  function signalChanges(): void {
+    if (hasRehashed) onBackend({ type: 'content-rehashed' });
+    hasRehashed = false;
+    const defect = findUnrepaired();
+    if (defect !== unrepaired) onBackend({ type: 'content-unrepaired', defect });
+    unrepaired = defect;
+  }
+
   // An error ends the thread, and the next thread opens what is on the disk then.
   const storeTimer = setInterval(() => {
     try {
@@ -226,9 +238,13 @@ export async function openContentService(
       onDamage(asAgentError(thrown).message);
       throw thrown;
     }
+    signalChanges();
   }, storeCheckMs);
 
-  const possession = createPossession(checking);
+  const onRehash = (): void => {
+    hasRehashed = true;
+  };
+  const possession = createPossession({ ...checking, onRehash });
   const reading = {
     store,
     sound: backend.forReads(sound),
@@ -289,7 +305,7 @@ export async function openContentService(
     watch.check();
     if (!listAudit.isDone()) await listAudit.run();
     releaseOrphans(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
-    collecting ??= collector.collect(newHolder(), spared).finally(() => {
+    collecting ??= collector.collect(spared).finally(() => {
       collecting = null;
     });
     return collecting;
@@ -356,7 +372,8 @@ export async function openContentService(
       await backend.stop();
       await runner.stop();
       await host.stop();
-      await store.settle(0);
+      // A table that has failed takes no flush, and is closed all the same.
+      await Promise.allSettled([store.settle(0)]);
       db.close();
       watch.close();
     },

@@ -156,7 +156,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
     conditions.note(event);
     if (event.type === 'content-silent' || event.type === 'content-collecting') return;
     if (event.type === 'content-abandoned') holder.post({ type: 'blocks-abandoned' });
-    else deps.onEngine(event);
+    else if (event.type === 'content-rehashed') holder.post({ type: 'rehash-advanced' });
+    else if (event.type !== 'content-unrepaired') deps.onEngine(event);
     if (event.type === 'content-restarted') holder.post({ type: 'store-restarted' });
     if (event.type === 'content-damage' && event.damage.what === 'block')
       holder.post({ type: 'damage' });

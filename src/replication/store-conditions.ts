@@ -8,6 +8,10 @@ export interface StoreConditions {
   readonly silentPeers: readonly PeerId[];
   /** kubo's garbage collection has been running for a long time. */
   readonly isCollecting: boolean;
+  /** Describes a needed block that is damaged and not repaired yet. */
+  readonly unrepaired: string | null;
+  /** Why the engine has ended or did not start; null while it runs. */
+  readonly deathCause: string | null;
 }
 
 export function createStoreConditions(directory: Directory): {
@@ -16,6 +20,8 @@ export function createStoreConditions(directory: Directory): {
 } {
   let hosts: readonly string[] = [];
   let isCollecting = false;
+  let unrepaired: string | null = null;
+  let deathCause: string | null = null;
 
   const isSilent = (member: PeerId): boolean =>
     hosts.includes(directory.infoOf(member).content?.peerId ?? '');
@@ -24,13 +30,18 @@ export function createStoreConditions(directory: Directory): {
     note: (event) => {
       if (event.type === 'content-silent') hosts = event.hosts;
       if (event.type === 'content-collecting') isCollecting = event.isCollecting;
+      if (event.type === 'content-unrepaired') unrepaired = event.defect;
+      if (event.type === 'content-restarted') deathCause = null;
       if (event.type !== 'content-died') return;
+      deathCause = event.error;
+      unrepaired = null;
       hosts = [];
       isCollecting = false;
     },
     now: () => {
       const members = directory.configuration().members.map(({ peerId }) => peerId);
-      return { silentPeers: hosts.length === 0 ? [] : members.filter(isSilent), isCollecting };
+      const silentPeers = hosts.length === 0 ? [] : members.filter(isSilent);
+      return { silentPeers, isCollecting, unrepaired, deathCause };
     },
   };
 }

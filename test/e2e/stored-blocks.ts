@@ -96,7 +96,16 @@ export function embeddedBlocks(dir: string) {
     globSync(join(dir, 'blocks/*/*.data')).map((path) => basename(path, '.data'));
   const pathOf = (key: string): string => join(dir, 'blocks', key.slice(-2), `${key}.data`);
   const keys = (): string[] => [...new Set([...rowKeys(), ...fileKeys()])].sort();
-  return { ...blocksIn(rowFileIn(dir), pathOf), rowKeys, fileKeys, keys, pathOf };
+  const keyOfBytes = (bytes: Uint8Array): string =>
+    base32upper.encode(Uint8Array.of(0x12, 32, ...hash('sha256', bytes, 'buffer')));
+  /** The keys whose bytes have the right SHA-256. */
+  function wholeKeys(): Set<string> {
+    const rows = query(rowFileIn(dir), 'SELECT key, data FROM blocks');
+    const files = fileKeys().map((key) => ({ key, data: readFileSync(pathOf(key)) }));
+    const whole = [...rows, ...files].filter((one) => one.key === keyOfBytes(one.data as Buffer));
+    return new Set(whole.map(({ key }) => String(key)));
+  }
+  return { ...blocksIn(rowFileIn(dir), pathOf), rowKeys, fileKeys, keys, wholeKeys, pathOf };
 }
 
 /** The store of the node with the data folder `data`. */

@@ -7,7 +7,7 @@ import { decode as decodeCbor } from '@ipld/dag-cbor';
 import { decode as decodeJson, encode as encodeJson } from '@ipld/dag-json';
 import { decode as decodePb } from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
-import { AgentError, errorText, systemCode } from '../../base/error.ts';
+import { AgentError, errorText, isExhaustion, systemCode } from '../../base/error.ts';
 import {
   asBytes,
   type BlockKey,
@@ -146,8 +146,14 @@ export async function listDag(
   }
 }
 
-/** The errors of a block that is gone, unreadable or invalid, and of a DAG that no pin can have. */
-const deadEnds = new Set(['not-found', 'EIO', 'bad-request', 'too-large']);
+/** The errors of a block that is gone or invalid, and of a DAG that no pin can have. */
+const deadEnds = new Set(['not-found', 'bad-request', 'too-large']);
+
+/** An error of the system means that the block is unreadable, unless it concerns the process. */
+const isDeadEnd = (thrown: unknown): boolean =>
+  thrown instanceof AgentError
+    ? deadEnds.has(thrown.code)
+    : systemCode(thrown) !== '' && !isExhaustion(thrown);
 
 interface HoldingStore {
   has(key: BlockKey): boolean;
@@ -171,7 +177,7 @@ export async function holdPart(
       if (cid.code !== rawCode) walk.descend(linksOf(cid, await store.get(key)));
     } catch (thrown) {
       // After any other error the blocks below are still needed, and would not be held.
-      if (!deadEnds.has(systemCode(thrown))) throw thrown;
+      if (!isDeadEnd(thrown)) throw thrown;
       if (systemCode(thrown) === 'too-large') return;
     }
   }

@@ -9,12 +9,16 @@ import { join } from 'node:path';
 import { present } from '../../base/assert.ts';
 import { freeBytesOfSync } from '../../system/disk-space.ts';
 import { type CarStats, readCar } from '../formats/car-file.ts';
-import { parseCid } from '../formats/cid-text.ts';
+import { type BlockKey, parseCid } from '../formats/cid-text.ts';
 import { listDag } from '../formats/dag.ts';
 import { createBlockStore } from '../stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../stores/content-db.ts';
 import type { BlockFiles } from '../stores/embedded/block-files.ts';
-import { openLocalStore } from '../stores/embedded/local-store.ts';
+import {
+  type LocalStore,
+  type LocalStoreDeps,
+  openLocalStore,
+} from '../stores/embedded/local-store.ts';
 import { createGeneration } from '../stores/generation.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
 import { createPinTable } from './pin-table.ts';
@@ -42,6 +46,15 @@ export function reserveOf(options: Pick<EmbeddedOptions, 'reserveBytes' | 'roomF
   return Math.max(reserveBytes, leastBytes + times * largestDatabase(dir));
 }
 
+function openLocal(deps: LocalStoreDeps, dir: string): LocalStore {
+  try {
+    return openLocalStore(deps, dir);
+  } catch (thrown) {
+    deps.db.close();
+    throw thrown;
+  }
+}
+
 export function openStorage(
   /** `files` keeps the blocks' bytes somewhere other than in files. */
   deps: StorageDeps & { readonly files?: (db: ContentDb) => BlockFiles },
@@ -55,10 +68,8 @@ export function openStorage(
   const monoMs = (): number => performance.now();
   const diskFree = (): number => (deps.diskFree ?? freeBytesOfSync)(options.dir);
   const tables = openContentDb(options.dir);
-  const { local, damage, hasUnsalvaged } =
-    deps.files === undefined
-      ? openLocalStore({ db: tables, diskFree }, options.dir)
-      : { local: null, damage: [], hasUnsalvaged: false };
+  const opened = deps.files === undefined ? openLocal({ db: tables, diskFree }, options.dir) : null;
+  const local = opened?.local ?? null;
   local?.setWritesRows(options.writesRows ?? true);
   const close = (): void => {
     local?.close();
@@ -68,12 +79,14 @@ export function openStorage(
   const files = deps.files?.(db) ?? present(local, 'the local blocks');
   const counted = createGeneration({ db, monoMs }, options);
   // A new table stays behind until it has seen all rows. Later ones would count as leftovers.
-  const generation = hasUnsalvaged ? { ...counted, caughtUp: () => undefined } : counted;
+  const generation = opened?.hasUnsalvaged ? { ...counted, caughtUp: () => undefined } : counted;
   const store = createBlockStore(
     { db, files, generation, monoMs, diskFree },
     { reserveBytes: () => reserveOf(options), storeBytesMax },
   );
-  return { db, files, store, table: createPinTable(db), generation, monoMs, local, damage };
+  const damage = [tables.replaced ?? [], opened?.damage ?? []].flat();
+  const places = opened?.lost.places ?? new Map<BlockKey, string>();
+  return { db, files, store, table: createPinTable(db), generation, monoMs, local, damage, places };
 }
 
 /** Puts a CAR into the engine's folder `dir`, whose agent must not run, and pins its roots. */

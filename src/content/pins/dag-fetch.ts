@@ -121,6 +121,8 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
 
   async function visit(link: DagLink, key: BlockKey): Promise<void> {
     const { cid } = link;
+    // The table may have lost a block that the disk has. It is hashed below, like any other.
+    store.adopt(options.holder, key);
     const size = store.bytesOf(key);
     if (size !== null) {
       store.hold(options.holder, key);

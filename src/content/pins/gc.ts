@@ -1,9 +1,9 @@
 /**
- * Garbage collection of blocks. A block is deleted only if no pin lists it, no pin or add in
- * progress holds it, and nothing is writing it. Its row is deleted first, so a crash leaves an
- * untrusted file, never a row without a file. Files without a row are deleted too. Those unknown to
- * a new or outdated table were indexed at startup (orphan-blocks.ts). Finding them takes a scan of
- * all files, so it is done after a start and once a day. Other collections search only the table.
+ * Garbage collection of blocks. A block is deleted only if the table has its row, no pin lists it,
+ * no pin or add in progress holds it, nothing is writing it, and the table has just passed its
+ * check. The row is deleted first, so a crash leaves an orphan, never a row without a block.
+ * Finding orphans takes a scan of all files (orphan-blocks.ts), so it is done after a start and
+ * once a day.
  *
  * An unfinished pin holds only the blocks that it has visited, yet the rest may be stored here, for
  * example if the pin was removed and added again. A collection therefore first holds the blocks of
@@ -13,12 +13,15 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { base32upper } from 'multiformats/bases/base32';
 import { CID } from 'multiformats/cid';
 import { decode as decodeMultihash } from 'multiformats/hashes/digest';
-import type { CidText } from '../../base/brand.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import type { AgentError } from '../../base/error.ts';
 import type { LooseRoots } from '../api.ts';
 import { type BlockKey, cidText, codecs, wantedCid } from '../formats/cid-text.ts';
 import { holdPart } from '../formats/dag.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { BlockFiles } from '../stores/embedded/block-files.ts';
+import { storeError } from '../stores/store-error.ts';
+import { indexOrphans } from './orphan-blocks.ts';
 import type { PinTable } from './pin-table.ts';
 
 const batchMax = 256;
@@ -34,7 +37,12 @@ export interface Collected {
 export interface GarbageDeps {
   readonly table: PinTable;
   readonly store: BlockStore;
+}
+
+export interface CollectorDeps extends GarbageDeps {
   readonly files: Pick<BlockFiles, 'keys'>;
+  /** Returns an unused holder. */
+  readonly newHolder: () => number;
   /** Ends the walks of a collection. */
   readonly signal?: AbortSignal;
 }
@@ -42,24 +50,45 @@ export interface GarbageDeps {
 export interface Collector {
   /** Protects pins that were just added or removed from a collection in progress. */
   arrived(cids: readonly CidText[]): void;
-  /** Runs a collection that keeps the DAGs of `spared`. `holder` must be unused. */
-  collect(holder: number, spared: readonly CidText[]): Promise<Collected>;
-  looseRoots(after: number): LooseRoots;
+  /** Runs a collection that keeps the DAGs of `spared`. */
+  collect(spared: readonly CidText[]): Promise<Collected>;
+  /** The first page waits until the orphans have their rows. */
+  looseRoots(after: number): Promise<LooseRoots>;
 }
 
-export function createCollector(deps: GarbageDeps): Collector {
+/** The CIDs that may name a block. A file with any other name than a multihash has none. */
+function cidsOf(key: BlockKey): CidText[] {
+  try {
+    const hash = decodeMultihash(base32upper.decode(key));
+    return [...codecs].map((code) => cidText(CID.createV1(code, hash)));
+  } catch {
+    return [];
+  }
+}
+
+export function createCollector(deps: CollectorDeps): Collector {
   const { table, store } = deps;
   /** Pins that changed during the current collection; null: none is running. */
   let changedPins: CidText[] | null = null;
+  /** The last scan for orphans; null if there was none, or if it or a removal has failed. */
+  let scan: { readonly ended: Promise<void>; readonly begunMs: Ms } | null = null;
 
-  let filesDueMs = -Infinity;
-
-  async function* unreferenced(): AsyncGenerator<BlockKey> {
-    for (let after: number | null = 0; after !== null; await nextTurn()) {
-      const page = table.unreferenced(after);
-      yield* page.keys;
-      after = page.next;
+  async function scanFiles(): Promise<void> {
+    const holder = deps.newHolder();
+    try {
+      await indexOrphans(deps, holder);
+    } catch (thrown) {
+      scan = null;
+      throw thrown;
+    } finally {
+      store.release(holder);
     }
+  }
+
+  function scanned(ageMsMax: Ms): Promise<void> {
+    if (scan === null || performance.now() - scan.begunMs > ageMsMax)
+      scan = { ended: scanFiles(), begunMs: performance.now() };
+    return scan.ended;
   }
 
   async function holdAll(cids: readonly CidText[], holder: number): Promise<void> {
@@ -69,86 +98,93 @@ export function createCollector(deps: GarbageDeps): Collector {
     }
   }
 
+  async function collect(spared: readonly CidText[]): Promise<Collected> {
+    const holder = deps.newHolder();
+    const come: CidText[] = [...spared];
+    changedPins = come;
+    try {
+      await scanned(Infinity);
+      for (let after: CidText | null = null; ; ) {
+        const page: CidText[] = table.unfinished(after, pageLimit);
+        await holdAll(page, holder);
+        await nextTurn();
+        after = page.at(-1) ?? null;
+        if (after === null) break;
+      }
+      return await collectGarbage(deps, async () => {
+        while (come.length > 0) await holdAll(come.splice(0), holder);
+      });
+    } catch (thrown) {
+      scan = null; // a removal may have left blocks that the table no longer lists
+      throw thrown;
+    } finally {
+      changedPins = null;
+      store.release(holder);
+    }
+  }
+
   return {
-    looseRoots: (after) => {
+    looseRoots: async (after) => {
+      // Only here does a scan become due, so that the caller sees every orphan before it goes.
+      if (after === 0) await scanned(filesEveryMs);
       const { keys, next } = table.unreferenced(after);
-      const hashes = keys.map((key) => decodeMultihash(base32upper.decode(key)));
-      const cids = hashes.flatMap((hash) => [...codecs].map((code) => CID.createV1(code, hash)));
-      return { cids: cids.map(cidText), next };
+      return { cids: keys.flatMap(cidsOf), next };
     },
     arrived: (cids) => {
       // There may be too many for the arguments of one call.
       for (const cid of cids) changedPins?.push(cid);
     },
-    collect: async (holder, spared) => {
-      const come: CidText[] = [...spared];
-      changedPins = come;
-      try {
-        for (let after: CidText | null = null; ; ) {
-          const page: CidText[] = table.unfinished(after, pageLimit);
-          await holdAll(page, holder);
-          await nextTurn();
-          after = page.at(-1) ?? null;
-          if (after === null) break;
-        }
-        const scansFiles = performance.now() >= filesDueMs;
-        const files = scansFiles ? deps.files : { keys: unreferenced };
-        const collected = await collectGarbage({ table, store, files }, async () => {
-          while (come.length > 0) await holdAll(come.splice(0), holder);
-        });
-        if (scansFiles) filesDueMs = performance.now() + filesEveryMs;
-        return collected;
-      } catch (thrown) {
-        filesDueMs = -Infinity; // a removal may have left blocks that the table no longer lists
-        throw thrown;
-      } finally {
-        changedPins = null;
-        store.release(holder);
-      }
-    },
+    collect,
   };
+}
+
+/** Deletes those of the blocks that are still garbage. `before` may hold more of them. */
+async function removeGarbage(
+  { table, store }: GarbageDeps,
+  candidates: readonly BlockKey[],
+  before: () => Promise<void> = async () => undefined,
+): Promise<Collected> {
+  await store.checked();
+  await before();
+  // A pin may have claimed a block since it was listed, so ask again.
+  const keys = candidates.filter((key) => !store.busy(key) && !table.refers(key));
+  const bytes = keys.reduce((sum, key) => sum + (store.bytesOf(key) ?? 0), 0);
+  await store.remove(keys);
+  return { blocks: keys.length, bytes };
 }
 
 /** `before`: called before each batch is removed. */
 export async function collectGarbage(
-  { table, store, files }: GarbageDeps,
-  before: () => Promise<void> = async () => undefined,
+  deps: GarbageDeps,
+  before?: () => Promise<void>,
 ): Promise<Collected> {
   let blocks = 0;
   let bytes = 0;
-  const isGarbage = (key: BlockKey): boolean => !store.busy(key) && !table.refers(key);
-
-  async function removeBatch(batch: readonly BlockKey[]): Promise<void> {
-    await before();
-    // A pin may have claimed a block since the folder scan, so check again.
-    const keys = batch.filter(isGarbage);
-    for (const key of keys) bytes += store.bytesOf(key) ?? 0;
-    blocks += keys.length;
-    await store.remove(keys);
+  let full: AgentError | null = null;
+  for (let after: number | null = 0; after !== null; await nextTurn()) {
+    const { keys, next } = deps.table.unreferenced(after);
+    after = next;
+    if (keys.length === 0) continue;
+    try {
+      const removed = await removeGarbage(deps, keys, before);
+      blocks += removed.blocks;
+      bytes += removed.bytes;
+    } catch (thrown) {
+      // Removing rows needs room, which removing the files of a later batch makes.
+      const error = storeError(thrown);
+      if (error.code !== 'disk-full') throw error;
+      full = error;
+    }
   }
-
-  let batch: BlockKey[] = [];
-  for await (const key of files.keys()) {
-    if (!isGarbage(key)) continue;
-    batch.push(key);
-    if (batch.length < batchMax) continue;
-    await removeBatch(batch);
-    batch = [];
-  }
-  await removeBatch(batch);
+  if (full !== null) throw full;
   return { blocks, bytes };
 }
 
 /** Deletes the blocks that only this holder needs, so a refused add leaves nothing behind. */
-export async function discardHolder(
-  { table, store }: Pick<GarbageDeps, 'table' | 'store'>,
-  holder: number,
-): Promise<void> {
-  await store.settle(holder);
-  const keys = table.heldOnlyBy(holder);
-  store.release(holder);
-  for (let from = 0; from < keys.length; from += batchMax) {
-    const batch = keys.slice(from, from + batchMax);
-    await store.remove(batch.filter((key) => !store.busy(key) && !table.refers(key)));
-  }
+export async function discardHolder(deps: GarbageDeps, holder: number): Promise<void> {
+  await deps.store.settle(holder);
+  const keys = deps.table.heldOnlyBy(holder);
+  deps.store.release(holder);
+  for (let from = 0; from < keys.length; from += batchMax)
+    await removeGarbage(deps, keys.slice(from, from + batchMax));
 }

@@ -1,9 +1,14 @@
 /**
- * Re-indexes block files that the table lacks because it was lost or replaced by an older copy.
- * They may be the only copies. At startup each file gets a row from its name and size, and readers
- * verify its hash later. The pins must be walked again to learn which blocks they need, so all
- * orphans are held, across restarts, until the pin table releases them (see `foundHolder`). This
- * file releases those that no pin has listed for a week.
+ * Gives a row to each stored block that the table lacks, from its name and size. Readers verify its
+ * hash later. A missing row never makes a block garbage: the table may have lost it, and the block
+ * may be the only copy.
+ *
+ * If the table is known to be new or outdated, this happens at startup. The pins must be walked
+ * again to learn which blocks they need, so all orphans are held, across restarts, until the pin
+ * table releases them (see `foundHolder`) or no pin has listed them for a week.
+ *
+ * Otherwise it happens before the first collection, and once a day. Such orphans are mostly left by
+ * a crash. They are not held, but the holder pins those that the catalog wants before it collects.
  */
 import type { Ms } from '../../base/brand.ts';
 import type { BlockStore } from '../stores/block-store.ts';
@@ -20,22 +25,32 @@ const upMsMin: Ms = 3_600_000;
 export interface OrphanDeps {
   readonly db: ContentDb;
   readonly store: BlockStore;
-  readonly files: BlockFiles;
+  readonly files: Pick<BlockFiles, 'keys'>;
   readonly generation: Generation;
   readonly nowMs: Ms;
 }
 
-/** Indexes orphan files if the table is new or outdated, and returns their number. */
-export async function adoptOrphans(deps: OrphanDeps): Promise<number> {
-  const { db, store, files, generation } = deps;
-  if (!generation.isBehind()) return 0;
+/** Indexes the orphans under this holder, and returns their number. */
+export async function indexOrphans(
+  { store, files, signal }: Pick<OrphanDeps, 'store' | 'files'> & { readonly signal?: AbortSignal },
+  holder: number,
+): Promise<number> {
   let found = 0;
   for await (const key of files.keys()) {
-    if (!store.adopt(foundHolder, key)) continue;
+    signal?.throwIfAborted();
+    if (!store.adopt(holder, key)) continue;
     found += 1;
-    if (found % batchMax === 0) await store.flush(foundHolder);
+    if (found % batchMax === 0) await store.flush(holder);
   }
-  await store.flush(foundHolder);
+  await store.flush(holder);
+  return found;
+}
+
+/** Indexes and holds the orphans if the table is new or outdated, and returns their number. */
+export async function adoptOrphans(deps: OrphanDeps): Promise<number> {
+  const { db, generation } = deps;
+  if (!generation.isBehind()) return 0;
+  const found = await indexOrphans(deps, foundHolder);
   if (found > 0) noteFound(db, deps.nowMs);
   generation.caughtUp();
   return found;

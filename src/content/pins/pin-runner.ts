@@ -14,6 +14,7 @@ import type { PinState, PinStatus } from '../api.ts';
 import { type BlockKey, blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
 import { listDag } from '../formats/dag.ts';
 import type { BlockStore } from '../stores/block-store.ts';
+import { storeError } from '../stores/store-error.ts';
 import type { BlockExchange } from '../transfer/block-exchange.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
 import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
@@ -154,7 +155,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   /** Returns false if the pin was put off. */
   async function fetchAll(job: Job, root: CID): Promise<boolean> {
     const { row, abort } = job;
-    const here = store.has(blockKey(root));
+    const here = store.has(blockKey(root)) || store.adopt(row.id, blockKey(root));
     const session = here ? { peers: new Set<string>() } : await exchange.lookup(root, abort.signal);
     const fetchUpTo = async (bytesMax: number): Promise<boolean> => {
       abort.signal.throwIfAborted();
@@ -213,7 +214,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       await complete(job);
     } catch (thrown) {
       if (job.abort.signal.aborted) return; // unpinned or stopping; the table decides the rest
-      const error = asAgentError(thrown);
+      const error = storeError(thrown);
       if (error.code === 'disk-full') await deps.discard(job.row.id);
       const state = error.code === 'unavailable' ? 'unavailable' : 'failed';
       const attempts = job.row.attempts + 1;

@@ -73,6 +73,8 @@ export interface PinTable {
   requeueUsers(key: BlockKey, nowMs: Ms, why: string): PinRow[];
   /** The same for one pin, unless it is not pinned (any more). */
   requeue(id: number, nowMs: Ms, why: string): PinRow[];
+  /** A lost block of a pin that was whole once, or null. */
+  anyLostBlock(): BlockKey | null;
   /** True when a pin's list or a hold refers to the block. */
   refers(key: BlockKey): boolean;
   /** Pages, by row number, through the blocks to which neither refers. */
@@ -181,6 +183,10 @@ function prepareAll({ sql }: ContentDb) {
     lostBlock: sql.prepare(
       `SELECT b.key AS key FROM pin_blocks p JOIN blocks b ON b.id = p.block
        WHERE p.pin = ? AND b.bytes < 0 LIMIT 1`,
+    ),
+    anyLostBlock: sql.prepare(
+      `SELECT b.key AS key FROM pins CROSS JOIN pin_blocks p ON p.pin = pins.id
+       CROSS JOIN blocks b ON b.id = p.block WHERE ${isUnfinished} AND b.bytes < 0 LIMIT 1`,
     ),
     dropPin: sql.prepare('DELETE FROM pins WHERE id = ?'),
     dropList: sql.prepare('DELETE FROM pin_blocks WHERE pin = ?'),
@@ -336,6 +342,7 @@ export function createPinTable(db: ContentDb): PinTable {
     requeueUsers: (key, nowMs, why) =>
       (q.requeueUsers.all(nowMs, why, key) as unknown as Raw[]).map(rowOf),
     requeue: (id, nowMs, why) => (q.requeue.all(nowMs, why, id) as unknown as Raw[]).map(rowOf),
+    anyLostBlock: () => (q.anyLostBlock.get()?.key as BlockKey | undefined) ?? null,
     refers: (key) => q.refers.get(key) !== undefined,
     unreferenced: (after) => {
       const end = after + scannedMax;

@@ -28,6 +28,8 @@ export interface PossessionDeps extends VerifiedBlocksDeps {
   readonly sound: VerifiedBlocks;
   /** Ends all reads. */
   readonly signal?: AbortSignal;
+  /** A verification has read another block. */
+  readonly onRehash?: () => void;
 }
 
 export function createPossession(deps: PossessionDeps): Possession {
@@ -71,6 +73,7 @@ export function createPossession(deps: PossessionDeps): Possession {
     for await (const { cid } of walk.steps(deps.signal)) {
       const key = blockKey(cid);
       const found = await sound.inspect(key);
+      deps.onRehash?.();
       let defect = typeof found === 'string' ? found : null;
       if (typeof found !== 'string') {
         if (!keys.has(key)) bytes += found.length;
@@ -94,6 +97,7 @@ export function createPossession(deps: PossessionDeps): Possession {
     if (bad === 0) throw new AgentError('damaged', `${row.cid} lost a block while it was read`);
     const rest = bad > defects.length ? ` and ${bad - defects.length} more` : '';
     const why = `${defects.join('; ')}${rest}`;
+    deps.store.doubt();
     // If the pin has changed meanwhile, its fetch deals with these defects.
     if (sinceMs === row.sinceMs)
       for (const queued of table.requeue(row.id, Date.now(), `damaged: ${why}`)) {

@@ -4,15 +4,17 @@
  *
  * - A missing or corrupt block is forgotten, and every pin that lists it is requeued. Damage is
  *   reported once, and the block is never served or counted as a copy. Its repair is read back.
- * - A block that fails with EIO is not a copy either, but its file stays until the bytes arrive
- *   from elsewhere. It may be the only copy, and the next read may succeed.
+ * - A block that can't be read for any other reason is not a copy either, but its file stays until
+ *   the bytes arrive from elsewhere. It may be the only copy, and the next read may succeed.
  * - An error unrelated to the block, such as too many open files, is thrown and changes nothing.
  */
-import { AgentError } from '../../base/error.ts';
+import { AgentError, isExhaustion, systemCode } from '../../base/error.ts';
+import { systemReason } from '../../base/system-reason.ts';
 import type { Allocate } from '../../system/lent-buffers.ts';
 import type { PinStatus } from '../api.ts';
 import { type BlockKey, matchesKey } from '../formats/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
+import { storeError } from '../stores/store-error.ts';
 import { type PinTable, statusOf } from './pin-table.ts';
 
 /** Beyond this many blocks that are known to be bad, the oldest may be reported again. */
@@ -35,6 +37,8 @@ export interface VerifiedBlocks {
   whileSound(keys: readonly BlockKey[], complete: () => Promise<void>): Promise<void>;
   /** Counts the damage that was found since the store was opened. */
   damageCount(): number;
+  /** Describes a bad block that is needed and not repaired yet, by its place; or returns null. */
+  anyDefect(): string | null;
 }
 
 export interface VerifiedBlocksDeps {
@@ -54,20 +58,22 @@ interface Defect {
   readonly isProved: boolean;
 }
 
-/** Returns the defect that the error indicates, or null if the error concerns the process. */
+/**
+ * Returns the defect that the error indicates. Returns null if the error concerns the process or
+ * the whole store, as every other `AgentError` does.
+ */
 function defectOf(thrown: unknown): Defect | null {
-  if (!(thrown instanceof Error && 'code' in thrown)) return null;
-  const isProved = thrown instanceof AgentError && thrown.code === 'not-found';
-  return isProved || thrown.code === 'EIO'
-    ? { why: `can't be read: ${thrown.message}`, isProved }
-    : null;
+  if (thrown instanceof AgentError)
+    return thrown.code === 'not-found' ? { why: 'is missing', isProved: true } : null;
+  if (isExhaustion(thrown) || systemCode(thrown) === '') return null;
+  return { why: `can't be read: ${systemReason(thrown)} (${systemCode(thrown)})`, isProved: false };
 }
 
 export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
   const { table, store, onLost } = deps;
   const losing = new Map<BlockKey, Promise<Uint8Array | string>>();
-  /** The blocks that were reported and have not been read successfully since. */
-  const bad = new Set<BlockKey>();
+  /** The blocks that were reported and have not been read successfully since, with the defect. */
+  const bad = new Map<BlockKey, string>();
   let damageCount = 0;
 
   async function see(key: BlockKey, allocate?: Allocate): Promise<Uint8Array | Defect> {
@@ -77,7 +83,7 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
       return { why: 'does not match its hash', isProved: true };
     } catch (thrown) {
       const defect = defectOf(thrown);
-      if (defect === null) throw thrown;
+      if (defect === null) throw storeError(thrown);
       // Asked only now, because a lookup costs as much as reading a small block.
       return store.has(key) ? defect : { why: 'is missing', isProved: true };
     }
@@ -92,11 +98,18 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
 
   function report(key: BlockKey, why: string): void {
     if (bad.has(key)) return;
-    const [oldest = key] = bad;
+    const [oldest = key] = bad.keys();
     if (bad.size >= badMax) bad.delete(oldest);
-    bad.add(key);
+    const defect = `${store.placeOf(key)} ${why}`;
+    bad.set(key, defect);
     damageCount += 1;
-    deps.onDamage?.(`block ${key} ${why}`);
+    store.doubt();
+    deps.onDamage?.(defect.includes(key) ? defect : `${defect} (${key})`);
+  }
+
+  function anyDefect(): string | null {
+    for (const [key, defect] of bad) if (table.refers(key)) return defect;
+    return null;
   }
 
   /** Reads the block again, as it may have been rewritten, and otherwise marks it as lost. */
@@ -160,5 +173,6 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
       for (const key of badKeys()) requeueUsers(key, 'failed while its pin was recorded');
     },
     damageCount: () => damageCount,
+    anyDefect,
   };
 }

@@ -5,7 +5,7 @@
  * progress) protects its blocks from garbage collection until it releases them.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { AgentError, systemCode } from '../../base/error.ts';
+import { AgentError, isDiskFull } from '../../base/error.ts';
 import type { Allocate } from '../../system/lent-buffers.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
 import type { ContentDb } from './content-db.ts';
@@ -20,6 +20,8 @@ export interface BlockStore {
   has(key: BlockKey): boolean;
   bytesOf(key: BlockKey): number | null;
   get(key: BlockKey, allocate?: Allocate): Promise<Uint8Array>;
+  /** Says where the block is stored, as the subject of a sentence. */
+  placeOf(key: BlockKey): string;
   /** Throws `disk-full` with numbers; a failed write fails the holder's flush as well. */
   put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
   /** Protects a stored block from garbage collection. */
@@ -37,6 +39,10 @@ export interface BlockStore {
   isWriting(key: BlockKey): boolean;
   /** True while the block is being written, is held in memory only, or is being deleted. */
   busy(key: BlockKey): boolean;
+  /** Resolves when the files that a removal relies on have just passed their checks. */
+  checked(): Promise<void>;
+  /** A block was missing or wrong, which may come from damage in those files. */
+  doubt(): void;
   /** Deletes records first, then bytes. The caller must ensure that nothing refers to them. */
   remove(keys: readonly BlockKey[]): Promise<void>;
   bytesFree(): number;
@@ -50,8 +56,6 @@ interface Fresh {
   written: boolean;
   data: Uint8Array | null;
 }
-
-const isFull = (thrown: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(systemCode(thrown));
 
 export function createBlockStore(
   deps: {
@@ -138,7 +142,7 @@ export function createBlockStore(
       fresh.delete(key);
       freshBytes -= data.length;
       quota.askAgain();
-      failures.set(holder, isFull(thrown) ? quota.diskFull(data.length, thrown) : thrown);
+      failures.set(holder, isDiskFull(thrown) ? quota.diskFull(data.length, thrown) : thrown);
     } finally {
       entry.data = null;
       writingBytes -= data.length;
@@ -158,7 +162,8 @@ export function createBlockStore(
 
   async function put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void> {
     const deletion = deleting.get(key);
-    if (deletion !== undefined) await deletion;
+    // The write replaces what could not be removed, or fails with its own error.
+    if (deletion !== undefined) await Promise.allSettled([deletion]);
     hold(holder, key);
     if (bytesOf(key) !== null) return;
     quota.ensure(bytes.length);
@@ -175,7 +180,7 @@ export function createBlockStore(
   }
 
   function adopt(holder: number, key: BlockKey): boolean {
-    const bytes = bytesOf(key) === null ? deps.files.found(key) : null;
+    const bytes = bytesOf(key) === null && !deleting.has(key) ? deps.files.found(key) : null;
     if (bytes === null) return false;
     fresh.set(key, { bytes, written: true, data: null });
     freshBytes += bytes;
@@ -249,7 +254,8 @@ export function createBlockStore(
     deps.db.durably(() => loseBlock.run(key));
     totals.blocks -= 1;
     totals.bytes -= bytes;
-    await removeFile(key);
+    // The removal of a row waits for a check of its file, and a reader must not.
+    removeFile(key).catch(() => undefined);
   }
 
   function removeFile(key: BlockKey): Promise<void> {
@@ -276,6 +282,7 @@ export function createBlockStore(
     has: (key) => bytesOf(key) !== null,
     bytesOf,
     get,
+    placeOf: (key) => deps.files.placeOf?.(key, bytesOf(key)) ?? `block ${key}`,
     put,
     hold,
     adopt,
@@ -285,6 +292,13 @@ export function createBlockStore(
     forget,
     isWriting: (key) => fresh.has(key),
     busy: (key) => fresh.has(key) || heldCount.has(key) || deleting.has(key),
+    checked: async () => {
+      await Promise.all([deps.db.check.passed(), deps.files.check?.passed()]);
+    },
+    doubt: () => {
+      deps.db.check.doubt();
+      deps.files.check?.doubt();
+    },
     remove,
     bytesFree: quota.bytesFree,
     totals: () => ({ ...totals }),

@@ -3,49 +3,32 @@
  * each pin, and the holds of work in progress.
  *
  * Invariant: a block's bytes are synced before its record in `blocks` is committed, and the record
- * is deleted before the bytes. Bytes without a record are a leftover and are never trusted, unless
- * the table is new or outdated (orphan-blocks.ts).
+ * is deleted before the bytes. Bytes without a record get one again (orphan-blocks.ts).
+ *
+ * The file is a cache. A damaged one is deleted, and every later call fails. The next start makes a
+ * new one from the blocks, and the node pins its allocations again.
  */
+import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { DatabaseSync } from 'node:sqlite';
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
+import { AgentError, errorText } from '../../base/error.ts';
+import { isSqliteDamage, isSqliteMisfit, openDatabase } from '../../system/sqlite.ts';
+import { findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
+import { contradictions, hasOwnColumns, schema } from './content-schema.ts';
+import { createDatabaseCheck, type DatabaseCheck } from './database-check.ts';
+import { storeError } from './store-error.ts';
 
-const schema = `
-CREATE TABLE IF NOT EXISTS blocks (
-  id INTEGER PRIMARY KEY,
-  key TEXT NOT NULL UNIQUE,
-  bytes INTEGER NOT NULL
-) STRICT;
-CREATE TABLE IF NOT EXISTS pins (
-  id INTEGER PRIMARY KEY,
-  cid TEXT NOT NULL UNIQUE,
-  state TEXT NOT NULL,
-  since_ms REAL NOT NULL,
-  attempts INTEGER NOT NULL DEFAULT 0,
-  next_try_ms REAL NOT NULL DEFAULT 0,
-  bytes_done INTEGER NOT NULL DEFAULT 0,
-  bytes_total INTEGER,
-  blocks INTEGER NOT NULL DEFAULT 0,
-  last_error TEXT
-) STRICT;
-CREATE INDEX IF NOT EXISTS pins_due ON pins (state, next_try_ms);
-CREATE TABLE IF NOT EXISTS pin_blocks (
-  pin INTEGER NOT NULL,
-  seq INTEGER NOT NULL,
-  block INTEGER NOT NULL,
-  PRIMARY KEY (pin, seq)
-) STRICT, WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS pin_blocks_block ON pin_blocks (block);
-CREATE TABLE IF NOT EXISTS holds (
-  holder INTEGER NOT NULL,
-  block INTEGER NOT NULL,
-  PRIMARY KEY (holder, block)
-) STRICT, WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS holds_block ON holds (block);
-CREATE TABLE IF NOT EXISTS found (one INTEGER PRIMARY KEY, since_ms REAL NOT NULL) STRICT;
-`;
+export type Statement = Pick<StatementSync, 'run' | 'get' | 'all'>;
 
 export interface ContentDb {
-  readonly sql: DatabaseSync;
+  readonly path: string;
+  /** Its errors name the file. */
+  readonly sql: { prepare(text: string): Statement; exec(text: string): void };
+  readonly check: Omit<DatabaseCheck, 'close'>;
+  /** Describes the damage for which the file was made anew at this start, or is null. */
+  readonly replaced: string | null;
+  /** Describes the damage that was found since, or returns null. */
+  damage(): string | null;
   /** Runs `work` in one transaction that is fsynced when this returns. */
   durably<T>(work: () => T): T;
   /** Runs `work` in one transaction that a power loss may undo as a whole. */
@@ -77,14 +60,87 @@ export function transactionsOf(sql: DatabaseSync): ContentDb['together'] {
   };
 }
 
-export function openContentDb(dir: string): ContentDb {
-  const sql = new DatabaseSync(join(dir, 'content.sqlite'));
-  sql.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -2000;');
-  sql.exec(schema);
-  // Holds of adds (negative holders) ended with the previous process. Holds of pins persist.
-  sql.exec('DELETE FROM holds WHERE holder < 0');
+const damageText = (path: string, defect: string): string =>
+  `${path} was damaged (${defect}), and is rebuilt from the blocks`;
 
-  const together = transactionsOf(sql);
+/** Returns the open file, or its defect. A large file is not read whole. */
+function connect(path: string): DatabaseSync | string {
+  let file: DatabaseSync | null = null;
+  let defect: string | null = null;
+  try {
+    file = openDatabase(path);
+    file.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -2000;');
+    file.exec(schema);
+    if (!hasOwnColumns(file)) defect = 'its tables have other columns';
+    else if (isSmallDatabase(path)) defect = findDefect({ path, contradictions });
+    // Holds of adds (negative holders) ended with the previous process. Holds of pins persist.
+    if (defect === null) file.exec('DELETE FROM holds WHERE holder < 0');
+  } catch (thrown) {
+    defect = errorText(thrown);
+    if (!isSqliteMisfit(thrown)) {
+      file?.close();
+      throw storeError(thrown, path);
+    }
+  }
+  if (file !== null && defect === null) return file;
+  file?.close();
+  return `${defect}`;
+}
+
+/** The log goes last. Without it, an older state of the file would count as current. */
+function deleteDatabase(path: string): void {
+  for (const name of [path, `${path}-wal`, `${path}-shm`]) rmSync(name, { force: true });
+}
+
+function openOrReplace(path: string): { file: DatabaseSync; replaced: string | null } {
+  if (!statSync(path, { throwIfNoEntry: false })?.size) deleteDatabase(path);
+  const first = connect(path);
+  if (typeof first !== 'string') return { file: first, replaced: null };
+  deleteDatabase(path);
+  const second = connect(path);
+  if (typeof second !== 'string') return { file: second, replaced: damageText(path, first) };
+  throw new AgentError('damaged', `${path} is damaged as soon as it is written: ${second}`);
+}
+
+export function openContentDb(dir: string): ContentDb {
+  const path = join(dir, 'content.sqlite');
+  const { file, replaced } = openOrReplace(path);
+  let damage: string | null = null;
+  /** Why the file can no longer be used. */
+  let failure: AgentError | null = null;
+
+  function discard(defect: string): AgentError {
+    if (failure !== null) return failure;
+    damage = damageText(path, defect);
+    failure = new AgentError('unavailable', damage);
+    rmSync(path, { force: true });
+    return failure;
+  }
+
+  function guarded<T>(work: () => T): T {
+    if (failure !== null) throw failure;
+    try {
+      return work();
+    } catch (thrown) {
+      throw isSqliteDamage(thrown) ? discard(errorText(thrown)) : storeError(thrown, path);
+    }
+  }
+
+  const sql: ContentDb['sql'] = {
+    exec: (text) => guarded(() => file.exec(text)),
+    prepare: (text) => {
+      const statement = guarded(() => file.prepare(text));
+      return {
+        run: (...values: unknown[]) => guarded(() => statement.run(...(values as []))),
+        get: (...values: unknown[]) => guarded(() => statement.get(...(values as []))),
+        all: (...values: unknown[]) => guarded(() => statement.all(...(values as []))),
+      };
+    },
+  };
+  const inTransaction = transactionsOf(file);
+  const together: ContentDb['together'] = (work) => guarded(() => inTransaction(work));
+  const check = createDatabaseCheck({ path, contradictions }, discard);
+  if (!isSmallDatabase(path)) check.doubt();
 
   function durably<T>(work: () => T): T {
     sql.exec('PRAGMA synchronous = FULL');
@@ -117,5 +173,11 @@ export function openContentDb(dir: string): ContentDb {
         setImmediate(() => commit(waiting.splice(0)));
     });
 
-  return { sql, durably, together, soon, close: () => sql.close() };
+  function close(): void {
+    failure ??= new AgentError('stopped', 'content is stopping');
+    check.close();
+    file.close();
+  }
+
+  return { path, sql, check, replaced, damage: () => damage, durably, together, soon, close };
 }

@@ -7,7 +7,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Ms } from '../../base/brand.ts';
-import { systemCode } from '../../base/error.ts';
+import { isExhaustion, systemCode } from '../../base/error.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
 import type { ContentDb } from './content-db.ts';
 
@@ -22,14 +22,14 @@ export interface Generation {
   raise(): void;
 }
 
-/** Returns 0 if there is no file, and Infinity if it is corrupt, so any table is outdated. */
+/** Returns 0 if there is no file, and Infinity if it is unusable, so any table is outdated. */
 function readNoted(path: string): number {
   try {
     const noted = Number(readFileSync(path, 'utf8'));
     return Number.isSafeInteger(noted) && noted > 0 ? noted : Infinity;
   } catch (thrown) {
-    if (systemCode(thrown) === 'ENOENT') return 0;
-    throw thrown;
+    if (isExhaustion(thrown)) throw thrown;
+    return systemCode(thrown) === 'ENOENT' ? 0 : Infinity;
   }
 }
 

@@ -8,7 +8,12 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
-import { type Reply, type Send, serializeError } from '../../system/call-protocol.ts';
+import {
+  type Reply,
+  type Send,
+  type SerializedError,
+  serializeError,
+} from '../../system/call-protocol.ts';
 import { createCallServer } from '../../system/call-server.ts';
 import { type Allocate, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
 import { limitOldGeneration } from '../../system/old-generation.ts';
@@ -16,6 +21,7 @@ import type { PinStatus } from '../api.ts';
 import { type ContentService, openContentService } from '../content-service.ts';
 import type { ImportEntry } from '../formats/unixfs-import.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
+import { storeError } from '../stores/store-error.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
 import {
   createPartReader,
@@ -44,6 +50,17 @@ function beNicer(): void {
 beNicer();
 
 const post = (message: FromWorker): void => port.postMessage(message);
+
+let isStopping = false;
+
+/** Work that a stop cuts short fails in many ways, and none of them is a bug. */
+function explained(thrown: unknown): AgentError {
+  const error = storeError(thrown);
+  if (!isStopping || error.code !== 'internal') return error;
+  return new AgentError('stopped', 'content is stopping', { cause: thrown });
+}
+
+const errorOf = (thrown: unknown): SerializedError => serializeError(explained(thrown));
 
 const changed = new Map<string, PinStatus>();
 
@@ -138,7 +155,7 @@ async function sendFrom(
     await work(send, abort.signal);
     writer.end();
   } catch (thrown) {
-    writer.fail(thrown);
+    writer.fail(explained(thrown));
   }
   return null;
 }
@@ -242,7 +259,10 @@ function handlersOf(service: ContentService): OperationHandlers {
     verify: (cid) => service.verify(cid),
     collectGarbage: (spared) => service.collectGarbage(spared),
     usage: () => service.usage(),
-    stop: () => service.stop().then(() => null),
+    stop: () => {
+      isStopping = true;
+      return service.stop().then(() => null);
+    },
   };
 }
 
@@ -258,7 +278,6 @@ async function run(): Promise<void> {
         onPinChange,
         onRefused,
         onFound: (blocks) => post({ type: 'found', blocks }),
-        onAbandoned: () => post({ type: 'abandoned' }),
         onDamage: (damage) => post({ type: 'damage', damage }),
         onBackend: (event) => post({ type: 'backend', event }),
         onMoved: (provider) => post({ type: 'moved', provider }),
@@ -267,10 +286,10 @@ async function run(): Promise<void> {
     );
     const send: Send<Reply> = (replies, transfer) =>
       port.postMessage({ type: 'replies', replies } satisfies FromWorker, transfer);
-    port.on('message', createCallServer(handlersOf(service), { send, batches: true }));
+    port.on('message', createCallServer(handlersOf(service), { send, batches: true, errorOf }));
     post({ type: 'ready', provider: service.provider() });
   } catch (thrown) {
-    post({ type: 'refused', error: serializeError(thrown) });
+    post({ type: 'refused', error: errorOf(thrown) });
     port.close();
   }
 }

@@ -19,13 +19,13 @@ import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
 import type {
   AddEntry,
   BackendEvent,
-  ConditionEvent,
   ContentEngine,
   Damage,
   Listing,
   PinStatus,
   Provider,
   StoredItem,
+  StoreSignal,
 } from '../api.ts';
 import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
@@ -46,7 +46,7 @@ const stopMsMax: Ms = 10_000;
 
 /** The events that are shown to operators. */
 export type ReportedEvent =
-  | Exclude<BackendEvent, ConditionEvent>
+  | Exclude<BackendEvent, StoreSignal>
   | { readonly type: 'content-died'; readonly error: string; readonly restartInMs: Ms }
   | { readonly type: 'content-refused'; readonly error: string }
   | { readonly type: 'content-stranger'; readonly count: number; readonly last: RefusedPeer }
@@ -54,7 +54,7 @@ export type ReportedEvent =
   | { readonly type: 'content-found'; readonly blocks: number }
   | { readonly type: 'content-restarted' | 'content-moved'; readonly provider: Provider };
 
-export type EngineEvent = ReportedEvent | ConditionEvent | { readonly type: 'content-abandoned' };
+export type EngineEvent = ReportedEvent | StoreSignal;
 
 export interface EngineDeps {
   readonly report: (event: EngineEvent) => void;
@@ -126,8 +126,6 @@ export function createEmbeddedEngine(
       deps.report({ ...message, type: 'content-found' });
     } else if (message.type === 'damage') {
       deps.report({ ...message, type: 'content-damage' });
-    } else if (message.type === 'abandoned') {
-      deps.report({ type: 'content-abandoned' });
     } else if (message.type === 'backend') {
       deps.report(message.event);
     } else if (message.type === 'moved') {

@@ -89,8 +89,6 @@ export type FromWorker =
   | { readonly type: 'strangers'; readonly count: number; readonly last: RefusedPeer }
   /** The block table was lost or outdated, and this many block files were re-indexed. */
   | { readonly type: 'found'; readonly blocks: number }
-  /** Pushed blocks were given up. */
-  | { readonly type: 'abandoned' }
   | { readonly type: 'backend'; readonly event: BackendEvent }
   | { readonly type: 'damage'; readonly damage: Damage }
   | { readonly type: 'pins'; readonly statuses: readonly PinStatus[] };

@@ -24,6 +24,8 @@ import { AgentError, systemCode } from '../../../base/error.ts';
 import type { Allocate } from '../../../system/lent-buffers.ts';
 import type { Semaphore } from '../../../system/semaphore.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
+import { blockBytesMax } from '../block-source.ts';
+import type { DatabaseCheck } from '../database-check.ts';
 import { createDirectWrites } from './direct-writes.ts';
 
 export const fdatasync: (fd: number) => Promise<void> = promisify(fdatasyncCallback);
@@ -36,7 +38,10 @@ const smallBytesMax = 16 * 1024;
 export interface BlockFiles {
   /** The block is durable only after `sync`. */
   write(key: BlockKey, bytes: Uint8Array): Promise<void>;
-  /** The bytes; throws `not-found` when there is no such block. It may use `allocate`. */
+  /**
+   * The whole block, even if its size is not `bytes`: the table may be what is wrong. Throws
+   * `not-found` when there is no such block. It may use `allocate`.
+   */
   read(key: BlockKey, bytes: number, allocate?: Allocate): Promise<Uint8Array>;
   remove(key: BlockKey): Promise<void>;
   /** Size of a block that is there already, or null. It is durable after `sync`. */
@@ -45,6 +50,10 @@ export interface BlockFiles {
   sync(): Promise<void>;
   /** Keys of all blocks, in no order. */
   keys(): AsyncIterable<BlockKey>;
+  /** Says where a block of that size is or was, as the subject of a sentence. */
+  placeOf?(key: BlockKey, bytes: number | null): string;
+  /** Set if blocks are found through an index. */
+  readonly check?: Omit<DatabaseCheck, 'close'>;
 }
 
 async function readWhole(
@@ -135,13 +144,19 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
     });
   }
 
+  function readAbout(path: string, bytes: number, allocate?: Allocate) {
+    if (bytes <= smallBytesMax) return readSmall(path, bytes);
+    return deps.lanes.run(async () => {
+      const handle = await open(path, 'r');
+      return readWhole(handle, bytes, allocate).finally(() => handle.close());
+    });
+  }
+
   async function read(key: BlockKey, bytes: number, allocate?: Allocate): Promise<Uint8Array> {
+    const path = fileOf(key);
     try {
-      if (bytes <= smallBytesMax) return readSmall(fileOf(key), bytes);
-      return await deps.lanes.run(async () => {
-        const handle = await open(fileOf(key), 'r');
-        return readWhole(handle, bytes, allocate).finally(() => handle.close());
-      });
+      const found = await readAbout(path, Math.min(bytes, blockBytesMax), allocate);
+      return found.length > bytes ? await readAbout(path, blockBytesMax) : found;
     } catch (thrown) {
       if (systemCode(thrown) !== 'ENOENT') throw thrown;
       throw new AgentError('not-found', `block ${key} has no file`, { cause: thrown });

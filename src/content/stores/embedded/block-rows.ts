@@ -4,8 +4,9 @@
  * log, and `sync` then fdatasyncs that log in the thread pool. Only a checkpoint, after each 4 MiB
  * of log or a removal, syncs on the calling thread.
  *
- * A file that SQLite reports as damaged is set aside at once, and every later call fails with EIO.
- * The next start copies its readable rows (row-salvage.ts).
+ * A file that SQLite or a check finds damaged is set aside at once, and every later call fails with
+ * EIO. The next start copies its readable rows (row-salvage.ts). A removal waits for a check,
+ * because in a damaged file it could free the pages of other rows.
  */
 import {
   closeSync,
@@ -17,12 +18,15 @@ import {
   statSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { DatabaseSync } from 'node:sqlite';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { errorText } from '../../../base/error.ts';
 import { syncPathSync } from '../../../system/durable-file.ts';
+import { isSqliteMisfit, openDatabase, sqliteCode } from '../../../system/sqlite.ts';
+import { findDefect, isSmallDatabase } from '../../../system/sqlite-defect.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import { transactionsOf } from '../content-db.ts';
+import { createDatabaseCheck, type DatabaseCheck } from '../database-check.ts';
+import { storeError } from '../store-error.ts';
 import { blockFoldersOf, fdatasync } from './block-files.ts';
 import { watchPaths } from './path-watch.ts';
 
@@ -42,12 +46,8 @@ PRAGMA auto_vacuum = FULL;
 CREATE TABLE blocks (id INTEGER PRIMARY KEY, key TEXT NOT NULL UNIQUE, data BLOB NOT NULL) STRICT;
 `;
 
-/** SQLITE_ERROR (another schema), READONLY, CORRUPT, TOOBIG, CONSTRAINT and NOTADB. */
-const damageCodes = [1, 8, 11, 18, 19, 26];
-/** SQLITE_IOERR_READ, SQLITE_IOERR_SHORT_READ and SQLITE_IOERR_CORRUPTFS. */
-const unreadableCodes = [266, 522, 8458];
-/** SQLITE_FULL and SQLITE_IOERR_SHMSIZE. */
-const fullCodes = [13, 4874];
+/** SQLITE_TOOBIG and SQLITE_CONSTRAINT. Only damage causes them here. */
+const impossibleCodes = [18, 19];
 
 export type Row = readonly [key: BlockKey, data: Uint8Array];
 
@@ -64,6 +64,9 @@ export interface BlockRows {
   /** The same on the calling thread. */
   syncNow(): void;
   keys(): AsyncIterable<BlockKey>;
+  readonly check: Omit<DatabaseCheck, 'close'>;
+  /** Reads the whole file on the calling thread, and sets it aside if it has a defect. */
+  checkNow(): void;
   /** Describes what is wrong if the file was damaged, deleted or replaced since it was opened. */
   findDamage(): string | null;
   close(): void;
@@ -80,7 +83,7 @@ const systemError = (code: string, message: string, cause?: unknown): Error =>
 function connect(path: string) {
   const folder = dirname(path);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const sql = new DatabaseSync(path, { timeout: busyMsMax });
+  const sql = openDatabase(path, { timeout: busyMsMax });
   try {
     if (sql.prepare('SELECT 1 FROM sqlite_schema').get() === undefined) sql.exec(creation);
     sql.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
@@ -93,7 +96,11 @@ function connect(path: string) {
          ON CONFLICT (key) DO UPDATE SET data = excluded.data`,
       ),
       remove: sql.prepare('DELETE FROM blocks WHERE key = ?'),
-      read: sql.prepare('SELECT data FROM blocks WHERE key = ?'),
+      // A damaged index may lead to another row, so the key is read from the row itself.
+      read: sql.prepare(
+        `SELECT row.key, row.data FROM blocks AS entry
+         LEFT JOIN blocks AS row NOT INDEXED ON row.id = entry.id WHERE entry.key = ?`,
+      ),
       size: sql.prepare('SELECT length(data) AS bytes FROM blocks WHERE key = ?'),
       page: sql.prepare(`SELECT key FROM blocks WHERE key > ? ORDER BY key LIMIT ${pageLimit}`),
       pageCount: sql.prepare('PRAGMA page_count'),
@@ -168,28 +175,53 @@ export function openBlockRows(dir: string): BlockRows {
       if (existsSync(folder))
         renameSync(folder, join(dirname(folder), `${damagedPrefix}${crypto.randomUUID()}`));
     } finally {
-      close(`the file of small blocks is damaged: ${why}`);
+      close(`${path} is damaged: ${why}`);
     }
   }
 
-  /** Runs `work`, and turns SQLite's errors into those that a block file would give. */
+  /** Sets the file aside, unless it is closed, and returns the error that a block file gives. */
+  function damaged(why: string, cause?: unknown): Error {
+    if (failure === null) setAside(why);
+    return systemError('EIO', `${failure}`, cause);
+  }
+
+  /** Runs `work`. Its errors name the file. */
   function withFile<T>(work: (open: Connection) => T): T {
     if (failure !== null) throw systemError('EIO', failure);
     try {
       connection ??= connect(path);
       return work(connection);
     } catch (thrown) {
-      const code = (thrown as { errcode?: number }).errcode ?? 0;
-      if (fullCodes.includes(code)) throw systemError('ENOSPC', errorText(thrown), thrown);
-      if (!damageCodes.includes(code & 0xff) && !unreadableCodes.includes(code)) throw thrown;
-      setAside(errorText(thrown));
-      throw systemError('EIO', `${failure}`, thrown);
+      if (sqliteCode(thrown) === 0) throw thrown;
+      const isDamage =
+        isSqliteMisfit(thrown) || impossibleCodes.includes(sqliteCode(thrown) & 0xff);
+      throw isDamage ? damaged(errorText(thrown), thrown) : storeError(thrown, path);
     }
   }
 
   /** Like `withFile`, but does not create the file. */
   const ifPresent = <T>(work: (open: Connection) => T): T | undefined =>
     connection === null && failure === null ? undefined : withFile(work);
+
+  const fileCheck = createDatabaseCheck({ path }, damaged);
+  const check: BlockRows['check'] = {
+    passed: async () => ifPresent(fileCheck.passed),
+    doubt: () => {
+      if (connection !== null) fileCheck.doubt();
+    },
+  };
+
+  function checkNow(): void {
+    const defect = ifPresent(() => findDefect({ path })) ?? null;
+    if (defect !== null) throw damaged(defect);
+  }
+
+  function read(key: BlockKey): Uint8Array | null {
+    const row = ifPresent((open) => open.read.get(key));
+    if (row === undefined) return null;
+    if (row.key === key && row.data instanceof Uint8Array) return row.data;
+    throw damaged('its index leads to the wrong row');
+  }
 
   function commit(work: (open: Connection) => void): void {
     withFile((open) => {
@@ -281,7 +313,7 @@ export function openBlockRows(dir: string): BlockRows {
   }
 
   try {
-    if (sizeOfFile(path) > 0) withFile(() => undefined);
+    if (sizeOfFile(path) > 0) withFile(() => isSmallDatabase(path) && checkNow());
     // SQLite would delete the log of an empty file.
     else if (sizeOfFile(log) > 0) setAside('only its log is left');
   } catch (thrown) {
@@ -293,16 +325,22 @@ export function openBlockRows(dir: string): BlockRows {
   leastFileBytes = 0;
 
   const write = perTurn(writeNow);
+  const remove = perTurn(removeNow);
   return {
     write: (key, data) => write([key, data]),
     writeNow,
-    read: (key) => ifPresent((open) => open.read.get(key)?.data as Uint8Array | undefined) ?? null,
+    read,
     sizeOf: (key) => ifPresent((open) => open.size.get(key)?.bytes as number | undefined) ?? null,
-    remove: perTurn(removeNow),
+    remove: (key) => check.passed().then(() => remove(key)),
     sync,
     syncNow,
     keys,
+    check,
+    checkNow,
     findDamage,
-    close: () => close(`${path} is closed`),
+    close: () => {
+      fileCheck.close();
+      close(`${path} is closed`);
+    },
   };
 }

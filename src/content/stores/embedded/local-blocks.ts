@@ -5,10 +5,12 @@
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { isExhaustion } from '../../../base/error.ts';
+import type { Allocate } from '../../../system/lent-buffers.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import { type BlockFiles, blockFileOf, blockFoldersOf, createBlockFiles } from './block-files.ts';
-import { type BlockRows, rowBytesMax } from './block-rows.ts';
+import { type BlockRows, rowBytesMax, rowFileOf } from './block-rows.ts';
 
 /** Half of libuv's threads (cli/main.ts), so that the consensus log never waits for one. */
 const diskLanesMax = Math.ceil(Math.min(16, Number(process.env.UV_THREADPOOL_SIZE) || 4) / 2);
@@ -16,11 +18,22 @@ const samples = 16;
 
 export interface LocalBlocks extends BlockFiles {
   sizeOf(key: BlockKey): number | null;
+  placeOf(key: BlockKey, bytes: number | null): string;
   /** Whether new small blocks become rows. Existing rows are read in any case. */
   setWritesRows(writesRows: boolean): void;
   /** Describes a loss of many blocks since the store was opened, or returns null. */
   findDamage(): string | null;
   close(): void;
+}
+
+/** A file that can't be reached is not there. */
+function sizeOfFile(path: string): number | null {
+  try {
+    return statSync(path, { throwIfNoEntry: false })?.size ?? null;
+  } catch (thrown) {
+    if (isExhaustion(thrown)) throw thrown;
+    return null;
+  }
 }
 
 export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
@@ -47,6 +60,22 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
     await Promise.all([hasRow(key) && rows.remove(key), hasFile && files.remove(key)]);
   }
 
+  async function read(key: BlockKey, bytes: number, allocate?: Allocate): Promise<Uint8Array> {
+    if (bytes <= rowBytesMax) return rows.read(key) ?? files.read(key, bytes, allocate);
+    return files.read(key, bytes, allocate).catch((thrown: unknown) => {
+      const row = rows.read(key); // the table may have the wrong size
+      if (row === null) throw thrown;
+      return row;
+    });
+  }
+
+  function placeOf(key: BlockKey, bytes: number | null): string {
+    const file = blockFileOf(dir, key);
+    if (bytes === null) return `block ${key} in ${blocks}`;
+    if (bytes > rowBytesMax || existsSync(file)) return file;
+    return `a block in ${rowFileOf(dir)}`;
+  }
+
   /** Files come first: on a full disk, removing them makes the room that removing rows needs. */
   async function* keys(): AsyncGenerator<BlockKey> {
     for await (const key of files.keys()) if (!hasRow(key)) yield key;
@@ -64,8 +93,7 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
   return {
     write: (key, bytes) =>
       writesRows && bytes.length <= rowBytesMax ? rows.write(key, bytes) : writeFile(key, bytes),
-    read: async (key, bytes, allocate) =>
-      (bytes <= rowBytesMax ? rows.read(key) : null) ?? files.read(key, bytes, allocate),
+    read,
     remove,
     found: (key) => rows.sizeOf(key) ?? files.found(key),
     sync: async () => {
@@ -74,8 +102,9 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
       for (const result of results) if (result.status === 'rejected') throw result.reason;
     },
     keys,
-    sizeOf: (key) =>
-      rows.sizeOf(key) ?? statSync(blockFileOf(dir, key), { throwIfNoEntry: false })?.size ?? null,
+    placeOf,
+    check: rows.check,
+    sizeOf: (key) => rows.sizeOf(key) ?? sizeOfFile(blockFileOf(dir, key)),
     setWritesRows: (next) => {
       writesRows = next;
     },

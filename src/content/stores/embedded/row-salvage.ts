@@ -8,7 +8,7 @@
 import { hash } from 'node:crypto';
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { base32upper } from 'multiformats/bases/base32';
-import { decode as decodeMultihash } from 'multiformats/hashes/digest';
+import { create as createDigest, decode as decodeMultihash } from 'multiformats/hashes/digest';
 import { systemCode } from '../../../base/error.ts';
 import { type BlockRows, type Row, rowBytesMax, rowPageBytes } from './block-rows.ts';
 
@@ -20,6 +20,8 @@ const localBytesMax = rowPageBytes - 35;
 const localBytesMin = Math.floor(((rowPageBytes - 12) * 32) / 255) - 23;
 const recordBytesMax = rowBytesMax + 1024;
 const batchMax = 500;
+/** A log is copied into its file at 4 MiB, unless a reader prevents that. */
+const loggedBytesMax = 32 * 1024 * 1024;
 const sha256Code = 0x12;
 const sha256Bytes = 32;
 
@@ -53,11 +55,16 @@ function recordAt(leaf: Buffer, cell: number, readPage: PageReader): Buffer {
   return Buffer.concat(parts, length);
 }
 
-/** Other hashes are left to the readers, which verify every block. */
-function isPlausible([key, data]: Row): boolean {
+/**
+ * The row if its bytes are intact, or null. A key with one wrong character is corrected. Other
+ * hashes than SHA-256 are left to the readers, which verify every block.
+ */
+function intactRow([key, data]: Row): Row | null {
+  const own = base32upper.encode(createDigest(sha256Code, hash('sha256', data, 'buffer')).bytes);
+  const wrong = key === own ? [] : [...own].filter((character, at) => character !== key[at]);
+  if (key.length === own.length && wrong.length <= 1) return [own, data];
   const { code, digest } = decodeMultihash(base32upper.decode(key));
-  if (code !== sha256Code || digest.length !== sha256Bytes) return true;
-  return hash('sha256', data, 'buffer').equals(digest);
+  return code !== sha256Code || digest.length !== sha256Bytes ? [key, data] : null;
 }
 
 /** The row of a leaf's cell, or null if the cell is not an intact row. */
@@ -70,8 +77,7 @@ function rowAt(leaf: Buffer, index: number, readPage: PageReader): Row | null {
     const dataAt = keyAt + (keyType - 13) / 2;
     if (keyType < 15 || keyType % 2 !== 1 || dataAt + (dataType - 12) / 2 !== record.length)
       return null;
-    const row: Row = [record.toString('latin1', keyAt, dataAt), record.subarray(dataAt)];
-    return isPlausible(row) ? row : null;
+    return intactRow([record.toString('latin1', keyAt, dataAt), record.subarray(dataAt)]);
   } catch (thrown) {
     // Garbage leads out of bounds, or is no multihash.
     if (thrown instanceof Error && 'syscall' in thrown) throw thrown;
@@ -99,15 +105,16 @@ function openDamaged(path: string) {
 
 type DamagedFile = ReturnType<typeof openDamaged>;
 
-function* rowsOf(file: DamagedFile, log: DamagedFile): Generator<Row> {
+function* rowsOf(file: DamagedFile, log: DamagedFile, pages: 'all' | 'log'): Generator<Row> {
   const frames: number[] = [];
   /** The newest frame of each page. Frames with another salt are left from an earlier log. */
   const newest = new Map<number, number>();
-  const salt = log.read(16, 8);
+  // The header may be what is damaged, and the first frame has the same salt.
+  const salts = [log.read(16, 8), log.read(logHeaderBytes + 8, 8)];
   for (let at = logHeaderBytes; at < log.size; at += frameHeaderBytes + rowPageBytes) {
     const header = log.read(at, frameHeaderBytes);
     frames.push(at + frameHeaderBytes);
-    if (header.subarray(8, 16).equals(salt))
+    if (salts.some((salt) => header.subarray(8, 16).equals(salt)))
       newest.set(header.readUInt32BE(0), at + frameHeaderBytes);
   }
   const fromFile: PageReader = (page) => file.read((page - 1) * rowPageBytes, rowPageBytes);
@@ -117,16 +124,42 @@ function* rowsOf(file: DamagedFile, log: DamagedFile): Generator<Row> {
   };
 
   function* rowsIn(page: Buffer): Generator<Row> {
-    const cells = page[0] === tableLeaf ? Math.min(page.readUInt16BE(3), rowPageBytes / 4) : 0;
-    for (let index = 0; index < cells; index++) {
+    // One bit of the page's type, and its number of cells, may be what is damaged.
+    const wrongBits = page.readUInt8(0) ^ tableLeaf;
+    if ((wrongBits & (wrongBits - 1)) !== 0) return;
+    for (let index = 0; index < rowPageBytes / 4; index++) {
       const row = rowAt(page, index, fromLog) ?? rowAt(page, index, fromFile);
       if (row !== null) yield row;
+      else if (index >= page.readUInt16BE(3)) return;
     }
   }
 
   // The first version of a row is kept, so the newest pages come first.
   for (const at of frames.reverse()) yield* rowsIn(log.read(at, rowPageBytes));
+  if (pages === 'log') return;
   for (let at = 0; at < file.size; at += rowPageBytes) yield* rowsIn(file.read(at, rowPageBytes));
+}
+
+/**
+ * The newest rows in the log that a killed process has left. SQLite silently drops every commit
+ * behind a damaged frame, so this must be called before SQLite opens the file.
+ */
+export function loggedRows(path: string): Map<string, Uint8Array> {
+  const rows = new Map<string, Uint8Array>();
+  const log = openDamaged(`${path}-wal`);
+  const file = openDamaged(path);
+  let bytes = 0;
+  try {
+    for (const [key, data] of rowsOf(file, log, 'log')) {
+      if (!rows.has(key)) bytes += data.length;
+      rows.set(key, rows.get(key) ?? data);
+      if (bytes > loggedBytesMax) break;
+    }
+    return rows;
+  } finally {
+    file.close();
+    log.close();
+  }
 }
 
 /** Copies the rows that `into` lacks from the file at `path`, and syncs them. */
@@ -144,7 +177,7 @@ export function salvageRows(
     batch.clear();
   }
   try {
-    for (const [key, data] of rowsOf(file, log)) {
+    for (const [key, data] of rowsOf(file, log, 'all')) {
       if (!batch.has(key) && into.sizeOf(key) === null) batch.set(key, data);
       if (batch.size >= batchMax) writeBatch();
     }

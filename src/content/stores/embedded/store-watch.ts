@@ -14,6 +14,7 @@ import { watchPaths } from './path-watch.ts';
 
 const samples = 16;
 const pageLimit = 2000;
+const placesMax = 1000;
 
 export interface StoreWatch {
   /** Throws `unavailable` once the store on the disk is not the one that is open. */
@@ -26,8 +27,8 @@ export interface StoreWatch {
 /** `local`: null if the blocks are in kubo. */
 export function watchStore(db: ContentDb, dir: string, local: LocalBlocks | null): StoreWatch {
   const folders = [dir, ...(local === null ? [] : Object.values(blockFoldersOf(dir)))];
-  const table = db.sql.location() ?? '';
-  const { findReplaced, close } = watchPaths(folders, [table, `${table}-wal`]);
+  const paths = watchPaths(folders, [db.path, `${db.path}-wal`]);
+  const findReplaced = (): string | null => db.damage() ?? paths.findReplaced();
   let gone: string | null = null;
 
   function throwIfGone(find: () => string | null): void {
@@ -38,7 +39,7 @@ export function watchStore(db: ContentDb, dir: string, local: LocalBlocks | null
   return {
     check: () => throwIfGone(() => findReplaced() ?? local?.findDamage() ?? null),
     checkOpenFiles: () => throwIfGone(findReplaced),
-    close,
+    close: paths.close,
   };
 }
 
@@ -59,21 +60,30 @@ function sampleKeys({ sql }: ContentDb): BlockKey[] {
   );
 }
 
+/** Whether a sample of the table's blocks has one that is missing. */
+export const hasGap = (db: ContentDb, { sizeOf }: Pick<LocalBlocks, 'sizeOf'>): boolean =>
+  sampleKeys(db).some((key) => sizeOf(key) === null);
+
+/** The blocks that were found missing at a start. */
+export interface LostBlocks {
+  readonly count: number;
+  /** Where the first of them were. */
+  readonly places: ReadonlyMap<BlockKey, string>;
+}
+
 /**
- * Compares the table with the blocks, before the store uses it. If a sample of them has a gap, or
- * `isSuspect` is set, every missing block is marked as lost and its pins are requeued. A lost block
- * that is back counts as stored again; its pins hash it when they complete. Returns the number of
- * blocks that were newly lost.
+ * Compares the table with the blocks, before the store uses it. With `isSuspect`, every missing
+ * block is marked as lost and its pins are requeued. A lost block that is back counts as stored
+ * again; its pins hash it when they complete.
  */
 export function matchBlocks(
   db: ContentDb,
-  { sizeOf }: Pick<LocalBlocks, 'sizeOf'>,
+  { sizeOf, placeOf }: Pick<LocalBlocks, 'sizeOf' | 'placeOf'>,
   { isSuspect, nowMs }: { isSuspect: boolean; nowMs: number },
-): number {
+): LostBlocks {
   const { sql } = db;
-  const hasGap = isSuspect || sampleKeys(db).some((key) => sizeOf(key) === null);
   const page = sql.prepare(
-    `SELECT id, key, bytes FROM blocks WHERE id > ? ${hasGap ? '' : 'AND bytes < 0'}
+    `SELECT id, key, bytes FROM blocks WHERE id > ? ${isSuspect ? '' : 'AND bytes < 0'}
      ORDER BY id LIMIT ${pageLimit}`,
   );
   const setBytes = sql.prepare('UPDATE blocks SET bytes = ? WHERE id = ?');
@@ -81,7 +91,8 @@ export function matchBlocks(
     `UPDATE pins SET state = 'queued', since_ms = ?, next_try_ms = 0, last_error = ?
      WHERE +state = 'pinned' AND id IN (SELECT pin FROM pin_blocks WHERE block = ?)`,
   );
-  let lost = 0;
+  const places = new Map<BlockKey, string>();
+  let count = 0;
   for (let after: number | undefined = 0; after !== undefined; ) {
     const rows = page.all(after) as { id: number; key: BlockKey; bytes: number }[];
     db.together(() => {
@@ -90,10 +101,12 @@ export function matchBlocks(
         if ((size === null) === bytes < 0) continue;
         setBytes.run(size ?? -1, id);
         requeue.run(nowMs, `damaged: block ${key} was gone`, id);
-        if (size === null) lost += 1;
+        if (size !== null) continue;
+        count += 1;
+        if (count <= placesMax) places.set(key, placeOf(key, bytes));
       }
     });
     after = rows.at(-1)?.id;
   }
-  return lost;
+  return { count, places };
 }

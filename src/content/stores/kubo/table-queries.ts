@@ -1,9 +1,8 @@
 /** What only a store in kubo asks of the block table and the pin table. */
-import type { StatementSync } from 'node:sqlite';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CidText } from '../../../base/brand.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
-import type { ContentDb } from '../content-db.ts';
+import type { ContentDb, Statement } from '../content-db.ts';
 
 /** A list of this many links stays below 1 MiB. */
 export const keysPerPage = 10_000;
@@ -36,10 +35,7 @@ export function createTableQueries({ sql }: ContentDb) {
      WHERE block = blocks.id AND state = 'pinned')`,
   );
 
-  async function* keysBy(
-    queries: readonly StatementSync[],
-    id: number,
-  ): AsyncGenerator<BlockKey[]> {
+  async function* keysBy(queries: readonly Statement[], id: number): AsyncGenerator<BlockKey[]> {
     for (const query of queries)
       for (let after: number | undefined = -1; after !== undefined; ) {
         const rows = query.all(id, after) as { at: number; key: BlockKey }[];

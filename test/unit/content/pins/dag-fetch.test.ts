@@ -136,7 +136,9 @@ test('a failure among many blocks that arrive in the same turn is never lost', a
     });
     const fetching = fetchDag({ ...openStore(), exchange }, root, options());
     await expect(fetching).rejects.toMatchObject({ code: 'unavailable' });
+    await Promise.allSettled(opened.map((store) => store.settle(0)));
     db.sql.exec('DELETE FROM holds; DELETE FROM blocks');
+    rmSync(join(dir, 'blocks'), { recursive: true });
   }
 });
 

@@ -34,7 +34,7 @@ function openRunner(exchange: Partial<BlockExchange>, deps: Partial<PinRunnerDep
   return createPinRunner(
     {
       table: createPinTable(db),
-      store: { has: () => false, bytesOf: () => null } as unknown as BlockStore,
+      store: { has: () => false, adopt: () => false, bytesOf: () => null } as unknown as BlockStore,
       sound: {} as VerifiedBlocks,
       exchange: exchange as BlockExchange,
       pushed: { takeSmallFile: () => null, adopt: () => false, bytes: () => 0 },
@@ -106,6 +106,7 @@ test.each([
   const states = new Map<string, string>();
   const store = {
     has: () => false,
+    adopt: () => false,
     bytesOf: () => null,
     ensureSpace: () => undefined,
     flush: async () => undefined,

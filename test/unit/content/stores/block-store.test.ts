@@ -156,7 +156,7 @@ test('no more is stored than is allowed, durable or not yet; what goes makes roo
 
 describe('collection', () => {
   test('keeps what is held, in memory or on disk, listed, or being written', async () => {
-    const { store, files, table } = openStore();
+    const { store, table } = openStore();
     await store.put(11, key(1), block(1)); // held by a pin in progress
     await store.put(2, key(2), block(2)); // will be listed by a pin
     await store.put(3, key(3), block(3)); // released: garbage
@@ -166,17 +166,17 @@ describe('collection', () => {
     store.release(2);
     store.release(3);
     await store.put(4, key(4), block(4)); // not flushed yet
-    expect(await collectGarbage({ table, store, files })).toEqual({ blocks: 1, bytes: 1000 });
+    expect(await collectGarbage({ table, store })).toEqual({ blocks: 1, bytes: 1000 });
     await store.flush(4);
     expect([1, 2, 3, 4].map((n) => store.has(key(n)))).toEqual([true, true, false, true]);
   });
 
   test('a block that is put again while it is deleted is there afterwards', async () => {
-    const { store, files, table } = openStore();
+    const { store, table } = openStore();
     await store.put(1, key(1), block(1));
     await store.flush(1);
     store.release(1);
-    const collecting = collectGarbage({ table, store, files });
+    const collecting = collectGarbage({ table, store });
     const again = (async () => {
       for (let i = 0; i < 50; i++) await store.put(2, key(1), block(1));
     })();
@@ -184,6 +184,22 @@ describe('collection', () => {
     await store.put(2, key(1), block(1));
     await store.flush(2);
     expect(await store.get(key(1))).toEqual(block(1));
+  });
+
+  test('keeps a block that a pin lists or holds between its listing and its removal', async () => {
+    const { store, table } = openStore();
+    for (const n of [1, 2, 3, 4]) await store.put(-1, key(n), block(n));
+    await store.flush(-1);
+    store.release(-1);
+    const [pin] = table.ensure(['cid'], 0);
+    const collected = await collectGarbage({ table, store }, async () => {
+      await table.complete(pin?.id ?? 0, [key(1)], 1000, 0);
+      store.hold(-2, key(2));
+      await store.flush(-2);
+      store.hold(-3, key(3));
+    });
+    expect(collected).toEqual({ blocks: 1, bytes: 1000 });
+    expect([1, 2, 3, 4].map((n) => store.has(key(n)))).toEqual([true, true, true, false]);
   });
 
   test('a discarded holder takes only what nobody else holds', async () => {

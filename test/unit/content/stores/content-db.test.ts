@@ -12,7 +12,9 @@ test('a disk that takes no more is told as that, and the next transaction goes o
     const { page_count: pages } = sql.prepare('PRAGMA page_count').get() as { page_count: number };
     const insert = sql.prepare('INSERT INTO blocks (key, bytes) VALUES (?, 1)');
     sql.exec(`PRAGMA max_page_count = ${pages}`);
-    expect(() => db.durably(() => insert.run('k'.repeat(100_000)))).toThrow('disk is full');
+    expect(() => db.durably(() => insert.run('k'.repeat(100_000)))).toThrow(
+      expect.objectContaining({ code: 'disk-full', message: expect.stringContaining(db.path) }),
+    );
     db.durably(() => insert.run('short'));
     expect(sql.prepare('SELECT key FROM blocks').all()).toEqual([{ key: 'short' }]);
   } finally {

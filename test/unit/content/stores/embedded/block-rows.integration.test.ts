@@ -168,7 +168,7 @@ describe('a collection that cannot remove rows', () => {
 
   async function openWithGarbage(blocks: readonly Block[]) {
     const opened = reopen();
-    const collector = createCollector(opened);
+    const collector = createCollector({ ...opened, newHolder: () => -2 });
     const { local, store } = opened;
     const addGarbage = async (): Promise<void> => {
       for (const { cid, bytes } of blocks) await store.put(-1, keyOf(cid), bytes);
@@ -182,7 +182,7 @@ describe('a collection that cannot remove rows', () => {
         .mockImplementation((key) =>
           (local?.sizeOf(key) ?? 0) > 16_384 ? remove(key) : Promise.reject(noSpace),
         );
-    return { collect: () => collector.collect(-2, []), addGarbage, failRows };
+    return { collect: () => collector.collect([]), addGarbage, failRows };
   }
 
   test('still removes files', async () => {
