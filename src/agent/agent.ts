@@ -20,6 +20,7 @@ import type { Config } from '../node/config/config.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { openDataFolder } from '../node/datadir/data-folder.ts';
 import { createNodeStarter, type Node } from '../node/node.ts';
+import { startCatalogChecks } from '../node/replica/catalog-check.ts';
 import { createConsensusEventSink } from '../node/replica/consensus-events.ts';
 import type { DiskRecovery } from '../node/replica/disk-recovery.ts';
 import { createEventLog } from '../node/telemetry/event-log.ts';
@@ -44,6 +45,7 @@ import type { Command } from '../wire/command.ts';
 import type { Agent, Readiness } from './api.ts';
 import { type AskDaemons, startDaemonRelay } from './daemon-relay.ts';
 import { createDaemonServices } from './daemon-services.ts';
+import { createFileFindings } from './file-findings.ts';
 import { leaderlessReason } from './mode.ts';
 import { createNodeView, type NodeView } from './node-view.ts';
 import type { StatusPage } from './status-document.ts';
@@ -104,6 +106,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
   let whatIf: WhatIf | null = null;
   let mayWriteNewFormats: (() => Promise<boolean>) | null = null;
   let stopTracing: (() => Promise<void>) | null = null;
+  let stopCatalogChecks: (() => void) | null = null;
   let mcp: StatusPage['mcp'] = null;
   let health: HealthWatch | null = null;
   let maintenance: Maintenance | null = null;
@@ -117,7 +120,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
   events.onEvent(({ type }) => {
     if (type === 'damage-repaired') metrics.count('damage_repaired');
   });
-  const onFailure = createFailureLog({
+  const files = createFileFindings(folder.path, () => clock.wallMs());
+  const logFailure = createFailureLog({
     clock,
     count: () => metrics.count('failures'),
     report: (what, failure) => {
@@ -125,6 +129,10 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       logger.warn(failure, what);
     },
   });
+  const onFailure = (text: string, thrown: unknown): void => {
+    files.note(thrown);
+    logFailure(text, thrown);
+  };
   const onFatal = (thrown: unknown): void => {
     if (fatal) return;
     fatal = true;
@@ -230,6 +238,15 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
         started.certificate().role === 'witness' || (replication?.provider() ?? null) !== null,
       contentFailed: () => stopping === null && (replication?.contentGone() ?? false),
       storeConditions: () => replication?.conditions() ?? null,
+      fileFindings: () =>
+        files.of({
+          content: replication?.conditions() ?? null,
+          lacksCaKey: started.certificate().role === 'master' && started.custody.secret() === null,
+          isCutOff:
+            started.directory.configuration().members.length > 1 &&
+            !started.mesh.links().some(({ connected }) => connected),
+          lastRefusal: started.refusalLog.report().last,
+        }),
       daemons: daemons.views,
       figures: createGossipedFigures(() => ({
         daemons: daemons.views(),
@@ -321,6 +338,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       event,
       onFailure,
     });
+    const periodMs = config.content.scrubPeriodMs;
+    stopCatalogChecks = startCatalogChecks(started.stores.catalog, { periodMs, onFailure });
     maintenanceState.start();
     daemons.joined();
     announceNow();
@@ -333,6 +352,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     // The caller of `start` handles its result. Here it only has to be finished.
     await Promise.allSettled([starting]);
     if (announceTimer !== null) clearTimeout(announceTimer);
+    stopCatalogChecks?.();
     const monitoringStopped = monitoring?.stop();
     if (node !== null && !fatal && node.leadership.view().state === 'leader')
       await node.replica

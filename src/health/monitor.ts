@@ -30,7 +30,7 @@ import { agentComponent, machineComponent } from './rules/machine-score.ts';
 import { meshComponent } from './rules/mesh-score.ts';
 import { createPublishSchedule } from './rules/publish-schedule.ts';
 import { createRecordTable } from './rules/record-table.ts';
-import { type NodeScore, nodeScore } from './rules/score.ts';
+import { type Finding, type NodeScore, nodeScore } from './rules/score.ts';
 
 const measureEveryMs: Ms = 1000;
 const resourcesEveryMs: Ms = 5000;
@@ -59,6 +59,7 @@ export interface HealthWatchDeps {
     readonly silentPeers: readonly PeerId[];
     readonly isCollecting: boolean;
   } | null;
+  readonly fileFindings?: () => readonly Finding[];
   readonly bootstrapPeers: number;
   readonly extraFields: () => Pick<
     HealthGossip,
@@ -135,6 +136,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         // A member that is down is silent too, and is reported as down.
         silentContentLinks: silentPeers.filter(alive).map((peer) => directory.nameOf(peer)),
         isCollecting,
+        files: deps.fileFindings?.() ?? [],
         leaderKnown: !settled || node.leadership.view().leader !== null,
         identityClash: node.clashes.own() !== null,
         corrupt: replica.status().cannotLeadReason === 'corrupt',

@@ -20,6 +20,7 @@ export interface StartHealthDeps {
   readonly contentUp: () => boolean;
   readonly contentFailed: () => boolean;
   readonly storeConditions: HealthWatchDeps['storeConditions'];
+  readonly fileFindings: HealthWatchDeps['fileFindings'];
   readonly bootstrapPeers: number;
   readonly dialOutOnly: boolean;
   readonly daemons: () => readonly DaemonView[];
@@ -96,6 +97,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
     contentUp,
     contentFailed: deps.contentFailed,
     storeConditions: deps.storeConditions,
+    fileFindings: deps.fileFindings,
     bootstrapPeers,
     extraFields: () => ({
       ...dialableOf(dialBack.found()),

@@ -3,26 +3,31 @@
  * key only admits connections; certificates decide roles.
  */
 import { randomBytes } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
-import { AgentError, systemCode } from '../base/error.ts';
+import { AgentError, errorText } from '../base/error.ts';
 import { writeDurably } from '../system/durable-file.ts';
+import { readIfThere } from '../system/read-file.ts';
 import { parseNetworkKey, swarmKeyText } from '../wire/network-key.ts';
+
+function keyIn(path: string, text: string): string {
+  try {
+    return parseNetworkKey(text);
+  } catch (cause) {
+    const remedy = 'copy it from another member';
+    throw new AgentError('bad-request', `${path} is no ${errorText(cause)}; ${remedy}`, { cause });
+  }
+}
 
 /** Reads a key file; with `create`, makes one (mode 0600) where there is none. */
 export async function loadNetworkKey(path: string, options: { create: boolean }): Promise<string> {
-  let text: string;
-  try {
-    text = await readFile(path, 'utf8');
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-    if (!options.create)
-      throw new AgentError(
-        'not-found',
-        `no network key at ${path}: copy it from another member, where it is network.key in the ` +
-          'data folder',
-      );
-    text = swarmKeyText(randomBytes(32).toString('hex'));
-    await writeDurably(path, text);
-  }
-  return parseNetworkKey(text);
+  const text = await readIfThere(path);
+  if (text !== null) return keyIn(path, text);
+  if (!options.create)
+    throw new AgentError(
+      'not-found',
+      `no network key at ${path}: copy it from another member, where it is network.key in the ` +
+        'data folder',
+    );
+  const made = swarmKeyText(randomBytes(32).toString('hex'));
+  await writeDurably(path, made);
+  return made;
 }

@@ -19,7 +19,7 @@ import type { Replica } from './replica/replica.ts';
 import type { AgentMetrics } from './telemetry/metrics.ts';
 import type { IdentityApi } from './trust/api.ts';
 import { createEnrolment } from './trust/ca/enrolment.ts';
-import { type CaKeyHolders, createCaKeyStore } from './trust/ca/key-store.ts';
+import { type CaKeyHolders, type CaKeyStore, createCaKeyStore } from './trust/ca/key-store.ts';
 import { createRenewal, type Renewal } from './trust/ca/renewal.ts';
 import type { IssuedCertificates } from './trust/ca/roles.ts';
 import { createTokenCheck } from './trust/ca/token-check.ts';
@@ -65,7 +65,7 @@ export interface IdentityService {
   sync(): Promise<void>;
   /** Schedules a sync, because entries were applied. */
   onApplied(): void;
-  readonly custody: CaKeyHolders;
+  readonly custody: CaKeyHolders & Pick<CaKeyStore, 'secret'>;
   /** Starts enrolment and renewal. The log must be writable by now. */
   start(replica: Replica): IdentityApi;
   stop(): Promise<void>;

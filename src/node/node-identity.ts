@@ -3,13 +3,17 @@
  * and membership. The folder must hold a certificate with the configured role.
  */
 import { randomInt } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
+import { AgentError, errorText } from '../base/error.ts';
 import { createPrng } from '../base/prng.ts';
 import type { Mesh, MeshHandlers } from '../mesh/api.ts';
 import { createMesh } from '../mesh/mesh.ts';
 import { type Config, uncertified } from './config/config.ts';
 import type { DataFolder, NodeFile } from './datadir/data-folder.ts';
+import { authorityFile, certificateFile } from './datadir/file-names.ts';
 import {
   createMembership,
   listenOf,
@@ -66,11 +70,18 @@ export function countsAsMember(
   return members.some(({ peerId }) => peerId === peer);
 }
 
+/** A member was certified once, so it has lost the file. */
+function lackOfCredentials({ path, node }: DataFolder): AgentError {
+  if (node()?.state !== 'member') return uncertified(path);
+  const name = existsSync(join(path, certificateFile)) ? authorityFile : certificateFile;
+  return new AgentError('damaged', `${join(path, name)} is missing`);
+}
+
 /** Creates the mesh but does not start it. */
 export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
   const { config, folder, clock, handlers, cluster } = deps;
   const credentials = await readCredentials(folder.path);
-  if (credentials === null) throw uncertified(folder.path);
+  if (credentials === null) throw lackOfCredentials(folder);
   const networkKeys = await openKeyRing({ dir: folder.path, file: config.networkKeyFile });
   const mesh = await createMesh(
     { handlers, clock, prng: createPrng(randomInt(2 ** 48 - 1)) },
@@ -89,6 +100,9 @@ export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
     credentials,
     onRefused,
     isMember: (peer) => countsAsMember(peer, directory.configuration().members, folder.node()),
+  }).catch((cause: unknown) => {
+    const why = `is not signed by a key in ${authorityFile}: ${errorText(cause)}`;
+    throw new AgentError('damaged', `${join(folder.path, certificateFile)} ${why}`, { cause });
   });
   checkRole(config.nodeId, trust.own().member.role, config.role);
   const directory = createDirectory(mesh.peerId, () => trust.own().member);

@@ -13,6 +13,7 @@ import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberEngine } from '../../node/config/engine.ts';
 import { rememberFlags } from '../../node/config/remembered-flags.ts';
+import { withRemedy } from '../../node/datadir/remedies.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { trialVariable } from '../../operations/update/state.ts';
@@ -179,8 +180,15 @@ async function installAgent(given: ServiceFlags & Options, io: Io): Promise<numb
   return exitCodes.ok;
 }
 
+/** Runs the agent. If a file of its data folder stops it, the error says what to do. */
 export async function runAgent(options: Options, io: Io): Promise<number> {
   const config = configOf(options, io);
+  return runUntilEnd(config, options, io).catch((thrown: unknown) => {
+    throw withRemedy(thrown, config.data);
+  });
+}
+
+async function runUntilEnd(config: Config, options: Options, io: Io): Promise<number> {
   const tls = await loadTls(config.http.tls);
   const { ended, hooks, update } = watchForEnd(options.parentPipe === true);
   // The agent's packages are only loaded by the command that needs them.
@@ -250,7 +258,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   await Promise.all([port.close(), closeMcp(), closeClusterApi(), gateway?.close()]);
   // What follows, such as a new epoch, has no time limit.
   clearTimeout(hangs);
-  if (end.thrown) return reportError(end.thrown, io, false);
+  if (end.thrown) throw end.thrown;
   const words = startAgainBy(process.argv.slice(2), options);
   if (end.newEpoch) return beginEpoch(config.data, end.newEpoch, words, io);
   if (end.update && !update.isCancelled()) become(thisProgram, words, { [trialVariable]: 'watch' });

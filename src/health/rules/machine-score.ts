@@ -21,6 +21,8 @@ export interface AgentStats {
   readonly silentContentLinks?: readonly string[];
   /** kubo's garbage collection has been running for a long time. */
   readonly isCollecting?: boolean;
+  /** Findings about files of the data folder. They replace a general one with the same code. */
+  readonly files?: readonly Finding[];
   readonly leaderKnown: boolean;
   /** Another machine runs with this node's key. */
   readonly identityClash: boolean;
@@ -29,7 +31,7 @@ export interface AgentStats {
 }
 
 export function agentComponent(stats: AgentStats): Component {
-  const findings: Finding[] = [];
+  const findings: Finding[] = [...(stats.files ?? [])];
   if (!stats.storeWritable)
     findings.push({ code: 'store-not-writable', detail: 'the log or catalog cannot be written' });
   if (stats.identityClash)

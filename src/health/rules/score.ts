@@ -17,6 +17,9 @@ export const deductions = {
   'content-failed': 45,
   'content-link-silent': 50,
   'kubo-collecting': 20,
+  'block-damaged': 10,
+  'file-unusable': 20,
+  'handshakes-fail': 10,
   'no-leader': 30,
   // machine
   'disk-full': 80,

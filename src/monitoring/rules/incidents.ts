@@ -469,6 +469,39 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
   ['content-link-silent', { severity: 'warning', advice: linkAdvice }],
   ['mesh-link-silent', { severity: 'warning', advice: linkAdvice }],
   [
+    'content-failed',
+    {
+      severity: 'critical',
+      advice:
+        'Its content store does not run, and is started again. If a file is the cause, give ' +
+        "the agent's user access to it, or repair the disk.",
+    },
+  ],
+  [
+    'block-damaged',
+    {
+      severity: 'warning',
+      advice:
+        'The block is fetched again from any node that has it. If this lasts, repair the disk or ' +
+        `its permissions, and add the content again; ${run('pin ls --state under-replicated')} ` +
+        'shows which.',
+    },
+  ],
+  [
+    'file-unusable',
+    {
+      severity: 'warning',
+      advice: `Repair or replace the file as ${recovery('A stored file is damaged')} says.`,
+    },
+  ],
+  [
+    'handshakes-fail',
+    {
+      severity: 'critical',
+      advice: 'If its network.key differs from that of the other members, copy theirs and restart.',
+    },
+  ],
+  [
     'kubo-collecting',
     { severity: 'info', advice: 'It gives way to adds and copies, unless space is short.' },
   ],

@@ -3,7 +3,7 @@
  * All validation issues are reported together, each with its field and its source. No value is
  * clamped or guessed. The result is frozen.
  */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
@@ -15,6 +15,7 @@ import { expandHome, homeFolder } from '../../system/home.ts';
 import { savedText } from '../../system/saved-text.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { certificateFile } from '../datadir/file-names.ts';
+import { withRemedy } from '../datadir/remedies.ts';
 import {
   asTyped,
   type Given,
@@ -77,6 +78,9 @@ const peeked = z.object({ name: z.string(), role: z.string(), zone: z.string() }
 function certifiedDefaults(data: string): Record<string, unknown> {
   const file = join(data, certificateFile);
   const text = readStored(file);
+  // Only a certified node has a log.
+  if (text === null && existsSync(join(data, 'log')))
+    throw new AgentError('damaged', `${file} is missing`);
   if (text === null) return {};
   const [, payload = ''] = text.split('.');
   try {
@@ -288,17 +292,22 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   values.data ??= defaultData(env);
   // Any other value is reported with the remaining validation issues.
   if (typeof values.data !== 'string') return { values, origin, origins, issues };
-  Object.assign(values, withEngine(values, values.data, engine));
-  const { mcpPort: lastMcpPort, ...lastPorts } = rememberedPorts(values.data);
-  const unset = Object.entries(lastPorts).filter(([field]) => !origin.has(field));
-  take({ value: Object.fromEntries(unset), source: {} }, fromFlags);
-  if (origins['mcp.port'] === undefined) takeIn('mcp', 'port', lastMcpPort, fromFlags);
-  const hasTags = tag !== undefined || Object.keys(values.tags ?? {}).length > 0;
-  if (!hasTags) takeTags(rememberedTags(values.data), fromFlags);
-  const granted = certified?.(values.data) ?? null;
-  for (const [field, value] of Object.entries(granted ?? certifiedDefaults(values.data)))
-    if (!origin.has(field)) values[field] = value;
-  if (granted !== null && !origin.has('role')) origin.set('role', 'in the token');
+  const { data } = values;
+  try {
+    Object.assign(values, withEngine(values, data, engine));
+    const { mcpPort: lastMcpPort, ...lastPorts } = rememberedPorts(data);
+    const unset = Object.entries(lastPorts).filter(([field]) => !origin.has(field));
+    take({ value: Object.fromEntries(unset), source: {} }, fromFlags);
+    if (origins['mcp.port'] === undefined) takeIn('mcp', 'port', lastMcpPort, fromFlags);
+    const hasTags = tag !== undefined || Object.keys(values.tags ?? {}).length > 0;
+    if (!hasTags) takeTags(rememberedTags(data), fromFlags);
+    const granted = certified?.(data) ?? null;
+    for (const [field, value] of Object.entries(granted ?? certifiedDefaults(data)))
+      if (!origin.has(field)) values[field] = value;
+    if (granted !== null && !origin.has('role')) origin.set('role', 'in the token');
+  } catch (thrown) {
+    throw withRemedy(thrown, data);
+  }
   return { values, origin, origins, issues };
 }
 

@@ -5,6 +5,7 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { AgentError } from '../../base/error.ts';
 import { kuboFolder } from '../../content/stores/kubo/kubo-link.ts';
 import type { DaemonsOptions } from '../../daemons/options.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
@@ -20,6 +21,13 @@ const engineFile = (data: string): string => join(data, 'engine');
 export const rememberEngine = (data: string, engine: EngineName): void =>
   writeDurablySync(engineFile(data), `${engine}\n`);
 
+function rememberedEngine(data: string): EngineName {
+  const text = readStored(engineFile(data))?.trim() ?? 'embedded';
+  const engine = engines.find((one) => one === text);
+  if (engine === undefined) throw new AgentError('damaged', `${engineFile(data)} names no engine`);
+  return engine;
+}
+
 /** Whether copies are still in a kubo that the agent ran for an earlier engine. */
 const leftInKubo = (data: string): boolean =>
   existsSync(join(data, 'content', kuboFolder)) &&
@@ -30,7 +38,7 @@ export function withEngine(values: Record<string, unknown>, data: string, flag: 
   const { content, daemons } = values;
   // The schema reports a section that is something else.
   if (!isSection(content) || !isSection(daemons)) return { content, daemons };
-  const engine = flag ?? content.engine ?? readStored(engineFile(data))?.trim() ?? 'embedded';
+  const engine = flag ?? content.engine ?? rememberedEngine(data);
   const modes: Record<string, string> = {};
   if (engine !== 'embedded' || leftInKubo(data)) modes.ipfs = 'managed';
   const hasMode = (type: string): boolean => isSection(daemons[type]) && 'mode' in daemons[type];

@@ -3,8 +3,10 @@
  * those flags moves neither the node nor its copies. Any other source takes precedence.
  */
 import { join } from 'node:path';
+import { AgentError } from '../../base/error.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
 import { readStored } from '../../system/stored-file.ts';
+import { isTag, ruleSchema } from '../../wire/pin-rule.ts';
 import { listOf } from './as-typed.ts';
 
 const flags = ['httpPort', 'meshPort', 'mcpPort'] as const;
@@ -38,12 +40,16 @@ function rememberPorts(data: string, options: Readonly<Record<string, unknown>>)
 }
 
 /** The file has `KEY=VALUE` terms with commas between them. */
-export const rememberedTags = (data: string): string[] =>
-  listOf(readStored(tagsFileIn(data)) ?? '');
+export function rememberedTags(data: string): string[] {
+  const terms = listOf(readStored(tagsFileIn(data)) ?? '');
+  if (terms.every(isTag) && ruleSchema.safeParse(terms).success) return terms;
+  throw new AgentError('damaged', `${tagsFileIn(data)} holds no tags`);
+}
 
 export function rememberFlags(data: string, options: Readonly<Record<string, unknown>>): void {
   rememberPorts(data, options);
   if (options.tag === undefined) return;
   const tags = listOf(String(options.tag)).join();
-  if (tags !== rememberedTags(data).join()) writeDurablySync(tagsFileIn(data), `${tags}\n`);
+  const path = tagsFileIn(data);
+  if (tags !== (readStored(path)?.trim() ?? '')) writeDurablySync(path, `${tags}\n`);
 }

@@ -3,13 +3,15 @@
  * `--data FOLDER` finds them.
  */
 import type { X509Certificate } from 'node:crypto';
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const fileIn = (folder: string): string => join(folder, 'http.url');
 
 export function recordAgentUrl(folder: string, url: string): void {
   try {
+    // A new file also replaces one that can't be written.
+    rmSync(fileIn(folder), { force: true });
     writeFileSync(fileIn(folder), `${url}\n`, { mode: 0o600 });
   } catch {
     // The record is only a hint, and a full disk must not stop the agent.

@@ -8,7 +8,7 @@
  * writes the certificate comes last: a folder that has it has everything that a start needs.
  */
 import { randomBytes } from 'node:crypto';
-import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
@@ -20,10 +20,11 @@ import { diskError } from '../../store/disk.ts';
 import { writeDurably, writeDurablySync } from '../../system/durable-file.ts';
 import { makeFolder } from '../../system/make-folder.ts';
 import { createMutex } from '../../system/mutex.ts';
-import { readStoredJson } from '../../system/stored-file.ts';
+import { checkedJson, readStored, readStoredJson } from '../../system/stored-file.ts';
 import { certificateSchema } from '../../wire/member.ts';
 import { finishChange } from './atomic-swap.ts';
 import { certificateFile } from './file-names.ts';
+import { wayBack } from './remedies.ts';
 
 const hex32 = z.string().regex(/^[0-9a-f]{32}$/);
 
@@ -111,9 +112,13 @@ function openLock(path: string): DatabaseSync {
       closeSync(openSync(file, 'a'));
     } catch (cause) {
       const what = `the data folder ${path} can't be used`;
-      throw new AgentError(diskError(cause, what).code, `${what}: ${systemReason(cause)}`, {
-        cause,
-      });
+      throw new AgentError(
+        diskError(cause, what).code,
+        `${what}: ${systemReason(cause)} (${file})`,
+        {
+          cause,
+        },
+      );
     }
     throw thrown;
   }
@@ -141,10 +146,9 @@ export function takeLock(path: string): DatabaseSync {
 function readToken(path: string): string {
   const file = join(path, 'http.token');
   if (!existsSync(file)) writeDurablySync(file, `${randomBytes(32).toString('hex')}\n`);
-  const token = readFileSync(file, 'utf8').trim();
-  if (token.length < 16)
-    throw new AgentError('damaged', `${file}: a token of at least 16 characters is expected`);
-  return token;
+  const token = readStored(file)?.trim() ?? '';
+  if (/^[ -~]{16,}$/.test(token)) return token;
+  throw new AgentError('damaged', `${file}: a token of at least 16 ASCII characters is expected`);
 }
 
 const readNode = (path: string): NodeFile | null =>
@@ -176,16 +180,12 @@ export function certifiedAs(path: string, clusterId: ClusterId): string | null {
   return node.clusterId === clusterId && !isOut ? node.name : null;
 }
 
-/** An older copy of a voter's folder lacks votes and writes that the voter has acknowledged. */
-const wayBack =
-  'forget the node in the cluster, then join again with a token and an empty folder; ' +
-  'never start an older copy of this folder';
-
 /** Checks that the key, the log and `node.json` are consistent. */
 function checkTogether(folder: { path: string; logDir: string }, node: NodeFile | null): void {
   const key = existsSync(join(folder.path, identityFile));
   const log = existsSync(folder.logDir);
-  const story = `${folder.path} has ${key ? 'an' : 'no'} identity key and ${log ? 'a' : 'no'} log`;
+  const has = `${key ? 'an' : 'no'} ${identityFile} and ${log ? 'a' : 'no'} log`;
+  const story = `${folder.path} has ${has}`;
   if (node === null && (key || log))
     throw new AgentError('damaged', `${story}, but no node.json: ${wayBack}`);
   if (node?.state === 'joining' && log)
@@ -216,7 +216,7 @@ export function openDataFolder(path: string): DataFolder {
       exclusive(async () => {
         const file = next(node);
         if (file === null) return;
-        await writeDurably(join(path, 'node.json'), `${JSON.stringify(file, null, 1)}\n`);
+        await writeDurably(join(path, 'node.json'), checkedJson(file, 1));
         node = file;
       });
     checkTogether({ path, logDir }, node);

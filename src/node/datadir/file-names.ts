@@ -2,3 +2,5 @@
 
 /** The node's own certificate. */
 export const certificateFile = 'certificate.jwt';
+/** The public keys of the cluster's CA. */
+export const authorityFile = 'authority.json';

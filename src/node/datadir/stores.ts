@@ -3,10 +3,11 @@
  * ahead of the durable entries and can roll back a snapshot that the log never recorded.
  */
 import { dirname } from 'node:path';
-import { AgentError } from '../../base/error.ts';
+import { AgentError, errorText, systemCode } from '../../base/error.ts';
 import type { CatalogStore, LogStore } from '../../store/api.ts';
 import { openCatalogStore } from '../../store/catalog-store.ts';
 import { type LogStoreOptions, openLogStore } from '../../store/log-store.ts';
+import { repairOrRestore } from './remedies.ts';
 
 export interface Stores {
   readonly log: LogStore;
@@ -45,14 +46,8 @@ export async function openStores(options: StoresOptions): Promise<Stores> {
   try {
     return await openBoth(options);
   } catch (thrown) {
-    if (!(thrown instanceof AgentError) || thrown.code !== 'damaged') throw thrown;
-    const data = dirname(options.catalogDir);
-    throw new AgentError(
-      'damaged',
-      `${thrown.message}. You have two options: \`bellwether repair --data ${data}\` ` +
-        'repairs this node from its log or from the other members, and `bellwether restore ' +
-        'FILE --data NEWFOLDER` creates a new cluster from a backup',
-      { cause: thrown },
-    );
+    if (systemCode(thrown) !== 'damaged') throw thrown;
+    const remedy = repairOrRestore(dirname(options.catalogDir));
+    throw new AgentError('damaged', `${errorText(thrown)}. ${remedy}`, { cause: thrown });
   }
 }

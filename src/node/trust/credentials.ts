@@ -8,21 +8,20 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { ClusterId, Ms, PeerId } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { readIfThere } from '../../system/read-file.ts';
+import { checkedJson, parseStoredJson } from '../../system/stored-file.ts';
 import { chainMax, chainSchema, publicKeySchema } from '../../wire/authority-statement.ts';
 import { type Claims, claimsOf, datedFrom } from '../../wire/certificate.ts';
 import { type AuthorityPair, authorityPairSchema, trustedMax } from '../../wire/enrolment.ts';
 import { type Role, rankOf, rightsOf } from '../../wire/member.ts';
-import { certificateFile } from '../datadir/file-names.ts';
+import { authorityFile, certificateFile } from '../datadir/file-names.ts';
 import { signStatement } from './signatures.ts';
 
 /** On masters. */
 export const secretFile = 'authority.key';
 /** On masters, during a CA rotation. */
 export const nextSecretFile = 'authority.next.key';
-const publicFile = 'authority.json';
 
 /** The most CA keys that are accepted from peers' chains ahead of the log. */
 export const offeredMax = 64;
@@ -69,14 +68,6 @@ const nextSchema = z.object({
   pairs: z.array(authorityPairSchema).max(nextSecretsMax),
 });
 
-function parsed<T>(path: string, schema: z.ZodType<T>, text: string): T {
-  try {
-    return schema.parse(JSON.parse(text));
-  } catch (cause) {
-    throw new AgentError('damaged', `${path} does not have the expected fields`, { cause });
-  }
-}
-
 /** What a data folder holds of the cluster's identity besides the node's own key. */
 export interface Credentials {
   readonly authority: PublicAuthority;
@@ -89,17 +80,18 @@ export interface Credentials {
 
 /** null: the folder was never certified. */
 export async function readCredentials(dir: string): Promise<Credentials | null> {
-  const names = [publicFile, certificateFile, secretFile, nextSecretFile];
+  const names = [authorityFile, certificateFile, secretFile, nextSecretFile];
   const [authority, certificate, secret, next] = await Promise.all(
     names.map((name) => readIfThere(join(dir, name))),
   );
 
   if (authority == null || certificate == null) return null;
   return {
-    authority: parsed(join(dir, publicFile), publicSchema, authority),
+    authority: parseStoredJson(join(dir, authorityFile), authority, publicSchema),
     certificate: certificate.trim(),
-    secret: secret == null ? null : parsed(join(dir, secretFile), secretSchema, secret).pair,
-    next: next == null ? [] : parsed(join(dir, nextSecretFile), nextSchema, next).pairs,
+    secret:
+      secret == null ? null : parseStoredJson(join(dir, secretFile), secret, secretSchema).pair,
+    next: next == null ? [] : parseStoredJson(join(dir, nextSecretFile), next, nextSchema).pairs,
   };
 }
 
@@ -114,14 +106,14 @@ export async function writeCredentials(
 }
 
 export const writeSecret = (dir: string, pair: AuthorityPair): Promise<void> =>
-  writeDurably(join(dir, secretFile), `${JSON.stringify({ version: 1, pair })}\n`);
+  writeDurably(join(dir, secretFile), checkedJson({ version: 1, pair }));
 
 export const writeNextSecrets = (dir: string, pairs: readonly AuthorityPair[]): Promise<void> =>
-  writeDurably(join(dir, nextSecretFile), `${JSON.stringify({ version: 1, pairs })}\n`);
+  writeDurably(join(dir, nextSecretFile), checkedJson({ version: 1, pairs }));
 
 /** Replaces only the CA's public keys and chain. */
 export const writeAuthority = (dir: string, authority: PublicAuthority): Promise<void> =>
-  writeDurably(join(dir, publicFile), `${JSON.stringify(authority)}\n`);
+  writeDurably(join(dir, authorityFile), checkedJson(authority));
 
 /** Replaces the certificate alone. */
 export const writeCertificate = (dir: string, text: string): Promise<void> =>

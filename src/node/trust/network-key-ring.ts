@@ -7,12 +7,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { AgentError } from '../../base/error.ts';
+import { AgentError, systemCode } from '../../base/error.ts';
 import type { NetworkKeyRecord } from '../../catalog/query-identity.ts';
 import { loadNetworkKey } from '../../mesh/network-key.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { createMutex } from '../../system/mutex.ts';
-import { readStored } from '../../system/stored-file.ts';
+import { checkedJson, readStoredJson } from '../../system/stored-file.ts';
 import { networkKeyHex } from '../../wire/fields.ts';
 import {
   type NetworkKeys,
@@ -63,23 +63,13 @@ export interface KeySource {
 }
 
 function readRing(path: string): Ring | null {
-  const text = readStored(path);
-  if (text === null) return null;
-  const damaged = (cause?: unknown): AgentError =>
-    new AgentError(
-      'damaged',
-      `${path} is damaged: remove it to fall back to the ${networkKeyFile} beside it`,
-      { cause },
-    );
-  let value: unknown;
   try {
-    value = JSON.parse(text);
+    return readStoredJson(path, ringSchema);
   } catch (cause) {
-    throw damaged(cause);
+    if (systemCode(cause) !== 'damaged') throw cause;
+    const remedy = `remove it to fall back to the ${networkKeyFile} beside it`;
+    throw new AgentError('damaged', `${path} is damaged: ${remedy}`, { cause });
   }
-  const parsed = ringSchema.safeParse(value);
-  if (!parsed.success) throw damaged(parsed.error);
-  return parsed.data;
 }
 
 /** Refuses a configured key file that a rotation has made obsolete, instead of ignoring it. */
@@ -151,7 +141,7 @@ export async function openKeyRing(source: KeySource): Promise<KeyRing> {
     if (newest.atIndex <= known) return publishReport();
     const accepted = records.map(({ key }) => key);
     const next: Ring = { version: 1, epoch, index: newest.atIndex, sending: sending.key, accepted };
-    await writeDurably(join(dir, ringFile), `${JSON.stringify(next)}\n`);
+    await writeDurably(join(dir, ringFile), checkedJson(next));
     ring = next;
     keys = { sending: next.sending, accepted: next.accepted };
     for (const listener of listeners) await listener(keys);

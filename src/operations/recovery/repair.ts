@@ -10,7 +10,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LogIndex } from '../../base/brand.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
+import { AgentError, asAgentError, systemCode } from '../../base/error.ts';
 import { loadIdentity } from '../../mesh/identity.ts';
 import { archiveName, beginChange, prepared } from '../../node/datadir/atomic-swap.ts';
 import type { DataFolder, MemberFile } from '../../node/datadir/data-folder.ts';
@@ -47,7 +47,8 @@ export interface Repaired {
 /** Returns the message of a `damaged` error, and rethrows any other. */
 function damageOf(thrown: unknown): string {
   const error = asAgentError(thrown);
-  if (error.code !== 'damaged') throw thrown;
+  // What the disk can't read is as lost as what it has changed.
+  if (error.code !== 'damaged' && systemCode(error.cause) !== 'EIO') throw thrown;
   return error.message;
 }
 

@@ -10,7 +10,7 @@ import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
 import { certificateFile } from '../../../src/node/datadir/file-names.ts';
 import { clashFile, readClashMark } from '../../../src/node/trust/identity-clash.ts';
 import { openKeyRing } from '../../../src/node/trust/network-key-ring.ts';
-import { readStoredJson } from '../../../src/system/stored-file.ts';
+import { checkedJson, readStoredJson } from '../../../src/system/stored-file.ts';
 
 let dir = '';
 beforeEach(() => {
@@ -36,7 +36,7 @@ test("another user's folder is not one without a certificate", () => {
   if (isRoot) process.seteuid?.(65534);
   try {
     expect(() => loadConfig({ file: null, env: {}, flags: { data: dir } })).toThrow(
-      /^EACCES.*open/,
+      /permission denied\. Give the agent's user/,
     );
   } finally {
     if (isRoot) process.seteuid?.(0);
@@ -54,4 +54,25 @@ test('JSON that does not fit is damage, and the text names the file and the fiel
   expect(read).toThrow(`${path} is not JSON`);
   writeFileSync(path, '{"count":"3"}');
   expect(read).toThrow(/some\.json: count: .*number/);
+});
+
+test('no flipped bit changes what a file with a checksum says', () => {
+  const path = join(dir, 'some.json');
+  const value = { count: 3, name: 'abc' };
+  const schema = z.object({ count: z.number(), name: z.string().optional() });
+  const intact = Buffer.from(checkedJson(value));
+  for (let bit = 0; bit < 8 * intact.length; bit++) {
+    writeFileSync(
+      path,
+      intact.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit % 8)) : byte)),
+    );
+    let read: unknown;
+    try {
+      read = readStoredJson(path, schema);
+    } catch (thrown) {
+      expect(thrown).toMatchObject({ code: 'damaged' });
+      continue;
+    }
+    expect(read).toEqual(value);
+  }
 });

@@ -1,6 +1,7 @@
 /** Scores: each reason alone costs exactly its deduction, and no score ever leaves 0..100. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { createFileFindings, type FileFacts } from '../../../../src/agent/file-findings.ts';
 import { type DaemonStats, daemonComponent } from '../../../../src/health/rules/daemon-score.ts';
 import { agentComponent, machineComponent } from '../../../../src/health/rules/machine-score.ts';
 import { type MeshStats, meshComponent } from '../../../../src/health/rules/mesh-score.ts';
@@ -42,6 +43,20 @@ const fineDaemon: DaemonStats = {
   findings: [],
 };
 
+const at = new Date(20_000).toISOString();
+const refusal = { host: 'mesh', code: 'handshake-failed', address: '', peer: null } as const;
+const lastRefusal = { ...refusal, at, detail: '' };
+
+/** The agent once these facts have held for 20 s. */
+function withFiles(change: Partial<FileFacts>): Component {
+  const facts = { content: null, lacksCaKey: false, isCutOff: false, lastRefusal: null, ...change };
+  let wallMs = 0;
+  const findings = createFileFindings('/data', () => wallMs);
+  findings.of(facts);
+  wallMs = 20_000;
+  return agentComponent({ ...fineAgent, files: findings.of(facts) });
+}
+
 /** Every way to get exactly one reason out of the facts. */
 const alone: [ReasonCode, () => Component][] = [
   ['store-not-writable', () => agentComponent({ ...fineAgent, storeWritable: false })],
@@ -51,6 +66,12 @@ const alone: [ReasonCode, () => Component][] = [
   ['content-down', () => agentComponent({ ...fineAgent, contentUp: false })],
   ['content-link-silent', () => agentComponent({ ...fineAgent, silentContentLinks: ['b'] })],
   ['kubo-collecting', () => agentComponent({ ...fineAgent, isCollecting: true })],
+  [
+    'block-damaged',
+    () => withFiles({ content: { deathCause: null, unrepaired: 'a file is bad' } }),
+  ],
+  ['file-unusable', () => withFiles({ lacksCaKey: true })],
+  ['handshakes-fail', () => withFiles({ isCutOff: true, lastRefusal })],
   ['mesh-link-silent', () => meshComponent({ ...fineMesh, silent: ['b'] })],
   ['corrupt', () => agentComponent({ ...fineAgent, corrupt: true })],
   ['identity-clash', () => agentComponent({ ...fineAgent, identityClash: true })],

@@ -251,9 +251,19 @@ test('full stores are an incident, but not on a leecher or where the store is do
   );
 });
 
+test.each(['content-failed', 'block-damaged', 'file-unusable'])(
+  'the reason %s is an incident that names the file and a remedy',
+  (code) => {
+    const reasons = [{ component: 'agent', code, deduction: 10, detail: 'some/file is bad' }];
+    expect(textsOf({ 'worker-2': reporting({ reasons }) })).toEqual([
+      expect.stringMatching(/^On worker-2: some\/file is bad\. .*[Rr]epair /),
+    ]);
+  },
+);
+
 test('an unhealthy member is an incident, unless another one names it', () => {
-  const detail = 'the content store is not open';
-  const reasons = [{ component: 'agent', code: 'content-failed', deduction: 45, detail }];
+  const detail = 'the event loop was 2000 ms late (99th percentile)';
+  const reasons = [{ component: 'agent', code: 'event-loop-stalled', deduction: 60, detail }];
   const unhealthy = { 'worker-2': reporting({ grade: 'unhealthy', reasons }) };
   expect(textsOf(unhealthy)).toEqual([
     `worker-2 is unhealthy: ${detail}. Run \`bellwether health worker-2\`.`,

@@ -116,7 +116,10 @@ describe('data folder', () => {
     ]);
     expect(folder.node()).toEqual(next);
     folder.release();
-    expect(JSON.parse(readFileSync(join(dir, 'node.json'), 'utf8'))).toEqual(next);
+    expect(JSON.parse(readFileSync(join(dir, 'node.json'), 'utf8'))).toEqual({
+      ...next,
+      crc32: expect.any(Number),
+    });
   });
 
   test('a write that fails is told, and the next one is made', async () => {
