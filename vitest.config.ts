@@ -57,6 +57,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['opensearch', /^test\/opensearch\//, slowAgents],
   ['containers', /^test\/containers\//, slowAgents],
   ['daemons-long', /^test\/daemons\/.*\.long\.test\.ts$/, agents],
+  ['disk-faults', /^test\/disk-faults\/.*\.long\.test\.ts$/, slowAgents],
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
   ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, maxWorkers: 2 }],

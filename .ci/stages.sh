@@ -26,9 +26,10 @@ skip() {
 install_system_packages() {
   local pair missing=()
   for pair in ip:iproute2 iptables:iptables unshare:util-linux mkfs.ext4:e2fsprogs \
-    openssl:openssl; do
+    openssl:openssl cc:gcc; do
     command -v "${pair%%:*}" >/dev/null || missing+=("${pair##*:}")
   done
+  [ -e /usr/include/errno.h ] || missing+=(libc6-dev)
   compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime)
   [ ${#missing[@]} -gt 0 ] || return 0
   if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
