@@ -1,19 +1,20 @@
-/** Slow links, and silent ones to older releases. */
+/** Slow links, and bad links to release 0.3.0, which sends no probes of its own. */
 import { test } from 'vitest';
 import { programOfCommit, releasedCommits } from '../upgrade/releases.ts';
 import { runBadLinks } from './run-bad-links.ts';
 
+const older = (): string => programOfCommit(releasedCommits['0.3.0']);
+
 test('a slow content connection is not cut', (context) => runBadLinks(context, 'slow-to'));
 
-// That release sends nothing while it receives a block.
 test('a slow content connection to release 0.3.0 is not cut', (context) =>
-  runBadLinks(context, 'slow-to', programOfCommit(releasedCommits['0.3.0'])));
+  runBadLinks(context, 'slow-to', older()));
 
-for (const [version, commit] of Object.entries(releasedCommits)) {
-  test(`a slow content connection from release ${version} is not cut`, (context) =>
-    runBadLinks(context, 'slow-from', programOfCommit(commit)));
+test('a slow content connection from release 0.3.0 is not cut', (context) =>
+  runBadLinks(context, 'slow-from', older()));
 
-  for (const kind of ['content', 'mesh'] as const)
-    test(`a silent ${kind} connection to release ${version} is replaced`, (context) =>
-      runBadLinks(context, kind, programOfCommit(commit)));
-}
+test('a silent content connection to release 0.3.0 is replaced', (context) =>
+  runBadLinks(context, 'content', older()));
+
+test('a silent mesh connection to release 0.3.0 is replaced', (context) =>
+  runBadLinks(context, 'mesh', older()));

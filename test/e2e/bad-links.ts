@@ -159,18 +159,19 @@ async function slowContentConnection(older: string): Promise<void> {
   );
 }
 
-const scenarios: Readonly<Record<string, () => Promise<void>>> = {
+const scenarios = {
   content: forgottenContentConnection,
   mesh: forgottenMeshConnection,
   'slow-to': () => slowContentConnection('worker-1'),
   'slow-from': () => slowContentConnection('master-1'),
 };
+export type Scenario = keyof typeof scenarios;
 const started: Cluster[] = [];
 
 deepEqual(Object.keys(networkInterfaces()), [], 'this is a new network');
 // Packets of the usual size, which fit into the queue of a slow link.
 await line('ip link set lo up mtu 1500 gso_max_segs 1');
-const run = scenarios[scenario];
+const run = scenarios[scenario as Scenario];
 ok(run, `no scenario ${scenario}`);
 try {
   await run();

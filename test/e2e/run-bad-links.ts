@@ -3,12 +3,13 @@ import { join } from 'node:path';
 import type { TestContext } from 'vitest';
 import { sh } from '../chaos/shell.ts';
 import { needs, withNetwork } from '../machine.ts';
+import type { Scenario } from './bad-links.ts';
 import { nodeBinary } from './program.ts';
 
 /** Rejects with what was not so. One agent runs `olderProgram`, if that is given. */
 export async function runBadLinks(
   context: TestContext,
-  scenario: 'content' | 'mesh' | 'slow-to' | 'slow-from',
+  scenario: Scenario,
   ...olderProgram: string[]
 ): Promise<void> {
   needs('a packet filter in a network of its own (unshare --net, iptables)', context);
