@@ -31,7 +31,8 @@ export function createSituationReader(
   function outlookOf(input: StatusInput, page: Page): Promise<CopyOutlook | null> | null {
     const short = page.replication?.underReplicated ?? 0;
     const down = page.members.filter(isDown).map(({ peerId }) => peerId);
-    if (down.length === 0 && short === 0) return null;
+    if (down.length === 0 && short === 0 && !page.replication?.outsideRule) return null;
+    const members = page.members.map(({ name }) => name);
     const running = page.members.filter((member) => !isDown(member));
     const holders = running.filter(({ role, draining }) => isStoring(role) && !draining);
     const hasRoom = (peer: PeerId): boolean =>
@@ -49,7 +50,9 @@ export function createSituationReader(
         name,
         tags: tags[peer] ?? {},
       }));
-      return deps.query('placements.outlook', { ...args, takers: tagged });
+      const outlook = await deps.query('placements.outlook', { ...args, takers: tagged });
+      const absent = await deps.query('placements.absent', { members });
+      return { ...outlook, absentNodes: absent.nodes };
     }
     const key = JSON.stringify([args, takers.map(({ name }) => name), short]);
     if (cached?.key !== key || deps.monoMs() - cached.atMs >= outlookMsMax) {

@@ -43,6 +43,7 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'allocations.count',
   'placements.survey',
   'placements.outlook',
+  'placements.absent',
   'placements.unsettled',
   'placements.movable',
 ]);

@@ -223,13 +223,15 @@ export const placementsOutlook = defineQuery(
       const left = among(holders);
       const spare = args.takers.filter((one) => !peers.includes(one.peer) && matches(on, one));
       const canReachMin = left + spare.length >= min;
-      if (!canReachMin && on !== undefined && among(running) > 0) counts.bound += pins;
+      // After a restore, a pin's holders may be neither down nor running: they are no members.
+      const isUnreadable = among(down) > 0 && among(running) === 0;
+      if (!canReachMin && on !== undefined && !isUnreadable) counts.bound += pins;
       if (among(down) === 0) {
         if (!canReachMin) counts.tooFewNodes += pins;
         continue;
       }
       counts.affected += pins;
-      if (among(running) === 0) counts.unreadable += pins;
+      if (isUnreadable) counts.unreadable += pins;
       else if (left < min) {
         counts[canReachMin ? 'repairable' : 'stuck'] += pins;
         shapes.set(`${left} ${min}`, { left, min });

@@ -88,6 +88,9 @@ test('with its passphrase, a restored cluster signs under the same IPNS name', a
   await start('master-9');
   const { cid } = jsonOf<{ cid: string }>(await sync('master-9', 'two', '--json'));
   await expect.poll(() => targetAt('master-9'), deadline).toBe(`/ipfs/${cid}`);
+  const advice = async (): Promise<string> => (await run('master-9', ['status', '--json'])).out;
+  await expect.poll(advice, deadline).toContain('Rules name master-1, which the cluster does not');
+  expect((await cli('master-9', 'cat', pin)).out).toBe('for all');
 
   const exported = join(cluster.dir, 'site.key');
   await cli('master-9', 'name', 'export', 'site', exported);

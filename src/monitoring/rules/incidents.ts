@@ -59,6 +59,8 @@ export interface CopyOutlook {
   readonly tooFewNodes: number;
   /** Those of `stuck` and `tooFewNodes` that have a rule. */
   readonly bound: number;
+  /** The nodes that rules name although they are no members, as after a restore. */
+  readonly absentNodes: readonly string[];
 }
 
 export interface Situation {
@@ -391,6 +393,18 @@ function storesFull({ members, replication }: Situation): Incident[] {
   return [{ code: 'store-full', severity, nodes: namesOf(full), forMs: null, text }];
 }
 
+/** Adding any other machine does not help a pin whose rule names nodes. */
+function absentAdvice(outlook: CopyOutlook | null): string | null {
+  const nodes = outlook?.absentNodes ?? [];
+  if (nodes.length === 0) return null;
+  const isOne = nodes.length === 1;
+  return (
+    `Rules name ${listOf(nodes)}, which the cluster does not have: join ` +
+    `${isOne ? 'a machine under that name' : 'machines under those names'}, or change the ` +
+    `rule with ${run('pin add CID --on NODE')} or --anywhere.`
+  );
+}
+
 /** The pins below their minimum that no member's outage accounts for. */
 function pinsShort(situation: Situation): Incident[] {
   const { replication, outlook } = situation;
@@ -402,23 +416,27 @@ function pinsShort(situation: Situation): Incident[] {
   if (count <= 0 || (isNew && tooFewNodes === 0)) return [];
   const isCopying = replication.fetching > 0 && tooFewNodes === 0;
   const which = tooFewNodes >= count ? '' : ` for ${tooFewNodes} of them`;
+  const absent = outlook.bound > 0 ? absentAdvice(outlook) : null;
+  const advice =
+    absent !== null && outlook.bound >= tooFewNodes
+      ? ''
+      : `: add a machine, ${outlook.bound > 0 ? 'change the rule, ' : ''}or lower the minimum`;
   const text = textOf([
     `${pinsHave(count)} fewer copies than the minimum.`,
-    tooFewNodes > 0 &&
-      `Too few nodes can take a copy${withinRules(outlook)}${which}: add a machine, ` +
-        `${outlook.bound > 0 ? 'change the rule, ' : ''}or lower the minimum.`,
+    tooFewNodes > 0 && `Too few nodes can take a copy${withinRules(outlook)}${which}${advice}.`,
+    absent !== null && absent,
     isCopying && 'Copies are being fetched.',
     `Run ${run('pin ls --state under-replicated')} to see which.`,
   ]);
   return [{ code: 'under-replicated', severity: 'warning', nodes: [], forMs, text }];
 }
 
-function rulesUnmet({ replication }: Situation): Incident[] {
+function rulesUnmet({ replication, outlook }: Situation): Incident[] {
   if (!replication?.outsideRule) return [];
+  const advice = absentAdvice(outlook) ?? 'Tag or add a machine, or change the rule.';
   const text =
     `${pinsHave(replication.outsideRule)} a copy outside the rule, because too few nodes match ` +
-    `it. Tag or add a machine, or change the rule. Run ${run('pin ls --state outside-rule')} to ` +
-    'see which.';
+    `it. ${advice} Run ${run('pin ls --state outside-rule')} to see which.`;
   return [{ code: 'outside-rule', severity: 'warning', nodes: [], forMs: null, text }];
 }
 

@@ -17,6 +17,7 @@ const noPins = {
   stuck: 0,
   tooFewNodes: 0,
   bound: 0,
+  absentNodes: [],
 };
 const outlook = (counts: Partial<CopyOutlook>): CopyOutlook => ({
   ...noPins,
@@ -187,6 +188,15 @@ test('a rule that too few nodes match is named as the cause', () => {
   expect(textsOf({}, { replication: { underReplicated: 0, fetching: 0, outsideRule: 2 } })).toEqual(
     [expect.stringMatching(/^2 pins have a copy outside the rule.*--state outside-rule/)],
   );
+});
+
+test('a rule that names nodes of another cluster is not met by adding any machine', () => {
+  const replication = { underReplicated: 1, fetching: 0, outsideRule: 1 };
+  const restored = outlook({ tooFewNodes: 1, bound: 1, absentNodes: ['old-1', 'old-2'] });
+  const texts = textsOf({}, { replication, outlook: restored });
+  const advice = expect.stringMatching(/Rules name old-1 and old-2.*join machines under those/);
+  expect(texts).toEqual([advice, advice]);
+  expect(texts.join()).not.toContain('add a machine');
 });
 
 test('a store that is down is told, and one that only starts is not', () => {
