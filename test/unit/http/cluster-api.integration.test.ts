@@ -202,7 +202,7 @@ test.each([
 test('ipfs-cluster takes an option without a value as not given', async () => {
   const { rest, agent } = await setUp();
   await post(`${rest}/add?no-pin=&shard=&format=`, { body: form() });
-  expect((await agent.pins(null, 2)).pins).toHaveLength(1);
+  expect((await agent.pins(null, 2)).pins).toMatchObject([{ expiresAt: null }]);
 });
 
 test.each([0, 10, 100_000])('an upload that ends after %i bytes pins nothing', async (length) => {
