@@ -168,8 +168,9 @@ test('a sync of an unchanged folder gives back what the cluster has lost', async
   const cid = await cidAfter('sync', folder, 'lost', '--wait', '--no-index');
   const leaf = CID.parse((await client.getFilePath({ cid, path: 'a.txt' })).cid);
   const stores = names.map((name) => storedBlocks(cluster.node(name).data));
+  await expect.poll(() => stores.every((store) => store.has(leaf)), deadline).toBe(true);
   for (const store of stores) store.overwrite(leaf, 'rotten');
-  for (const name of names) await run('pin', 'verify', cid, '--node', name);
+  expect(await run('pin', 'verify', cid)).toMatchObject({ exit: 1 });
   const verified = async (): Promise<number | null> => (await client.getPin({ cid })).verified;
   await expect.poll(verified, deadline).toBe(0);
 
