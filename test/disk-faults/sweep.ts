@@ -139,7 +139,7 @@ export const cases: Case[] = [
 
 /** A command to run, or an instruction in the imperative. */
 const remedy = /`bellwether \w+|\b([Cc]opy|[Dd]elete|[Gg]ive|[Rr]emove|[Rr]epair|[Aa]dd|forget) /;
-const deadlineMs = Number(process.env.SWEEP_MS ?? 60_000);
+const deadlineMs = 60_000;
 
 let disk: BadDisk;
 let used: UsedCluster;
