@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { createCatalogReaders } from '../../../src/store/catalog-readers.ts';
-import { startCatalogThread } from '../../../src/store/catalog-thread.ts';
+import { type CatalogThread, startCatalogThread } from '../../../src/store/catalog-thread.ts';
 import { withFolder } from './log-fixture.ts';
 
 test('waiting lookups share a reader and fail alone; other work has it to itself', () =>
@@ -44,7 +44,7 @@ test('waiting lookups share a reader and fail alone; other work has it to itself
     }
   }));
 
-type Hold = () => { reader: Promise<unknown>; release: () => Promise<void> };
+type Hold = () => { reader: Promise<CatalogThread>; release: () => Promise<void> };
 
 /** Runs `body` on a pool of two readers, with a clock that only the test moves. */
 const withPool = (body: (hold: Hold) => Promise<void>) =>
@@ -56,7 +56,7 @@ const withPool = (body: (hold: Hold) => Promise<void>) =>
     const readers = createCatalogReaders({ path, readersMax: 2, idleMs: 30_000 });
     /** A query that keeps its reader until it is released. */
     const hold = () => {
-      const started = Promise.withResolvers();
+      const started = Promise.withResolvers<CatalogThread>();
       const released = Promise.withResolvers<void>();
       const done = readers.run((reader) => {
         started.resolve(reader);

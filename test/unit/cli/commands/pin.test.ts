@@ -12,6 +12,7 @@ const plain: Pin = {
   max: 3,
   version: 7,
   labels: {},
+  public: false,
   expiresAt: null,
   createdAt: '2026-01-01T00:00:00.000Z',
   allocations: [],
