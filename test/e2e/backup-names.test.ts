@@ -115,6 +115,12 @@ test('without one, each command says that the key is left out', async () => {
   const lacking = await run('master-8', ['backup', sealed, '--with-blocks', '--key-file', keyFile]);
   expect(lacking).toMatchObject({ exit: 9, err: expect.stringContaining('stays as it was') });
 
+  const keyless = await run('master-1', ['backup', sealed, '--with-blocks']);
+  expect(keyless).toMatchObject({ exit: 9, err: expect.stringContaining('stays as it was') });
+  const verify = (file: string) =>
+    run('master-1', ['backup', 'verify', file, '--key-file', keyFile]);
+  expect([(await verify(sealed)).exit, (await verify(plain)).exit]).toEqual([0, 9]);
+
   const exported = join(cluster.dir, 'old.key');
   await cli('master-1', 'name', 'export', 'site', exported);
   await cli('master-8', 'name', 'import', 'site', exported);

@@ -3,7 +3,7 @@
  * the disk. Verifying and restoring need no agent, and their code is loaded on demand.
  */
 
-import { lstatSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -104,6 +104,21 @@ async function hasMore(earlier: string, { facts, missing }: ReadBackup): Promise
   return missing === null ? whole.size > 0 : missing.some((cid) => whole.has(cid));
 }
 
+/** Says which keys the earlier backup has sealed and this one leaves out, or returns null. */
+async function keysLost(earlier: string, { ipnsKeys }: BackupInfo): Promise<string | null> {
+  if (ipnsKeys.leftOut.length === 0 || !existsSync(earlier)) return null;
+  const { readBackup } = await loadRestore();
+  const before = await readBackup(earlier).catch(() => null);
+  const lost = ipnsKeys.leftOut.filter((name) => before?.facts.ipnsKeys.included.includes(name));
+  return lost.length === 0 ? null : `it lacks ${keysOf(lost)}; give --key-file or --ask-passphrase`;
+}
+
+/** Whoever gives a passphrase expects the keys. */
+const keysAbsent = ({ ipnsKeys }: BackupInfo, passphrase?: Uint8Array): string | null =>
+  passphrase === undefined || ipnsKeys.leftOut.length === 0
+    ? null
+    : `the backup does not have ${keysOf(ipnsKeys.leftOut)}`;
+
 /** The keys that the agent can give. A backup without some is better than none in an outage. */
 async function secretsOf(client: Client): Promise<Secrets> {
   const secrets = new Map<string, Uint8Array>();
@@ -150,7 +165,7 @@ async function makeBackup(file: string, options: Options, io: Io) {
     const { readBackup } = await loadRestore();
     const made = await readBackup(draft, passphrase);
     const { facts } = made;
-    const lacks = lackOf(facts, passphrase !== undefined);
+    const lacks = lackOf(facts, passphrase !== undefined) ?? (await keysLost(path, facts));
     // Keep the earlier backup: it may hold the only copy of what is missing.
     const isBeside = lacks !== null && (await hasMore(path, made));
     const to = isBeside ? `${path}.incomplete` : path;
@@ -175,7 +190,7 @@ async function verify(file: string, options: Options, io: Io) {
   const facts = await verifyBackup(resolve(file), passphrase);
   const opens = passphrase && facts.ipnsKeys.included.length > 0 ? 'the keys open\n' : '';
   const text = `${file} is whole\n${backupText(facts)}${keysText(facts)}${opens}`;
-  return { value: { file, ...facts }, text };
+  return { value: { file, ...facts }, text, lacks: keysAbsent(facts, passphrase) };
 }
 
 function keptText({ count, until }: Restored['pinsKept']): string {
@@ -239,7 +254,7 @@ async function restore(file: string, options: Options, io: Io) {
     `start it: ${programText()} agent --role master --node-id ${made.name} --data ${made.data}\n` +
     'The others join it anew, with their blocks after `repair --as-new-node --force` on each; ' +
     'the old cluster is untouched and knows nothing of it.\n';
-  return { value: made, text };
+  return { value: made, text, lacks: keysAbsent(made, passphrase) };
 }
 
 export function addBackupCommands(program: Command, io: Io, exit: Run): void {
