@@ -1,11 +1,12 @@
 /** Stops a command before it makes something public that the user may not mean to publish. */
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { json } from 'node:stream/consumers';
+import { buffer, json } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { listOf } from '../base/words.ts';
 import { ClientError, type ContentListing } from '../client/index.ts';
 import { isNameReference } from '../http/names/reference.ts';
+import { createSemaphore } from '../system/semaphore.ts';
 import { asMissing } from './client/failure.ts';
 import type { Context } from './command.ts';
 import { isList, spellingsOf } from './exclude.ts';
@@ -18,6 +19,9 @@ import { unreadable } from './stable-file.ts';
 import { clean } from './table.ts';
 
 const suspectsShownMax = 20;
+/** Of stored content, this many small files are read. Each costs a request. */
+const storedReadsMax = 2000;
+const readsAtOnce = 8;
 
 export const withSecretOption = (command: Command): Command =>
   command.option(
@@ -99,8 +103,38 @@ export function guardStream(
 /** The codes for content that has not arrived, or is no tree of files. */
 const unlistable = ['not-found', 'unavailable', 'timeout', 'bad-request', 'too-large'];
 
-/** The paths in stored content, or null if they can't be listed. What is public has none. */
-async function entriesOf({ client }: Context, target: string): Promise<Examined[] | null> {
+function unlessAbsent(thrown: unknown): null {
+  if (thrown instanceof ClientError && unlistable.includes(thrown.code)) return null;
+  throw thrown;
+}
+
+const tell = ({ io }: Context, text: string): void => io.err(`bellwether: ${clean(text)}\n`);
+
+/** What the small files of a listing hold, by their paths. Keys and tokens are small. */
+async function secretsIn(context: Context, listing: ContentListing) {
+  const { client } = context;
+  const small = listing.items.filter(
+    ({ type, bytes, symlink }) => type === 'file' && !symlink && bytes <= headBytes,
+  );
+  const secrets = new Map<string, string | null>();
+  const reads = createSemaphore(readsAtOnce);
+  async function examine(inner: string): Promise<void> {
+    const { cid } = listing;
+    const path = [listing.path, inner].filter(Boolean).join('/');
+    const read = path === '' ? client.getContent({ cid }) : client.getContentPath({ cid, path });
+    const answer = await read.catch(unlessAbsent);
+    if (answer !== null) secrets.set(inner, secretIn(await buffer(answer.body)));
+  }
+  const first = small.slice(0, storedReadsMax);
+  await Promise.all(first.map(({ path }) => reads.run(() => examine(path))));
+  const unread = small.length - secrets.size;
+  if (unread > 0) tell(context, `${unread} of the small files are checked only by their names`);
+  return secrets;
+}
+
+/** The entries of stored content, or null if they can't be listed. What is public has none. */
+async function entriesOf(context: Context, target: string): Promise<Examined[] | null> {
+  const { client } = context;
   const place = isNameReference(target) ? { cid: target, path: '' } : cidPlaceOf(target);
   if (place === null) return [];
   const { cid, path } = place;
@@ -114,17 +148,19 @@ async function entriesOf({ client }: Context, target: string): Promise<Examined[
     : client.getContentPath({ cid, path, list: true }));
   const listing = (await json(body)) as ContentListing;
   const name = basename(listing.path || (isPinned ? pin.name : ''));
-  return listing.items.map((item) => ({ path: item.path || name, type: item.type }));
+  const secrets = await secretsIn(context, listing);
+  return listing.items.map(({ path, type }) => ({
+    path: path || name,
+    type,
+    secret: secrets.get(path),
+  }));
 }
 
-/** For content that is in the cluster already. It goes by names, and can leave nothing out. */
+/** For content that is in the cluster already. It can leave nothing out. */
 export async function guardStored(context: Context, target: string): Promise<void> {
-  const entries = await entriesOf(context, target).catch((thrown: unknown) => {
-    if (thrown instanceof ClientError && unlistable.includes(thrown.code)) return null;
-    throw thrown;
-  });
-  const tell = (text: string): void => context.io.err(`bellwether: ${clean(text)}\n`);
-  if (entries === null) return tell(`${target} can't be listed, so it is not checked for secrets`);
+  const entries = await entriesOf(context, target).catch(unlessAbsent);
+  if (entries === null)
+    return tell(context, `${target} can't be listed, so it is not checked for secrets`);
   refuseSecrets(
     entries,
     allowedIn(context),
@@ -132,5 +168,5 @@ export async function guardStored(context: Context, target: string): Promise<voi
   );
   const hidden = new Set(entries.flatMap(({ path }) => /^(.*?\/)??\.[^/]*/.exec(path)?.[0] ?? []));
   hidden.delete('.well-known');
-  if (hidden.size > 0) tell(`${target} includes hidden ${listOf([...hidden])}`);
+  if (hidden.size > 0) tell(context, `${target} includes hidden ${listOf([...hidden])}`);
 }

@@ -11,6 +11,7 @@ const secretFolder = /^\.(git|hg|svn|ssh|gnupg|aws|kube|docker|ipfs|ipfs-cluster
 
 const secretNames: readonly (readonly [why: string, name: RegExp])[] = [
   ['environment variables', /^\.envrc$|\.env$|^\.env\.(?!(.*\.)?(example|sample|template|dist)$)/i],
+  ['environment variables', /^env\.(local|dev(elopment)?|staging|prod(uction)?)$/i],
   ['a private key', /^id_(rsa|dsa|ecdsa|ed25519)([_-][\w-]+)?(\.bak|\.old)?$/i],
   ['a private key', /\.(key|ppk)$|^(?!.*pub).*key.*\.pem$/i],
   ['a key store', /\.(p12|pfx|jks|keystore|kdbx)$/i],

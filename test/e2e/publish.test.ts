@@ -114,6 +114,14 @@ test('hidden files stay out of what is public, and secrets stop the command', as
   ])
     expect(await run(...words)).toMatchObject({ exit: 4, err: expect.stringContaining('.git/') });
   expect(await visit(`${whole}.ipfs`, '.env')).toBe(404);
+
+  const swarmKey = `/key/swarm/psk/1.0.0/\n/base16/\n${'0'.repeat(64)}\n`;
+  const notes = await cidAfter('add', folderOf('notes', { 'notes.txt': swarmKey }));
+  for (const words of [
+    ['pin', 'add', notes, '--public'],
+    ['name', 'set', 'shop', notes],
+  ])
+    expect(await run(...words)).toMatchObject({ exit: 4, err: expect.stringContaining('notes') });
 });
 
 test('content that stays public as a pin is marked in every list', async () => {
@@ -122,6 +130,7 @@ test('content that stays public as a pin is marked in every list', async () => {
   expect((await cli('name', 'set', 'both', '--no-public')).out).toContain(`${cid} is PUBLIC`);
   expect([await visit('both'), await visit(`${cid}.ipfs`)]).toEqual([404, 'both']);
   expect((await cli('name', 'ls')).out).toMatch(/^both .* by CID/m);
+  expect((await cli('du')).out).toContain('both (public)');
   for (const words of [['ls'], ['pin', 'ls']]) {
     const lines = (await cli(...words)).out.split('\n');
     expect(lines[0]).toContain('PUBLIC');

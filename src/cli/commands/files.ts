@@ -116,7 +116,11 @@ interface Usage {
   readonly bytes: number;
   readonly count: number;
   /** The largest first. */
-  readonly entries: readonly { readonly name: string; readonly bytes: number | null }[];
+  readonly entries: readonly {
+    readonly name: string;
+    readonly bytes: number | null;
+    readonly public?: boolean;
+  }[];
 }
 
 /** The bytes of the files below each entry of a folder. */
@@ -142,7 +146,11 @@ async function folderUsage(client: Client, text: string): Promise<Usage> {
 
 async function pinUsage(client: Client, limit: number): Promise<Usage> {
   const { pins, total, bytes } = await pinsIn(client, { sort: 'size', descending: true }, limit);
-  const entries = pins.map((pin) => ({ name: pin.name || pin.given, bytes: pin.bytes }));
+  const entries = pins.map((pin) => ({
+    name: pin.name || pin.given,
+    bytes: pin.bytes,
+    public: pin.public,
+  }));
   return { bytes, count: total, entries };
 }
 
@@ -158,9 +166,10 @@ async function du({ client, io, args: [text], options, print }: Context): Promis
   const entries = usage.entries.slice(0, limit);
   const counted =
     text === undefined ? plural(usage.count, 'pin') : plural(usage.count, 'entry', 'entries');
-  const lines = [...entries, { name: `in ${counted}`, bytes: usage.bytes }].map(
-    ({ name, bytes }) => `${sizeOf(bytes).padStart(8)}  ${clean(name)}\n`,
-  );
+  const total = { name: `in ${counted}`, bytes: usage.bytes, public: false };
+  const lines = [...entries, total].map(({ name, bytes, public: isPublic }) => {
+    return `${sizeOf(bytes).padStart(8)}  ${clean(name)}${isPublic ? ' (public)' : ''}\n`;
+  });
   print({ ...usage, entries }, () => lines.join(''));
   if (text === undefined && (await hasUnmeasuredPins(client)))
     io.err('bellwether: the total leaves out pins that no node has fetched yet\n');

@@ -14,6 +14,7 @@ const { privateKey, publicKey } = generateKeyPairSync('ed25519');
 const pem = privateKey.export({ type: 'pkcs8', format: 'pem' });
 
 test.each([
+  'env.production',
   ...['.env', 'a/.env.local', '.env.production.local', 'prod.env', 'ID_RSA', 'id_ed25519_work'],
   ...['tls/privkey.pem', 'site.key', 'a.p12', '.npmrc', 'secrets.yaml', 'terraform.tfstate'],
 ])('%s looks secret by its name', (path) => {
