@@ -36,6 +36,7 @@ import { createUpkeep } from './upkeep.ts';
 const readTimeoutMs: Ms = 60_000;
 const finishAddsMs: Ms = 2000;
 const startTimeoutMs: Ms = 30_000;
+const restartWaitMsMax: Ms = 2000;
 
 export function createReplication(deps: ReplicationDeps): Replication {
   const { node, config, clock, metrics } = deps;
@@ -53,6 +54,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
   );
   let starting: Promise<void> | null = null;
   let everRan = false;
+  /** Set while the engine is about to start again. Resolves when it has, or has failed to. */
+  let restart: PromiseWithResolvers<void> | null = null;
 
   const orders = createOrders({
     self,
@@ -152,8 +155,17 @@ export function createReplication(deps: ReplicationDeps): Replication {
     peerRows.trigger();
   }
 
+  /** A store that reopens after damage is back in a moment, so requests wait for it. */
+  function noteRestart(event: EngineEvent): void {
+    if (event.type !== 'content-died' && event.type !== 'content-restarted') return;
+    restart?.resolve();
+    const isSoon = event.type === 'content-died' && event.restartInMs <= restartWaitMsMax;
+    restart = isSoon ? Promise.withResolvers() : null;
+  }
+
   function onEngine(event: EngineEvent): void {
     conditions.note(event);
+    noteRestart(event);
     if (event.type === 'content-silent' || event.type === 'content-collecting') return;
     if (event.type === 'content-abandoned') holder.post({ type: 'blocks-abandoned' });
     else if (event.type === 'content-rehashed') holder.post({ type: 'rehash-advanced' });
@@ -192,11 +204,12 @@ export function createReplication(deps: ReplicationDeps): Replication {
     if (first.status === 'rejected') throw first.reason;
   }
 
-  /** Waits for the engine, which starts in the background. */
+  /** Waits for the engine, which starts and restarts in the background. */
   async function started(): Promise<void> {
     if (engineRuns(engine)) return;
     if (starting === null) throw new AgentError('unavailable', 'content is not running');
     await within(startTimeoutMs, 'content is starting', starting);
+    if (restart !== null) await within(startTimeoutMs, 'content is restarting', restart.promise);
   }
 
   async function* cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array> {
@@ -246,6 +259,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       leader.stop();
       await Promise.all([peerRows.stop(), sizes.stop(), rules.stop(), holder.stop()]);
       await engine.stop();
+      restart?.resolve();
     },
     onApplied: () => {
       holder.post({ type: 'applied' });

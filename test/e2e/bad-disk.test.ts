@@ -1,6 +1,6 @@
 /** Real agents on disks that are slow, lose blocks, or refuse reads and writes. */
 import { randomBytes } from 'node:crypto';
-import { chmodSync } from 'node:fs';
+import { chmodSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -131,6 +131,15 @@ test('a copy that cannot be read is no copy, and reads go to another node', asyn
   chmodSync(dirname(path), 0o700);
   await copiesWhere(cluster, cid, 'three', (on) => on.length === 3);
   await eventually('the incident ends', async () => (await incidentOf()) === undefined);
+});
+
+test('a read waits for a store that is rebuilt after damage', async () => {
+  const cid = await addFile(cluster, 'master-1', 3, 3);
+  await copiesWhere(cluster, cid, 'three', (on) => on.length === 3);
+  rmSync(join(contentOf('worker-1'), 'content.sqlite'));
+  const log = () => readFileSync(cluster.node('worker-1').logFile, 'utf8');
+  await until('it ends', () => log().includes('content-died') || null, { deadlineMs: 60_000 });
+  expect(await read('worker-1', cid)).toBe(200);
 });
 
 test('an add says that the file of small blocks is locked', async () => {

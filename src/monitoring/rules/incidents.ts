@@ -491,8 +491,8 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
     {
       severity: 'critical',
       advice:
-        'Its content store does not run, and is started again. If a file is the cause, give ' +
-        "the agent's user access to it, or repair the disk.",
+        'Its content store does not run, and is started again. If this lasts and a file is ' +
+        "the cause, give the agent's user access to it, or repair the disk.",
     },
   ],
   [

@@ -172,7 +172,9 @@ export function createScrub(context: HolderContext, deps: ScrubDeps): Scrub {
       due.raise();
     }
     const running = behind(pass) === Infinity;
-    const { checked, damaged } = running ? pass : lastPass;
+    const { checked, damaged: findings } = running ? pass : lastPass;
+    // A pass that began anew, or read a copy twice, has counted its damage twice.
+    const damaged = Math.min(findings, checked);
     return { running, checked, damaged, total: running ? Math.max(total, checked) : checked };
   }
 
