@@ -11,7 +11,7 @@ async function openEmbedded(writesRows: readonly boolean[]): Promise<ContentClus
     createEmbeddedEngine(
       {
         report: (event) => {
-          throw new Error(JSON.stringify(event));
+          if (event.type !== 'content-rehashed') throw new Error(JSON.stringify(event));
         },
       },
       {

@@ -233,7 +233,7 @@ const vouchingBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'replication/holder/reporter.ts',
-        find: "if (pending.size === 0 || state.type !== 'vouching') sentState = state;",
+        find: 'if (pending.size === 0) sentState = state;',
         replace: 'if (true) sentState = state;',
       },
     ],

@@ -156,7 +156,11 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
 
   const holderHandlers: Handlers<HolderCalls> = {
     ...store.handlers,
-    query,
+    query: (request, done) => {
+      // An urgent pass begins with a query, and covers every earlier finding.
+      if (holderMachine.scrub().urgent) singleDamageMs = -Infinity;
+      query(request, done);
+    },
     'store.unpin': (args, done) => {
       checks.onDrop(node, args.cid);
       store.handlers['store.unpin'](args, done);
