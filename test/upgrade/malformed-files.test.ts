@@ -113,7 +113,6 @@ test('the whole file is read under its old CID', async () => {
 });
 
 test('doctor lists both, and reencode gives them roots that kubo reads', async () => {
-  await expect(endInKubo(old.file, '')).rejects.toThrow(/ipfs cat/);
   expect(await listedByDoctor()).toEqual(
     expect.arrayContaining([
       expect.objectContaining({ what: `pin ${old.file}` }),
@@ -133,6 +132,8 @@ test('doctor lists both, and reencode gives them roots that kubo reads', async (
 
   expect((await run('pin', 'reencode')).pins).toHaveLength(2);
   const file = `${(await storeLargeFile(createBlocks().put, 'unixfs-v1-2025', size)).cid}`;
+  // What kubo makes of the old root depends on the uninitialised bytes in it.
+  expect(file).not.toBe(old.file);
   const kept = { name, min, max, on, labels, expiresAt };
   expect(await run('pin', 'status', 'disk.img')).toMatchObject({ cid: file, ...kept });
   expect(await client.getPin({ cid: old.file })).toMatchObject({ labels, on, expiresAt });

@@ -177,7 +177,13 @@ test.for(releases)(
     }
     const missing = async () => {
       const namesNow = await httpNamesOf(cluster);
-      return [...namesBefore].filter((name) => !namesNow.has(name));
+      // These lists are empty unless something is wrong, as it may be briefly on a busy machine.
+      const emptyLists = ['.incidents', '.health.reasons', '.warnings'].filter(
+        (list) => namesNow.has(list) && ![...namesNow].some((name) => name.startsWith(`${list}[]`)),
+      );
+      const isInEmptyList = (name: string) =>
+        emptyLists.some((list) => name.startsWith(`${list}[]`));
+      return [...namesBefore].filter((name) => !namesNow.has(name) && !isInEmptyList(name));
     };
     await expect.poll(missing, { timeout: deadlineMs, interval: 1000 }).toEqual([]);
   },
