@@ -169,6 +169,12 @@ function forgetProofs({ checks, rehashing }: KeptNode, untilMs: Ms): void {
   if (untilMs === Infinity) rehashing.clear();
 }
 
+/** A node that was unsound could not settle its doubts, so each gets a whole grace time. */
+function restartDoubts({ checks }: KeptNode, nowMs: Ms): void {
+  for (const [cid, { type }] of checks)
+    if (type === 'doubted') checks.set(cid, { type, sinceMs: nowMs });
+}
+
 const isStarting = (claim: Claim): boolean => claim.type === 'none' && claim.cause === 'starting';
 
 export function createObserved(): Observed {
@@ -214,6 +220,7 @@ export function createObserved(): Observed {
       node.isComplete = true;
       // A store that was opened again may have lost anything.
       const isReopened = isStarting(claim) && !isStarting(node.claim);
+      if (isSound(claim) && !isSound(node.claim)) restartDoubts(node, nowMs);
       node.claim = claim;
       const { state, through } = report;
       node.listedAtIndex = state?.type === 'vouching' ? state.appliedIndex : (through ?? 0);

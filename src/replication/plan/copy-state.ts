@@ -75,6 +75,8 @@ export function copyStateOf(pin: Pin, node: NodeEvidence, moment: Moment): CopyS
   if (!isSound(claim)) return resting;
   if (listed === undefined && claim.type === 'listing') return absent;
   const check = node.checks.get(pin.cid);
+  // Only a sound node is asked for the re-hash that settles a doubt.
+  if (check?.type === 'doubted' && !isSound(node.claim)) return restingStateOf(node.claim, moment);
   if (check?.type === 'doubted') return unknown('doubted', check.sinceMs, moment);
   if (check !== undefined && proves(check, pin, node, moment.nowMs)) return { type: 'proved' };
   if (listed !== undefined) return vouched;

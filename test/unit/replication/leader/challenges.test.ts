@@ -40,6 +40,19 @@ test('a copy that keeps failing is recorded once, and replaced after the grace t
   expect(leader.catalog.get(cidAt(0)).allocation.peers).toEqual(['a', 'c']);
 });
 
+test('the grace time of a doubt does not run while its node re-hashes its store', () => {
+  const leader = startLeader(pairs(1));
+  const holder = leader.node('b');
+  holder.isRotten = true;
+  while (accused(leader).length === 0) leader.settle(1000);
+  Object.assign(holder, { says: 'rehashing', advances: true, isRotten: false });
+  leader.report('b');
+  leader.settle(2 * graceMs);
+  holder.says = 'vouching';
+  expect(leader.settle()).toEqual({ short: 0, checking: 0 });
+  expect(leader.seen.entries.filter(({ type }) => type !== 'index.put')).toEqual([]);
+});
+
 test.each(['unavailable', 'overloaded', 'stopped'] as const)('%s puts no copy in doubt', (code) => {
   const leader = startLeader(pairs(20));
   leader.node('b').fails = code;

@@ -24,6 +24,8 @@ export class ScriptedNode {
   /** What it says about its unlisted copies. The last two are the forms of older releases. */
   says: 'vouching' | 'starting' | 'rehashing' | 'store-down' | 'overflow' | '0.2.0' | '0.1.0' =
     'vouching';
+  /** Whether the work that ends its re-hash keeps advancing. */
+  advances = false;
   /** It stops vouching for newer entries at this index. */
   through: number | null = null;
   listed: CopyStatus[] = [];
@@ -124,11 +126,13 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
   const run = runMachine(machine, handlers, clock);
   const reported = new Map<string, { seq: number; listed: CopyStatus[] }>();
 
-  function claimOf({ says, through: stuck }: ScriptedNode): Pick<Report, 'state' | 'through'> {
+  function claimOf(scripted: ScriptedNode): Pick<Report, 'state' | 'through'> {
+    const { says, through: stuck, advances } = scripted;
     const through = stuck ?? catalog.appliedIndex();
     if (says === '0.1.0') return {};
     if (says === '0.2.0') return { through: null };
-    if (says !== 'vouching') return { through: null, state: { type: says, forMs: 0 } };
+    const progress = advances && { advancedAgoMs: 0 };
+    if (says !== 'vouching') return { through: null, state: { type: says, forMs: 0, ...progress } };
     return { through, state: { type: says, through, appliedIndex: through } };
   }
 

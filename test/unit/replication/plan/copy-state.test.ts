@@ -57,6 +57,13 @@ test.each<[Evidence, string]>([
   [{ check: { ...proof, version: 6 }, reliesOn: ['n'] }, 'proved'],
   [{ check: { type: 'doubted', sinceMs: 501 }, listed: 'pinned' }, 'unknown doubted'],
   [{ check: { type: 'doubted', sinceMs: 500 } }, 'absent doubted'],
+  [
+    {
+      claim: rehashing({ advancedMs: 501, rehashed: { upTo: 'x', through: 7 } }),
+      check: { type: 'doubted', sinceMs: 0 },
+    },
+    'unknown rehashing',
+  ],
 ])('%j is %s', ({ claim = vouching(7), listed, check, peers = ['n'], reliesOn = [] }, expected) => {
   const pin = { cid: 'x', allocation: { peers, reliesOn, version: 7, term: 1, reason: '' } };
   const node = {
