@@ -4,7 +4,7 @@
  * counters of what gossip sends planted into the bundle.
  */
 import { createAgent } from '../src/agent/agent.ts';
-import type { Agent } from '../src/agent/api.ts';
+import type { Agent } from '../src/http/agent.ts';
 import { loadConfig } from '../src/node/config/config.ts';
 
 export interface Planned {

@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { compile } from 'json-schema-to-typescript';
 import type { Operation } from '../src/client/request.ts';
-import { createHttpServer } from '../src/http/server.ts';
+import { createHttpServer } from '../src/http/server/server.ts';
 import { createFakeAgent } from '../test/unit/http/fake-agent.ts';
 
 type Schema = Record<string, unknown>;

@@ -1,6 +1,10 @@
 /** Opens the ports for the clients of ipfs-cluster and kubo, if the configuration names them. */
-import type { Agent } from '../agent/api.ts';
-import { createHttpServer, type HttpServer, type HttpServerOptions } from '../http/server.ts';
+import type { Agent } from '../http/agent.ts';
+import {
+  createHttpServer,
+  type HttpServer,
+  type HttpServerOptions,
+} from '../http/server/server.ts';
 import type { Config } from '../node/config/config.ts';
 
 /** Throws `port-in-use`. Returns the function that closes the ports. */
@@ -12,7 +16,7 @@ export async function serveClusterApi(
   const servers: HttpServer[] = [];
   const close = (): Promise<unknown> => Promise.all(servers.map((server) => server.close()));
   if (port === null && proxyPort === null) return close;
-  const { restDialect, rpcDialect } = await import('../http/cluster-api/dialects.ts');
+  const { restDialect, rpcDialect } = await import('../http/compat/dialects.ts');
   for (const [number, dialectOf] of [
     [port, restDialect],
     [proxyPort, rpcDialect],

@@ -1,11 +1,11 @@
 /** Opens the public gateway's port for an agent, and keeps its certificate current. */
 import { networkInterfaces } from 'node:os';
-import type { Agent } from '../agent/api.ts';
 import { errorText } from '../base/error.ts';
-import type { PublicAddress } from '../http/public/address.ts';
+import type { Agent } from '../http/agent.ts';
 import { watchCertificate } from '../node/access/served-certificate.ts';
 import { loadTls } from '../node/access/tls-files.ts';
 import type { GatewayConfig } from '../node/config/gateway-schema.ts';
+import type { PublicAddress } from '../pinset/public/address.ts';
 import type { Io } from './io.ts';
 import { statusUrlOf } from './status-url.ts';
 
@@ -25,7 +25,7 @@ export async function serveGateway(
 ): Promise<GatewayService | null> {
   const { port, host, domain } = config;
   if (port === null) return null;
-  const { createPublicServer } = await import('../http/public/server.ts');
+  const { createPublicServer } = await import('../http/gateway/public/server.ts');
   const paths = gatewayTlsOf(config);
   const first = await loadTls(paths);
   const certificate =

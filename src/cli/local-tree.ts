@@ -10,7 +10,7 @@ import type { Readable } from 'node:stream';
 import { present } from '../base/assert.ts';
 import { systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
-import { pathInside, readTar, type TarItem, writeTar } from '../http/tar-folder.ts';
+import { pathInside, readTar, type TarItem, writeTar } from '../content/formats/tar-folder.ts';
 import { syncPath } from '../system/durable-file.ts';
 import { intoFile, writeAtomically } from './atomic-output.ts';
 import { isExcluded, spellingsOf } from './exclude.ts';

@@ -1,8 +1,8 @@
 /** Keeps the MCP port open for as long as the agent is a master or a worker. */
 
-import type { Agent } from '../agent/api.ts';
 import { errorText } from '../base/error.ts';
-import type { McpPort } from '../http/mcp-port.ts';
+import type { Agent } from '../http/agent.ts';
+import type { McpPort } from '../http/server/mcp-port.ts';
 import type { Config } from '../node/config/config.ts';
 import { createMutex } from '../system/mutex.ts';
 import { connect } from './client/connect.ts';
@@ -16,7 +16,7 @@ export async function serveMcp(
   url: string,
   io: Io,
 ): Promise<() => Promise<void>> {
-  const { openMcpPort } = await import('../http/mcp-port.ts');
+  const { openMcpPort } = await import('../http/server/mcp-port.ts');
   const inTurn = createMutex();
   let isWanted = config.mcp.enabled;
   let open: McpPort | null = null;

@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs';
 import { systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
 import { plural } from '../base/words.ts';
-import { cidOrName } from '../http/names/reference.ts';
+import { cidOrName } from '../content/formats/name-reference.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
 import type { Item, ListedPin } from './pin-lists/entry.ts';

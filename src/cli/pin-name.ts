@@ -1,7 +1,7 @@
 /** Lets a pin's name, optionally with a path, stand where a command takes a CID. */
 import type { Client } from '../client/index.ts';
-import { cidReferenceOf } from '../http/cid-reference.ts';
-import { isNameReference } from '../http/names/reference.ts';
+import { cidReferenceOf } from '../content/formats/cid-reference.ts';
+import { isNameReference } from '../content/formats/name-reference.ts';
 import { ExitError } from './exit-code.ts';
 
 export interface Place {

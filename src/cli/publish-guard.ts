@@ -5,7 +5,7 @@ import { buffer, json } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { listOf } from '../base/words.ts';
 import { ClientError, type ContentListing } from '../client/index.ts';
-import { isNameReference } from '../http/names/reference.ts';
+import { isNameReference } from '../content/formats/name-reference.ts';
 import { createSemaphore } from '../system/semaphore.ts';
 import { asMissing } from './client/failure.ts';
 import type { Context } from './command.ts';

@@ -5,7 +5,7 @@
 import { basename, resolve } from 'node:path';
 import { AgentError } from '../base/error.ts';
 import type { AddedContent, Client, FreshPin, InputOf, Pin } from '../client/index.ts';
-import { carType } from '../http/media-type.ts';
+import { carType } from '../content/formats/media-type.ts';
 import { asMissing, type Missing } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';

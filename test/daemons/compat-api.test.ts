@@ -15,7 +15,7 @@ import {
   CompatLogs,
   CompatOverview,
   CompatRealtimeMetrics,
-} from '../../src/http/answers/compat.ts';
+} from '../../src/wire/answers/compat.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { reportTiming } from '../timing.ts';
 import { daemonBinary } from './binaries.ts';

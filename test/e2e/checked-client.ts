@@ -1,8 +1,8 @@
 /** A client that checks each JSON answer against the schema that /openapi.json gives for it. */
 import { expect } from 'vitest';
 import type { Client } from '../../src/client/index.ts';
-import * as components from '../../src/http/answers/components.ts';
-import { createHttpServer } from '../../src/http/server.ts';
+import { createHttpServer } from '../../src/http/server/server.ts';
+import * as components from '../../src/wire/answers/components.ts';
 import { createFakeAgent } from '../unit/http/fake-agent.ts';
 
 const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: console.error };

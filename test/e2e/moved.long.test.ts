@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { createAgent } from '../../src/agent/agent.ts';
-import type { Agent } from '../../src/agent/api.ts';
+import type { Agent } from '../../src/http/agent.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
 import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
 import { freePorts } from './ports.ts';

@@ -5,8 +5,8 @@ import { expect, test } from 'vitest';
 import { readNameKey } from '../../src/content/ipns/records.ts';
 import type { Command } from '../../src/wire/command.ts';
 import type { AuthorityPair } from '../../src/wire/enrolment.ts';
-import { useNodes } from '../unit/http/names/cluster.ts';
-import { asMaster } from '../unit/http/names/masters.ts';
+import { useNodes } from '../unit/pinset/names/cluster.ts';
+import { asMaster } from '../unit/pinset/names/masters.ts';
 import { readJson } from './readers.ts';
 import { recordedCids } from './recorded-names.ts';
 

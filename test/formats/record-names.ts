@@ -4,15 +4,15 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Agent } from '../../src/agent/api.ts';
 import { present } from '../../src/base/assert.ts';
 import { pinPut } from '../../src/catalog/pin-request.ts';
 import { markPublic } from '../../src/catalog/public.ts';
 import { queries } from '../../src/catalog/queries.ts';
-import { type Move, moveName } from '../../src/http/names/changes.ts';
-import { renewRecord } from '../../src/http/names/ipns-keys.ts';
+import type { Agent } from '../../src/http/agent.ts';
 import { createVault, vaultRow } from '../../src/node/trust/ca/vault.ts';
 import { generateAuthority } from '../../src/node/trust/signatures.ts';
+import { type Move, moveName } from '../../src/pinset/names/changes.ts';
+import { renewRecord } from '../../src/pinset/names/ipns-keys.ts';
 import type { Command } from '../../src/wire/command.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
 import { recordedCids } from './recorded-names.ts';

@@ -21,10 +21,11 @@
  * facts ID [draining undialable paused read-only trouble=CODE], readmit ID BY [anew], role BY ID ROLE, certify ID ROLE, suspend ID MS, lease ID MS, compact ID, wipe-links ID
  * status, logs, outcomes
  */
-import { modeOf } from '../../src/agent/mode.ts';
+
 import type { ConsensusEvent, LocalConditions, Outcome } from '../../src/consensus/api.ts';
 import { reportOf } from '../../src/consensus/explain-election.ts';
 import { goodConditions } from '../../src/consensus/state.ts';
+import { modeOf } from '../../src/status/mode.ts';
 import type { Message } from '../../src/wire/consensus-message.ts';
 import { type Role, roles } from '../../src/wire/member.ts';
 import { Cluster, formed, type SimNode } from './cluster.ts';

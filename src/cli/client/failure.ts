@@ -1,7 +1,7 @@
 /** Gives the client's errors their exit codes, and the advice that names the commands' options. */
 import { AgentError } from '../../base/error.ts';
 import { ClientError, type FailureReason, type Problem } from '../../client/index.ts';
-import { problemKinds } from '../../http/problem.ts';
+import { problemKinds } from '../../http/server/problem.ts';
 import { ExitError, type ExitName } from '../exit-code.ts';
 import { isOwnUrl } from './is-loopback.ts';
 

@@ -8,7 +8,7 @@ import { isatty } from 'node:tty';
 import type { Command } from 'commander';
 import { asAgentError } from '../../base/error.ts';
 import { filecoinStopMs } from '../../daemons/timeouts.ts';
-import type { HttpServerOptions } from '../../http/server.ts';
+import type { HttpServerOptions } from '../../http/server/server.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberEngine } from '../../node/config/engine.ts';
@@ -193,7 +193,7 @@ async function runUntilEnd(config: Config, options: Options, io: Io): Promise<nu
   const { ended, hooks, update } = watchForEnd(options.parentPipe === true);
   // The agent's packages are only loaded by the command that needs them.
   const { createAgent } = await import('../../agent/agent.ts');
-  const { createHttpServer } = await import('../../http/server.ts');
+  const { createHttpServer } = await import('../../http/server/server.ts');
   const check = () => checkTls(configOf(options, io));
   const updateHooks = process.execve ? { check, restart: update.restart } : null;
   const agent = await createAgent(config, { ...hooks, startsAgain, tls, updateHooks });

@@ -8,11 +8,11 @@ import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
 import { plural } from '../../base/words.ts';
 import type { AddedContent, Client, Download } from '../../client/index.ts';
+import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { importProfileDefault } from '../../content/formats/import-profile.ts';
-import { cidReferenceOf } from '../../http/cid-reference.ts';
-import { symlinkType } from '../../http/media-type.ts';
-import { nameReferenceOf } from '../../http/names/reference.ts';
-import { symlinkTarget } from '../../http/tar-folder.ts';
+import { symlinkType } from '../../content/formats/media-type.ts';
+import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import { symlinkTarget } from '../../content/formats/tar-folder.ts';
 import { writeAtomically } from '../atomic-output.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
@@ -110,7 +110,7 @@ async function addOne(context: Context, path: string, tree: Tree | null): Promis
 
 /** Files that each hold whole DAGs of their own get a pin name each. Others are one import. */
 async function addCars(context: Context, files: readonly [string, Tree][]): Promise<void> {
-  const { areSeparate, rootsInHeader } = await import('../../http/car-roots.ts');
+  const { areSeparate, rootsInHeader } = await import('../../content/formats/car-roots.ts');
   const { client, options } = context;
   const paths = files.map(([path]) => path);
   const headers: string[][] = [];

@@ -5,7 +5,7 @@ import { type Command, Option } from 'commander';
 import { AgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { Client, ContentListing, FileEntry, FilePage, InputOf } from '../../client/index.ts';
-import { isName } from '../../http/names/reference.ts';
+import { isName } from '../../content/formats/name-reference.ts';
 import { asMissing } from '../client/failure.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';

@@ -3,8 +3,8 @@
 import type { Command } from 'commander';
 import { plural } from '../../base/words.ts';
 import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
-import { cidReferenceOf } from '../../http/cid-reference.ts';
-import { cidOrName, isNameReference } from '../../http/names/reference.ts';
+import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
+import { cidOrName, isNameReference } from '../../content/formats/name-reference.ts';
 import { everywhereMax } from '../../wire/pin-rule.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';

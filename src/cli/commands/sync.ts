@@ -1,6 +1,6 @@
 /** The `sync` command: makes a folder the next version of a name. */
 import type { Command } from 'commander';
-import { nameReferenceOf } from '../../http/names/reference.ts';
+import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Act, Context } from '../command.ts';
 import { reportError } from '../connection.ts';

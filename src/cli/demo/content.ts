@@ -8,7 +8,7 @@ import { readdirSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import type { Client, Pin } from '../../client/index.ts';
-import { readTar } from '../../http/tar-folder.ts';
+import { readTar } from '../../content/formats/tar-folder.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { bytesOf, type Tree, treeOf } from '../local-tree.ts';

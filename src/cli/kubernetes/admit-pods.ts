@@ -2,8 +2,9 @@
  * A master's answer to the pods that ask for a join token. The token's name and role come from the
  * pod as Kubernetes lists it, never from the request, which any pod of that role can write.
  */
-import type { Agent } from '../../agent/api.ts';
+
 import { asAgentError } from '../../base/error.ts';
+import type { Agent } from '../../http/agent.ts';
 import type { Role } from '../../wire/member.ts';
 import type { ApiServer } from './api-server.ts';
 import { listPods, readEntry, writeEntry } from './objects.ts';

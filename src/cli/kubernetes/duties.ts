@@ -2,8 +2,9 @@
  * What `agent --kubernetes` does beside the agent's own work. The leader publishes its address, and
  * masters admit new pods. A failure is reported and retried, and never stops the agent.
  */
-import type { Agent } from '../../agent/api.ts';
+
 import type { Ms } from '../../base/brand.ts';
+import type { Agent } from '../../http/agent.ts';
 import type { Config } from '../../node/config/config.ts';
 import { createFailureLog } from '../../node/telemetry/failure-log.ts';
 import { pause } from '../../system/deadline.ts';

@@ -7,8 +7,8 @@ import { stripVTControlCharacters } from 'node:util';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import type { Pin } from '../../client/index.ts';
+import { cidOrName } from '../../content/formats/name-reference.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
-import { cidOrName } from '../../http/names/reference.ts';
 import { briefly, firstIssues } from '../../wire/decode-checked.ts';
 import { ruleSchema } from '../../wire/pin-rule.ts';
 

@@ -9,7 +9,7 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { z } from 'zod';
 import { errorText } from '../../base/error.ts';
-import { readTar } from '../../http/tar-folder.ts';
+import { readTar } from '../../content/formats/tar-folder.ts';
 import { createBudget, gibibyte, needRoom } from '../../operations/update/disk-budget.ts';
 import type { Release } from '../../operations/update/state.ts';
 import { syncPath } from '../../system/durable-file.ts';

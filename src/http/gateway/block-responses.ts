@@ -4,9 +4,9 @@ import { dagJsonTextOf } from '../../content/formats/dag.ts';
 import { sizeOf } from '../../content/formats/file-bytes.ts';
 import { loadEntry } from '../../content/formats/resolve-path.ts';
 import { carStream } from '../../content/formats/scoped-car.ts';
-import { sendBytes, started } from '../byte-range.ts';
-import { ProblemError } from '../problem.ts';
-import { wrongField } from '../validation.ts';
+import { sendBytes, started } from '../server/byte-range.ts';
+import { ProblemError } from '../server/problem.ts';
+import { wrongField } from '../server/validation.ts';
 import { carOptionsOf, type Format, formatTypes, isStoredAs } from './formats.ts';
 import { documentPage } from './pages.ts';
 import {

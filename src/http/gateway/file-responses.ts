@@ -5,7 +5,7 @@ import type { Span } from '../../content/api.ts';
 import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '../../content/formats/folder-entries.ts';
 import { type Entry, loadEntry } from '../../content/formats/resolve-path.ts';
-import { collected, givingBack, sendBytes, started } from '../byte-range.ts';
+import { collected, givingBack, sendBytes, started } from '../server/byte-range.ts';
 import { fileTypeOf, headBytes } from './file-type.ts';
 import { formatTypes } from './formats.ts';
 import { folderPage } from './pages.ts';

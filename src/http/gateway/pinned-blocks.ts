@@ -5,13 +5,13 @@
  * serve them although it holds no copy.
  */
 import type { CID } from 'multiformats/cid';
-import type { Agent } from '../../agent/api.ts';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { type BlockKey, blockKey, cidText, inlineBytes } from '../../content/formats/cid-text.ts';
 import { linksOf } from '../../content/formats/dag.ts';
 import { createPace } from '../../content/formats/pace.ts';
-import { timeoutMsDefault } from '../fields.ts';
+import type { Agent } from '../agent.ts';
+import { timeoutMsDefault } from '../server/fields.ts';
 
 const rememberedMax = 50_000;
 export const pinCidCharactersMax = 128;

@@ -2,11 +2,12 @@
  * The gateway of the HTTP port. Every response is sandboxed, so a stored page cannot read the API,
  * and only one with a grant may be read by another origin.
  */
-import type { Agent } from '../../agent/api.ts';
-import { isNameReference } from '../names/reference.ts';
-import { resolveName } from '../names/resolve.ts';
-import { readersOf } from '../readers.ts';
-import type { Exchange } from '../route.ts';
+
+import { isNameReference } from '../../content/formats/name-reference.ts';
+import { resolveName } from '../../pinset/names/resolve.ts';
+import type { Agent } from '../agent.ts';
+import { readersOf } from '../server/readers.ts';
+import type { Exchange } from '../server/route.ts';
 import type { GatewayQuery } from './formats.ts';
 import { createGateway, namesOf, sandbox, startOf } from './gateway.ts';
 import { createPageGrants } from './page-grants.ts';

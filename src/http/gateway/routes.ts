@@ -1,9 +1,9 @@
 /** The routes of the read-only IPFS gateway. Its code is loaded with the first request. */
 import { z } from 'zod';
-import type { Agent } from '../../agent/api.ts';
-import { cidField } from '../fields.ts';
-import { carType, rawType } from '../media-type.ts';
-import { type Route, route } from '../route.ts';
+import { carType, rawType } from '../../content/formats/media-type.ts';
+import type { Agent } from '../agent.ts';
+import { cidField } from '../server/fields.ts';
+import { type Route, route } from '../server/route.ts';
 import { gatewayQuery } from './formats.ts';
 import type { PrivateRequest } from './private-gateway.ts';
 

@@ -7,8 +7,8 @@ import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
 import { expect, onTestFinished, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { cidOf } from '../../../src/http/cid-reference.ts';
-import { versionsOf } from '../../../src/http/cluster-api/command.ts';
+import { cidOf } from '../../../src/content/formats/cid-reference.ts';
+import { versionsOf } from '../../../src/http/compat/command.ts';
 import { useCatalog } from '../http/engine-agent.ts';
 import { commandLine } from './command-line.ts';
 

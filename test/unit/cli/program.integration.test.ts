@@ -15,14 +15,14 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import type { StatusPage } from '../../../src/agent/status-document.ts';
 import { AgentError, type ErrorCode } from '../../../src/base/error.ts';
 import { exitCodeOf, exitCodes } from '../../../src/cli/exit-code.ts';
 import type { Io } from '../../../src/cli/io.ts';
 import { runProgram } from '../../../src/cli/program.ts';
-import { problemKinds } from '../../../src/http/problem.ts';
-import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
-import { runningView } from '../http/compat/fake-daemons.ts';
+import { problemKinds } from '../../../src/http/server/problem.ts';
+import { createHttpServer, type HttpServer } from '../../../src/http/server/server.ts';
+import type { StatusPage } from '../../../src/status/status-document.ts';
+import { runningView } from '../http/compat/dashboard/fake-daemons.ts';
 import { createFakeAgent, type FakeAgent, token } from '../http/fake-agent.ts';
 import { lackingBackup, missingCid, sample } from '../operations/recovery/lacking-backup.ts';
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { type Client, createClient, jsonText } from '../../../src/client/index.ts';
-import { createHttpServer } from '../../../src/http/server.ts';
+import { createHttpServer } from '../../../src/http/server/server.ts';
 import { createCa } from '../../certificates.ts';
 import { createFakeAgent, token } from '../http/fake-agent.ts';
 import { agent, answer, clientOf, listen } from './servers.ts';

@@ -7,7 +7,7 @@ import { afterAll, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { bytesOf } from '../../conformance/content.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
-import { useGateways } from './public/gateway.ts';
+import { useGateways } from './gateway/public/gateway.ts';
 
 const gatewayOf = useGateways();
 const place = await createEnginePlace();

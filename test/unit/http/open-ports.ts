@@ -1,6 +1,6 @@
 /** Status ports of fake agents, closed after each test of the file that asks for them. */
 import { afterEach } from 'vitest';
-import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
+import { createHttpServer, type HttpServer } from '../../../src/http/server/server.ts';
 import { createFakeAgent } from './fake-agent.ts';
 
 export function openPorts() {

@@ -1,6 +1,6 @@
 /** The pins, a page at a time, with filters and upload. */
 import type { VNode } from 'preact';
-import type { ShownPin } from '../../../src/http/pin-listing.ts';
+import type { ShownPin } from '../../../src/pinset/pins/listing.ts';
 import { get, urlOf } from '../api.ts';
 import { count, shortCid, size } from '../format.ts';
 import { usePolled } from '../live.ts';

@@ -1,9 +1,9 @@
 /** One member: its score with the reasons, its machine, its history, and what can be done to it. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { MemberDetail, MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { DrainState } from '../../../src/operations/api.ts';
+import type { MemberDetail, MemberRow, StatusPage } from '../../../src/status/status-document.ts';
 import { daemonTitle } from '../../../src/wire/daemon-text.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';

@@ -1,8 +1,8 @@
 /** All members with what they store and run, or one of them in detail. */
 import type { VNode } from 'preact';
-import type { MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
 import type { NodeUsage, Usage } from '../../../src/client/generated/types.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
 import { rebalanceText } from '../../../src/wire/rebalance-text.ts';
 import { count, duration, size, unknown } from '../format.ts';
 import { useLive } from '../live.ts';

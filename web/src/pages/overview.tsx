@@ -1,7 +1,7 @@
 /** The first page: who leads, how much can fail, and what needs attention. */
 import type { VNode } from 'preact';
-import type { StatusPage } from '../../../src/agent/status-document.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import type { StatusPage } from '../../../src/status/status-document.ts';
 import { alertText, notableEvents } from '../../../src/wire/event-text.ts';
 import { count, plural, size } from '../format.ts';
 import { Chart } from '../parts/chart.tsx';

@@ -1,6 +1,7 @@
 /** What every page is given. */
-import type { StatusPage } from '../../../src/agent/status-document.ts';
+
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import type { StatusPage } from '../../../src/status/status-document.ts';
 import type { Live } from '../live.ts';
 import type { Params } from '../route.ts';
 

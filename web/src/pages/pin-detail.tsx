@@ -1,9 +1,9 @@
 /** One pin: its policy, each copy with its progress, and the changes that can be made to it. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { StatusPage } from '../../../src/agent/status-document.ts';
 import { listOf } from '../../../src/base/words.ts';
-import type { ShownPin } from '../../../src/http/pin-listing.ts';
+import type { ShownPin } from '../../../src/pinset/pins/listing.ts';
+import type { StatusPage } from '../../../src/status/status-document.ts';
 import { everywhereMax } from '../../../src/wire/pin-rule.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';

@@ -1,6 +1,6 @@
 /** Says why a member leads or does not, from the ballot of the present term. */
 import type { VNode } from 'preact';
-import type { MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
+import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
 import { whyNotSentence } from '../../../src/wire/election-text.ts';
 import { get, urlOf } from '../api.ts';
 import { usePolled } from '../live.ts';

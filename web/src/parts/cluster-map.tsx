@@ -1,6 +1,6 @@
 /** The cluster as a picture: the leader in the middle, and the other members around it by zone. */
 import type { VNode } from 'preact';
-import type { MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
+import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
 import { linkTo } from '../route.ts';
 import { stateOf, toneOf } from './member-state.tsx';
 

@@ -1,6 +1,6 @@
 /** How a member's state is named and coloured. */
 import type { VNode } from 'preact';
-import type { MemberRow } from '../../../src/agent/status-document.ts';
+import type { MemberRow } from '../../../src/status/status-document.ts';
 import { daemonTitle } from '../../../src/wire/daemon-text.ts';
 import { unknown, words } from '../format.ts';
 import { linkTo } from '../route.ts';

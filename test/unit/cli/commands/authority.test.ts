@@ -1,7 +1,7 @@
 /** `authority ls`, `rotate` and `retire` as a person sees them, over a real port. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { runProgram } from '../../../../src/cli/program.ts';
-import { createHttpServer, type HttpServer } from '../../../../src/http/server.ts';
+import { createHttpServer, type HttpServer } from '../../../../src/http/server/server.ts';
 import { createFakeAgent, token } from '../../http/fake-agent.ts';
 
 let port: HttpServer;

@@ -9,7 +9,7 @@ import { createTasks } from '../../../../src/replication/tasks.ts';
 import { bytesOf } from '../../../conformance/content.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
 import { token } from '../../http/fake-agent.ts';
-import { useNodes } from '../../http/names/cluster.ts';
+import { useNodes } from '../../pinset/names/cluster.ts';
 import { scratchHome } from '../command-line.ts';
 
 const nodeOf = useNodes();

@@ -1,7 +1,6 @@
 /** Scores: each reason alone costs exactly its deduction, and no score ever leaves 0..100. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { createFileFindings, type FileFacts } from '../../../../src/agent/file-findings.ts';
 import { type DaemonStats, daemonComponent } from '../../../../src/health/rules/daemon-score.ts';
 import { agentComponent, machineComponent } from '../../../../src/health/rules/machine-score.ts';
 import { type MeshStats, meshComponent } from '../../../../src/health/rules/mesh-score.ts';
@@ -13,6 +12,7 @@ import {
   nodeScore,
   type ReasonCode,
 } from '../../../../src/health/rules/score.ts';
+import { createFileFindings, type FileFacts } from '../../../../src/status/file-findings.ts';
 
 const codes = Object.keys(deductions) as ReasonCode[];
 const fineAgent = {

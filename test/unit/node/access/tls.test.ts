@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { certifiedUrlOf } from '../../../../src/cli/status-url.ts';
-import { createHttpServer } from '../../../../src/http/server.ts';
+import { createHttpServer } from '../../../../src/http/server/server.ts';
 import { watchCertificate } from '../../../../src/node/access/served-certificate.ts';
 import { checkTlsTexts, loadTls, readTlsTexts } from '../../../../src/node/access/tls-files.ts';
 import { loadConfig } from '../../../../src/node/config/config.ts';

@@ -1,8 +1,8 @@
 /** Damage that a periodic check finds in the catalog becomes a lasting finding with its file. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { createFileFindings } from '../../../../src/agent/file-findings.ts';
 import { AgentError } from '../../../../src/base/error.ts';
 import { startCatalogChecks } from '../../../../src/node/replica/catalog-check.ts';
+import { createFileFindings } from '../../../../src/status/file-findings.ts';
 
 afterEach(() => vi.useRealTimers());
 

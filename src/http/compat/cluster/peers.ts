@@ -1,0 +1,120 @@
+/** The routes of ipfs-cluster's REST API about peers. Our masters and workers are its peers. */
+
+import { AgentError } from '../../../base/error.ts';
+import type { MemberRow } from '../../../status/status-document.ts';
+import type { Agent } from '../../agent.ts';
+import type { Route } from '../../server/route.ts';
+import { command, versionsOf } from '../command.ts';
+import { sendLines } from '../streams.ts';
+
+/** How long a client may rely on a metric. */
+const metricMs = 30_000;
+const metricNames = ['freespace', 'ping'];
+
+export async function peersOf(agent: Agent): Promise<{ self: MemberRow; peers: MemberRow[] }> {
+  const { members, node } = await agent.status();
+  const self = members.find(({ peerId }) => peerId === node.peerId);
+  if (self === undefined) throw new AgentError('unavailable', 'this node has not joined yet');
+  return { self, peers: members.filter(({ role }) => role === 'master' || role === 'worker') };
+}
+
+const isUp = ({ state }: MemberRow): boolean => state === 'alive' || state === 'suspect';
+
+const addressesOf = ({ addresses, peerId }: MemberRow): string[] =>
+  addresses.map((address) => (address.includes('/p2p/') ? address : `${address}/p2p/${peerId}`));
+
+function idJson(peer: MemberRow, peers: readonly MemberRow[], version: string) {
+  return {
+    id: peer.peerId,
+    addresses: addressesOf(peer),
+    cluster_peers: peers.filter(isUp).map(({ peerId }) => peerId),
+    cluster_peers_addresses: null,
+    version: versionsOf(peer.version ?? version).cluster,
+    commit: '',
+    rpc_protocol_version: '',
+    error: isUp(peer) ? '' : `${peer.name} is down`,
+    ipfs: { id: peer.peerId, addresses: [], error: '' },
+    peername: peer.name,
+  };
+}
+
+function metricJson(name: string, { peerId, lastSeenMs }: MemberRow, value: string) {
+  const nanoseconds = (ms: number): number => Math.round(ms) * 1e6;
+  return {
+    name,
+    peer: peerId,
+    value,
+    expire: nanoseconds(Date.now() + metricMs),
+    valid: true,
+    weight: 0,
+    partitionable: false,
+    received_at: nanoseconds(Date.now() - (lastSeenMs ?? 0)),
+  };
+}
+
+async function metricsOf(agent: Agent, name: string) {
+  if (!metricNames.includes(name)) return [];
+  const metrics = [];
+  for (const peer of (await peersOf(agent)).peers.filter(isUp)) {
+    const free = (await agent.member(peer.name))?.resources?.diskFreeBytes ?? null;
+    if (name === 'ping') metrics.push(metricJson(name, peer, `{"peername":"${peer.name}"}`));
+    else if (free !== null) metrics.push(metricJson(name, peer, String(free)));
+  }
+  return metrics;
+}
+
+async function graphOf(agent: Agent) {
+  const { self, peers } = await peersOf(agent);
+  const byPeer = <T>(value: (peer: MemberRow) => T): Record<string, T> =>
+    Object.fromEntries(peers.map((peer) => [peer.peerId, value(peer)]));
+  const details = await Promise.all(peers.map(({ name }) => agent.member(name)));
+  const linksOf = (peer: MemberRow): string[] => {
+    const cut = details[peers.indexOf(peer)]?.unreachable ?? [];
+    return peers
+      .filter((other) => other !== peer && isUp(other) && isUp(peer))
+      .filter((other) => !cut.includes(other.name) && !cut.includes(other.peerId))
+      .map(({ peerId }) => peerId);
+  };
+  return {
+    cluster_id: self.peerId,
+    id_to_peername: byPeer(({ name }) => name),
+    ipfs_links: {},
+    cluster_links: byPeer(linksOf),
+    cluster_trust_links: byPeer(() => true),
+    cluster_to_ipfs: {},
+  };
+}
+
+async function alertsOf(agent: Agent) {
+  const down = (await peersOf(agent)).peers.filter((peer) => !isUp(peer));
+  return down.map((peer) => {
+    const metric = metricJson('ping', peer, '');
+    const at = new Date(metric.received_at / 1e6).toISOString();
+    return { ...metric, expire: metric.received_at, triggered_at: at };
+  });
+}
+
+export const createPeerRoutes = (agent: Agent, version: string): Route[] => [
+  {
+    ...command('GET', '/health', 'read', [], (_, { reply }) => reply.code(204).send()),
+    open: true,
+  },
+  command('GET', '/version', 'read', [], () => ({ version: versionsOf(version).cluster })),
+  command('GET', '/id', 'read', [], async () => {
+    const { self, peers } = await peersOf(agent);
+    return idJson(self, peers, version);
+  }),
+  command('GET', '/peers', 'read', [], async (_, { reply }) => {
+    const { peers } = await peersOf(agent);
+    return sendLines(
+      reply,
+      peers.map((peer) => idJson(peer, peers, version)),
+    );
+  }),
+  command('GET', '/health/graph', 'read', [], () => graphOf(agent)),
+  command('GET', '/health/alerts', 'read', [], () => alertsOf(agent)),
+  command('GET', '/monitor/metrics', 'read', [], () => metricNames),
+  command('GET', '/monitor/metrics/{name}', 'read', [], (_, { request }) =>
+    metricsOf(agent, (request.params as { name: string }).name),
+  ),
+];

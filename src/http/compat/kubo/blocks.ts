@@ -1,0 +1,147 @@
+/** The commands of kubo's RPC that put and get single blocks and IPLD nodes. */
+import { Readable } from 'node:stream';
+import { CID } from 'multiformats/cid';
+import { sha256 } from 'multiformats/hashes/sha2';
+import { AgentError } from '../../../base/error.ts';
+import { carHeader, sectionHead } from '../../../content/formats/car-file.ts';
+import { dagPbCode, rawCode } from '../../../content/formats/cid-text.ts';
+import { linksOf } from '../../../content/formats/dag.ts';
+import {
+  type Codec,
+  codecOf,
+  decodeNode,
+  encodeNode,
+  transcode,
+} from '../../../content/formats/ipld-codecs.ts';
+import { resolvePath } from '../../../content/formats/resolve-path.ts';
+import type { Agent } from '../../agent.ts';
+import { noteSubjects } from '../../server/audit-trail.ts';
+import { appliedOf } from '../../server/fields.ts';
+import { readersOf } from '../../server/readers.ts';
+import type { Exchange, Route } from '../../server/route.ts';
+import { bytesOf } from '../multipart.ts';
+import type { OptionRules, Options } from '../options.ts';
+import * as pinset from '../pinset.ts';
+import { sendLines } from '../streams.ts';
+import { addOptionsOf, withFiles } from '../uploads.ts';
+import { argumentsOf, rpc } from './command.ts';
+import { uploadPolicyOf } from './pins.ts';
+import { byteHeaders, startOf, targetOf } from './reads.ts';
+
+const blockBytesMax = 2 * 1024 * 1024;
+const blocksMax = 10_000;
+
+/** The names of codecs in the old option `format`. */
+const formats: Readonly<Record<string, string>> = {
+  v0: 'dag-pb',
+  protobuf: 'dag-pb',
+  cbor: 'dag-cbor',
+};
+
+/**
+ * A block with links is stored under its raw CID, since a pin of its own CID needs the whole DAG.
+ * Such a pin then finds the block by its multihash.
+ */
+async function store(agent: Agent, cid: CID, bytes: Uint8Array, pins: boolean, at: Exchange) {
+  const isWhole = linksOf(cid, bytes).length === 0;
+  const root = isWhole ? cid : CID.createV1(rawCode, cid.multihash);
+  const car = Readable.from([carHeader([root]), sectionHead(root.bytes, bytes.length), bytes]);
+  const policy = pins && isWhole ? uploadPolicyOf(undefined) : null;
+  appliedOf((await agent.addCar(car, addOptionsOf(agent, policy))).result);
+  if (pins && !isWhole) await pinset.pin(agent, `${cid}`, {}, at);
+  noteSubjects(at.request, [`${cid}`]);
+}
+
+interface Put {
+  readonly codec: Codec;
+  readonly version: 0 | 1;
+  readonly convert: (bytes: Uint8Array) => Uint8Array;
+  readonly answer: (cid: CID, bytes: Uint8Array) => object;
+}
+
+async function put(agent: Agent, options: Options, exchange: Exchange, how: Put) {
+  const pins = options.flag('pin');
+  const answers: object[] = [];
+  await withFiles(exchange, async (files) => {
+    for await (const { content } of files) {
+      if (answers.length === blocksMax)
+        throw new AgentError('too-large', `the request has over ${blocksMax} blocks`);
+      const bytes = how.convert(await bytesOf(content, blockBytesMax, 'a block'));
+      const cid = CID.create(how.version, how.codec.code, await sha256.digest(bytes));
+      await store(agent, cid, bytes, pins, exchange);
+      answers.push(how.answer(cid, bytes));
+    }
+  });
+  return sendLines(exchange.reply, answers);
+}
+
+function putBlock(agent: Agent, options: Options, exchange: Exchange) {
+  const format = options.text('format');
+  const name = format === undefined ? options.text('cid-codec') : (formats[format] ?? format);
+  return put(agent, options, exchange, {
+    codec: codecOf(name ?? 'raw'),
+    version: format === 'v0' ? 0 : 1,
+    convert: (bytes) => bytes,
+    answer: (cid, { length }) => ({ Key: `${cid}`, Size: length }),
+  });
+}
+
+function putNode(agent: Agent, options: Options, exchange: Exchange) {
+  const input = codecOf(options.text('input-codec') ?? 'dag-json');
+  const codec = codecOf(options.text('store-codec') ?? 'dag-cbor');
+  const convert = (bytes: Uint8Array): Uint8Array => transcode(bytes, input, codec);
+  const answer = (cid: CID): object => ({ Cid: { '/': `${cid}` } });
+  return put(agent, options, exchange, { codec, version: 1, convert, answer });
+}
+
+/** A path follows names in UnixFS folders, and fields in other nodes. */
+async function nodeAt(agent: Agent, path: string): Promise<unknown> {
+  const { root, names, load } = startOf(agent, path);
+  const open = async (value: unknown): Promise<unknown> => {
+    const cid = CID.asCID(value);
+    return cid === null ? value : decodeNode(codecOf(cid.code), await load(cid));
+  };
+  let at: unknown = root;
+  for (const name of names) {
+    const cid = CID.asCID(at);
+    if (cid?.code === dagPbCode) {
+      at = await resolvePath(cid, [name], load);
+      continue;
+    }
+    const node = await open(at);
+    if (typeof node !== 'object' || node === null || !Object.hasOwn(node, name))
+      throw new AgentError('not-found', `${path} does not exist`);
+    at = Reflect.get(node, name);
+  }
+  return open(at);
+}
+
+function sendBlock({ reply }: Exchange, bytes: Uint8Array) {
+  return reply.headers(byteHeaders).send(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+}
+
+const sha2 = ['sha2-256'];
+const blockRules: OptionRules = {
+  known: ['cid-codec', 'format', 'pin', 'allow-big-block'],
+  fixed: { mhtype: sha2, mhlen: ['-1', '32'] },
+};
+const nodeRules: OptionRules = {
+  known: ['store-codec', 'input-codec', 'pin', 'allow-big-block'],
+  fixed: { hash: sha2, version: ['1'] },
+};
+
+export const createRpcBlockRoutes = (agent: Agent): Route[] => [
+  rpc('block/put', 'upload', [blockRules], (...how) => putBlock(agent, ...how)),
+  rpc('dag/put', 'upload', [nodeRules], (...how) => putNode(agent, ...how)),
+  // kubo-rpc-client follows the path of a `dag.get` itself, and sends it along.
+  rpc('block/get', 'read', [{ known: ['path', 'local-resolve'] }], async (options, exchange) => {
+    readersOf(agent)(exchange).reserve(blockBytesMax / 2);
+    const { cid, load } = await targetOf(agent, argumentsOf(options).join());
+    return sendBlock(exchange, await load(cid));
+  }),
+  rpc('dag/get', 'read', [{ known: ['output-codec'] }], async (options, exchange) => {
+    readersOf(agent)(exchange).reserve(blockBytesMax / 2);
+    const codec = codecOf(options.text('output-codec') ?? 'dag-json');
+    return sendBlock(exchange, encodeNode(codec, await nodeAt(agent, argumentsOf(options).join())));
+  }),
+];

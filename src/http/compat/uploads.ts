@@ -1,0 +1,196 @@
+/** Stores the uploads of both compatible ports with our own add, and lists what they made. */
+import { Readable } from 'node:stream';
+import type { CID } from 'multiformats/cid';
+import { present } from '../../base/assert.ts';
+import { AgentError } from '../../base/error.ts';
+import type { AddEntry } from '../../content/api.ts';
+import { parseCid } from '../../content/formats/cid-text.ts';
+import { writtenLinksOf } from '../../content/formats/dag.ts';
+import { childrenOf, sourceOf } from '../../content/formats/folder-entries.ts';
+import type { ImportProfile } from '../../content/formats/import-profile.ts';
+import { loadEntry } from '../../content/formats/resolve-path.ts';
+import { commitSparingNames } from '../../pinset/pins/held-pins.ts';
+import { blockLoader } from '../../pinset/pins/path.ts';
+import type { AddOptions } from '../../replication/add.ts';
+import { requestIndexing } from '../../search/plan/rows.ts';
+import type { Agent } from '../agent.ts';
+import { noteSubjects } from '../server/audit-trail.ts';
+import { appliedOf } from '../server/fields.ts';
+import { reading } from '../server/request-body.ts';
+import type { Exchange } from '../server/route.ts';
+import { filesOf, multipartType } from './multipart.ts';
+import { type OptionRules, type Options, off, unsupported } from './options.ts';
+import { temporaryPin } from './pinset.ts';
+
+/** The fields of the pins that an upload makes. */
+export type UploadPolicy = Pick<
+  AddOptions,
+  'name' | 'min' | 'max' | 'on' | 'labels' | 'expiresAtMs' | 'keepsExisting'
+>;
+
+/** The options of `add` that kubo and ipfs-cluster share. */
+export const addRules: OptionRules = {
+  known: ['cid-version', 'raw-leaves', 'wrap-with-directory', 'recursive', 'hidden', 'progress'],
+  fixed: { chunker: ['size-262144'], hash: ['sha2-256'], nocopy: off },
+};
+
+const rootsMax = 10_000;
+
+function profileOf(options: Options): ImportProfile {
+  const version = options.integer('cid-version') ?? 0;
+  const hasRawLeaves = options.flag('raw-leaves', version === 1);
+  if (version === 0) return hasRawLeaves ? 'kubo-raw-leaves' : 'unixfs-v0-2015';
+  if (version === 1 && hasRawLeaves) return 'kubo-cidv1';
+  const instead = 'it takes version 0, or version 1 with raw leaves';
+  throw unsupported(`cid-version=${version} with raw-leaves=${hasRawLeaves}`, instead);
+}
+
+export function withFiles<T>(
+  { request }: Exchange,
+  use: (files: AsyncGenerator<AddEntry>) => Promise<T>,
+): Promise<T> {
+  const { body, headers } = request;
+  if (!(body instanceof Readable))
+    throw new AgentError('bad-request', `the request has no file: send ${multipartType}`);
+  return reading(body, async (own) => {
+    const files = filesOf(own, headers['content-type'] ?? '');
+    return use(files).finally(() => void files.return(null).catch(() => undefined));
+  });
+}
+
+/** Without a policy the content is not to be pinned, and gets a temporary pin. */
+export function addOptionsOf(agent: Agent, policy: UploadPolicy | null): AddOptions {
+  const isIndexed = policy !== null && agent.search().isEnabled;
+  return {
+    ...(policy ?? temporaryPin(agent)),
+    ...(policy?.expiresAtMs != null && { commit: commitSparingNames(agent) }),
+    bytesTotal: null,
+    idempotencyKey: null,
+    alongside: isIndexed ? requestIndexing : undefined,
+  };
+}
+
+export interface Added {
+  readonly name: string;
+  readonly cid: CID;
+  /** The bytes of its blocks, counted as a link counts them. */
+  readonly size: number;
+}
+
+/** One top-level entry of an upload. */
+export interface AddedRoot {
+  readonly name: string;
+  readonly cid: CID;
+  /** The paths of its folders as the client named them, its own included. */
+  readonly folders: ReadonlySet<string>;
+  /** The position of each path below it in the upload. */
+  readonly positions: ReadonlyMap<string, number>;
+}
+
+const topOf = (path: string): string => path.split('/', 1).join();
+
+/** Each top-level entry becomes a pin, unless the options wrap them in one folder. */
+export function addFiles(
+  agent: Agent,
+  exchange: Exchange,
+  options: Options,
+  policy: UploadPolicy | null,
+): Promise<AddedRoot[]> {
+  const how = { ...addOptionsOf(agent, policy), profile: profileOf(options) };
+  const wraps = options.flag('wrap-with-directory');
+  return withFiles(exchange, async (files) => {
+    const roots: AddedRoot[] = [];
+    let next = await files.next();
+
+    async function* entriesOf(
+      top: string,
+      folders: Set<string>,
+      positions: Map<string, number>,
+    ): AsyncGenerator<AddEntry> {
+      let isFirst = true;
+      for (; next.done !== true; next = await files.next()) {
+        const entry = next.value;
+        const { path } = entry;
+        if (!isFirst && !wraps && !(top !== '' && path.startsWith(`${top}/`))) return;
+        isFirst = false;
+        const isFolder = entry.content === null && entry.link === undefined;
+        if (wraps && path === '') throw unsupported('wrapping an entry that has no name');
+        if (isFolder) folders.add(path);
+        const parents = [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index));
+        for (const parent of parents) folders.add(parent);
+        for (const each of [...parents, path])
+          if (!positions.has(each)) positions.set(each, positions.size);
+        yield { ...entry, path: wraps ? `root/${path}` : `root${path.slice(top.length)}` };
+      }
+    }
+
+    while (next.done !== true) {
+      const name = wraps ? '' : topOf(next.value.path);
+      if (name !== '' && roots.some((root) => root.name === name && root.folders.size > 0))
+        throw new AgentError('bad-request', `the files of ${name} must follow each other`);
+      if (roots.length === rootsMax)
+        throw new AgentError('too-large', `over ${rootsMax} top-level entries; wrap them`);
+      const folders = new Set(wraps ? [''] : []);
+      const positions = new Map<string, number>();
+      const { item, result } = await agent.add(entriesOf(name, folders, positions), how);
+      appliedOf(result);
+      const cid = parseCid(item.cid, 'cid');
+      roots.push({ name, cid: item.given === undefined ? cid : cid.toV0(), folders, positions });
+      noteSubjects(exchange.request, [item.cid]);
+    }
+    return roots;
+  });
+}
+
+/** Lists an upload as kubo does: the files as they came, then the folders by name, inner first. */
+export async function* addedIn(agent: Agent, root: AddedRoot): AsyncGenerator<Added> {
+  const load = blockLoader(agent, root.cid);
+  const positionOf = ({ name }: Added): number => root.positions.get(name) ?? 0;
+
+  async function* below(at: Added, wantsFolders: boolean): AsyncGenerator<Added> {
+    const isFolder = root.folders.has(at.name);
+    const entry = isFolder ? await loadEntry(at.cid, load) : null;
+    if (entry?.type === 'directory') {
+      const children: Added[] = [];
+      for await (const { name, cid, bytes } of childrenOf(entry, sourceOf(load))) {
+        const path = at.name === '' ? name : `${at.name}/${name}`;
+        if (!wantsFolders || root.folders.has(path))
+          children.push({ name: path, cid, size: present(bytes, 'the size in a new link') });
+      }
+      if (wantsFolders) children.sort((a, b) => (a.name < b.name ? -1 : 1));
+      else children.sort((a, b) => positionOf(a) - positionOf(b));
+      for (const child of children) yield* below(child, wantsFolders);
+    }
+    if (isFolder === wantsFolders) yield at;
+  }
+
+  const block = await load(root.cid);
+  const size = writtenLinksOf(root.cid, block).reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
+  const top = { name: root.name, cid: root.cid, size: size + block.length };
+  // A file without a name is called by its CID.
+  if (root.name === '' && root.folders.size === 0) return yield { ...top, name: `${root.cid}` };
+  yield* below(top, false);
+  yield* below(top, true);
+}
+
+/** Imports the CARs of an upload as one, and returns the CIDs of the roots. */
+export async function addCars(
+  agent: Agent,
+  exchange: Exchange,
+  policy: UploadPolicy | null,
+): Promise<{ name: string; roots: readonly string[] }> {
+  let name: string | undefined;
+  async function* named(files: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
+    for await (const file of files) {
+      name ??= file.path;
+      yield file;
+    }
+  }
+  const how = addOptionsOf(agent, policy);
+  const { roots, result } = await withFiles(exchange, (files) =>
+    agent.addCar({ files: named(files) }, how),
+  );
+  appliedOf(result);
+  noteSubjects(exchange.request, roots);
+  return { name: name ?? '', roots };
+}

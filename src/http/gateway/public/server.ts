@@ -1,0 +1,155 @@
+/**
+ * The public gateway's server. It has no token and no route to the API, and gets only the part of
+ * the agent that reads. Its downloads have a budget of their own, so visitors cannot use up that of
+ * the HTTP port, and few requests start in each turn of the loop that carries the heartbeats.
+ */
+import type { AddressInfo, Socket } from 'node:net';
+import Fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
+import type { Ms } from '../../../base/brand.ts';
+import { AgentError, systemCode } from '../../../base/error.ts';
+import type { ServedCertificate } from '../../../node/access/api.ts';
+import { bareHost } from '../../../node/config/addresses.ts';
+import type { GatewayConfig } from '../../../node/config/gateway-schema.ts';
+import type { Agent } from '../../agent.ts';
+import { ProblemError, problemAnswer, problemOf } from '../../server/problem.ts';
+import { createReadGate } from '../../server/read-gate.ts';
+import { createReaders, type ReadBudget } from '../../server/readers.ts';
+import type { Exchange } from '../../server/route.ts';
+import { followCertificate, listenHostOf, tlsOptions } from '../../server/tls.ts';
+import { createGateway } from '../gateway.ts';
+import { createPublicBlocks } from './public-blocks.ts';
+import { createRouting } from './routing.ts';
+import { createSites } from './sites.ts';
+import { createTurns, limitConnections, visitorOf } from './visitors.ts';
+
+const connectionsMax = 2048;
+const streamsPerConnectionMax = 128;
+const requestMsMax: Ms = 20_000;
+const idleMsMax: Ms = 75_000;
+const budget: ReadBudget = {
+  readersMax: 1024,
+  bytesMax: 320 * 1024 * 1024,
+  largeBytesMax: 256 * 1024 * 1024,
+  clientOf: ({ request }) => visitorOf(request.ip ?? ''),
+};
+
+const methods = 'GET, HEAD, OPTIONS';
+const cors = {
+  'access-control-allow-origin': '*',
+  'access-control-allow-methods': methods,
+  'access-control-allow-headers': 'Content-Type, Range, User-Agent, X-Requested-With',
+  'access-control-expose-headers': 'Content-Length, Content-Range, X-Ipfs-Path, X-Ipfs-Roots',
+};
+
+export interface PublicServerOptions extends Omit<GatewayConfig, 'tls' | 'port'> {
+  readonly port: number;
+  readonly certificate: ServedCertificate | null;
+  readonly onBug: (error: unknown, request: string) => void;
+}
+
+export interface PublicServer {
+  /** Resolves with the port. Throws `port-in-use`. */
+  listen(): Promise<number>;
+  close(): Promise<void>;
+  /** For tests without a socket. */
+  readonly server: FastifyInstance;
+}
+
+export type PublicAgent = Pick<Agent, 'query' | 'block' | 'freshness'>;
+
+export function createPublicServer(agent: PublicAgent, options: PublicServerOptions): PublicServer {
+  const { certificate, proxies, onBug } = options;
+  const blocks = createPublicBlocks(agent);
+  const gateway = createGateway(blocks.open, createReaders(undefined, budget));
+  const sites = createSites(agent, gateway, options.domain);
+  const routing = createRouting(blocks, sites.sendRecord);
+  const takeTurn = createTurns(options.requestsPerVisitor);
+  const gate = createReadGate();
+
+  /** The causes of this node's own failures may name members, and are not shown. */
+  function refuse(thrown: unknown, reply: FastifyReply): FastifyReply {
+    const problem = problemOf(thrown);
+    if (problem.code === 'internal') onBug(thrown, `gateway ${reply.request.method}`);
+    const isVisitors = problem.status < 500 || problem.code === 'bad-request';
+    return reply
+      .code(problem.status)
+      .headers({ ...problemAnswer(problem).headers, ...cors, 'cache-control': 'no-store' })
+      .header('x-content-type-options', 'nosniff')
+      .type('text/plain; charset=utf-8')
+      .send(`${isVisitors ? problem.detail : problem.title}\n`);
+  }
+
+  const settings = { maxConcurrentStreams: streamsPerConnectionMax };
+  // Fastify's types tell HTTP/2 from HTTP/1, but the handlers use only what both have.
+  const transport: object = certificate
+    ? { http2: true, ...tlsOptions(certificate, { allowHTTP1: true, settings }) }
+    : {};
+  const app = Fastify({
+    ...transport,
+    trustProxy: proxies.length > 0 && [...proxies],
+    requestTimeout: requestMsMax,
+    connectionTimeout: idleMsMax,
+    exposeHeadRoutes: false,
+    forceCloseConnections: true,
+    frameworkErrors: (thrown, _request, reply) => void refuse(thrown, reply),
+  });
+  app.server.maxConnections = connectionsMax;
+  app.server.on('connection', limitConnections(proxies));
+  // Fastify limits only the sessions of an HTTP/2 server, and not its HTTP/1 connections.
+  app.server.on('secureConnection', (socket: Socket & { alpnProtocol: unknown }) => {
+    if (socket.alpnProtocol !== 'h2') socket.setTimeout(idleMsMax, () => socket.destroy());
+  });
+  followCertificate(app, certificate);
+  app.setErrorHandler((thrown, _request, reply) => refuse(thrown, reply));
+  app.addHook('onRequest', (request, reply, done) => {
+    reply.headers(cors);
+    if (request.method === 'OPTIONS') return void reply.header('allow', methods).send();
+    if (request.method !== 'GET' && request.method !== 'HEAD') {
+      reply.header('allow', methods);
+      throw new ProblemError('bad-request', 'this gateway is read-only', { status: 405 });
+    }
+    const ended = new AbortController();
+    const { socket } = request.raw;
+    const end = (): void => {
+      socket.off('close', end);
+      ended.abort(null);
+    };
+    // A pipelined response that waits for its turn is not told when the connection closes.
+    if (request.raw.httpVersionMajor === 1) socket.setMaxListeners(0).once('close', end);
+    reply.raw.once('close', end);
+    takeTurn(request.ip ?? '', ended.signal, () => gate(done));
+  });
+
+  async function handle(exchange: Exchange): Promise<unknown> {
+    const { request, reply } = exchange;
+    const place = await sites.placeOf(exchange);
+    if (place !== null) return sites.send(exchange, place);
+    if (request.url.startsWith('/routing/v1/')) return routing(exchange);
+    if (request.url === '/livez') return reply.header('cache-control', 'no-store').send('ok\n');
+    throw new AgentError('not-found', 'this gateway serves /ipfs/CID and /ipns/NAME');
+  }
+  app.route({
+    method: ['GET', 'HEAD'],
+    url: '*',
+    handler: (request, reply) => handle({ request, reply }),
+  });
+
+  return {
+    server: app,
+    listen: async () => {
+      const { host, port } = options;
+      try {
+        await app.listen({ host: listenHostOf(bareHost(host), certificate), port });
+      } catch (cause) {
+        const code = systemCode(cause);
+        const why = code === 'EADDRINUSE' ? 'is in use' : `cannot be opened (${code})`;
+        throw new AgentError('port-in-use', `gateway.port ${port} of ${host} ${why}`, { cause });
+      }
+      return (app.server.address() as AddressInfo).port;
+    },
+    close: async () => {
+      await app.close();
+      blocks.close();
+    },
+  };
+}

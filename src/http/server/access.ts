@@ -1,0 +1,188 @@
+/**
+ * Access control, checked before a body is read. `Host` must be one of this node's names, which
+ * defeats DNS rebinding. Cross-site browser requests cannot write. The token is required for
+ * writes, and for everything when the server listens beyond loopback. It is the node's own token,
+ * or an API token whose scope covers the route. An API token is checked again, against the leader,
+ * before a change begins and each time it is proposed.
+ */
+import { timingSafeEqual } from 'node:crypto';
+import { isIP } from 'node:net';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { assert } from '../../base/assert.ts';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { AccessServices, Caller } from '../../node/access/api.ts';
+import { withCallerCheck } from '../../node/access/caller-check.ts';
+import { isLoopback } from '../../system/loopback.ts';
+import { apiTokenPrefix, covers, type Scope } from '../../wire/api-token.ts';
+import { ProblemError } from './problem.ts';
+
+/** The name in a Host header: lower case, without port and brackets; null if it is malformed. */
+export function hostNameOf(header: string | undefined): string | null {
+  if (header === undefined) return null;
+  const match = /^(?:\[([0-9a-f:.]+)\]|([a-z0-9._-]+))(?::\d{1,5})?$/i.exec(header);
+  const name = match?.[1] ?? match?.[2];
+  return name === undefined ? null : name.toLowerCase().replace(/\.$/, '');
+}
+
+export interface AccessRules {
+  /** Address the port listens on. */
+  readonly host: string;
+  /** More names under which it may be called. */
+  readonly names: readonly string[];
+  /** The node's own token. */
+  readonly token: string;
+  readonly access: Omit<AccessServices, 'audit'>;
+  /** Serve probes and metrics without a token, under any host name. */
+  readonly openProbes: boolean;
+}
+
+export interface Access {
+  /**
+   * Rejects with `forbidden` or `unauthorized`. `write`: the token is needed on loopback too.
+   * Resolves with null if no token was needed and none was recognised.
+   */
+  check(request: FastifyRequest, write: boolean, scope?: Scope): Promise<Caller | null>;
+  /** Runs the handler of a request that needs the token, unless that has ended since `check`. */
+  whileValid<T>(request: FastifyRequest, handle: () => T): T | Promise<T>;
+  /** Ends a response that still runs when its API token expires or is revoked. */
+  endWithToken(request: FastifyRequest, reply: FastifyReply): void;
+  /** The only check for a route that is `open`. */
+  checkHost(request: FastifyRequest): void;
+}
+
+const recheckMs = 2000;
+
+const callers = new WeakMap<FastifyRequest, Caller>();
+
+/** For the handler of a route that needs the token. */
+export function callerOf(request: FastifyRequest): Caller {
+  const caller = callers.get(request);
+  assert(caller !== undefined, 'a route that needs the token has a caller');
+  return caller;
+}
+
+/** For the handler of a read route, which may have no caller. */
+export const hasScope = (request: FastifyRequest, scope: Scope): boolean =>
+  covers(callers.get(request)?.scope ?? 'read', scope);
+
+const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
+
+/** The paths that `openProbes` opens. */
+const probe = /^\/(livez|readyz|leader|metrics)\/?(\?|$)/;
+
+function refuseCrossSite(request: FastifyRequest): void {
+  const { origin, host } = request.headers;
+  const site = request.headers['sec-fetch-site'];
+  const crossing = site === 'cross-site' || site === 'same-site';
+  // The origin is https behind a TLS proxy. `host` has already been checked.
+  const strange = origin !== undefined && origin.replace(/^https:/, 'http:') !== `http://${host}`;
+  if (crossing || strange)
+    throw new AgentError(
+      'forbidden',
+      `a request from another site (Origin ${origin ?? 'not given'}) is refused; ` +
+        'call this port from a page of its own or from a program',
+    );
+}
+
+const bearerOf = (header: string | undefined): string | undefined =>
+  /^Bearer +(\S+)$/i.exec(header ?? '')?.[1];
+
+/** Programs that only take a URL send the token as the password; the user name is ignored. */
+function passwordOf(header: string | undefined): string | undefined {
+  const encoded = /^Basic +([A-Za-z0-9+/=]+)$/i.exec(header ?? '')?.[1];
+  const text = encoded === undefined ? '' : Buffer.from(encoded, 'base64').toString('utf8');
+  return text.includes(':') ? text.slice(text.indexOf(':') + 1) : undefined;
+}
+
+export const tokenOf = ({ headers: { authorization } }: FastifyRequest): string | undefined =>
+  bearerOf(authorization) ?? passwordOf(authorization);
+
+export function createAccess(rules: AccessRules): Access {
+  // The listen name is part of the URL that this agent advertises.
+  const own = isIP(rules.host) === 0 ? [rules.host] : [];
+  const names = new Set([...own, ...rules.names].map((name) => name.toLowerCase()));
+  const beyondLoopback = !isLoopback(rules.host);
+  const { owner, tokens, certificate } = rules.access;
+  const wanted = Buffer.from(rules.token);
+
+  /** It compares as many bytes for a token of any length. */
+  function isOwnToken(text: string): boolean {
+    const given = Buffer.from(text);
+    const hasLength = given.length === wanted.length;
+    return timingSafeEqual(hasLength ? given : wanted, wanted) && hasLength;
+  }
+
+  function isOurs(host: string | undefined, localAddress: string | undefined): boolean {
+    const name = hostNameOf(host);
+    if (name === null) return false;
+    if (name === 'localhost' || names.has(name) || isLoopback(name)) return true;
+    const leaf = certificate?.current().leaf;
+    if (isIP(name) === 0 ? leaf?.checkHost(name) : leaf?.checkIP(name)) return true;
+    // An address cannot be rebound, so the connection's local address is accepted too. A server on
+    // `::` sees IPv4 addresses in their IPv6 form.
+    return beyondLoopback && name === localAddress?.replace(/^::ffff:/, '');
+  }
+
+  function checkHost(request: FastifyRequest): void {
+    const { host } = request.headers;
+    // HTTP/1.0 needs none: load balancers probe like that, and no browser does.
+    if (host === undefined && request.raw.httpVersion === '1.0') return;
+    if (isOurs(host, request.socket.localAddress)) return;
+    throw new AgentError(
+      'forbidden',
+      `Host '${host ?? ''}' is none of this node's names; use ` +
+        (beyondLoopback ? "this machine's address" : '127.0.0.1, localhost') +
+        " or a name from 'httpHosts' in its config (BELLWETHER_HTTP_HOSTS)",
+    );
+  }
+
+  async function identify(request: FastifyRequest, write: boolean): Promise<Caller | null> {
+    const given = tokenOf(request);
+    if (given !== undefined && isOwnToken(given)) return owner;
+    // An API token is checked even where none is needed, so that its holder learns of its end.
+    if (given?.startsWith(apiTokenPrefix)) return tokens.verify(given, false);
+    if (!write && !beyondLoopback) return null;
+    throw new AgentError(
+      'unauthorized',
+      `${given === undefined ? 'no token was sent' : 'the token is wrong'}: send ` +
+        "'Authorization: Bearer TOKEN'; it is in the file http.token of the node's data folder, " +
+        "or comes from 'bellwether api-token create'",
+    );
+  }
+
+  return {
+    checkHost,
+    async check(request, write, scope = 'read') {
+      const isSafe = safeVerbs.has(request.method);
+      if (rules.openProbes && isSafe && probe.test(request.url)) return null;
+      checkHost(request);
+      if (!isSafe) refuseCrossSite(request);
+      const caller = await identify(request, write);
+      if (caller === null) return null;
+      if (!covers(caller.scope, scope))
+        throw new ProblemError(
+          'forbidden',
+          `the API token ${caller.id} has the scope ${caller.scope}, and this needs ${scope}`,
+          { requiredScope: scope },
+        );
+      callers.set(request, caller);
+      return caller;
+    },
+    whileValid(request, handle) {
+      if (callerOf(request) === owner) return handle();
+      const token = tokenOf(request) ?? '';
+      const check = (timeoutMs: Ms): Promise<void> => tokens.confirm(token, timeoutMs);
+      return tokens.verify(token, true).then(() => withCallerCheck(check, handle));
+    },
+    endWithToken(request, { raw }) {
+      if ((callers.get(request) ?? owner) === owner || raw.closed) return;
+      const timer = setInterval(() => {
+        tokens.verify(tokenOf(request) ?? '', false).catch((thrown: unknown) => {
+          if (thrown instanceof AgentError && thrown.code === 'unauthorized') raw.destroy();
+        });
+      }, recheckMs).unref();
+      raw.once('close', () => clearInterval(timer));
+    },
+  };
+}

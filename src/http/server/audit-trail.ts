@@ -1,0 +1,79 @@
+/** Writes a request to the audit log once its outcome is known. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { AuditLog, Caller } from '../../node/access/api.ts';
+import type { Route } from './route.ts';
+
+const pathCharactersMax = 1024;
+const subjectsMax = 1000;
+const subjectCharactersMax = 128;
+
+/** These reads hand out the cluster's secrets. */
+const secretReads = new Set(['/v1/backup', '/v1/federation/service.json', '/v1/names/{name}/key']);
+
+/** For a route that needs the token: whether its requests are recorded. */
+export const isAudited = ({ method, url }: Route): boolean =>
+  method !== 'GET' || secretReads.has(url);
+
+const subjectFields = ['cid', 'key', 'id', 'requestid', 'node', 'to', 'daemon_name', 'action'];
+const listFields = ['operations', 'pin', 'unpin'];
+
+/** The names in a body or an answer that say what was changed. */
+function subjectsOf(value: unknown, isItem = false): string[] {
+  if (typeof value === 'string') return isItem ? [value] : [];
+  if (typeof value !== 'object' || value === null) return [];
+  const fields = value as Readonly<Record<string, unknown>>;
+  const items = isItem ? [] : listFields.map((name) => fields[name]).filter(Array.isArray);
+  return [
+    ...subjectFields.map((name) => fields[name]).filter((one) => typeof one === 'string'),
+    ...items.flat().flatMap((item) => subjectsOf(item, true)),
+  ];
+}
+
+const answers = new WeakMap<FastifyRequest, unknown>();
+
+/** A `preSerialization` hook. The CID of an upload is known only from the answer. */
+export function keepAnswer(
+  request: FastifyRequest,
+  _reply: FastifyReply,
+  payload: unknown,
+  done: (error: null, payload: unknown) => void,
+): void {
+  answers.set(request, payload);
+  done(null, payload);
+}
+
+/** Adds CIDs to the entry of a request whose answer is streamed. */
+export function noteSubjects(request: FastifyRequest, cids: readonly string[]): void {
+  const earlier = subjectsOf(answers.get(request));
+  answers.set(request, { pin: [...earlier, ...cids].slice(0, subjectsMax) });
+}
+
+export function auditRequest(
+  log: AuditLog,
+  token: Caller,
+  request: FastifyRequest,
+  { raw }: FastifyReply,
+): void {
+  const address = request.socket.remoteAddress ?? null;
+  const record = (): void => {
+    // A PUT names its subject in the path, and its body may be the user's own data.
+    const named = request.method === 'POST' ? [request.body, answers.get(request)] : [];
+    const subjects = [...new Set(named.flatMap((value) => subjectsOf(value)))];
+    log.record({
+      token,
+      method: request.method,
+      // A whole token may be sent by mistake in place of its id. `ipfs` sends --api-auth along.
+      path: request.url
+        .replace(/(?<=bwat_\w{12}_)\w+|(?<=[?&]api-auth=)[^&]+/g, '***')
+        .slice(0, pathCharactersMax),
+      // JSON escapes of control characters would exceed the size of an entry.
+      subjects: subjects
+        .slice(0, subjectsMax)
+        .map((one) => one.slice(0, subjectCharactersMax).replace(/[\p{Cc}\p{Cs}"\\]/gu, '?')),
+      status: raw.headersSent ? raw.statusCode : null,
+      address,
+    });
+  };
+  if (raw.closed) record();
+  else raw.once('close', record);
+}

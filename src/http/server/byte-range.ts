@@ -1,0 +1,128 @@
+/**
+ * Sends a file's bytes. One byte range (RFC 9110) is served as a partial response. An invalid
+ * range, several ranges or a failed `If-Range` get the whole file.
+ */
+import { once } from 'node:events';
+import type { OutgoingHttpHeaders } from 'node:http';
+import { Readable } from 'node:stream';
+import type { FastifyReply } from 'fastify';
+import type { Span } from '../../content/api.ts';
+import { swept } from '../../system/buffer-sweeper.ts';
+import { giveBack, isLent } from '../../system/lent-buffers.ts';
+import { ProblemError } from './problem.ts';
+import type { Exchange } from './route.ts';
+
+const sliceBytes = 256 * 1024;
+const oneRange = /^bytes=(?:(\d+)-(\d*)|-(\d+))$/i;
+
+/** The requested span, or undefined for the whole file. Throws 416 if it is out of range. */
+function spanOf({ request, reply }: Exchange, etag: string, size: number): Span | undefined {
+  const { method, headers } = request;
+  const range = oneRange.exec(headers.range ?? '');
+  const ifRange = headers['if-range'] ?? etag;
+  // Some clients always send a range, even for an empty file.
+  if (range === null || method !== 'GET' || ifRange !== etag || size === 0) return undefined;
+  const [, from, to, last] = range;
+  const offset = from === undefined ? Math.max(0, size - Number(last)) : Number(from);
+  const end = to ? Number(to) + 1 : size;
+  if (to && end <= offset) return undefined;
+  if (offset < size) return { offset, length: Math.min(end, size) - offset };
+  reply.header('content-range', `bytes */${size}`);
+  const text = `Range: got '${headers.range}'. It takes bytes of the file, which has ${size}`;
+  throw new ProblemError('bad-request', text, { status: 416 });
+}
+
+/** Reads one chunk ahead, so that a failure is still a proper answer and not a broken stream. */
+export async function started(source: AsyncIterable<Uint8Array>): Promise<Readable> {
+  const iterator = source[Symbol.asyncIterator]();
+  let next = await iterator.next();
+  async function* rest(): AsyncIterable<Uint8Array> {
+    try {
+      for (; next.done !== true; next = await iterator.next())
+        // In slices, the stream's buffer and the socket's share one block.
+        for (let at = 0; at < next.value.length; at += sliceBytes)
+          yield next.value.subarray(at, at + sliceBytes);
+    } finally {
+      if (next.done !== true) await iterator.return?.();
+    }
+  }
+  const bytes = Readable.from(swept(rest()), { objectMode: false });
+  // A generator that never started does not run its `finally`.
+  bytes.once('close', () => void iterator.return?.());
+  return bytes;
+}
+
+/** All bytes of a short stream. */
+export async function collected(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of source) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}
+
+type Send = (reply: FastifyReply) => unknown;
+
+/** Begins to read a long body, and returns the function that sends it. */
+export type OpenBody = (source: AsyncIterable<Uint8Array>) => Promise<Send>;
+
+const inOnePiece: OpenBody = async (source) => {
+  const bytes = await collected(source);
+  return (reply) => reply.send(bytes);
+};
+
+const piped: OpenBody = async (source) => {
+  const bytes = await started(source);
+  return (reply) => reply.send(bytes);
+};
+
+/**
+ * For a source that yields each block once. Unlike a pipe, it learns when the socket is done with a
+ * block, and gives its buffer back then. `closed` is aborted when the response closes.
+ */
+export const givingBack =
+  (closed: AbortSignal): OpenBody =>
+  async (source) => {
+    const blocks = swept(source, isLent);
+    let next = await blocks.next();
+    return async (reply) => {
+      const { raw: response } = reply.hijack();
+      try {
+        response.writeHead(reply.statusCode, reply.getHeaders() as OutgoingHttpHeaders);
+        for (; next.done !== true; next = await blocks.next()) {
+          const block = next.value;
+          const hasRoom = response.write(block, (error) => {
+            if (!error && !closed.aborted) giveBack(block);
+          });
+          if (!hasRoom) await once(response, 'drain', { signal: closed });
+        }
+        response.end();
+      } catch {
+        // The status is sent, so only a cut tells the client that the body is incomplete.
+        response.destroy();
+        await blocks.return(undefined);
+      }
+    };
+  };
+
+/** Answers with the file, or with the part of it that the request names. */
+export async function sendBytes(
+  exchange: Exchange,
+  { etag, type, size }: { readonly etag: string; readonly type: string; readonly size: number },
+  read: (span?: Span) => AsyncIterable<Uint8Array>,
+  openLong: OpenBody = piped,
+): Promise<unknown> {
+  const { request, reply } = exchange;
+  const span = spanOf(exchange, etag, size);
+  // For HEAD, do not open a stream: it would be read to its end, perhaps from other nodes.
+  const open = (span?.length ?? size) <= sliceBytes ? inOnePiece : openLong;
+  const send = request.method === 'HEAD' ? () => reply.send() : await open(read(span));
+  if (span)
+    reply
+      .code(206)
+      .header('content-range', `bytes ${span.offset}-${span.offset + span.length - 1}/${size}`);
+  reply
+    .header('etag', etag)
+    .header('accept-ranges', 'bytes')
+    .header('content-length', String(span?.length ?? size))
+    .header('content-type', type);
+  return send(reply);
+}

@@ -1,0 +1,167 @@
+/**
+ * Request fields that several routes share: CIDs, versions for compare-and-set, timeouts, cursors
+ * and freshness. An invalid value is refused with the field's name.
+ */
+
+import { hash } from 'node:crypto';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { CidText } from '../../base/brand.ts';
+import { AgentError, errorText } from '../../base/error.ts';
+import { parseDuration } from '../../base/units.ts';
+import { cidOf } from '../../content/formats/cid-reference.ts';
+import { pinnableCid } from '../../content/formats/cid-text.ts';
+import type { Command, CommandResult } from '../../wire/command.ts';
+import { isPackPin, prefixOf } from '../../wire/reserved-keys.ts';
+import type { Agent, Fresh } from '../agent.ts';
+import { ProblemError } from './problem.ts';
+import { wrongField } from './validation.ts';
+
+export const timeoutMsDefault = 10_000;
+const timeoutMsMax = 60_000;
+
+/** A CID in any form that `cidOf` takes; a gateway URL can be long. */
+export const cidField = z.string().min(1).max(2048);
+
+export const pinName = z
+  .string()
+  .max(512)
+  .refine(
+    (name) => !isPackPin({ name }),
+    `Names that begin with ${prefixOf('pack')} are reserved for the agents`,
+  );
+
+/** The CID, if the nodes can hold its content; throws `bad-request`. */
+export function contentCidOf(text: string): CidText {
+  const cid = cidOf(text);
+  try {
+    pinnableCid(cid, 'It');
+  } catch (thrown) {
+    throw wrongField('cid', text, errorText(thrown).replace(/ ".*?"/, ''));
+  }
+  return cid;
+}
+
+/** Refuses a lower bound of copies above the upper one; `where` says where both were given. */
+export function checkCopies(
+  where: 'body' | 'query',
+  { min, max }: { readonly min?: number | undefined; readonly max?: number | undefined },
+): void {
+  if (min !== undefined && max !== undefined && min > max)
+    throw wrongField(`${where}.min`, min, `It takes at most max, here ${max}`);
+}
+
+/** The text for what is no whole number at all; sizes have their own. */
+export const noNumber = ({ code }: { readonly code?: string | undefined }): string | undefined =>
+  code === 'invalid_type' ? 'It takes a whole number' : undefined;
+
+/**
+ * A whole number in a path or query: digits only. An empty value is not 0, since 0 has a meaning
+ * for `expectedVersion`.
+ */
+export const wholeNumber = (min: number, max: number = Number.MAX_SAFE_INTEGER) =>
+  z.preprocess(
+    (given) => (typeof given === 'string' && /^-?\d{1,15}$/.test(given) ? Number(given) : given),
+    z.int({ error: noNumber }).min(min).max(max),
+  );
+
+/** Lets a number of milliseconds, or of another unit, be written as a duration such as `30s`. */
+export const orDuration = <Count extends z.ZodType>(count: Count, unitMs = 1) =>
+  z.preprocess((given) => {
+    const ms = typeof given === 'string' ? parseDuration(given) : null;
+    return ms === null ? given : ms / unitMs;
+  }, count);
+
+export const timeoutMs = orDuration(wholeNumber(1, timeoutMsMax)).default(timeoutMsDefault);
+export const consistency = z.enum(['local', 'linearizable']).default('local');
+export const limit = wholeNumber(1, 1000).default(100);
+export const after = z.string().max(1024).optional();
+export const expectedVersion = wholeNumber(0).optional();
+
+function setFreshnessHeaders(reply: FastifyReply, fresh: Omit<Fresh<unknown>, 'value'>) {
+  reply.header('bellwether-applied-index', String(fresh.appliedIndex));
+  if (fresh.staleMs !== null)
+    reply.header('bellwether-stale-ms', String(Math.round(fresh.staleMs)));
+  return { appliedIndex: fresh.appliedIndex, staleMs: fresh.staleMs };
+}
+
+/** `body` with its freshness, in the JSON and in the headers. */
+export function withFreshness<T extends object>(
+  reply: FastifyReply,
+  fresh: Omit<Fresh<unknown>, 'value'>,
+  body: T,
+): T & { appliedIndex: number; staleMs: number | null } {
+  return { ...body, ...setFreshnessHeaders(reply, fresh) };
+}
+
+/** The expected version from `If-Match`, `If-None-Match: *` or the query; null: whatever it is. */
+export function expectedVersionOf(
+  request: FastifyRequest,
+  fromQuery: number | undefined,
+): number | null {
+  const match = request.headers['if-match'];
+  const noneMatch = request.headers['if-none-match'];
+  const given = [match, noneMatch, fromQuery].filter((value) => value !== undefined);
+  if (given.length === 0) return null;
+  if (given.length > 1)
+    throw new AgentError(
+      'bad-request',
+      'give one of If-Match, If-None-Match and expectedVersion, not several',
+    );
+  if (fromQuery !== undefined) return fromQuery;
+  if (noneMatch !== undefined) {
+    if (noneMatch === '*') return 0;
+    throw wrongField('If-None-Match', noneMatch, 'A write takes only * (it must not exist yet)');
+  }
+  const version = /^"(\d{1,15})"$/.exec(match ?? '')?.[1];
+  if (version === undefined)
+    throw wrongField('If-Match', match, 'It takes one version in quotes, such as "3"');
+  return Number(version);
+}
+
+/** The caller's `Idempotency-Key`, or null. */
+export function idempotencyKeyOf(request: FastifyRequest): string | null {
+  const key = request.headers['idempotency-key'];
+  if (key === undefined) return null;
+  if (typeof key !== 'string' || key.length < 1 || key.length > 255)
+    throw wrongField('Idempotency-Key', key, 'It takes 1 to 255 characters, once');
+  return key;
+}
+
+/**
+ * Proposes a command and returns the result of applying it. `asked` identifies the request for
+ * idempotency; the timeout is not part of it. The catalog also stores a refusal under the key, so
+ * each further `attempt` has a key of its own.
+ */
+export function proposeFor(
+  agent: Agent,
+  request: FastifyRequest,
+  command: Command,
+  timeout: number,
+  asked: object = command,
+  attempt = 1,
+): Promise<CommandResult> {
+  const given = idempotencyKeyOf(request);
+  const key = given === null || attempt === 1 ? given : hash('sha256', `${attempt} ${given}`);
+  const hashed = () => hash('sha256', JSON.stringify(asked), 'hex');
+  return agent.propose(command, {
+    idempotency: key === null ? null : { key, requestHash: hashed() },
+    timeoutMs: timeout,
+  });
+}
+
+/** Whether a row or pin did not have the version that the command expected. */
+export const isOutdated = (result: CommandResult): boolean =>
+  !result.ok && result.code === 'conflict' && result.version !== undefined;
+
+/** Converts the catalog's refusal to a problem. */
+export function refusalOf(result: Extract<CommandResult, { ok: false }>): ProblemError {
+  const { code, detail, version } = result;
+  return new ProblemError(code, detail, version === undefined ? {} : { currentVersion: version });
+}
+
+/** The result of a command that was applied with success; throws the refusal otherwise. */
+export function appliedOf(result: CommandResult): Extract<CommandResult, { ok: true }> {
+  if (!result.ok) throw refusalOf(result);
+  return result;
+}

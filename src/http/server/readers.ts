@@ -1,0 +1,160 @@
+/**
+ * Admits the requests that read content. They share one budget, because every download holds a few
+ * blocks in buffers for as long as its client likes. A request beyond the budget is refused at once
+ * with 503, unless a download can be ended in its place: one that has stalled, or one of a client
+ * that has more than its share.
+ */
+import type { ServerResponse } from 'node:http';
+import type { Writable } from 'node:stream';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { createReadMemory, type ReadShare } from '../../content/formats/read-memory.ts';
+import type { Agent } from '../agent.ts';
+import type { Exchange } from './route.ts';
+
+const mebibyte = 1024 * 1024;
+
+export interface ReadBudget {
+  readonly readersMax: number;
+  readonly bytesMax: number;
+  /** Responses above 1 MiB leave the rest to small ones. */
+  readonly largeBytesMax: number;
+  /** Tells clients apart, so that they get equal shares. Without it the first ones keep all. */
+  readonly clientOf?: (exchange: Exchange) => string;
+}
+
+const apiBudget: ReadBudget = {
+  readersMax: 256,
+  bytesMax: 128 * mebibyte,
+  largeBytesMax: 96 * mebibyte,
+};
+/** A stream buffers at most this much, however long it is. */
+const streamBytesMax = 4 * mebibyte;
+const listedEntryBytes = 512;
+/** So one listing of any size fits, and a second one as large does not. */
+const listingBytesMax = 64 * mebibyte;
+const stalledMs: Ms = 30_000;
+/** Every response ends with it, and a stack trace for each would be costly. */
+const gone = new AgentError('stopped', 'the client has left');
+
+export interface Reader {
+  /** Aborted when the response has ended or the client has left. */
+  readonly signal: AbortSignal;
+  readonly share: ReadShare;
+  /** Reserves the buffers for a body of this size, and for a listing. Throws `overloaded`. */
+  reserve(bodyBytes: number, listedEntries?: number): void;
+}
+
+/** Throws `overloaded`. The reader is released when its response ends. */
+export type AdmitReader = (exchange: Exchange) => Reader;
+
+interface Admitted {
+  readonly response: ServerResponse;
+  readonly client: string;
+  bytes: number;
+  movedMs: Ms;
+  release(): void;
+}
+
+/** Over HTTP/2 it is the response's stream that waits for the client. */
+const isBlocked = (response: ServerResponse & { readonly stream?: Writable }): boolean =>
+  (response.stream ?? response).writableNeedDrain;
+
+/** What a reader takes of a limit. */
+type Use = (reader: Admitted) => number;
+
+/**
+ * The reader that gives way to `client`: the least recently active one of the client that uses
+ * most. That client must be left with at least as much as this one will have, or two would take
+ * turns at ending each other's downloads.
+ */
+function overShare(readers: ReadonlySet<Admitted>, use: Use, client: string, wanted: number) {
+  const used = new Map<string, number>();
+  for (const reader of readers)
+    used.set(reader.client, (used.get(reader.client) ?? 0) + use(reader));
+  const totalOf = (reader: Admitted): number => used.get(reader.client) ?? 0;
+  const fair = (used.get(client) ?? 0) + wanted;
+  return [...readers]
+    .filter((reader) => use(reader) > 0 && totalOf(reader) - use(reader) >= fair)
+    .sort((a, b) => totalOf(b) - totalOf(a) || a.movedMs - b.movedMs)[0];
+}
+
+export function createReaders(
+  nowMs: () => Ms = () => performance.now(),
+  { readersMax, bytesMax, largeBytesMax, clientOf }: ReadBudget = apiBudget,
+): AdmitReader {
+  const memory = createReadMemory();
+  const admitted = new Set<Admitted>();
+  let usedBytes = 0;
+
+  function makeRoom(fits: () => boolean, inTheWay: () => Admitted | undefined): void {
+    for (const { response, movedMs, release } of admitted) {
+      if (fits()) return;
+      if (!isBlocked(response) || nowMs() - movedMs < stalledMs) continue;
+      response.destroy();
+      release();
+    }
+    while (!fits()) {
+      const reader = inTheWay();
+      if (!reader) throw new AgentError('overloaded', 'too many downloads are running; try later');
+      reader.response.destroy();
+      reader.release();
+    }
+  }
+
+  return (exchange) => {
+    const { request } = exchange;
+    const { socket } = request.raw;
+    const response = exchange.reply.raw;
+    if (socket.destroyed) throw gone;
+    const client = clientOf?.(exchange) ?? '';
+    makeRoom(
+      () => admitted.size < readersMax,
+      () => overShare(admitted, () => 1, client, 1),
+    );
+    const ended = new AbortController();
+    const share = memory.share();
+    const release = (): void => {
+      if (!admitted.delete(own)) return;
+      usedBytes -= own.bytes;
+      socket.off('close', release);
+      share.close();
+      ended.abort(gone);
+    };
+    const own: Admitted = { response, client, bytes: 0, movedMs: nowMs(), release };
+    admitted.add(own);
+    // A pipelined response that waits for its turn is not told when the connection closes.
+    socket.once('close', release);
+    response.once('close', release).once('finish', release);
+    response.on('drain', () => {
+      own.movedMs = nowMs();
+    });
+    return {
+      signal: ended.signal,
+      share,
+      reserve: (bodyBytes, listedEntries = 0) => {
+        ended.signal.throwIfAborted();
+        if (request.method === 'HEAD') return;
+        const bytes =
+          Math.min(bodyBytes, streamBytesMax) +
+          Math.min(listedEntries * listedEntryBytes, listingBytesMax);
+        makeRoom(
+          () => usedBytes + bytes <= (bytes > mebibyte ? largeBytesMax : bytesMax),
+          () => overShare(admitted, (reader) => reader.bytes, client, bytes),
+        );
+        usedBytes += bytes;
+        own.bytes += bytes;
+        own.movedMs = nowMs();
+      },
+    };
+  };
+}
+
+const byAgent = new WeakMap<Agent, AdmitReader>();
+
+/** The readers of all routes of this agent. */
+export function readersOf(agent: Agent): AdmitReader {
+  const readers = byAgent.get(agent) ?? createReaders();
+  byAgent.set(agent, readers);
+  return readers;
+}

@@ -1,0 +1,34 @@
+/** Reads the streamed body of an upload. */
+import { PassThrough, type Readable } from 'node:stream';
+import { AgentError } from '../../base/error.ts';
+import { swept } from '../../system/buffer-sweeper.ts';
+
+/** A truncated body is the client's error, not an internal one. */
+export async function* whole(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  try {
+    yield* swept(content);
+  } catch (cause) {
+    throw new AgentError('bad-request', 'the body broke off before its end', { cause });
+  }
+}
+
+/**
+ * Passes the body on as a separate stream, and drains the request if the reader stops early. Many
+ * clients send the whole body before they read the response, and then reuse the connection.
+ */
+export async function reading<T>(
+  request: Readable,
+  use: (body: Readable) => Promise<T>,
+): Promise<T> {
+  const body = new PassThrough();
+  request.pipe(body);
+  request.once('close', () => {
+    if (!request.readableEnded) body.destroy();
+  });
+  try {
+    return await use(body);
+  } finally {
+    request.unpipe(body);
+    request.resume();
+  }
+}

@@ -1,0 +1,373 @@
+/**
+ * The HTTP server. It checks each request for access, then role, then fields, and turns every
+ * failure into a problem document. Handlers only call the agent, and a failed request never stops
+ * the process.
+ */
+
+import { Readable } from 'node:stream';
+import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
+import Fastify from 'fastify';
+import { z } from 'zod';
+import { AgentError, systemCode } from '../../base/error.ts';
+import { createSources, type Sources } from '../../pinset/names/ipns-sources.ts';
+import { createNameUpkeep } from '../../pinset/names/upkeep.ts';
+import type { PublicAddress } from '../../pinset/public/address.ts';
+import { createReleaseLoop } from '../../pinset/release-loop.ts';
+import type { Agent } from '../agent.ts';
+import { createCompatRoutes } from '../compat/dashboard/routes.ts';
+import { createPinningRoutes } from '../compat/pinning/routes.ts';
+import { createGatewayRoutes } from '../gateway/routes.ts';
+import { createAdoptionRoutes } from '../v1/adoption.ts';
+import { createAlertRoutes } from '../v1/alert.ts';
+import { createApiTokenRoutes } from '../v1/api-token.ts';
+import { createAuthorityRoutes } from '../v1/authority.ts';
+import { createContentRoutes } from '../v1/content.ts';
+import { createDaemonRoutes } from '../v1/daemon.ts';
+import { createDashboardRoutes } from '../v1/dashboard.ts';
+import { createEventRoutes } from '../v1/event.ts';
+import { createFederationRoutes } from '../v1/federation.ts';
+import { createFileRoutes } from '../v1/file.ts';
+import { createHistoryRoutes } from '../v1/history.ts';
+import { createIdentityRoutes } from '../v1/identity.ts';
+import { createIndexingRoutes } from '../v1/indexing.ts';
+import { createIpnsRoutes } from '../v1/ipns.ts';
+import { createNameRoutes } from '../v1/name.ts';
+import { createNetworkKeyRoutes } from '../v1/network-key.ts';
+import { createOperationRoutes } from '../v1/operation.ts';
+import { createPinRoutes } from '../v1/pin.ts';
+import { createPinBatchRoutes } from '../v1/pin-batch.ts';
+import { createProbeRoutes } from '../v1/probe.ts';
+import { createPublicRoutes } from '../v1/public.ts';
+import { createRecoveryRoutes } from '../v1/recovery.ts';
+import { createSearchRoutes } from '../v1/search.ts';
+import { createSettingRoutes } from '../v1/setting.ts';
+import { createIndexRoutes } from '../v1/shared-index.ts';
+import { createSignInRoutes } from '../v1/sign-in.ts';
+import { createStatusRoutes } from '../v1/status.ts';
+import { createUpdateRoutes } from '../v1/update.ts';
+import { createUpkeepRoutes } from '../v1/upkeep.ts';
+import { createUsageRoutes } from '../v1/usage.ts';
+import { createWhatIfRoutes } from '../v1/what-if.ts';
+import { createAccess } from './access.ts';
+import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
+import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
+import { type Dialect, dialectScopeOf, sendError } from './dialect.ts';
+import { createHttpMetrics } from './http-metrics.ts';
+import { takeJson } from './json-body.ts';
+import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
+import { createReadGate } from './read-gate.ts';
+import { inRequestSpan, traceRequest } from './request-tracing.ts';
+import { type Route, route, type Sent } from './route.ts';
+import { scopeOf } from './scopes.ts';
+import { followCertificate, listenHostOf, tlsOptions } from './tls.ts';
+import { validatorOf } from './validation.ts';
+import { createUnknown, verbsOf, withoutBody } from './verbs.ts';
+
+/** Largest JSON body: what fits into one log entry. */
+const bodyBytesMax = 1024 * 1024;
+const connectionsMax = 4096;
+const paramCharactersMax = 6000;
+
+export interface HttpServerOptions {
+  /** Address to listen on; beyond loopback every path asks for the token. */
+  readonly host: string;
+  /** 0 takes a free one. */
+  readonly port: number;
+  /** More names that `Host` may carry. */
+  readonly names: readonly string[];
+  /** Serve `/livez`, `/readyz`, `/leader` and `/metrics` without a token. @default false */
+  readonly openProbes?: boolean;
+  readonly version: string;
+  /** Where this node's public gateway is, if it has one. */
+  readonly gateway?: PublicAddress | undefined;
+  /** The trustless gateways that may be asked for IPNS records. */
+  readonly gateways?: readonly string[];
+  /** Called for every internal error; the client gets a neutral text. */
+  readonly onBug: (error: unknown, request: string) => void;
+}
+
+export interface HttpServer {
+  /** Throws `port-in-use`. */
+  listen(): Promise<{ port: number }>;
+  close(): Promise<void>;
+  /** For tests without a socket. */
+  readonly server: FastifyInstance;
+  readonly routes: readonly Route[];
+}
+
+const pathOf = (request: FastifyRequest): string => request.url.split('?')[0] ?? '';
+
+/** A leecher only reads; the error names a node that takes writes. */
+function refuseByRole(agent: Agent, { fromLeecher }: Route): void {
+  const { name, statusUrl } = agent.leader().leader ?? {};
+  const where = statusUrl
+    ? `the leader at ${statusUrl} on ${name}`
+    : (name ?? 'a master or worker');
+  const instead = fromLeecher?.(where) ?? `send it to ${where}`;
+  throw new AgentError('forbidden', `this node is a leecher: it is read-only; ${instead}`);
+}
+
+/**
+ * Checks the content type for this route; the server itself accepts the types of all routes. No
+ * route takes a compressed or partial body.
+ */
+function refuseByType(
+  request: FastifyRequest,
+  { streams, body }: Route,
+  all: Set<string>,
+  takesAny: boolean,
+): void {
+  const { 'content-encoding': encoding = 'identity' } = request.headers;
+  const isPlain = /^\s*(identity)?\s*$/i.test(encoding);
+  const takesBody = streams !== undefined || body !== undefined;
+  if (!isPlain && takesBody) throw encodingRefusal(encoding);
+  const range = request.headers['content-range'];
+  if (takesBody && range !== undefined) refusePart(range);
+  const type = request.headers['content-type']?.split(';')[0]?.trim().toLowerCase();
+  if (type === undefined || takesAny) return;
+  if (streams ? !streams.includes(type) : body !== undefined && all.has(type)) throw typeRefusal();
+}
+
+function routesOf(
+  agent: Agent,
+  metrics: ReturnType<typeof createHttpMetrics>,
+  options: HttpServerOptions,
+  sources: Sources,
+) {
+  const { version, gateway = null } = options;
+  const routes: Route[] = [
+    ...createDashboardRoutes(agent),
+    ...createSignInRoutes(),
+    ...createProbeRoutes(agent),
+    ...createStatusRoutes(agent, metrics),
+    ...createContentRoutes(agent),
+    ...createFileRoutes(agent),
+    ...createPinRoutes(agent),
+    ...createPinBatchRoutes(agent),
+    ...createNameRoutes(agent, gateway),
+    ...createIpnsRoutes(agent, sources),
+    ...createPublicRoutes(agent, gateway),
+    ...createGatewayRoutes(agent),
+    ...createPinningRoutes(agent),
+    ...createIndexRoutes(agent),
+    ...createSearchRoutes(agent),
+    ...createIndexingRoutes(agent),
+    ...createIdentityRoutes(agent),
+    ...createApiTokenRoutes(agent),
+    ...createNetworkKeyRoutes(agent),
+    ...createAuthorityRoutes(agent),
+    ...createEventRoutes(agent),
+    ...createHistoryRoutes(agent),
+    ...createAlertRoutes(agent),
+    ...createSettingRoutes(agent),
+    ...createWhatIfRoutes(agent),
+    ...createUsageRoutes(agent),
+    ...createUpkeepRoutes(agent),
+    ...createOperationRoutes(agent),
+    ...createUpdateRoutes(agent),
+    ...createRecoveryRoutes(agent),
+    ...createDaemonRoutes(agent),
+    ...createCompatRoutes(agent),
+    ...createFederationRoutes(agent),
+    ...createAdoptionRoutes(agent),
+  ];
+  let document: Promise<Sent<'OpenApiDocument'>> | null = null;
+  routes.push(
+    route({
+      operationId: 'getOpenApi',
+      method: 'GET',
+      url: '/openapi.json',
+      summary: 'This description',
+      access: 'read',
+      answers: { 200: { description: 'OpenAPI 3.1', schema: 'OpenApiDocument' } },
+      handle: () => {
+        document ??= import('./openapi.ts').then(({ openApiOf }) => openApiOf(routes, version));
+        return document;
+      },
+    }),
+  );
+  return routes;
+}
+
+const fastifyPath = (url: string): string =>
+  url.replace(/\{\*\w+\}/, '*').replace(/\{(\w+)\}/g, ':$1');
+
+/** An unread stream of another content type counts as no body. */
+const isNothing = (body: unknown): boolean =>
+  body === undefined || body === null || body instanceof Readable || Object.keys(body).length === 0;
+const noBody = z.custom(isNothing, 'This path takes no body');
+
+/**
+ * Routes under /v1/ refuse unknown input instead of ignoring it. A client would otherwise believe
+ * that, say, `expectedVersion` in the body of a DELETE had been checked.
+ */
+function schemaOf({ method, url, params, query, body, streams }: Route): Record<string, z.ZodType> {
+  const isOurs = url.startsWith('/v1/');
+  const taken = body ?? (isOurs && method !== 'GET' && !streams ? noBody : undefined);
+  const asked = query ?? (isOurs ? z.strictObject({}) : undefined);
+  return {
+    ...(params ? { params } : {}),
+    ...(asked ? { querystring: asked } : {}),
+    ...(taken ? { body: taken } : {}),
+  };
+}
+
+/** Routes validate with zod. Without a stand-in, fastify loads its JSON Schema compilers anyway. */
+function unused(): never {
+  throw new AgentError('internal', 'no route has a JSON Schema');
+}
+
+/** Serves our own API, or the routes of `dialect` in its place. */
+export function createHttpServer(
+  agent: Agent,
+  options: HttpServerOptions,
+  dialect?: Dialect,
+): HttpServer {
+  const { host, names, openProbes = false, onBug } = options;
+  const metrics = createHttpMetrics();
+  const { audit, certificate } = agent.access;
+  const access = createAccess({
+    host,
+    names,
+    token: agent.token,
+    access: agent.access,
+    openProbes,
+  });
+  const gate = createReadGate();
+  const closing = new AbortController();
+  const sources = createSources(agent, options.gateways ?? [], closing.signal);
+  const routes = dialect?.routes ?? routesOf(agent, metrics, options, sources);
+  const upkeep = createNameUpkeep({
+    agent,
+    sources,
+    stop: closing.signal,
+    onBug: (bug) => onBug(bug, 'upkeep of names'),
+  });
+  const releases = createReleaseLoop(agent, (bug) => onBug(bug, 'releasing pins'));
+  const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
+    const problem = problemOf(thrown);
+    if (problem.code === 'internal') onBug(thrown, `${request.method} ${pathOf(request)}`);
+    return dialect ? sendError(dialect, reply, problem) : sendProblem(reply, problem);
+  };
+  // Our access check reports a missing Host header.
+  const http = { requireHostHeader: false };
+  const app = Fastify({
+    logger: false,
+    http,
+    ...tlsOptions(certificate, http),
+    clientErrorHandler: refuseBytes,
+    frameworkErrors: (thrown, request, reply) => {
+      access.check(request, false).then(
+        () => void refuse(thrown, request, reply),
+        (refused: unknown) => void refuse(refused, request, reply),
+      );
+    },
+    schemaController: { compilersFactory: { buildValidator: unused, buildSerializer: unused } },
+    bodyLimit: bodyBytesMax,
+    forceCloseConnections: true,
+    exposeHeadRoutes: false,
+    routerOptions: { maxParamLength: paramCharactersMax },
+  });
+  app.server.maxConnections = connectionsMax;
+  answerEverybody(app.server);
+  followCertificate(app, certificate);
+  app.removeContentTypeParser('text/plain');
+  takeJson(app);
+  const streams = new Set(routes.flatMap((each) => each.streams ?? []));
+  for (const type of streams)
+    app.addContentTypeParser(type, (_request, payload, done) => done(null, payload));
+  // Clients of kubo name a content type for requests that have no body.
+  if (dialect) app.addContentTypeParser('*', (_request, _payload, done) => done(null));
+  app.setValidatorCompiler<z.ZodType>(({ schema, httpPart }) =>
+    validatorOf(schema, httpPart ?? 'body'),
+  );
+
+  app.setErrorHandler(refuse);
+  app.addHook('onRequest', (request, reply, done) => {
+    limitBody(request, reply, 'streams' in request.routeOptions.config);
+    done();
+  });
+  const unknownPath = metrics.observer('unknown');
+  const answerUnknown = createUnknown(routes);
+  app.setNotFoundHandler(async (request, reply) => {
+    // An unauthorised client must not learn which paths exist.
+    await access.check(request, false);
+    if (dialect)
+      throw new AgentError('not-built', dialect.unknown(`${request.method} ${pathOf(request)}`));
+    answerUnknown(request, reply);
+    unknownPath(reply.statusCode, reply.elapsedTime / 1000);
+    return reply;
+  });
+  for (const each of routes) {
+    const write = each.access !== 'read';
+    const name = `${each.method} ${each.url}`;
+    const observe = metrics.observer(name);
+    const scope = dialect ? dialectScopeOf(each) : scopeOf(each);
+    async function admit(request: FastifyRequest, reply: FastifyReply): Promise<void> {
+      if (each.open) return access.checkHost(request);
+      const caller = await access.check(request, write, scope);
+      access.endWithToken(request, reply);
+      if (caller && write && isAudited(each)) auditRequest(audit, caller, request, reply);
+      if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
+      refuseByType(request, each, streams, dialect !== undefined);
+    }
+    async function admitChange(request: FastifyRequest, reply: FastifyReply): Promise<void> {
+      if (each.writesIf?.(request.body) !== true) return;
+      const caller = await access.check(request, true, 'admin');
+      if (caller) auditRequest(audit, caller, request, reply);
+    }
+    function handle(request: FastifyRequest, reply: FastifyReply): unknown {
+      const run = (): unknown => inRequestSpan(request, () => each.handle({ request, reply }));
+      const needsToken = write || each.writesIf?.(request.body) === true;
+      return needsToken ? access.whileValid(request, run) : run();
+    }
+    const served: RouteOptions = {
+      method: verbsOf(each),
+      url: fastifyPath(each.url),
+      schema: schemaOf(each),
+      config: each.streams ? { streams: true } : {},
+      onRequest: (request, reply, done) => {
+        traceRequest(each.url, request, reply);
+        inRequestOrder(request, reply, write, () => {
+          admit(request, reply).then(() => (write ? done() : gate(done)), done);
+        });
+      },
+      preSerialization: write ? [keepAnswer] : [],
+      onResponse: (_request, reply, done) => {
+        observe(reply.statusCode, reply.elapsedTime / 1000);
+        done();
+      },
+      preHandler: each.writesIf === undefined ? [] : [admitChange],
+      handler: handle,
+    };
+    if (each.probe === true) {
+      app.route({ ...served, onSend: withoutBody });
+      app.route({ ...served, onSend: withoutBody, url: `${served.url}/` });
+    } else app.route(served);
+  }
+
+  return {
+    server: app,
+    routes,
+    async listen() {
+      try {
+        await app.listen({ host: listenHostOf(host, certificate), port: options.port });
+      } catch (thrown) {
+        if (systemCode(thrown) === 'EADDRINUSE')
+          throw new AgentError(
+            'port-in-use',
+            `port ${options.port} of ${host} is in use; give another one with ${dialect?.setting ?? '--http-port'}`,
+            { cause: thrown },
+          );
+        throw thrown;
+      }
+      if (!dialect) for (const loop of [releases, upkeep]) loop.start();
+      const address = app.server.address();
+      return { port: typeof address === 'object' && address ? address.port : options.port };
+    },
+    close: async () => {
+      closing.abort();
+      await Promise.all([releases.stop(), upkeep.stop(), app.close()]);
+    },
+  };
+}

@@ -1,0 +1,83 @@
+/**
+ * Formats invalid input uniformly: the field, the value received and what is accepted. Both schema
+ * validation and the handlers' own checks use it.
+ */
+import { z } from 'zod';
+import { expecting } from '../../base/expected-value.ts';
+import { ProblemError } from './problem.ts';
+
+interface Issue {
+  readonly field: string;
+  readonly got: string;
+  readonly text: string;
+}
+
+function shown(value: unknown): string {
+  if (value === undefined) return 'nothing';
+  const text = JSON.stringify(value) ?? String(value);
+  return text.length > 80 ? `${text.slice(0, 77)}...` : text;
+}
+
+const issueOf = (field: string, given: unknown, takes: string): Issue => {
+  const got = shown(given);
+  return { field, got, text: `${field}: got ${got}. ${takes}` };
+};
+
+const refusalOf = (errors: readonly Issue[]): ProblemError =>
+  new ProblemError('bad-request', errors.map(({ text }) => text).join('; '), { errors });
+
+/** The refusal of one field, found by hand; `takes` is a sentence. */
+export const wrongField = (field: string, got: unknown, takes: string): ProblemError =>
+  refusalOf([issueOf(field, got, takes)]);
+
+/** The field names that the schema allows at `path`, whose value is `input`. */
+function fieldsAt(schema: unknown, path: readonly PropertyKey[], input: unknown): string[] {
+  const [name, ...below] = path;
+  if (schema instanceof z.ZodOptional || schema instanceof z.ZodNullable)
+    return fieldsAt(schema.unwrap(), path, input);
+  if (schema instanceof z.ZodDiscriminatedUnion) {
+    const { discriminator } = schema.def;
+    const kind = (input as Readonly<Record<string, unknown>>)[discriminator];
+    const meant = schema.options.find(
+      (option) =>
+        option instanceof z.ZodObject && option.shape[discriminator].safeParse(kind).success,
+    );
+    return fieldsAt(meant, path, input);
+  }
+  if (schema instanceof z.ZodArray) return fieldsAt(schema.element, below, input);
+  if (!(schema instanceof z.ZodObject)) return [];
+  return name === undefined
+    ? Object.keys(schema.shape)
+    : fieldsAt(schema.shape[String(name)], below, input);
+}
+
+function issueIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): Issue {
+  const field = [where, ...issue.path.map(String)].join('.');
+  if (issue.code === 'unrecognized_keys') {
+    const known = fieldsAt(schema, issue.path, issue.input).join(', ');
+    const text = `${field}: ${issue.message}; it takes ${known === '' ? 'none' : known}`;
+    return { field, got: issue.keys.join(', '), text };
+  }
+  // For an invalid key the reason is nested one level down.
+  const reason = issue.code === 'invalid_key' ? issue.issues[0]?.message : undefined;
+  return issueOf(field, issue.input, reason ?? issue.message);
+}
+
+/** Validates a value as a part of a request is validated. Throws `bad-request`. */
+export function validated<T>(schema: z.ZodType<T>, input: unknown, where: string): T {
+  const result = validatorOf(schema, where)(input);
+  if ('error' in result) throw result.error;
+  return result.value as T;
+}
+
+/** Compiles one schema into the function that fastify calls for every request. */
+export function validatorOf(schema: z.ZodType, part: string) {
+  const where = { querystring: 'query', params: 'path', body: 'body' }[part] ?? part;
+  return (input: unknown): { value: unknown } | { error: Error } => {
+    const parsed = schema.safeParse(input);
+    if (parsed.success) return { value: parsed.data };
+    const again = schema.safeParse(input, { reportInput: true, error: expecting('It takes') });
+    const issues = again.success ? [] : again.error.issues;
+    return { error: refusalOf(issues.map((issue) => issueIn(where, issue, schema))) };
+  };
+}

@@ -1,0 +1,112 @@
+/** Routes that manage the cluster's API tokens and read this node's audit log. */
+import { z } from 'zod';
+import { apiTokenId, scopes } from '../../wire/api-token.ts';
+import type { Agent } from '../agent.ts';
+import { callerOf } from '../server/access.ts';
+import { limit, orDuration, timeoutMs, wholeNumber } from '../server/fields.ts';
+import { type Route, route } from '../server/route.ts';
+
+const ttlSecondsMax = 10 * 366 * 86_400;
+
+const caller = z.object({ id: z.string(), name: z.string().nullable(), scope: z.enum(scopes) });
+
+const apiToken = caller.extend({
+  state: z.enum(['active', 'expired', 'revoked', 'unsigned']),
+  createdAt: z.string(),
+  createdBy: z.string(),
+  expiresAt: z.string().nullable(),
+  revokedAt: z.string().nullable(),
+  revokedBy: z.string().nullable(),
+});
+
+const auditEntry = z.object({
+  seq: z.int(),
+  at: z.string(),
+  token: caller,
+  method: z.string(),
+  path: z.string(),
+  subjects: z.array(z.string()).readonly(),
+  status: z.int().nullable(),
+  address: z.string().nullable(),
+  via: z.string().optional().describe('The member that has relayed the request'),
+});
+
+export function createApiTokenRoutes(agent: Agent): Route[] {
+  const { tokens, audit } = agent.access;
+  return [
+    route({
+      operationId: 'createApiToken',
+      method: 'POST',
+      url: '/v1/api-tokens',
+      summary: 'Creates an API token that every node accepts',
+      access: 'write',
+      query: z.strictObject({ timeoutMs }),
+      body: z.strictObject({
+        scope: z.enum(scopes),
+        name: z
+          .string()
+          .regex(/^\P{C}{1,64}$/u, 'It takes 1 to 64 printable characters')
+          .optional(),
+        /** Without it the token never expires. */
+        ttlSeconds: orDuration(z.number().min(1).max(ttlSecondsMax), 1000).optional(),
+      }),
+      answers: {
+        201: {
+          description: 'The token; its text is shown only here',
+          schema: apiToken.extend({ token: z.string() }),
+        },
+        403: { description: 'Only a master creates admin tokens' },
+      },
+      handle: async ({ query, body: { scope, name = null, ttlSeconds } }, { request, reply }) => {
+        const asked = { scope, name, ttlMs: ttlSeconds === undefined ? null : ttlSeconds * 1000 };
+        const made = await tokens.create(asked, callerOf(request), query.timeoutMs);
+        reply.code(201).header('cache-control', 'no-store');
+        return made;
+      },
+    }),
+    route({
+      operationId: 'listApiTokens',
+      method: 'GET',
+      url: '/v1/api-tokens',
+      summary: 'The API tokens, newest first, without their texts',
+      access: 'local-write',
+      answers: { 200: { description: 'Tokens', schema: z.object({ tokens: z.array(apiToken) }) } },
+      handle: async () => ({ tokens: await tokens.list() }),
+    }),
+    route({
+      operationId: 'revokeApiToken',
+      method: 'DELETE',
+      url: '/v1/api-tokens/{id}',
+      summary: 'Revokes an API token on every node',
+      access: 'write',
+      params: z.strictObject({
+        id: z.string().regex(apiTokenId, "It takes the 12 digits that 'api-token ls' shows"),
+      }),
+      query: z.strictObject({ timeoutMs }),
+      answers: {
+        200: { description: 'The revocation is committed', schema: apiToken },
+        404: { description: 'There is no such token' },
+      },
+      handle: ({ params, query }, { request }) =>
+        tokens.revoke(params.id, callerOf(request), query.timeoutMs),
+    }),
+    route({
+      operationId: 'listAuditEntries',
+      method: 'GET',
+      url: '/v1/audit',
+      summary: 'The changes that were requested from this node, each with its token',
+      access: 'local-write',
+      query: z.strictObject({ after: wholeNumber(0).default(0), limit }),
+      answers: {
+        200: {
+          description: 'Entries after `after`, oldest first; `next` goes into `after`',
+          schema: z.object({ entries: z.array(auditEntry), next: z.int() }),
+        },
+      },
+      handle: async ({ query }) => {
+        const entries = await audit.list(query.after, query.limit);
+        return { entries, next: entries.at(-1)?.seq ?? query.after };
+      },
+    }),
+  ];
+}

@@ -1,0 +1,306 @@
+/**
+ * Routes that upload and download content: a file as bytes, a folder as tar, a DAG as a CAR. Both
+ * directions stream with backpressure, and a client that disconnects cancels the work.
+ */
+import { Readable } from 'node:stream';
+import { z } from 'zod';
+import { AgentError, asAgentError } from '../../base/error.ts';
+import type { Copies } from '../../catalog/pin-request.ts';
+import type { AddEntry, Listing } from '../../content/api.ts';
+import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
+import { importProfiles } from '../../content/formats/import-profile.ts';
+import { carType, mediaTypeOf, symlinkType } from '../../content/formats/media-type.ts';
+import { createPace } from '../../content/formats/pace.ts';
+import { pathInside, readTar } from '../../content/formats/tar-folder.ts';
+import { resolveName } from '../../pinset/names/resolve.ts';
+import { placementOf, ruleOf } from '../../pinset/pins/placement.ts';
+import type { AddOptions } from '../../replication/add.ts';
+import { requestIndexing } from '../../search/plan/rows.ts';
+import { swept } from '../../system/buffer-sweeper.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import type { Agent } from '../agent.ts';
+import { sendBytes } from '../server/byte-range.ts';
+import {
+  appliedOf,
+  checkCopies,
+  cidField,
+  contentCidOf,
+  idempotencyKeyOf,
+  orDuration,
+  pinName,
+  timeoutMsDefault,
+  wholeNumber,
+} from '../server/fields.ts';
+import { ProblemError } from '../server/problem.ts';
+import { readersOf } from '../server/readers.ts';
+import { reading, whole } from '../server/request-body.ts';
+import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
+import { wrongField } from '../server/validation.ts';
+import { folderArchive } from './folder-archive.ts';
+
+const fileType = 'application/octet-stream';
+const tarType = 'application/x-tar';
+const jsonType = 'application/json; charset=utf-8';
+const clientGone = new AgentError('stopped', 'the client has gone');
+const pageEntries = 1000;
+const bodyTypes = [fileType, tarType, carType];
+
+const waitMsMax = 3_000_000;
+/** By default an add waits a minute for its copies, and a second more for each megabyte. */
+const waitMsFor = (bytes: number): number => Math.min(waitMsMax, 60_000 + Math.ceil(bytes / 1000));
+
+const copies = wholeNumber(1, 100).optional();
+const addQuery = z.strictObject({
+  name: pinName,
+  min: copies,
+  max: copies,
+  /** Node names and tags, repeated or with commas; empty for no rule. */
+  on: z.union([z.string(), z.array(z.string())]).optional(),
+  everywhere: z.stringbool().optional(),
+  profile: z.enum(importProfiles).optional(),
+  /** The tar holds CAR files, which are one import. */
+  car: z.stringbool().default(false),
+  /** For CARs: the roots to pin, in place of those in the headers. */
+  root: z.union([cidField, z.array(cidField).max(100)]).optional(),
+  /** For CARs: a pin whose blocks they may leave out. */
+  base: cidField.optional(),
+  index: z.stringbool().default(true),
+  /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
+  bytes: wholeNumber(0).optional(),
+  /** Answers only once `min` copies are verified. */
+  wait: z.stringbool().default(false),
+  waitMs: orDuration(wholeNumber(1, waitMsMax)).optional(),
+});
+const getQuery = z.strictObject({ list: z.enum(['true', 'false']).default('false') });
+const getHeaders = { Range: 'One range of a file, such as bytes=0-99, bytes=100- or bytes=-100' };
+const getAnswers = {
+  200: {
+    description: 'The bytes of a file, or a folder as tar; with `list=true` what is in it',
+    schema: 'ContentListing',
+    types: [fileType, tarType, 'application/json'],
+  },
+  206: { description: 'The part of a file that one `Range` of bytes names', types: [fileType] },
+  304: { description: 'If-None-Match names this CID: content never changes' },
+  404: { description: 'Nothing is there under this path' },
+  416: { description: 'The file ends before the `Range` begins' },
+} as const;
+
+/** The name of a single file is not part of its content, so the pin may have any name. */
+async function* oneFile(
+  content: AsyncIterable<Uint8Array>,
+  path = 'file',
+): AsyncIterable<AddEntry> {
+  yield { path, content: whole(content) };
+}
+
+/**
+ * Wraps the entries in one folder. The engine takes a single top entry as the root, which would
+ * change a folder with one entry or none.
+ */
+async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEntry> {
+  let isEmpty = true;
+  for await (const { path, content, link: own } of entries) {
+    isEmpty = false;
+    const link = own && { ...own, target: `folder/${own.target}` };
+    yield { path: `folder/${path}`, content: content && swept(content), link };
+  }
+  if (isEmpty) yield { path: 'folder', content: null };
+}
+
+/** The engine's refusal of a path names the wrapping folder, which the user has never seen. */
+function withoutWrapper(thrown: unknown): never {
+  const wrapped = /^path "folder\//;
+  if (!(thrown instanceof AgentError) || !wrapped.test(thrown.message)) throw thrown;
+  throw new AgentError(thrown.code, thrown.message.replace(wrapped, 'path "'), { cause: thrown });
+}
+
+function rootOf(text: string): string {
+  const cid = contentCidOf(text);
+  const { spelling } = cidReferenceOf(text);
+  return spelling.startsWith('Qm') ? spelling : cid;
+}
+
+/** The name that the commands of an add take from an existing pin, if they do. */
+async function formerNameOf(
+  agent: Agent,
+  commands: readonly SimpleCommand[],
+): Promise<string | undefined> {
+  const [put] = commands;
+  // Only new content comes with an allocation, and most adds are spared the query.
+  if (put?.type !== 'pin.put' || commands.some(({ type }) => type === 'allocation.set'))
+    return undefined;
+  const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
+  const { value: pin } = await agent.query('pins.get', { cid: put.cid }, local);
+  return pin?.name && pin.name !== put.name ? pin.name : undefined;
+}
+
+async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, reply }: Exchange) {
+  const type = request.headers['content-type']?.toLowerCase() ?? '';
+  const isTar = type.startsWith(tarType);
+  const isCar = query.car || type.startsWith(carType);
+  const length = Number(request.headers['content-length']);
+  const source = request.body;
+  if (!(source instanceof Readable))
+    throw new AgentError('bad-request', `the body is missing: send ${bodyTypes.join(' or ')}`);
+  const { name, profile } = query;
+  checkCopies('query', query);
+  const placed = await placementOf(agent, { ...query, on: ruleOf(query.on) });
+  if (isCar && profile !== undefined)
+    throw wrongField('query.profile', profile, 'It takes none for a CAR, whose blocks are final');
+  if (!isCar && query.root !== undefined)
+    throw wrongField('query.root', query.root, 'Only a CAR takes it');
+  if (!isCar && query.base !== undefined)
+    throw wrongField('query.base', query.base, 'Only a CAR takes it');
+  const asked = [query.root ?? []].flat().map(rootOf);
+  const bytesTotal = query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null);
+  let renamedFrom: string | undefined;
+  const commit: AddOptions['commit'] = async (commands, propose) => {
+    renamedFrom = await formerNameOf(agent, commands);
+    return propose(commands);
+  };
+  const options = {
+    ...(name !== undefined && { commit }),
+    name,
+    bytesTotal,
+    ...placed,
+    profile,
+    replaces: query.base === undefined ? undefined : contentCidOf(query.base),
+    alongside: query.index && agent.search().isEnabled ? requestIndexing : undefined,
+    idempotencyKey: idempotencyKeyOf(request),
+  };
+  const {
+    task,
+    item: stored,
+    roots,
+    result,
+  } = await reading(source, (body) =>
+    isCar
+      ? agent.addCar({ files: isTar ? readTar(body) : oneFile(body, ''), roots: asked }, options)
+      : agent.add(isTar ? oneFolder(readTar(body)) : oneFile(body), options),
+  ).catch(withoutWrapper);
+  const { version, index, value } = appliedOf(result);
+  // An existing pin keeps the fields that were left out; the batch's first result has them.
+  const { values } = value as { values: [Copies, ...(Partial<Copies> | null)[]] };
+  const [policy] = values;
+  if (query.wait) {
+    const gone = new AbortController();
+    reply.raw.once('close', () => gone.abort(clientGone));
+    const how = { timeoutMs: query.waitMs ?? waitMsFor(stored.bytes), signal: gone.signal };
+    const mins = values.flatMap((one) => one?.min ?? []);
+    const wait = (cid: string, i: number): Promise<void> =>
+      agent.waitForCopies({ cid, min: mins[i] ?? policy.min, ...how });
+    await Promise.all(roots.map(wait)).catch((thrown: unknown) => {
+      const { code, message } = asAgentError(thrown);
+      throw code === 'timeout' ? new ProblemError(code, message, { cid: stored.cid }) : thrown;
+    });
+  }
+  reply.code(201).header('location', `/v1/pins/${stored.cid}`);
+  return {
+    given: stored.cid,
+    ...stored,
+    roots,
+    name,
+    ...policy,
+    version,
+    index,
+    task,
+    renamedFrom,
+  };
+}
+
+/**
+ * Stored bytes are untrusted: a browser must neither sniff their type nor run them in our origin.
+ */
+function guard({ reply }: Exchange): void {
+  reply.header('x-content-type-options', 'nosniff');
+  reply.header('content-security-policy', "sandbox; default-src 'none'");
+}
+
+/** The listing as JSON in pieces. As one text, a long one would block the thread. */
+async function* inPages({ items, ...rest }: Sent<'ContentListing'>): AsyncGenerator<string> {
+  const pace = createPace();
+  yield JSON.stringify({ ...rest, items: [] }).slice(0, -']}'.length);
+  for (let at = 0; at < items.length; at += pageEntries) {
+    await pace();
+    yield (at === 0 ? '' : ',') + JSON.stringify(items.slice(at, at + pageEntries)).slice(1, -1);
+  }
+  yield ']}';
+}
+
+async function get(
+  agent: Agent,
+  at: { cid: string; path: string; list: boolean },
+  exchange: Exchange,
+) {
+  const { request, reply } = exchange;
+  const { cid, names } = cidReferenceOf(await resolveName(agent, at.cid));
+  const path = pathInside([...names, at.path].join('/'), 'path') ?? '';
+  const etag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
+  if (!at.list && request.headers['if-none-match'] === etag) return reply.code(304).send();
+  const reader = readersOf(agent)(exchange);
+  const items: readonly Listing[] = await agent.ls(cid, path, reader.signal);
+  const bodyBytes = at.list ? 0 : items.reduce((sum, { bytes }) => sum + bytes, 0);
+  reader.reserve(bodyBytes, items.length > 1 ? items.length : 0);
+  const listing: Sent<'ContentListing'> = { cid, path, items };
+  if (at.list && items.length <= pageEntries) return listing;
+  if (at.list)
+    return reply.type(jsonType).send(Readable.from(inPages(listing), { objectMode: false }));
+  guard(exchange);
+  const [only] = items;
+  if (items.length === 1 && only?.path === '' && only.type === 'file') {
+    const file = { etag, type: only.symlink ? symlinkType : mediaTypeOf(path), size: only.bytes };
+    return sendBytes(exchange, file, (span) => agent.cat(cid, path, span));
+  }
+  reply.header('etag', etag).header('content-type', tarType);
+  return reply.send(request.method === 'HEAD' ? null : folderArchive(agent, { cid, path }, items));
+}
+
+export function createContentRoutes(agent: Agent): Route[] {
+  const list = (query: z.infer<typeof getQuery>): boolean => query.list === 'true';
+  return [
+    route({
+      operationId: 'addContent',
+      method: 'POST',
+      url: '/v1/content',
+      summary: 'Stores a file, a folder sent as tar, or the DAGs of a CAR, and pins it',
+      access: 'write',
+      query: addQuery,
+      streams: bodyTypes,
+      headers: { 'Idempotency-Key': 'A repeat with the same content pins it only once' },
+      answers: {
+        201: { description: 'Stored here and its pin is committed', schema: 'AddedContent' },
+        504: {
+          description: 'With `wait=true`: pinned, but `min` copies were not verified in time',
+        },
+        507: { description: 'Not enough free space on this node' },
+      },
+      handle: ({ query }, exchange) => add(agent, query, exchange),
+    }),
+    route({
+      operationId: 'getContent',
+      method: 'GET',
+      url: '/v1/content/{cid}',
+      summary: 'A file, or a folder as tar; `?list=true` names what is in it as JSON',
+      access: 'read',
+      params: z.object({ cid: cidField }),
+      query: getQuery,
+      headers: getHeaders,
+      answers: getAnswers,
+      handle: ({ params, query }, exchange) =>
+        get(agent, { cid: params.cid, path: '', list: list(query) }, exchange),
+    }),
+    route({
+      operationId: 'getContentPath',
+      method: 'GET',
+      url: '/v1/content/{cid}/{*path}',
+      summary: 'What lies under a path of a folder',
+      access: 'read',
+      params: z.object({ cid: cidField, '*': z.string().max(4096) }),
+      query: getQuery,
+      headers: getHeaders,
+      answers: getAnswers,
+      handle: ({ params, query }, exchange) =>
+        get(agent, { cid: params.cid, path: params['*'], list: list(query) }, exchange),
+    }),
+  ];
+}

@@ -1,0 +1,141 @@
+/**
+ * Routes for the daemons of this node, or with `node` of another: state, logs, start, stop and
+ * restart. Reads return the last probe's result, unless `timeoutMs` asks for a new probe.
+ */
+import { z } from 'zod';
+import { daemonTypes } from '../../daemons/api.ts';
+import { carryOut, type DaemonAnswers } from '../../daemons/requests.ts';
+import { type DaemonRequest, daemonActions, logCursor } from '../../wire/daemon-message.ts';
+import type { Agent } from '../agent.ts';
+import { callerOf } from '../server/access.ts';
+import { limit, orDuration, wholeNumber } from '../server/fields.ts';
+import { type Route, route } from '../server/route.ts';
+
+/** As in /api/: `ipfs_cluster` is the service. */
+const typeNames = [...daemonTypes, 'ipfs_cluster'] as const;
+const params = z.object({ type: z.enum(typeNames) });
+const typeOf = ({ type }: z.infer<typeof params>): string =>
+  type === 'ipfs_cluster' ? 'ipfs_cluster_service' : type;
+
+const onNode = z.strictObject({
+  node: z.string().min(1).max(63).optional().describe('The member to ask; by default this one'),
+});
+
+const actTimeoutMs = z.int().min(1).max(120_000);
+const actBody = z
+  .strictObject({ force: z.boolean().optional(), timeoutMs: actTimeoutMs.optional() })
+  .nullish();
+
+const refusals = {
+  403: { description: "This node's role does not allow that on another `node`" },
+  404: { description: 'No such kind of daemon, or no such `node`' },
+  409: { description: '`daemon-external`, `daemon-off` or `cooling-down`; nothing was done' },
+  501: { description: '`node` runs a release before 0.3' },
+};
+
+const acts = {
+  start: 'Starts the daemon; `force` does not wait for a cool-down and restarts what runs',
+  stop: 'Stops the daemon; remembered and not healed until a start',
+  restart: 'Restarts the daemon; `force` does not wait for a cool-down',
+} as const;
+
+export function createDaemonRoutes(agent: Agent): Route[] {
+  function ask<Request extends DaemonRequest>(node: string | undefined, request: Request) {
+    const answer =
+      node === undefined ? carryOut(agent.daemons, request) : agent.askDaemons(node, request);
+    return answer as Promise<DaemonAnswers[Request['type']]>;
+  }
+
+  const actRoutes = daemonActions.map((what) =>
+    route({
+      operationId: `${what}Daemon`,
+      method: 'POST',
+      url: `/v1/daemons/{type}/${what}`,
+      summary: acts[what],
+      access: 'local-write',
+      params,
+      query: onNode,
+      body: actBody,
+      answers: {
+        200: {
+          description: 'The daemon after success, failure or timeout',
+          schema: 'Daemon',
+        },
+        ...refusals,
+      },
+      handle: ({ params, query, body }, { request }) =>
+        ask(query.node, {
+          type: 'act',
+          daemon: typeOf(params),
+          action: what,
+          caller: callerOf(request),
+          force: body?.force ?? false,
+          timeoutMs: body?.timeoutMs ?? 60_000,
+        }),
+    }),
+  );
+
+  return [
+    route({
+      operationId: 'listDaemons',
+      method: 'GET',
+      url: '/v1/daemons',
+      summary: 'The daemons of a node, as of their last probe',
+      access: 'read',
+      query: onNode,
+      answers: {
+        200: { description: 'Daemons', schema: 'DaemonList' },
+      },
+      handle: ({ query }) => ask(query.node, { type: 'list' }),
+    }),
+    route({
+      operationId: 'getDaemon',
+      method: 'GET',
+      url: '/v1/daemons/{type}',
+      summary: 'One daemon; with `timeoutMs` after a new probe with that timeout',
+      access: 'read',
+      params,
+      query: onNode.extend({ timeoutMs: orDuration(wholeNumber(1, 60_000)).optional() }),
+      answers: { 200: { description: 'The daemon', schema: 'Daemon' }, ...refusals },
+      handle: ({ params, query: { node, timeoutMs = null } }) =>
+        ask(node, { type: 'status', daemon: typeOf(params), timeoutMs }),
+    }),
+    route({
+      operationId: 'updateDaemon',
+      method: 'PUT',
+      url: '/v1/daemons/{type}',
+      summary: 'Switches healing on or off; kept over restarts',
+      access: 'local-write',
+      params,
+      query: onNode,
+      body: z.strictObject({ auto_heal: z.boolean() }),
+      answers: { 200: { description: 'The daemon', schema: 'Daemon' }, ...refusals },
+      handle: ({ params, query, body }, { request }) =>
+        ask(query.node, {
+          type: 'heal',
+          daemon: typeOf(params),
+          on: body.auto_heal,
+          caller: callerOf(request),
+        }),
+    }),
+    route({
+      operationId: 'getDaemonLogs',
+      method: 'GET',
+      url: '/v1/daemons/{type}/logs',
+      summary: 'What the daemon printed: the newest lines, or those after a cursor',
+      access: 'read',
+      params,
+      query: onNode.extend({ lines: limit, after: logCursor.optional() }),
+      answers: {
+        200: {
+          description: 'Lines, oldest first; `cursor` goes into `after`',
+          schema: 'DaemonLogs',
+        },
+        ...refusals,
+      },
+      handle: ({ params, query: { node, lines, after = null } }) =>
+        ask(node, { type: 'logs', daemon: typeOf(params), lines, after }),
+    }),
+    ...actRoutes,
+  ];
+}

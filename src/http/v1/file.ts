@@ -1,0 +1,76 @@
+/** The routes for browsing: the pins in a chosen order, and one folder or file inside a pin. */
+import { z } from 'zod';
+import { cursorSchema, fileOrders, offsetMax } from '../../catalog/query-files.ts';
+import { withPublicMarks } from '../../pinset/public/marks.ts';
+import type { Agent } from '../agent.ts';
+import { cidField, limit, timeoutMsDefault, wholeNumber, withFreshness } from '../server/fields.ts';
+import { type Route, route } from '../server/route.ts';
+import type { DescribeEntry } from './file-entry.ts';
+
+const name = z.string().max(512).optional();
+const entryQuery = z.strictObject({ offset: wholeNumber(0).default(0), limit });
+const entryAnswers = {
+  200: { description: "A file's size and type, or a page of a folder", schema: 'FileEntry' },
+  404: { description: 'Not pinned, or nothing is there under this path' },
+} as const;
+
+export function createFileRoutes(agent: Agent): Route[] {
+  // The UnixFS libraries are loaded by the first request that needs them.
+  let reader: Promise<DescribeEntry> | null = null;
+  const describe: DescribeEntry = async (asked, exchange) => {
+    reader ??= import('./file-entry.ts').then((module) => module.createEntryReader(agent));
+    return (await reader)(asked, exchange);
+  };
+  return [
+    route({
+      operationId: 'listFiles',
+      method: 'GET',
+      url: '/v1/files',
+      summary: 'Pins in the order of their names, sizes or dates',
+      access: 'read',
+      query: z.strictObject({
+        sort: z.enum(fileOrders).default('name'),
+        descending: z.stringbool().default(false),
+        contains: name,
+        name,
+        after: cursorSchema.optional(),
+        offset: wholeNumber(0, offsetMax).default(0),
+        limit,
+      }),
+      answers: { 200: { description: 'A page, and the totals of all pages', schema: 'FilePage' } },
+      handle: async ({ query }, { reply }) => {
+        const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
+        const { value, ...fresh } = await agent.query('pins.sorted', query, local);
+        const pins = value.pins.map(({ createdAtMs, ...pin }) => ({
+          ...pin,
+          createdAt: new Date(createdAtMs).toISOString(),
+        }));
+        return withFreshness(reply, fresh, { ...value, pins: await withPublicMarks(agent, pins) });
+      },
+    }),
+    route({
+      operationId: 'getFile',
+      method: 'GET',
+      url: '/v1/files/{cid}',
+      summary: 'Describes a pinned file, or lists one level of a pinned folder',
+      access: 'read',
+      params: z.object({ cid: cidField }),
+      query: entryQuery,
+      answers: entryAnswers,
+      handle: ({ params, query }, exchange) =>
+        describe({ cid: params.cid, path: '', ...query }, exchange),
+    }),
+    route({
+      operationId: 'getFilePath',
+      method: 'GET',
+      url: '/v1/files/{cid}/{*path}',
+      summary: 'Describes a file, or lists one level of a folder, inside a pin',
+      access: 'read',
+      params: z.object({ cid: cidField, '*': z.string().max(4096) }),
+      query: entryQuery,
+      answers: entryAnswers,
+      handle: ({ params, query }, exchange) =>
+        describe({ cid: params.cid, path: params['*'], ...query }, exchange),
+    }),
+  ];
+}

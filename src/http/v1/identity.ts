@@ -1,0 +1,112 @@
+/**
+ * Routes for join tokens, roles and revocations. A token's text appears only in the response that
+ * creates it.
+ */
+import { z } from 'zod';
+import { roles } from '../../wire/member.ts';
+import type { Agent } from '../agent.ts';
+import { orDuration } from '../server/fields.ts';
+import { type Route, route } from '../server/route.ts';
+
+const name = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,62}$/, {
+  error: 'It takes 1 to 63 of a-z, 0-9, dot and hyphen, starting with a letter or digit',
+});
+const role = z.enum(roles);
+const zone = z.string().min(1).max(63);
+const ttlSecondsMax = 30 * 86_400;
+
+export function createIdentityRoutes(agent: Agent): Route[] {
+  return [
+    route({
+      operationId: 'createJoinToken',
+      method: 'POST',
+      url: '/v1/tokens',
+      summary: 'Makes a one-time token for `bellwether join`; only a master can',
+      access: 'write',
+      body: z.strictObject({
+        role,
+        name: name.optional(),
+        zone: zone.optional(),
+        ttlSeconds: orDuration(z.number().min(1).max(ttlSecondsMax), 1000).default(3600),
+      }),
+      answers: {
+        201: {
+          description: 'The token; it is shown once',
+          schema: 'NewJoinToken',
+        },
+        403: { description: 'This node is not a master' },
+      },
+      handle: async ({ body }, { reply }) => {
+        const { token, id, role, name, expiresAtMs } = await agent.identity().createToken({
+          role: body.role,
+          name: body.name ?? null,
+          zone: body.zone ?? null,
+          ttlMs: body.ttlSeconds * 1000,
+        });
+        const expiresAt = new Date(expiresAtMs).toISOString();
+        reply.code(201);
+        return { token, id, role, name, expiresAt };
+      },
+    }),
+    route({
+      operationId: 'listJoinTokens',
+      method: 'GET',
+      url: '/v1/tokens',
+      summary: 'The tokens that were made, newest first, without their texts',
+      access: 'read',
+      answers: {
+        200: {
+          description: 'Tokens',
+          schema: 'JoinTokenList',
+        },
+      },
+      handle: async () => ({
+        tokens: (await agent.identity().tokens()).map(({ expiresAtMs, ...rest }) => ({
+          ...rest,
+          expiresAt: new Date(expiresAtMs).toISOString(),
+        })),
+      }),
+    }),
+    route({
+      operationId: 'setMemberRole',
+      method: 'POST',
+      url: '/v1/members/{name}/role',
+      summary: 'Certifies a member in another role, in place; only a master can',
+      access: 'write',
+      params: z.object({ name: z.string().min(1).max(128) }),
+      body: z.strictObject({ role, zone: zone.optional() }),
+      answers: {
+        200: {
+          description: 'It has the role; the member itself follows within a second of hearing it',
+          schema: 'RoleChange',
+        },
+        403: { description: 'This node is not a master' },
+        404: { description: 'No such member' },
+        409: { description: 'It would leave no master, or nobody who may lead' },
+      },
+      handle: ({ params, body }) =>
+        agent.identity().setRole(params.name, body.role, body.zone ?? null),
+    }),
+    route({
+      operationId: 'revokeMember',
+      method: 'POST',
+      url: '/v1/members/{name}/revoke',
+      summary: 'Forgets a member, by name or peer id, and refuses its key; only a master can',
+      access: 'write',
+      params: z.object({ name: z.string().min(1).max(128) }),
+      body: z.strictObject({ reason: z.string().max(200).optional() }).nullish(),
+      answers: {
+        200: {
+          description: 'Revoked',
+          schema: 'Revocation',
+        },
+        404: { description: 'No such member' },
+        409: { description: 'It leads, or several keys have had that name: give the peer id' },
+      },
+      handle: async ({ params, body }) => {
+        const { name, peerId } = await agent.identity().revoke(params.name, body?.reason ?? '');
+        return { revoked: name, peerId };
+      },
+    }),
+  ];
+}

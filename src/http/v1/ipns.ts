@@ -1,0 +1,109 @@
+/** The routes for the IPNS keys of names, and for following other people's names. */
+import { z } from 'zod';
+import { nameField } from '../../content/formats/name-reference.ts';
+import { changeSettings } from '../../pinset/names/changes.ts';
+import type { Sources } from '../../pinset/names/ipns-sources.ts';
+import type { Agent } from '../agent.ts';
+import { timeoutMs } from '../server/fields.ts';
+import { type Route, route } from '../server/route.ts';
+
+const params = z.object({ name: nameField });
+const query = z.strictObject({ timeoutMs });
+const keyCharactersMax = 16 * 1024;
+const noMaster = { description: 'This node is no master' };
+const absent = { description: 'No such name' };
+
+export function createIpnsRoutes(agent: Agent, sources: Sources): Route[] {
+  return [
+    route({
+      operationId: 'importNameKey',
+      method: 'PUT',
+      url: '/v1/names/{name}/key',
+      summary: 'Gives a name the secret key of an existing IPNS name; masters only',
+      access: 'write',
+      params,
+      query,
+      body: z.strictObject({
+        secret: z.base64().max(keyCharactersMax).describe('The file of `ipfs key export`'),
+        replace: z.boolean().default(false),
+      }),
+      answers: {
+        200: { description: 'Committed and applied', schema: 'NameKeyImported' },
+        403: noMaster,
+        404: absent,
+        409: { description: 'The name has another key, or another name has this one' },
+      },
+      handle: async ({ params: { name }, query, body }) => {
+        const { importKey } = await import('../../pinset/names/ipns-keys.ts');
+        const key = { file: Buffer.from(body.secret, 'base64'), replaces: body.replace };
+        return {
+          name,
+          ipns: await importKey(agent, { name, expectedVersion: null, ...query }, key),
+        };
+      },
+    }),
+    route({
+      operationId: 'exportNameKey',
+      method: 'GET',
+      url: '/v1/names/{name}/key',
+      summary: "A name's secret key, as `ipfs key import` takes it; masters only",
+      access: 'local-write',
+      params,
+      query,
+      answers: {
+        200: { description: 'The key', schema: 'NameKey' },
+        403: noMaster,
+        404: { description: 'No such name, or no key that this cluster can read' },
+      },
+      handle: async ({ params: { name }, query }, { reply }) => {
+        const { exportKey } = await import('../../pinset/names/ipns-keys.ts');
+        const { id, secret } = await exportKey(agent, name, query.timeoutMs);
+        reply.header('cache-control', 'no-store');
+        return { name, ipns: id, secret: Buffer.from(secret).toString('base64') };
+      },
+    }),
+    route({
+      operationId: 'followName',
+      method: 'PUT',
+      url: '/v1/names/{name}/follow',
+      summary: "Keeps a name at the target of someone else's IPNS or DNSLink name",
+      access: 'write',
+      params,
+      query,
+      body: z.strictObject({ source: z.string().max(300) }),
+      answers: {
+        200: { description: 'Resolved, committed and applied', schema: 'NameFollowed' },
+        409: { description: 'The name is public, or the record is older than the last one' },
+        503: { description: 'No valid record was found' },
+      },
+      handle: async ({ params: { name }, query, body }) => {
+        const { follow, sourceOf } = await import('../../pinset/names/follow.ts');
+        const source = sourceOf(body.source);
+        const change = { name, source, expectedVersion: null, ...query };
+        const { cid, version } = await follow(agent, sources, change);
+        return { name, cid, version, follows: source };
+      },
+    }),
+    route({
+      operationId: 'unfollowName',
+      method: 'DELETE',
+      url: '/v1/names/{name}/follow',
+      summary: 'Stops following; the name keeps its versions',
+      access: 'write',
+      params,
+      query,
+      answers: {
+        200: { description: 'Committed and applied', schema: 'NameFollowed' },
+        404: absent,
+      },
+      handle: async ({ params: { name }, query }) => {
+        const change = { name, expectedVersion: null, ...query };
+        const { cid, version } = await changeSettings(agent, change, (old) => ({
+          ...old,
+          follow: null,
+        }));
+        return { name, cid, version, follows: null };
+      },
+    }),
+  ];
+}

@@ -1,0 +1,313 @@
+/** The routes of names: stable handles for content that changes, with their last versions. */
+import { hash } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { z } from 'zod';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { belongsToHolders, type Holds } from '../../catalog/holds.ts';
+import type { NameRecord, NameSettings } from '../../catalog/names.ts';
+import { carType } from '../../content/formats/media-type.ts';
+import { nameField } from '../../content/formats/name-reference.ts';
+import { addVersion } from '../../pinset/names/add-version.ts';
+import {
+  earlierCid,
+  keepMax,
+  type Move,
+  type Moved,
+  moveName,
+  removeName,
+  versionOf,
+} from '../../pinset/names/changes.ts';
+import { beforeWrite, localRead, noName, type Reading } from '../../pinset/names/resolve.ts';
+import { type PublicAddress, publicUrlOf } from '../../pinset/public/address.ts';
+import { isPublicRoot, publicAmong, withPublicMarks } from '../../pinset/public/marks.ts';
+import { domainPattern } from '../../wire/domain.ts';
+import type { Agent } from '../agent.ts';
+import {
+  checkCopies,
+  cidField,
+  consistency,
+  expectedVersion,
+  expectedVersionOf,
+  idempotencyKeyOf,
+  limit,
+  timeoutMs,
+  wholeNumber,
+  withFreshness,
+} from '../server/fields.ts';
+import { readersOf } from '../server/readers.ts';
+import { reading, whole } from '../server/request-body.ts';
+import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
+
+const params = z.object({ name: nameField });
+const readQuery = z.strictObject({ consistency, timeoutMs });
+const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
+const takesDomain = 'It takes a domain in lower case, such as www.example.org';
+const domain = z.string().regex(domainPattern, takesDomain).includes('.', takesDomain);
+const ifMatch = { 'If-Match': 'The version in quotes that the name must have' };
+const moveHeaders = {
+  ...ifMatch,
+  'Idempotency-Key': 'A repeat answers the version that the first made, while the name keeps it',
+};
+const moved = { description: 'Committed and applied', schema: 'NameWritten' } as const;
+const absent = { description: 'No such name' };
+
+const timeText = (wallMs: number): string => new Date(wallMs).toISOString();
+
+function pinStateOf(holds: Holds | undefined): 'name' | 'user' | 'missing' {
+  if (!holds?.pin) return 'missing';
+  return belongsToHolders(holds) ? 'name' : 'user';
+}
+
+export function createNameRoutes(agent: Agent, address: PublicAddress | null): Route[] {
+  const gatewayDomain = address?.domain ?? null;
+
+  function shownSettings(name: string, cid: string, settings: NameSettings) {
+    const { ipns, public: isPublic, domain, keep } = settings;
+    const url = isPublic ? publicUrlOf(address, { name, cid, domain }) : null;
+    const key = { ipns: ipns?.id ?? null, ipnsKeyMissing: ipns?.isKeyMissing === true };
+    return { ...key, public: isPublic, domain, url, keep };
+  }
+
+  function shown(record: NameRecord, cidPublic: boolean): Sent<'Name'> {
+    const { name, versions, settings } = record;
+    const { cid, version, atMs } = versions[0];
+    return {
+      name,
+      cid,
+      version,
+      ...shownSettings(name, cid, settings),
+      cidPublic,
+      updatedAt: timeText(atMs),
+      follows: settings.follow?.source ?? null,
+      followError: settings.follow?.error ?? null,
+    };
+  }
+
+  async function written(name: string, done: Moved): Promise<Sent<'NameWritten'>> {
+    const { cid, version, settings, moved } = done;
+    const cidPublic = settings.public || (await isPublicRoot(agent, cid));
+    return { name, cid, version, ...shownSettings(name, cid, settings), cidPublic, moved };
+  }
+
+  async function read(name: string, how: Reading, { reply }: Exchange) {
+    const { value: record, ...fresh } = await agent.query('names.get', { name }, how);
+    if (record === null) throw noName(name, withFreshness(reply, fresh, {}));
+    return { record, fresh };
+  }
+
+  /**
+   * A follower learns the result of a change before it applies it, and its gateway would serve the
+   * old state meanwhile. The change is committed also if this read fails.
+   */
+  async function applyHere(name: string, timeout: Ms): Promise<void> {
+    await agent.query('names.get', { name }, beforeWrite(timeout)).catch(() => undefined);
+  }
+
+  async function move(
+    { request, reply }: Exchange,
+    query: z.infer<typeof writeQuery>,
+    wanted: Pick<Move, 'name' | 'settings' | 'target'>,
+  ): Promise<Sent<'NameWritten'>> {
+    const expected = expectedVersionOf(request, query.expectedVersion);
+    const key = idempotencyKeyOf(request);
+    const identity = JSON.stringify([key, request.method, request.body ?? {}, expected]);
+    const done = await moveName(agent, {
+      ...wanted,
+      gatewayDomain,
+      expectedVersion: expected,
+      timeoutMs: query.timeoutMs,
+      request: key === null ? null : hash('sha256', identity, 'base64url').slice(0, 22),
+    });
+    await applyHere(wanted.name, query.timeoutMs);
+    reply.header('etag', `"${done.version}"`);
+    return written(wanted.name, done);
+  }
+
+  return [
+    route({
+      operationId: 'listNames',
+      method: 'GET',
+      url: '/v1/names',
+      summary: 'Names in alphabetical order, with their current versions',
+      access: 'read',
+      query: readQuery.extend({ after: nameField.optional(), limit }),
+      answers: {
+        200: { description: '`next` goes into `after`, null at the end', schema: 'NamePage' },
+      },
+      handle: async ({ query }, { reply }) => {
+        const page = { after: query.after ?? null, limit: query.limit };
+        const { value, ...fresh } = await agent.query('names.list', page, query);
+        const current = value.names.map(({ versions }) => versions[0]);
+        const isPublic = await publicAmong(agent, current);
+        const names = value.names.map((one) => shown(one, isPublic(one.versions[0].cid)));
+        return withFreshness(reply, fresh, { names, next: value.next });
+      },
+    }),
+    route({
+      operationId: 'getName',
+      method: 'GET',
+      url: '/v1/names/{name}',
+      summary: "A name's current version",
+      access: 'read',
+      params,
+      query: readQuery,
+      answers: { 200: { description: 'The name', schema: 'FreshName' }, 404: absent },
+      handle: async ({ params, query }, exchange) => {
+        const { record, fresh } = await read(params.name, query, exchange);
+        exchange.reply.header('etag', `"${record.versions[0].version}"`);
+        const cidPublic = await isPublicRoot(agent, record.versions[0].cid);
+        return withFreshness(exchange.reply, fresh, shown(record, cidPublic));
+      },
+    }),
+    route({
+      operationId: 'getNameHistory',
+      method: 'GET',
+      url: '/v1/names/{name}/history',
+      summary: 'The versions that a name keeps pinned',
+      access: 'read',
+      params,
+      query: readQuery,
+      answers: { 200: { description: 'Newest first', schema: 'NameHistory' }, 404: absent },
+      handle: async ({ params: { name }, query }, exchange) => {
+        const { record, fresh } = await read(name, query, exchange);
+        const cids = record.versions.map(({ cid }) => cid);
+        const { value: holds } = await agent.query('holds.get', { cids }, localRead);
+        const kept = record.versions.map(({ cid, version, atMs }, at) => ({
+          version,
+          cid,
+          createdAt: timeText(atMs),
+          pin: pinStateOf(holds[at]),
+        }));
+        const versions = await withPublicMarks(agent, kept);
+        return withFreshness(exchange.reply, fresh, { name, keep: record.settings.keep, versions });
+      },
+    }),
+    route({
+      operationId: 'getNameDiff',
+      method: 'GET',
+      url: '/v1/names/{name}/diff',
+      summary: 'The paths that differ between two versions, by default the last two',
+      access: 'read',
+      params,
+      query: readQuery.extend({
+        from: wholeNumber(1).optional(),
+        to: wholeNumber(1).optional(),
+        limit: wholeNumber(1, 10_000).default(1000),
+      }),
+      answers: {
+        200: { description: '`truncated` if there are more than `limit`', schema: 'NameDiff' },
+        404: { description: 'No such name or version' },
+        413: { description: 'The folders that differ are too large or too deep' },
+      },
+      handle: async ({ params: { name }, query }, exchange) => {
+        const { record } = await read(name, query, exchange);
+        const to = versionOf(record, query.to ?? record.versions[0].version);
+        const upTo = { name, versions: record.versions.slice(record.versions.indexOf(to)) };
+        const from = versionOf(query.from === undefined ? upTo : record, query.from);
+        const { signal } = readersOf(agent)(exchange);
+        const { comparePins } = await import('../../pinset/names/diff.ts');
+        const pins = { from: from.cid, to: to.cid, limit: query.limit };
+        const compared = await comparePins(agent, pins, signal);
+        return { name, from: from.version, to: to.version, ...compared };
+      },
+    }),
+    route({
+      operationId: 'putName',
+      method: 'PUT',
+      url: '/v1/names/{name}',
+      summary: 'Points a name to a CID, and pins that',
+      access: 'write',
+      params,
+      query: writeQuery,
+      body: z.strictObject({
+        cid: cidField,
+        keep: z.int().min(1).max(keepMax).optional(),
+        public: z.boolean().optional(),
+        domain: domain.nullable().optional(),
+      }),
+      headers: { ...moveHeaders, 'If-None-Match': '* : the name must not exist yet' },
+      answers: {
+        200: moved,
+        409: { description: 'Another version, a pin that expires, or a member before release 0.3' },
+      },
+      handle: ({ params: { name }, query, body: { cid, ...settings } }, exchange) =>
+        move(exchange, query, { name, settings, target: () => cid }),
+    }),
+    route({
+      operationId: 'addNameContent',
+      method: 'POST',
+      url: '/v1/names/{name}/content',
+      summary: "Stores a CAR, which may leave out the current version's blocks, as a new version",
+      access: 'write',
+      params,
+      query: writeQuery.extend({
+        keep: wholeNumber(1, keepMax).optional(),
+        public: z.stringbool().optional(),
+        domain: domain.optional(),
+        min: wholeNumber(1, 100).optional(),
+        max: wholeNumber(1, 100).optional(),
+        index: z.stringbool().default(true),
+        bytes: wholeNumber(0).optional(),
+      }),
+      streams: [carType],
+      headers: ifMatch,
+      answers: {
+        200: moved,
+        409: { description: 'Another version, or a member before release 0.3' },
+        503: { description: 'No node has a block that the CAR leaves out' },
+      },
+      handle: async ({ params: { name }, query }, { request }) => {
+        const { min, max, index, bytes, timeoutMs, expectedVersion: given, ...settings } = query;
+        checkCopies('query', query);
+        const source = request.body;
+        if (!(source instanceof Readable))
+          throw new AgentError('bad-request', `the body is missing: send ${carType}`);
+        const expected = expectedVersionOf(request, given);
+        const change = { name, timeoutMs, gatewayDomain, expectedVersion: expected };
+        const upload = { min, max, index, bytes, settings };
+        const done = await reading(source, (body) =>
+          addVersion(agent, change, upload, whole(body)),
+        );
+        await applyHere(name, timeoutMs);
+        return written(name, done);
+      },
+    }),
+    route({
+      operationId: 'rollbackName',
+      method: 'POST',
+      url: '/v1/names/{name}/rollback',
+      summary: 'Makes a new version with the CID of version `to`, by default of the previous one',
+      access: 'write',
+      params,
+      query: writeQuery,
+      body: z.strictObject({ to: z.int().min(1).optional() }).nullish(),
+      headers: moveHeaders,
+      answers: { 200: moved, 404: { description: 'No such name or version' } },
+      handle: ({ params: { name }, query, body }, exchange) =>
+        move(exchange, query, { name, target: (old) => earlierCid(name, old, body?.to) }),
+    }),
+    route({
+      operationId: 'deleteName',
+      method: 'DELETE',
+      url: '/v1/names/{name}',
+      summary: 'Removes a name, its IPNS key, and the pins that nothing else wants',
+      access: 'write',
+      params,
+      query: writeQuery.extend({ confirmMany: z.stringbool().default(false) }),
+      headers: ifMatch,
+      answers: {
+        200: { description: 'Committed and applied', schema: 'NameRemoved' },
+        404: absent,
+        409: { description: 'Another version, or `needs-confirmation`: many pins are gone' },
+      },
+      handle: async ({ params: { name }, query }, { request }) => {
+        const expected = expectedVersionOf(request, query.expectedVersion);
+        const change = { name, expectedVersion: expected, timeoutMs: query.timeoutMs };
+        const removed = await removeName(agent, change, query.confirmMany);
+        await applyHere(name, query.timeoutMs);
+        return { ...removed, cidPublic: await isPublicRoot(agent, removed.cid) };
+      },
+    }),
+  ];
+}

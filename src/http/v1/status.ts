@@ -1,0 +1,103 @@
+/**
+ * Routes for the status page, members, metrics and tasks. They answer from local state and never
+ * ask a peer.
+ */
+import { z } from 'zod';
+import { AgentError } from '../../base/error.ts';
+import type { Agent } from '../agent.ts';
+import { withFreshness } from '../server/fields.ts';
+import type { HttpMetrics } from '../server/http-metrics.ts';
+import { type Route, route, type Sent } from '../server/route.ts';
+
+export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] {
+  // Every task is an add, so its result is that of an add.
+  const tasks = () => agent.tasks() as Sent<'Task'>[];
+  return [
+    route({
+      operationId: 'getStatus',
+      method: 'GET',
+      url: '/status',
+      probe: true,
+      summary: 'The status of this node: cluster, election, members, log, replication',
+      access: 'read',
+      answers: { 200: { description: 'The status page', schema: 'Status' } },
+      handle: () => agent.status(),
+    }),
+    route({
+      operationId: 'getMetrics',
+      method: 'GET',
+      url: '/metrics',
+      summary: 'Prometheus metrics of the agent and of this port',
+      access: 'read',
+      answers: { 200: { description: 'Metrics', types: ['text/plain; version=0.0.4'] } },
+      handle: async (_, { reply }) => {
+        const text = `${await agent.metrics()}\n${await metrics.render()}`;
+        return reply.header('content-type', 'text/plain; version=0.0.4; charset=utf-8').send(text);
+      },
+    }),
+    route({
+      operationId: 'listMembers',
+      method: 'GET',
+      url: '/v1/members',
+      summary: 'Every member with role, addresses, state and the time since it was last seen',
+      access: 'read',
+      answers: {
+        200: {
+          description: 'Members',
+          schema: 'MemberList',
+        },
+      },
+      handle: async (_, { reply }) => {
+        const { members } = await agent.status();
+        return withFreshness(reply, agent.freshness(), { members });
+      },
+    }),
+    route({
+      operationId: 'getMember',
+      method: 'GET',
+      url: '/v1/members/{name}',
+      summary: 'One member with its resources and the age of each',
+      access: 'read',
+      params: z.object({ name: z.string().min(1).max(128) }),
+      answers: {
+        200: { description: 'The member', schema: 'MemberDetail' },
+        404: { description: 'No such member' },
+      },
+      handle: async ({ params }) => {
+        const member = await agent.member(params.name);
+        if (member === null)
+          throw new AgentError(
+            'not-found',
+            `no member is called '${params.name}'; see /v1/members`,
+          );
+        return member;
+      },
+    }),
+    route({
+      operationId: 'listTasks',
+      method: 'GET',
+      url: '/v1/tasks',
+      summary: 'Running and recent uploads and downloads',
+      access: 'read',
+      answers: { 200: { description: 'Tasks', schema: 'TaskList' } },
+      handle: () => ({ tasks: tasks() }),
+    }),
+    route({
+      operationId: 'getTask',
+      method: 'GET',
+      url: '/v1/tasks/{id}',
+      summary: 'One task with its progress',
+      access: 'read',
+      params: z.object({ id: z.string().min(1).max(128) }),
+      answers: {
+        200: { description: 'The task', schema: 'Task' },
+        404: { description: 'No such task' },
+      },
+      handle: ({ params }) => {
+        const found = tasks().find(({ id }) => id === params.id);
+        if (!found) throw new AgentError('not-found', `no task '${params.id}'; see /v1/tasks`);
+        return found;
+      },
+    }),
+  ];
+}

@@ -1,0 +1,69 @@
+/** The route that shows what each node stores, when it will be full, and the totals by label. */
+import { z } from 'zod';
+import type { Ms, PeerId } from '../../base/brand.ts';
+import { fullInMsOf, growthOf } from '../../monitoring/forecast.ts';
+import { isStoring } from '../../replication/plan/observed.ts';
+import type { Agent } from '../agent.ts';
+import { limit, timeoutMsDefault } from '../server/fields.ts';
+import { type Route, route, type Sent } from '../server/route.ts';
+
+const dayMs: Ms = 86_400_000;
+const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
+
+/** The growth over the last week, or over the last hours of a node that is younger than a day. */
+async function growthOn(agent: Agent, node: string): Promise<number | null> {
+  const toMs = Date.now();
+  const pointsOf = (forMs: Ms, stepMs: Ms) =>
+    agent
+      .monitoring()
+      .history({ metric: 'bytes_stored', node, fromMs: toMs - forMs, toMs, stepMs });
+  try {
+    const week = await pointsOf(7 * dayMs, 3_600_000);
+    return growthOf(week.length > 24 ? week : await pointsOf(dayMs, 120_000));
+  } catch {
+    return null; // the history is off or busy, and the rest of the answer stands without it
+  }
+}
+
+async function nodesOf(agent: Agent): Promise<Sent<'NodeUsage'>[]> {
+  const members = (await agent.stores().taggedMembers()).filter(({ role }) => isStoring(role));
+  const { value: pins } = await agent.query('allocations.counts', {}, local);
+  const nodes: Sent<'NodeUsage'>[] = [];
+  const ask = (peer: PeerId) => agent.stores().upkeep(peer, { type: 'usage' });
+  const usages = await Promise.all(members.map(({ peerId }) => ask(peerId).catch(() => null)));
+  for (const [i, { name, peerId, zone, tags }] of members.entries()) {
+    const usage = usages[i] ?? null;
+    const growth = usage && (await growthOn(agent, name));
+    nodes.push({
+      node: name,
+      peerId,
+      state: (await agent.member(name))?.state ?? 'failed',
+      zone,
+      tags,
+      pins: pins[peerId] ?? 0,
+      bytesStored: usage?.bytesStored ?? null,
+      bytesFree: usage?.bytesFree ?? null,
+      bytesPerDay: growth === null ? null : Math.round(growth * dayMs),
+      fullInMs: usage && fullInMsOf(usage.bytesFree, growth),
+    });
+  }
+  return nodes.sort((a, b) => (a.node < b.node ? -1 : 1));
+}
+
+export function createUsageRoutes(agent: Agent): Route[] {
+  return [
+    route({
+      operationId: 'getUsage',
+      method: 'GET',
+      url: '/v1/usage',
+      summary: 'Pins, bytes, free space and the forecast for each node, and totals by label',
+      access: 'read',
+      query: z.strictObject({ limit }),
+      answers: { 200: { description: '`limit` bounds the labels', schema: 'Usage' } },
+      handle: async ({ query }) => ({
+        nodes: await nodesOf(agent),
+        labels: (await agent.query('pins.byLabel', query, local)).value,
+      }),
+    }),
+  ];
+}

@@ -1,0 +1,238 @@
+/**
+ * Wires this node's daemons to those of the other nodes: the ipfs-cluster that the agents run (the
+ * federation), the leader's mirror of the catalog's pins into it, and the configuration that
+ * ipfs-cluster followers start from.
+ */
+import { readFileSync } from 'node:fs';
+import type { CidText } from '../../base/brand.ts';
+import type { Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/error.ts';
+import { federationName } from '../../daemons/cluster/federation.ts';
+import { createForeignPeers } from '../../daemons/cluster/foreign-peers.ts';
+import {
+  type FollowTemplate,
+  federationTemplate,
+  foreignTemplate,
+} from '../../daemons/cluster/template.ts';
+import { openTemplatePort, type TemplatePort } from '../../daemons/cluster/template-port.ts';
+import { createDaemons, type Daemons } from '../../daemons/local-daemons.ts';
+import type { HealthWatch } from '../../health/api.ts';
+import { askPeerId } from '../../mesh/ask-peer-id.ts';
+import type { Config } from '../../node/config/config.ts';
+import type { DataFolder } from '../../node/datadir/data-folder.ts';
+import { sendingKeyText } from '../../node/trust/network-key-ring.ts';
+import { createHandOver } from '../../replication/adoption/hand-over.ts';
+import { createFederation, type FederationNode } from '../../replication/federation/federation.ts';
+import {
+  createFollowerCopies,
+  type FollowerCopy,
+  type FollowerTotals,
+} from '../../replication/federation/follower-copies.ts';
+import { createKuboPeering } from '../../replication/federation/kubo-peering.ts';
+import { createMirror, type MirrorState } from '../../replication/federation/mirror.ts';
+import { createPeerPinsets } from '../../replication/federation/peer-pinsets.ts';
+import { createPinGuard } from '../../replication/federation/pin-guard.ts';
+import type { EmitEvent } from '../../wire/event.ts';
+
+export interface DaemonServicesDeps {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly folder: Pick<DataFolder, 'path' | 'token'>;
+  readonly health: () => Pick<HealthWatch, 'of'> | null;
+  readonly statusUrl: () => string | null;
+  readonly node: () => FederationNode | null;
+  readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
+  readonly event: EmitEvent;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+/** `federation` on the status page; it shows no secret. */
+export interface FederationPage {
+  readonly peers: readonly {
+    readonly node: string;
+    readonly kind: string;
+    readonly peerId: string;
+    readonly trusted: boolean;
+  }[];
+  readonly leaderService: string | null;
+  readonly mirror: MirrorState;
+  /** What the followers hold besides the planned copies. */
+  readonly followers: readonly FollowerTotals[];
+}
+
+export interface DaemonServices extends Daemons {
+  /** Starts the federation and the mirror. Call it once the node has joined. */
+  joined(): void;
+  page(): FederationPage | null;
+  followerCopies(pin: { cid: CidText; bytes: number | null }): Promise<FollowerCopy[]>;
+  /** The peer id of the kubo in which a member stores its copies, or null. */
+  kuboIdOf(member: string): Promise<string | null>;
+  /** Where another member's adopted peer still listens; null if it does not, or nobody answers. */
+  adoptedPeerAt(member: string): Promise<string | null>;
+  /** The cluster that this node's follower follows, and the URL of its configuration. */
+  follows(): { readonly clusterName: string; readonly url: string };
+  /** The configuration for followers. Throws `unavailable` before there is a federation. */
+  followTemplate(): FollowTemplate;
+}
+
+/** The URL, with the token, from which a follower on this machine gets its configuration. */
+function templateUrlOf(statusUrl: string | null, token: string): string {
+  if (statusUrl === null) throw new AgentError('unavailable', 'the HTTP API has not started yet');
+  const url = new URL('/v1/federation/service.json', statusUrl);
+  url.username = 'bellwether';
+  url.password = token;
+  return url.href;
+}
+
+export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
+  const { config, clock, node } = deps;
+  const kuboIsStore = config.content.engine !== 'embedded';
+  const common = { node, event: deps.event, onFailure: deps.onFailure };
+  const nowMs = (): number => clock.now().monoMs;
+  let templatePort: TemplatePort | null = null;
+  const templateUrl = (): string =>
+    templatePort === null
+      ? templateUrlOf(deps.statusUrl(), deps.folder.token)
+      : templateUrlOf(templatePort.origin, templatePort.password);
+  const federation = createFederation({
+    ...common,
+    config,
+    nowMs,
+    dataFolder: deps.folder.path,
+    daemons: () => daemons,
+    templateUrl,
+    beforeStart: (ranBefore): Promise<void> => guard.beforeStart(ranBefore),
+  });
+  const guard = createPinGuard({
+    ...common,
+    nowMs,
+    dataFolder: deps.folder.path,
+    daemons: () => daemons,
+    record: federation.record,
+  });
+  const foreignPeers = createForeignPeers(askPeerId);
+  const daemons = createDaemons({
+    config,
+    clock,
+    dataFolder: deps.folder.path,
+    event: deps.event,
+    onFailure: deps.onFailure,
+    adapters: {
+      role: config.role,
+      kuboIsStore,
+      swarmHost: config.meshHost,
+      federation,
+      foreignPeers,
+      networkKey: () => sendingKeyText({ dir: deps.folder.path, file: config.networkKeyFile }),
+      wallMs: () => clock.wallMs(),
+    },
+  });
+  const peering = createKuboPeering({
+    ...common,
+    options: config.daemons.ipfs ?? {},
+    kuboIsStore,
+    daemons: () => daemons,
+  });
+  const peerPinsets = createPeerPinsets({
+    node,
+    daemons: () => daemons,
+    record: federation.record,
+  });
+  const { engine } = config.content;
+  const handOver = createHandOver({ ...common, engine, daemons: () => daemons });
+  const { goneElsewhere } = peerPinsets;
+  const mirror = createMirror({
+    ...common,
+    shared:
+      engine === 'ipfs-cluster' ? { copiesDefault: config.replication, goneElsewhere } : undefined,
+    nowMs,
+    wallMs: () => clock.wallMs(),
+    daemons: () => daemons,
+    record: () => (handOver.isRetired() ? null : federation.record()),
+    hold: federation.pinsets.hold,
+    announceChange: guard.announceChange,
+    car: deps.car,
+    kuboIsStore,
+    bytesFreeOf: (peer) => deps.health()?.of(peer).record?.resources?.diskFreeBytes ?? null,
+  });
+
+  const followers = createFollowerCopies({
+    ...common,
+    daemons: () => daemons,
+    record: federation.record,
+  });
+
+  const nameOf = (peer: string): string => node()?.directory.nameOf(peer) ?? peer;
+
+  const services: DaemonServices = {
+    ...daemons,
+    start: async () => {
+      if (config.http.tls !== null && config.daemons.ipfs_cluster_follow !== undefined)
+        templatePort = await openTemplatePort(services.followTemplate);
+      await daemons.start();
+    },
+    joined: () => {
+      federation.start();
+      guard.start();
+      peering.start();
+      mirror.start();
+      followers.start();
+      peerPinsets.serve();
+      handOver.start();
+    },
+    followerCopies: followers.of,
+    kuboIdOf: peering.kuboIdOf,
+    adoptedPeerAt: handOver.adoptedPeerAt,
+    stop: async (how) => {
+      await Promise.all([
+        mirror.stop(),
+        guard.stop(),
+        peering.stop(),
+        followers.stop(),
+        handOver.stop(),
+      ]);
+      await federation.stop();
+      await daemons.stop(how);
+      templatePort?.close();
+    },
+    page: () => {
+      const record = federation.record();
+      if (record === null || record.peers.length === 0 || handOver.isRetired()) return null;
+      const peers = federation.view()?.peers ?? [];
+      return {
+        peers: peers.map((peer) => ({
+          node: nameOf(peer.node),
+          kind: peer.kind,
+          peerId: peer.peerId,
+          trusted: peer.trusted,
+        })),
+        leaderService: federation.leaderService(),
+        mirror: mirror.state(),
+        followers: followers.totals(),
+      };
+    },
+    follows: () => {
+      const { follow } = config.daemons.ipfs_cluster_follow ?? {};
+      return {
+        clusterName: follow?.clusterName ?? federationName,
+        url: follow?.initUrl ?? templateUrl(),
+      };
+    },
+    followTemplate: () => {
+      const { follow } = config.daemons.ipfs_cluster_follow ?? {};
+      if (follow !== undefined && follow.initUrl === undefined) {
+        const { secretFile } = follow;
+        const secret = secretFile === undefined ? '' : readFileSync(secretFile, 'utf8').trim();
+        return foreignTemplate(follow, secret, foreignPeers.addresses(follow));
+      }
+      const view = federation.view();
+      if (view === null)
+        throw new AgentError(
+          'unavailable',
+          'no node of this cluster has reported an ipfs-cluster daemon yet',
+        );
+      return federationTemplate(view);
+    },
+  };
+  return services;
+}

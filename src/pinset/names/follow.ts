@@ -1,0 +1,146 @@
+/**
+ * Moves a name to the target of someone else's IPNS or DNSLink name. Each record is verified here,
+ * and one that is older than the last one followed is refused.
+ */
+
+import { AgentError, errorText } from '../../base/error.ts';
+import type { Follow, NameRecord, SeenRecord } from '../../catalog/names.ts';
+import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
+import { verifyRecord } from '../../content/ipns/records.ts';
+import type { Agent } from '../../http/agent.ts';
+import { wrongField } from '../../http/server/validation.ts';
+import { domainPattern } from '../../wire/domain.ts';
+import { type Change, changeSettings, type Moved, moveName } from './changes.ts';
+import type { Sources } from './ipns-sources.ts';
+
+const hopsMax = 8;
+/** The keys of earlier hops are remembered too, in case the source leads to them again. */
+const seenMax = 2 * hopsMax;
+const errorCharactersMax = 500;
+
+/** `/ipns/KEY` or `/ipns/DOMAIN`. Throws `bad-request`. */
+export function sourceOf(text: string): string {
+  const name = text
+    .trim()
+    .replace(/^(\/ipns\/|ipns:\/\/)/, '')
+    .replace(/\/$/, '');
+  const domain = name.toLowerCase();
+  const id = ipnsIdOf(name) ?? (domainPattern.test(domain) && domain.includes('.') ? domain : null);
+  if (id !== null) return `/ipns/${id}`;
+  throw wrongField('source', text, 'It takes /ipns/KEY or /ipns/DOMAIN, without a path');
+}
+
+const isOlder = (one: SeenRecord, other: SeenRecord): boolean =>
+  one.sequence === other.sequence
+    ? one.expiresAtMs < other.expiresAtMs
+    : BigInt(one.sequence) < BigInt(other.sequence);
+
+async function newestRecord(sources: Sources, id: string) {
+  const answers = await Promise.allSettled(
+    sources.records(id).map(async (answer) => verifyRecord(id, await answer)),
+  );
+  const valid = answers
+    .flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
+    .map((record) => ({ ...record, id, sequence: `${record.sequence}` }));
+  if (valid.length > 0) return valid.reduce((best, one) => (isOlder(best, one) ? one : best));
+  const whys = answers.flatMap((one) => (one.status === 'rejected' ? errorText(one.reason) : []));
+  throw new AgentError('unavailable', `no valid record of ${id}: ${whys.join('; ')}`);
+}
+
+/** Of several links the first in alphabetical order counts, as the DNSLink spec says. */
+async function dnsLinkOf(sources: Sources, domain: string): Promise<string> {
+  const host = `_dnslink.${domain}`;
+  const entries = await sources.txt(host).catch((cause: unknown) => {
+    throw new AgentError('unavailable', `${host} has no TXT record: ${errorText(cause)}`, {
+      cause,
+    });
+  });
+  const links = entries.flatMap(
+    (parts) => /^dnslink=(\/ip[fn]s\/.+)/.exec(parts.join(''))?.[1] ?? [],
+  );
+  const [first] = links.sort();
+  if (first !== undefined) return first.trim();
+  throw new AgentError('not-found', `${host} has no TXT record dnslink=/ipfs/… or /ipns/…`);
+}
+
+async function resolve(sources: Sources, source: string) {
+  const seen: SeenRecord[] = [];
+  let path = source;
+  for (let hop = 0; hop <= hopsMax; hop++) {
+    const cid = /^\/ipfs\/([^/@]+)\/?$/.exec(path)?.[1];
+    if (cid !== undefined) return { cid, seen };
+    if (!/^\/ipns\/[^/]+\/?$/.test(path)) {
+      const shown = JSON.stringify(path.slice(0, 200));
+      throw new AgentError(
+        'bad-request',
+        `${source} leads to ${shown}; only a whole CID is followed`,
+      );
+    }
+    const name = sourceOf(path).slice('/ipns/'.length);
+    if (name.includes('.')) path = await dnsLinkOf(sources, name);
+    else {
+      const { value, ...record } = await newestRecord(sources, name);
+      seen.push(record);
+      path = value;
+    }
+  }
+  throw new AgentError('bad-request', `${source} leads through more than ${hopsMax} names`);
+}
+
+/** Throws `conflict` if a record is older than one that was followed. */
+function advanced(before: Follow | null, source: string, seen: readonly SeenRecord[]): Follow {
+  const earlier = before?.seen ?? [];
+  for (const record of seen) {
+    const known = earlier.find(({ id }) => id === record.id);
+    if (known !== undefined && isOlder(record, known))
+      throw new AgentError(
+        'conflict',
+        `the record of ${record.id} with sequence ${record.sequence} is older than the one ` +
+          `that was followed, with ${known.sequence}`,
+      );
+  }
+  const others = earlier.filter(({ id }) => !seen.some((record) => record.id === id));
+  return { source, seen: [...seen, ...others].slice(0, seenMax), error: null };
+}
+
+/** `check` may refuse the name as it is when the move is planned. */
+export async function follow(
+  agent: Agent,
+  sources: Sources,
+  { source, ...change }: Change & { readonly source: string },
+  check: (old: NameRecord | null) => void = () => undefined,
+): Promise<Moved> {
+  const { cid, seen } = await resolve(sources, source);
+  return moveName(agent, {
+    ...change,
+    request: null,
+    target: () => cid,
+    follow: (old) => {
+      check(old);
+      return advanced(old?.settings.follow ?? null, source, seen);
+    },
+  });
+}
+
+/** One check of a followed name. A failure leaves its version, and is stored for `name ls`. */
+export async function checkFollowed(
+  agent: Agent,
+  sources: Sources,
+  change: Change & { readonly source: string },
+): Promise<void> {
+  const { source } = change;
+  try {
+    await follow(agent, sources, change, (old) => {
+      if (old?.settings.follow?.source !== source)
+        throw new AgentError('conflict', 'it is no longer followed');
+    });
+  } catch (thrown) {
+    if (!(thrown instanceof AgentError) || thrown.code === 'internal') throw thrown;
+    const error = thrown.message.slice(0, errorCharactersMax).toWellFormed();
+    await changeSettings(agent, change, (settings) =>
+      settings.follow?.source === source
+        ? { ...settings, follow: { ...settings.follow, error } }
+        : settings,
+    );
+  }
+}

@@ -1,0 +1,65 @@
+/** Exchanges IPNS records with this machine's kubo, and asks the configured gateways for them. */
+import { resolveTxt } from 'node:dns/promises';
+import { Readable } from 'node:stream';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { Endpoint } from '../../daemons/api.ts';
+import { type Ask, createDaemonClient } from '../../daemons/daemon-client.ts';
+import type { Agent } from '../../http/agent.ts';
+import { formatTypes } from '../../http/gateway/formats.ts';
+
+/** kubo waits for the DHT in both directions. */
+const askMsMax: Ms = 45_000;
+const recordBytesMax = 10 * 1024;
+
+export interface Sources {
+  /** One answer from each source. None of them is trusted. */
+  records(id: string): Promise<Uint8Array>[];
+  txt(host: string): Promise<string[][]>;
+}
+
+export function runningKubo(agent: Pick<Agent, 'daemons'>): Endpoint | null {
+  const kubo = agent.daemons.one('ipfs');
+  return kubo.view().state === 'running' ? kubo.endpoint() : null;
+}
+
+function ask(endpoint: Endpoint, asked: Omit<Ask, 'signal'>, stop: AbortSignal) {
+  const client = createDaemonClient(endpoint);
+  const signal = AbortSignal.any([stop, AbortSignal.timeout(askMsMax)]);
+  return client.bytes({ ...asked, bytesMax: recordBytesMax, signal }).finally(client.close);
+}
+
+/** kubo stores the record, and publishes it if it has peers. */
+export async function putRecord(kubo: Endpoint, id: string, record: Uint8Array, stop: AbortSignal) {
+  const query = { arg: id, 'allow-offline': true };
+  const upload = Readable.from([record]);
+  await ask(kubo, { method: 'POST', path: '/api/v0/name/put', query, upload }, stop);
+}
+
+export function createSources(
+  agent: Pick<Agent, 'daemons'>,
+  gateways: readonly string[],
+  stop: AbortSignal,
+): Sources {
+  function fromGateway(base: string, id: string): Promise<Uint8Array> {
+    const { origin, pathname } = new URL(base);
+    const url = origin + pathname.replace(/(\/ipfs)?\/*$/, '');
+    const accept = formatTypes['ipns-record'];
+    const asked = { path: `/ipns/${id}`, query: { format: 'ipns-record' }, accept };
+    return ask({ url, authorization: null, tls: null, isOutside: true }, asked, stop);
+  }
+  return {
+    txt: resolveTxt,
+    records: (id) => {
+      const kubo = runningKubo(agent);
+      if (kubo === null && gateways.length === 0)
+        throw new AgentError(
+          'unavailable',
+          'this node can get no IPNS record: it has neither a running kubo nor content.gateways',
+        );
+      const asked = { method: 'POST', path: '/api/v0/name/get', query: { arg: id } } as const;
+      const fromKubo = kubo === null ? [] : [ask(kubo, asked, stop)];
+      return [...fromKubo, ...gateways.map((base) => fromGateway(base, id))];
+    },
+  };
+}

@@ -1,0 +1,262 @@
+/**
+ * Answers the facade's questions about a started node: who leads, readiness, the status document
+ * and one member's details. Everything comes from memory or from the catalog's reader threads. No
+ * peer is asked.
+ */
+import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import type { DaemonView } from '../daemons/api.ts';
+import type { HealthWatch } from '../health/api.ts';
+import type { Readiness } from '../http/agent.ts';
+import type { Alert } from '../monitoring/api.ts';
+import { incidentsOf } from '../monitoring/rules/incidents.ts';
+import type { Config } from '../node/config/config.ts';
+import { engineWarnings } from '../node/config/engine.ts';
+import { type Warning, warningsOf } from '../node/config/warnings.ts';
+import type { Node } from '../node/node.ts';
+import { clusterWallMs } from '../node/replica/cluster-clock.ts';
+import type { LeaderAnswer } from '../node/replica/leadership.ts';
+import type { AgentEvent } from '../node/telemetry/event-log.ts';
+import type { AgentMetrics } from '../node/telemetry/metrics.ts';
+import type { FederationPage } from '../operations/daemons/daemon-services.ts';
+import type { MaintenanceState } from '../operations/maintenance-state.ts';
+import type { ReplicationSummary } from '../replication/api.ts';
+import { reportClusterMetrics } from './cluster-metrics.ts';
+import { incidentWarnings, revokedWarnings } from './incident-warnings.ts';
+import { type Mode, modeOf, standsStill } from './mode.ts';
+import { createSituationReader } from './situation.ts';
+import { createStatusCache } from './status-cache.ts';
+import type { MemberDetail, StatusPage } from './status-document.ts';
+import {
+  currentRecordOf,
+  leaderRow,
+  memberRow,
+  type StatusInput,
+  statusPage,
+  type VotingInput,
+  votes,
+  whyMute,
+} from './status-page.ts';
+
+/** The counts of the index on the status page may be this old. */
+const countsMsMax: Ms = 250;
+
+/** A leader that is silent for this long counts as lost, whatever the election timeouts are. */
+const leaderSilentMsMax: Ms = 5000;
+
+/** A catalog that has lagged for longer makes the node unready. No election takes this long. */
+const copyMsMax: Ms = 10_000;
+
+export interface NodeViewDeps {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly metrics: AgentMetrics;
+  readonly startedAtMs: Ms;
+  readonly statusUrl: () => string | null;
+  /** The warnings about API access and TLS. */
+  readonly warnings: () => Warning[];
+  readonly alerts: () => readonly Alert[];
+  readonly health: HealthWatch;
+  readonly replication: () => ReplicationSummary | null;
+  /** Why this machine's kubo can't be used, or null. */
+  readonly kuboDown: () => string | null;
+  readonly holdsContent: () => boolean;
+  readonly daemons: () => readonly DaemonView[];
+  readonly maintenanceState: () => MaintenanceState | null;
+  readonly federation: () => FederationPage | null;
+  readonly indexing: () => Promise<StatusPage['indexing']>;
+  readonly mcp: () => StatusPage['mcp'];
+  readonly events: () => readonly AgentEvent[];
+}
+
+export interface NodeView {
+  leader(): LeaderAnswer;
+  readiness(): Readiness;
+  status(): Promise<StatusPage>;
+  member(name: string): Promise<MemberDetail | null>;
+  readonly healMesh: HealthWatch['healMesh'];
+  clusterWallMs(): Ms;
+  /** The reason code that a voter reports for being unable to vote now, or null. */
+  whyMute(peer: PeerId): string | null;
+  /** Whether a voter takes part in decisions. */
+  votes(peer: PeerId): boolean;
+}
+
+export function createNodeView(
+  node: Pick<
+    Node,
+    | 'self'
+    | 'replica'
+    | 'directory'
+    | 'leadership'
+    | 'stores'
+    | 'mesh'
+    | 'trust'
+    | 'clashes'
+    | 'refusalLog'
+    | 'member'
+    | 'strays'
+    | 'certificate'
+  >,
+  deps: NodeViewDeps,
+): NodeView {
+  const { replica, directory, leadership, stores } = node;
+  const { zone: zoneAtStart } = node.certificate();
+  let counts: Readonly<Record<string, number>> = {};
+  let countsAtMs = Number.NEGATIVE_INFINITY;
+  let countsIndex: LogIndex | null = null;
+
+  async function indexCounts(): Promise<Readonly<Record<string, number>>> {
+    const nowMs = deps.clock.now().monoMs;
+    const moved = stores.catalog.appliedIndex() !== countsIndex;
+    if (moved && nowMs - countsAtMs > countsMsMax) {
+      countsAtMs = nowMs;
+      const answer = await stores.catalog.query('index.counts', {});
+      counts = answer.value as typeof counts;
+      countsIndex = answer.appliedIndex;
+    }
+    return counts;
+  }
+
+  function mode(): Mode {
+    const input = voting();
+    const { configuration, leader, cannotLeadReason, state } = input.consensus;
+    return modeOf({
+      self: node.self,
+      configuration,
+      leader,
+      cannotLeadReason,
+      // A learner may have no link to the leader. It learns who leads from other peers.
+      staleMs: state === 'learner' ? 0 : leadership.staleMs(),
+      silentMsMax: leaderSilentMsMax,
+      livenessOf: (peer) => deps.health.of(peer).state,
+      isMute: (peer) => whyMute(input, peer) !== null,
+    });
+  }
+
+  const voting = (): VotingInput => ({
+    consensus: replica.status(),
+    strays: node.strays(),
+    trust: node.trust,
+    clashes: node.clashes,
+    directory,
+    healthOf: deps.health.of,
+  });
+
+  function leader(): LeaderAnswer {
+    const { leader, since, reason } = leadership.view();
+    const acting = replica.mayAct() !== null;
+    const row = leaderRow(directory, leader, deps.statusUrl());
+    const leads = leader === node.self;
+    const why = leads ? 'this node leads but may not act yet' : 'another node leads';
+    return {
+      acting,
+      leader: row,
+      // Read from the core: the same leader in a later term is no change of leadership.
+      term: replica.status().term,
+      since,
+      reason: acting ? null : leader === null ? (reason ?? 'no leader is known') : why,
+    };
+  }
+
+  async function input(): Promise<StatusInput> {
+    const index = await indexCounts();
+    const indexing = await deps.indexing();
+    const records = await deps.maintenanceState()?.read();
+    const { members, voters } = directory.configuration();
+    const undialable = members
+      .filter(({ peerId, votes }) => votes && !voters.includes(peerId))
+      .filter(({ peerId }) => deps.health.of(peerId).record?.dialable === false)
+      .map(({ name }) => name);
+    return {
+      draining: new Set(records?.drains.map(({ peer }) => peer) ?? []),
+      paused: deps.maintenanceState()?.pause() ?? null,
+      member: node.member,
+      certificate: node.certificate(),
+      startedAtMs: deps.startedAtMs,
+      incarnation: node.mesh.incarnation,
+      ...voting(),
+      mode: mode(),
+      refusalLog: node.refusalLog,
+      warnings: [
+        ...warningsOf(deps.config, members, zoneAtStart, undialable),
+        ...engineWarnings(deps.config, deps.kuboDown()),
+        ...deps.warnings(),
+        ...incidentWarnings(deps.events(), deps.clock.wallMs()),
+        ...(directory.isMember(node.self) ? [] : revokedWarnings(deps.events())),
+      ],
+      view: leadership.view(),
+      addresses: node.mesh.addresses(),
+      statusUrl: deps.statusUrl(),
+      holdsContent: deps.holdsContent(),
+      engine: deps.config.content.engine,
+      daemons: deps.daemons(),
+      federation: deps.federation(),
+      replication: deps.replication(),
+      index,
+      indexing,
+      mcp: deps.mcp(),
+    };
+  }
+
+  const situationOf = createSituationReader({
+    query: async (name, args) => (await stores.catalog.query(name, args)).value,
+    monoMs: () => deps.clock.now().monoMs,
+    wallMs: () => deps.clock.wallMs(),
+    repairGraceMs: () => deps.config.timing.repairGraceMs,
+    alerts: deps.alerts,
+  });
+
+  async function build(): Promise<StatusPage> {
+    const known = await input();
+    const page = statusPage(known);
+    return { incidents: incidentsOf(await situationOf(known, page)), ...page };
+  }
+
+  const { metrics, health, replication } = deps;
+  reportClusterMetrics(metrics, { leader, mode, voting, health, replication });
+  return {
+    leader,
+    readiness: () => {
+      const unmet: string[] = [];
+      if (!directory.isMember(node.self)) unmet.push('joined');
+      if (leadership.denied()) unmet.push('member');
+      const now = mode();
+      const copyMs = replica.staleMs() ?? Number.POSITIVE_INFINITY;
+      if (copyMs > copyMsMax || standsStill(now)) unmet.push('catalog-replayed');
+      if (replica.status().leader === null) unmet.push('leader-known');
+      if (now.degradedReason === 'no-quorum') unmet.push('quorum');
+      if (node.certificate().role !== 'witness' && !deps.holdsContent()) unmet.push('content');
+      return { ready: unmet.length === 0, unmet, ...now };
+    },
+    status: createStatusCache({
+      monoMs: () => deps.clock.now().monoMs,
+      appliedIndex: () => stores.catalog.appliedIndex(),
+      election: () => replica.status(),
+      build,
+    }),
+    healMesh: deps.health.healMesh,
+    clusterWallMs: () => clusterWallMs(deps.clock, directory),
+    votes: (peer) => votes(voting(), peer),
+    whyMute: (peer) => whyMute(voting(), peer),
+    member: async (name) => {
+      const certificate = directory.byName(name);
+      if (certificate === null) return null;
+      const row = memberRow(await input(), certificate);
+      const { record, recordAgeMs } = deps.health.of(certificate.peerId);
+      const age = recordAgeMs === null ? null : Math.round(recordAgeMs);
+      return {
+        ...row,
+        stale: currentRecordOf(voting(), certificate.peerId) === null,
+        healthReasons: record?.reasons ?? [],
+        components: record?.components ?? [],
+        healthAgeMs: age,
+        daemons: Object.fromEntries((record?.daemons ?? []).map((one) => [one.type, one])),
+        daemonsAgeMs: age,
+        unreachable: (record?.accused ?? []).map(({ peer }) => directory.nameOf(peer)),
+        resources: record?.resources ?? null,
+        resourcesAgeMs: record?.resources ? age : null,
+      };
+    },
+  };
+}

@@ -1,0 +1,169 @@
+/** The status page. */
+import { z } from 'zod';
+import { engines } from '../../node/config/engine.ts';
+import { severities } from '../alert-rules.ts';
+import { rebalanceSchema } from '../node-message.ts';
+import {
+  Health,
+  HealthComponent,
+  HealthReason,
+  LeaderNode,
+  Member,
+  MemberState,
+  Role,
+} from './cluster.ts';
+import { Daemon } from './daemons.ts';
+import { flag, int, number, text, time } from './parts.ts';
+import { IndexingProgress } from './search.ts';
+
+export const Voter = z.object({
+  name: text,
+  role: Role.nullable(),
+  state: z.enum(['leader', 'follower', ...MemberState.options]),
+});
+
+export const Election = z.object({
+  state: z.enum(['leader', 'candidate', 'follower', 'learner']),
+  acting: flag,
+  inProgress: flag,
+  degraded: text.nullable().describe('Why this node leads although it is unfit'),
+  leader: LeaderNode.nullable(),
+  term: int,
+  leaseMsRemaining: number,
+  voters: z.array(Voter),
+  learners: z.array(Voter),
+  quorum: int,
+  failureTolerance: int,
+});
+
+export const DepartedMember = z.object({
+  name: text,
+  peerId: text,
+  role: Role,
+  state: z.enum(['left', 'forgotten']),
+  by: text.nullable(),
+  since: time.nullable(),
+});
+
+const refusals = <Shape extends z.ZodRawShape>(more: Shape) =>
+  z.object({
+    total: int,
+    last: z.object({ at: time, code: text, detail: text, ...more }).nullable(),
+  });
+
+export const Trust = z.object({
+  certificate: z.object({ serial: text, generation: int, expiresAt: time }),
+  refused: refusals({ peer: text, name: text.nullable(), what: text }),
+  connectionsRefused: refusals({
+    host: z.enum(['mesh', 'content']),
+    address: text,
+    peer: text.nullable(),
+  }),
+  identityClash: z
+    .object({ since: time, address: text.nullable(), stoppedVoting: flag })
+    .nullable(),
+});
+
+export const Replication = z.object({
+  pins: int,
+  underReplicated: int,
+  checking: int.nullable(),
+  overReplicated: int,
+  outsideRule: int.optional().describe('Pins whose rule too few nodes match; absent if none'),
+  fetching: int,
+  failed: int,
+  unknown: z
+    .array(z.object({ node: text, peerId: text, cause: text, forMs: int, overdue: flag }))
+    .optional()
+    .describe('Storing members whose copies do not count; overdue ones are repaired like a loss'),
+  rebalance: rebalanceSchema.optional(),
+  bytesStored: number,
+  bytesFree: number,
+  scrub: z
+    .object({
+      periodMs: number,
+      urgent: flag,
+      checked: int,
+      total: int,
+      damaged: int,
+      finishedAt: time.nullable(),
+    })
+    .optional(),
+});
+
+export const Federation = z.object({
+  peers: z.array(z.object({ node: text, kind: text, peerId: text, trusted: flag })),
+  leaderService: text.nullable(),
+  mirror: z.object({
+    state: z.enum(['off', 'following', 'mirroring', 'queued']),
+    code: text.nullable(),
+    detail: text.nullable(),
+    pins: int,
+    queued: int,
+    removalsHeld: int.optional().describe('Pins that ipfs-cluster has dropped and we keep'),
+  }),
+  followers: z.array(z.object({ node: text, pins: int, bytes: number })),
+});
+
+const epoch = { epoch: int, epochId: text, parentEpochId: text.nullable() };
+const daemon = Daemon.pick({
+  mode: true,
+  desired: true,
+  state: true,
+  pid: true,
+  ports: true,
+  restarts: true,
+  cooldownMsRemaining: true,
+}).extend({ health: Health, score: int.nullable() });
+
+export const Incident = z.object({
+  code: text,
+  severity: z.enum(severities),
+  nodes: z.array(text).describe('The members that it is about'),
+  forMs: number.nullable().describe('How long it has lasted, if that is known'),
+  text: text.describe('What is wrong, what is at risk and what to do; commands in backquotes'),
+});
+
+export const Status = z.object({
+  incidents: z.array(Incident).describe('What is wrong now, the most severe first'),
+  mode: z.enum(['normal', 'degraded']),
+  degradedReason: text.nullable(),
+  cluster: z.object({
+    id: text,
+    name: text,
+    ...epoch,
+    strays: z.array(z.object({ name: text, ...epoch })).describe('Members in another epoch'),
+  }),
+  warnings: z.array(z.object({ code: text, detail: text, remedy: text })),
+  node: z.object({
+    name: text,
+    peerId: text,
+    role: Role,
+    zone: text,
+    version: text,
+    startedAt: time,
+    canLead: flag,
+    cannotLeadReason: text.nullable(),
+  }),
+  election: Election,
+  members: z.array(Member),
+  departed: z.array(DepartedMember),
+  trust: Trust,
+  counts: z.object({ total: int, healthy: int, byRole: z.record(text, int) }),
+  log: z.object({ firstIndex: int, lastIndex: int, commitIndex: int, appliedIndex: int }),
+  content: z.object({ engine: z.enum(engines) }),
+  replication: Replication.nullable(),
+  index: z.record(text, int).describe('The number of rows in each index'),
+  indexing: IndexingProgress,
+  federation: Federation.nullable(),
+  publishesContent: flag,
+  daemons: z.record(text, daemon),
+  health: z.object({
+    state: Health,
+    score: int.nullable(),
+    reasons: z.array(HealthReason),
+    components: z.array(HealthComponent),
+  }),
+  mcp: z.object({ running: flag, port: int.nullable() }).nullable(),
+  paused: z.object({ by: text, reason: text, until: time.nullable() }).nullable(),
+});

@@ -1,0 +1,235 @@
+/** The two compatible ports, driven by the client libraries that applications use. */
+import { randomBytes } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { Cluster } from '@nftstorage/ipfs-cluster';
+import { create } from 'kubo-rpc-client';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { pinPut } from '../../../../src/catalog/pin-request.ts';
+import { cidOf } from '../../../../src/content/formats/cid-reference.ts';
+import { restDialect, rpcDialect } from '../../../../src/http/compat/dialects.ts';
+import { createHttpServer } from '../../../../src/http/server/server.ts';
+import { policyOf } from '../../../../src/replication/plan/rule-request.ts';
+import { stateRow } from '../../../../src/wire/adoption-rows.ts';
+import type { Role } from '../../../../src/wire/member.ts';
+import { createEnginePlace } from '../../content/engine-fixture.ts';
+import { useEngine } from '../engine-agent.ts';
+import { createFakeAgent, token } from '../fake-agent.ts';
+
+const place = await createEnginePlace();
+const { engine } = await place.open('cluster-api');
+afterAll(() => place.close());
+
+const hello = 'Qmf412jQZiuVUtdgnB36FXFX7xg5V6KEbSJ4dpQuhkLyfD';
+const rawHello = 'bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e';
+const headers = { authorization: `Bearer ${token}` };
+const all = <T>(items: AsyncIterable<T>): Promise<T[]> => Readable.from(items).toArray();
+const textOf = async (bytes: AsyncIterable<Uint8Array>) => String(await buffer(bytes));
+
+async function setUp(role: Role = 'master') {
+  const agent = createFakeAgent(role);
+  useEngine(agent, engine);
+  const members = [{ name: 'master-1', peerId: 'peer-1', role, tags: { disk: 'ssd' } }];
+  /** What the node's store was asked to do. */
+  const asked: object[] = [];
+  const stores: Record<keyof ReturnType<typeof agent.stores>, unknown> = {
+    taggedMembers: async () => members,
+    placeRule: async (request: object) =>
+      policyOf(request, { members, current: agent.copiesDefault }),
+    upkeep: async (_to: string, request: object) => void asked.push(request),
+  };
+  Object.assign(agent, { stores: () => stores });
+  const onBug = (bug: unknown): never => expect.fail(String(bug));
+  const options = { host: '127.0.0.1', port: 0, names: [], version: '9.9.9', onBug };
+  const [rest = '', rpc = ''] = await Promise.all(
+    [restDialect, rpcDialect].map(async (dialectOf) => {
+      const server = createHttpServer(agent, options, dialectOf(agent, options.version));
+      onTestFinished(() => server.close());
+      return `http://127.0.0.1:${(await server.listen()).port}`;
+    }),
+  );
+  const ipfs = create({ url: rpc, headers });
+  const pinned = async () => (await all(ipfs.pin.ls())).map(({ cid }) => `${cid}`);
+  return { agent, asked, rest, rpc, ipfs, pinned, cluster: new Cluster(rest, { headers }) };
+}
+
+async function post(url: string, init: RequestInit = {}) {
+  const answer = await fetch(url, { method: 'POST', headers, ...init });
+  return { status: answer.status, body: await answer.json() };
+}
+
+test('a client of ipfs-cluster adds, changes, reads and removes a pin', async () => {
+  const { cluster } = await setUp();
+  const expireAt = new Date('2100-01-01T00:00:00Z');
+  const policy = { name: 'greeting', metadata: { team: 'a&b' }, replicationFactorMax: 1, expireAt };
+  const added = await cluster.add(new File(['hello world'], 'a.txt'), policy);
+  expect(added).toMatchObject({ name: 'a.txt', cid: rawHello, size: 11 });
+  expect(await cluster.allocation(rawHello)).toMatchObject({ ...policy, replicationFactorMin: 1 });
+  expect(await cluster.statusAll({ filter: ['pin_queued'] })).toMatchObject([{ cid: rawHello }]);
+  expect(await cluster.statusAll({ filter: ['pinned'] }).catch(() => [])).toEqual([]);
+  const changed = await cluster.pin(rawHello, { replicationFactorMax: -1 });
+  expect(changed).toMatchObject({ name: '', metadata: null, replicationFactorMax: -1 });
+  await cluster.unpin(rawHello);
+  await expect(cluster.unpin(rawHello)).rejects.toThrow('404');
+  expect(await cluster.version()).toBe('1.1.6+bellwether.9.9.9');
+});
+
+test('long metadata come back whole', async () => {
+  const { cluster, agent } = await setUp();
+  const metadata = { note: `${'x'.repeat(254)}🙂${'y'.repeat(300)}`, a: '1', 'a+1': '2' };
+  await cluster.pin(rawHello, { metadata });
+  expect(Object.keys((await agent.pin(rawHello)).labels)).toContain('note+2');
+  expect((await cluster.allocation(rawHello)).metadata).toEqual(metadata);
+});
+
+test('allocations are a rule, which a pin without them removes unless it has tags', async () => {
+  const { rest, agent } = await setUp();
+  const how = { idempotency: null, timeoutMs: 1000 };
+  const value = { peers: [{ id: 'adopted', node: 'peer-1' }], isFinishing: true };
+  await agent.propose({ type: 'index.put', ...stateRow, value, expectedVersion: null }, how);
+  const pinWith = async (query: string) => {
+    expect(await post(`${rest}/pins/${rawHello}?${query}`)).toMatchObject({ status: 200 });
+    const { on, max } = await agent.pin(rawHello);
+    return [on, max];
+  };
+  expect(await pinWith('user-allocations=peer-1')).toEqual([['master-1'], 1]);
+  expect(await pinWith('name=plain')).toEqual([undefined, 3]);
+  expect(await pinWith('user-allocations=peer-1&replication=-1')).toEqual([undefined, 100]);
+  expect(await pinWith('user-allocations=adopted')).toEqual([['master-1'], 1]);
+  await agent.propose(pinPut(rawHello, { on: ['disk=ssd'] }), how);
+  expect(await pinWith('replication=1')).toEqual([['disk=ssd'], 1]);
+  const { body } = await post(`${rest}/add?user-allocations=peer-1`, { body: form() });
+  expect((await agent.pin(cidOf((body as { cid: string }).cid))).on).toEqual(['master-1']);
+});
+
+test('recover and ipfs gc reach the stores', async () => {
+  const { rest, asked, cluster } = await setUp();
+  await cluster.pin(rawHello);
+  await post(`${rest}/pins/${hello}/recover`);
+  await post(`${rest}/pins/${rawHello}/recover?local=true`);
+  await fetch(`${rest}/pins/recover`, { method: 'POST', headers });
+  const row = { peer: 'peer-1', peername: 'master-1', keys: [] };
+  expect((await post(`${rest}/ipfs/gc`)).body).toEqual({ peer_map: { 'peer-1': row } });
+  expect(asked).toEqual([
+    { type: 'retry', cid: rawHello },
+    { type: 'retry', cid: null },
+    { type: 'collect', inUsersKubo: true },
+  ]);
+});
+
+test('a client of kubo adds, reads, pins by path and updates', async () => {
+  const { ipfs, pinned } = await setUp();
+  const large = randomBytes(600_000);
+  const files = [
+    { path: 'site/a b+ü.txt', content: 'hello world' },
+    { path: 'site/deep/large', content: large },
+    { path: 'site/empty' },
+  ];
+  const added = await all(ipfs.addAll(files));
+  const folders = ['site/deep', 'site/empty', 'site'];
+  expect(added.map(({ path }) => path)).toEqual(['site/a b+ü.txt', 'site/deep/large', ...folders]);
+  const site = `${added.at(-1)?.cid}`;
+  expect(await buffer(ipfs.cat(`${site}/deep/large`))).toEqual(large);
+  expect(await textOf(ipfs.cat(hello, { offset: 6, length: 3 }))).toBe('wor');
+  expect(await all(ipfs.ls(site))).toMatchObject([
+    { name: 'a b+ü.txt', type: 'file', size: 11 },
+    { name: 'deep', type: 'dir' },
+    { name: 'empty', type: 'dir' },
+  ]);
+  expect(`${await ipfs.pin.add(`/ipfs/${site}/a b+ü.txt`)}`).toBe(hello);
+  await ipfs.pin.update(hello, `/ipfs/${site}/deep`);
+  expect((await pinned()).sort()).toEqual([site, `${added[2]?.cid}`].sort());
+  await ipfs.pin.rm(site);
+  await expect(ipfs.pin.rm(site)).rejects.toThrow('not part of the pinset');
+});
+
+test('unpinned content can be read and pinned, and never shortens the life of a pin', async () => {
+  const { ipfs, pinned, agent } = await setUp();
+  const leaf = await ipfs.block.put(Buffer.from('hello world'));
+  const node = await ipfs.dag.put({ leaf, n: 1 });
+  expect(await pinned()).toEqual([]);
+  expect((await ipfs.dag.get(node, { path: '/n' })).value).toBe(1);
+  expect((await agent.pin(rawHello)).expiresAt).not.toBeNull();
+  await ipfs.pin.add(leaf);
+  await ipfs.add('hello world', { pin: false, cidVersion: 1 });
+  expect(await agent.pin(rawHello)).toMatchObject({ name: '', expiresAt: null });
+  const car = await buffer(ipfs.dag.export(node));
+  expect(await all(ipfs.dag.import([car]))).toEqual([{ root: { cid: node, pinErrorMsg: '' } }]);
+  expect((await pinned()).sort()).toEqual([rawHello, `${node}`]);
+  const parent = await ipfs.dag.put({ node }, { pin: true });
+  expect(await pinned()).toContain(`${parent}`);
+});
+
+const form = (): FormData => {
+  const body = new FormData();
+  body.set('file', new File(['{"a":1.0}'], 'a'));
+  return body;
+};
+
+test.each([
+  ['add?chunker=rabin', 'chunker=rabin is not supported'],
+  ['add?nocopy=true', 'nocopy=true is not supported'],
+  ['add?only-hash=true', 'only-hash=true is not supported'],
+  ['add?only-hash', 'only-hash=true is not supported'],
+  ['add?n=', 'n=true is not supported'],
+  ['add?to-files=/a', 'to-files=/a is not supported'],
+  ['add?cid-version=1&raw-leaves=false', 'cid-version=1 with raw-leaves=false'],
+  ['add?pin=maybe', 'pin takes true or false'],
+  ['dag/put', 'the float 1.0'],
+  [`pin/add?arg=${hello}&recursive=false`, 'recursive=false is not supported'],
+  ['files/ls', 'has no POST /api/v0/files/ls; it takes a POST of add, block/get'],
+])("%s is refused by name in kubo's format", async (path, why) => {
+  const { rpc, agent } = await setUp();
+  const { body } = await post(`${rpc}/api/v0/${path}`, { body: form() });
+  expect(body).toEqual({ Message: expect.stringContaining(why), Code: 0, Type: 'error' });
+  expect((await agent.pins(null, 1)).pins).toEqual([]);
+});
+
+test.each([
+  ['add?shard=true', 'shard=true'],
+  ['add?layout=trickle', 'layout=trickle'],
+  ['add?user-allocations=nobody', 'nobody is no peer'],
+  ['add?user-allocations=peer-1&replication=2', 'allows only master-1'],
+  ['add?expire-at=2001-01-01T00:00:00Z', 'a time to come'],
+  [`add?meta-${'k'.repeat(64)}=v`, 'kkk does not fit'],
+  [`pins/${hello}?mode=direct`, 'mode=direct'],
+])("%s is refused by name in ipfs-cluster's format", async (path, why) => {
+  const { rest } = await setUp();
+  const { body } = await post(`${rest}/${path}`, { body: form() });
+  expect(body).toEqual({ code: 400, message: expect.stringContaining(why) });
+});
+
+test('ipfs-cluster takes an option without a value as not given', async () => {
+  const { rest, agent } = await setUp();
+  await post(`${rest}/add?no-pin=&shard=&format=`, { body: form() });
+  expect((await agent.pins(null, 2)).pins).toMatchObject([{ expiresAt: null }]);
+});
+
+test.each([0, 10, 100_000])('an upload that ends after %i bytes pins nothing', async (length) => {
+  const { rpc, agent } = await setUp();
+  const body = `--b\r\nContent-Disposition: form-data; name="f"; filename="a"\r\n\r\n${'x'.repeat(length)}`;
+  const own = { ...headers, 'content-type': 'multipart/form-data; boundary=b' };
+  const answer = await post(`${rpc}/api/v0/add`, { body, headers: own });
+  expect(answer.body).toMatchObject({ Message: expect.stringContaining('cut off') });
+  expect((await agent.pins(null, 1)).pins).toEqual([]);
+});
+
+test("both ports have the HTTP port's access rules", async () => {
+  const { agent, rest, rpc } = await setUp();
+  const basic = { authorization: `Basic ${btoa(`anybody:${token}`)}` };
+  const leecher = await setUp('leecher');
+  for (const url of [`${rest}/pins/${hello}`, `${rpc}/api/v0/pin/add?arg=${hello}`]) {
+    const statusWith = async (own: Record<string, string>, at = url) =>
+      (await post(at, { headers: own })).status;
+    expect(await statusWith({})).toBe(401);
+    expect(await statusWith({ ...headers, origin: 'https://other.example' })).toBe(403);
+    expect(
+      await statusWith(headers, url.replace(rest, leecher.rest).replace(rpc, leecher.rpc)),
+    ).toBe(403);
+    expect(await statusWith(basic)).toBe(200);
+  }
+  await post(`${rpc}/api/v0/add?api-auth=bearer:${token}`, { body: form() });
+  await expect
+    .poll(async () => (await agent.access.audit.list(0, 10)).at(-1))
+    .toMatchObject({ path: '/api/v0/add?api-auth=***', subjects: [expect.stringMatching(/^baf/)] });
+});

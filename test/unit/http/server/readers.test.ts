@@ -1,0 +1,97 @@
+/** How many downloads a node takes, on a real server whose responses never end. */
+import { once } from 'node:events';
+import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { Readable } from 'node:stream';
+import { expect, onTestFinished, test } from 'vitest';
+import { writeTar } from '../../../../src/content/formats/tar-folder.ts';
+import {
+  createReaders,
+  type ReadBudget,
+  type Reader,
+} from '../../../../src/http/server/readers.ts';
+import type { Exchange } from '../../../../src/http/server/route.ts';
+
+const large = 2 ** 30;
+
+async function serve(budget?: ReadBudget) {
+  const clock = { nowMs: 0 };
+  const admit = createReaders(() => clock.nowMs, budget);
+  const admitted: { reader: Reader; response: ServerResponse }[] = [];
+  const server = createServer((request, response) => {
+    try {
+      const exchange = { request: { raw: request, method: 'GET' }, reply: { raw: response } };
+      const reader = admit(exchange as Exchange);
+      reader.reserve(Number(request.url?.slice(1)));
+      admitted.push({ reader, response });
+      response.flushHeaders();
+    } catch {
+      response.writeHead(503).end();
+    }
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  const { port } = server.address() as AddressInfo;
+  const download = (bytes: number): Promise<IncomingMessage> =>
+    new Promise((resolve, reject) => {
+      get(`http://127.0.0.1:${port}/${bytes}`, { agent: false }, resolve).on('error', reject);
+    });
+  async function countAdmitted(count: number, bytes: number): Promise<number> {
+    const answers = await Promise.all(Array.from({ length: count }, () => download(bytes)));
+    return answers.filter(({ statusCode }) => statusCode === 200).length;
+  }
+  return { clock, admitted, download, countAdmitted };
+}
+
+test('large downloads leave room for small ones, and both are limited', async () => {
+  const { countAdmitted } = await serve();
+  expect(await countAdmitted(40, large)).toBe(24);
+  expect(await countAdmitted(240, 1000)).toBe(256 - 24);
+});
+
+test('a client that leaves cancels its read and frees its place', async () => {
+  const { admitted, download, countAdmitted } = await serve();
+  const first = await download(large);
+  await countAdmitted(23, large);
+  first.destroy();
+  await expect.poll(() => admitted[0]?.reader.signal.aborted).toBe(true);
+  expect(await countAdmitted(2, large)).toBe(1);
+});
+
+test('a download that has stalled gives way to a new one', async () => {
+  const { clock, admitted, countAdmitted } = await serve();
+  await countAdmitted(24, large);
+  admitted[5]?.response.write(Buffer.alloc(32 * 1024 * 1024));
+  expect(await countAdmitted(1, large)).toBe(0);
+  clock.nowMs += 30_000;
+  expect(await countAdmitted(2, large)).toBe(1);
+  expect(admitted.flatMap(({ response }, at) => (response.destroyed ? at : []))).toEqual([5]);
+});
+
+test.each([
+  ['bytes', { readersMax: 100, largeBytesMax: 24 * 2 ** 20 }],
+  ['readers', { readersMax: 6, largeBytesMax: Infinity }],
+])('clients get equal shares of the %s', async (_limit, limits) => {
+  let client = 'a';
+  const budget = { ...limits, bytesMax: Infinity, clientOf: () => client };
+  const { admitted, countAdmitted } = await serve(budget);
+  const counts: number[] = [];
+  for (client of ['a', 'b', 'c', 'a', 'b']) counts.push(await countAdmitted(8, large));
+  expect(counts).toEqual([6, 3, 2, 0, 0]);
+  expect(admitted.filter(({ reader }) => !reader.signal.aborted)).toHaveLength(6);
+});
+
+test('an archive of folders is not built ahead of its reader', async () => {
+  let taken = 0;
+  function* folders() {
+    for (; taken < 100_000; taken++)
+      yield { path: `${taken}`, type: 'directory', bytes: 0 } as const;
+  }
+  const archive = writeTar(folders(), () => Readable.from([]));
+  await expect.poll(() => archive.readableLength).toBeGreaterThan(0);
+  expect(taken).toBeLessThan(100_000);
+  archive.destroy();
+});

@@ -1,0 +1,109 @@
+/** The HTTP API of a node on a real catalog, with real blocks in memory. Tests verify the pins. */
+import { importer } from 'ipfs-unixfs-importer';
+import { expect } from 'vitest';
+import { AgentError } from '../../../../src/base/error.ts';
+import { queries } from '../../../../src/catalog/queries.ts';
+import { createUnpinGuard } from '../../../../src/node/replica/unpin-guard.ts';
+import { releaseOldVersions } from '../../../../src/pinset/names/old-versions.ts';
+import type { PinReport } from '../../../../src/replication/pin-reports.ts';
+import { encodeEnvelope } from '../../../../src/wire/command.ts';
+import { createBench } from '../../catalog/log-writer.ts';
+import { token } from '../../http/fake-agent.ts';
+import { openPorts } from '../../http/open-ports.ts';
+
+type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
+
+export function useNodes() {
+  const portOf = openPorts();
+  /** Nodes with the same `bench` are one cluster. */
+  return (bench = createBench()) => {
+    const { agent, port } = portOf();
+    const verified = new Set<string>();
+    const blocks = new Map<string, Uint8Array>();
+    const guard = createUnpinGuard();
+    const time = { monoMs: 0, skippedMs: 0 };
+    /** Each runs once, between the reads of a request and its proposal. */
+    const meanwhile: (() => Promise<unknown>)[] = [];
+    const pinOf = (cid: string) => queries['pins.get'](bench.db, { cid });
+    agent.query = async (name, args) => ({
+      value: queries[name](bench.db, args),
+      appliedIndex: bench.log.index(),
+      staleMs: 0,
+    });
+    agent.freshness = () => ({ appliedIndex: bench.log.index(), staleMs: 0 });
+    agent.propose = async (command, { idempotency }) => {
+      await meanwhile.shift()?.();
+      const envelope = { v: 1, session: 'a'.repeat(32), seq: 1, atMs: 0, idempotency } as const;
+      const objection = guard(encodeEnvelope({ ...envelope, command }), time);
+      if (objection !== null) throw new AgentError(objection.code, objection.detail);
+      return bench.run(command, { idempotency });
+    };
+    agent.pin = async (cid) => {
+      const pin = pinOf(cid);
+      if (pin === null) throw new AgentError('not-found', 'no pin');
+      const copies = { allocations: ['x', 'y'], verified: verified.has(cid) ? 2 : 0, copies: [] };
+      return { ...pin, ...copies, expiresAt: null } as unknown as PinReport;
+    };
+    agent.block = async ({ cid }) =>
+      blocks.get(cid) ?? Promise.reject(new AgentError('not-found', `no block ${cid}`));
+
+    async function call(method: Method, url: string, payload?: object, headers = {}) {
+      const answer = await port.server.inject({
+        method,
+        url,
+        headers: { authorization: `Bearer ${token}`, ...headers },
+        ...(payload && { payload }),
+      });
+      const isJson = String(answer.headers['content-type']).includes('json');
+      const body = isJson ? answer.json() : answer.body;
+      return { status: answer.statusCode, headers: answer.headers, body };
+    }
+
+    /** Returns the version. */
+    async function set(name: string, cid: string, keep?: number): Promise<number> {
+      const { status, body } = await call('PUT', `/v1/names/${name}`, { cid, keep });
+      expect(status, body.detail).toBe(200);
+      return body.version;
+    }
+
+    /** Stores a folder, and returns the CIDs by path. That of the folder itself is at `''`. */
+    async function store(files: Record<string, string>, shardSplitThresholdBytes = 1e6) {
+      const entries = Object.entries(files).map(([path, text]) => ({
+        path,
+        content: Buffer.from(text),
+      }));
+      const target = { put: async (cid: object, bytes: Uint8Array) => blocks.set(`${cid}`, bytes) };
+      const options = { wrapWithDirectory: true, shardSplitThresholdBytes };
+      const cids: Record<string, string> = {};
+      for await (const { path = '', cid } of importer(entries, target as never, options))
+        cids[path] = `${cid}`;
+      return { root: cids[''] ?? '', cids };
+    }
+
+    return {
+      agent,
+      port,
+      bench,
+      verified,
+      blocks,
+      time,
+      meanwhile,
+      pinOf,
+      call,
+      set,
+      store,
+      /** Runs the leader's round, and returns those of the CIDs that are pinned afterwards. */
+      pinnedOf: async (...cids: string[]): Promise<string[]> => {
+        await releaseOldVersions(agent);
+        return cids.filter((cid) => pinOf(cid) !== null);
+      },
+      history: async (name: string): Promise<{ cid: string; version: number; pin: string }[]> =>
+        (await call('GET', `/v1/names/${name}/history`)).body.versions,
+      /** The rows of names and holds. */
+      rows: (): string[] =>
+        queries['index.keys'](bench.db, { index: 'content_metadata', derived: true }).keys.filter(
+          (key) => !key.startsWith('$bw/queue/'),
+        ),
+    };
+  };
+}

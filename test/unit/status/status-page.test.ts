@@ -1,0 +1,39 @@
+/** The alarms of a member, as every page shows them. */
+import { expect, test } from 'vitest';
+import type { DaemonView } from '../../../src/daemons/api.ts';
+import { memberRow, publishesContent, type StatusInput } from '../../../src/status/status-page.ts';
+import type { Certificate } from '../../../src/wire/member.ts';
+
+test('two machines with one key raise the alarm, whichever of them spoke last', () => {
+  let [newest, said]: [string[], boolean] = [[], false];
+  const input = {
+    directory: { self: 'me', infoOf: () => ({}), configuration: () => ({ members: [] }) },
+    healthOf: () => ({
+      state: 'alive',
+      lastSeenMs: 0,
+      recordAgeMs: 0,
+      record: { daemons: [], reasons: newest.map((code) => ({ code })) },
+    }),
+    clashes: { own: () => null, clashes: () => false, isReported: () => said },
+    draining: new Set(),
+  } as unknown as StatusInput;
+  const alarms = () => memberRow(input, { peerId: 'p', name: 'p' } as Certificate).alarms;
+  expect(alarms()).toEqual([]);
+  newest = ['identity-clash'];
+  expect(alarms()).toEqual(['identity-clash']);
+  // The other machine has just started and knows of nothing yet.
+  [newest, said] = [['no-leader'], true];
+  expect(alarms()).toEqual(['identity-clash']);
+});
+
+test.each([
+  ['public', 'managed', true],
+  ['private', 'managed', false],
+  ['public', 'external', false],
+])('a %s kubo beside a %s ipfs-cluster publishes content: %s', (network, mode, expected) => {
+  const daemons = [
+    { type: 'ipfs', mode: 'managed', finding: { facts: { network } } },
+    { type: 'ipfs_cluster_follow', mode, finding: null },
+  ] as unknown as DaemonView[];
+  expect(publishesContent(daemons)).toBe(expected);
+});
