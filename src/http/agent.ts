@@ -25,17 +25,11 @@ import type { WaitForCopies } from '../replication/copy-waits.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { Task } from '../replication/tasks.ts';
 import type { SearchApi } from '../search/api.ts';
-import type { Mode } from '../status/mode.ts';
+import type { Readiness } from '../status/mode.ts';
 import type { MemberDetail, StatusPage } from '../status/status-document.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import type { Resources } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
-
-export type Readiness = Mode & {
-  readonly ready: boolean;
-  /** Unmet: `joined`, `catalog-replayed`, `leader-known`, `quorum`, `member`, `content`. */
-  readonly unmet: readonly string[];
-};
 
 export interface Fresh<T> {
   readonly value: T;

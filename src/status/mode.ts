@@ -98,3 +98,9 @@ export function modeOf(input: ModeInput): Mode {
     return degraded('unknown');
   }
 }
+
+export type Readiness = Mode & {
+  readonly ready: boolean;
+  /** Unmet: `joined`, `catalog-replayed`, `leader-known`, `quorum`, `member`, `content`. */
+  readonly unmet: readonly string[];
+};

@@ -5,7 +5,7 @@
 import { bases } from 'multiformats/basics';
 import { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
-import { wrongField } from '../../http/server/validation.ts';
+import { wrongField } from '../../base/problem-error.ts';
 
 /** Fits sha2-512 in base 2. The time to decode base58 grows with the square of the length. */
 const cidCharactersMax = 600;

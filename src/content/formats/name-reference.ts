@@ -1,6 +1,6 @@
 /** Parses `@NAME[/path]`, which stands for a name's current version wherever a CID is taken. */
 import { z } from 'zod';
-import { wrongField } from '../../http/server/validation.ts';
+import { wrongField } from '../../base/problem-error.ts';
 import { cidOf } from './cid-reference.ts';
 
 /** A DNS label, so that a name can be a subdomain. */

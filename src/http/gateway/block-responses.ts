@@ -1,12 +1,12 @@
 /** The responses that give blocks as they are stored: one block, an IPLD document, or a CAR. */
+
+import { ProblemError, wrongField } from '../../base/problem-error.ts';
 import { codecNames, dagCborCode, dagJsonCode } from '../../content/formats/cid-text.ts';
 import { dagJsonTextOf } from '../../content/formats/dag.ts';
 import { sizeOf } from '../../content/formats/file-bytes.ts';
 import { loadEntry } from '../../content/formats/resolve-path.ts';
 import { carStream } from '../../content/formats/scoped-car.ts';
 import { sendBytes, started } from '../server/byte-range.ts';
-import { ProblemError } from '../server/problem.ts';
-import { wrongField } from '../server/validation.ts';
 import { carOptionsOf, type Format, formatTypes, isStoredAs } from './formats.ts';
 import { documentPage } from './pages.ts';
 import {

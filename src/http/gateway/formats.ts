@@ -1,8 +1,8 @@
 /** Chooses the format of a gateway response from `?format=` and `Accept`. */
 import { z } from 'zod';
+import { wrongField } from '../../base/problem-error.ts';
 import { codecNames, dagPbCode, rawCode } from '../../content/formats/cid-text.ts';
 import { carType, rawType } from '../../content/formats/media-type.ts';
-import { wrongField } from '../server/validation.ts';
 
 export const formatTypes = {
   raw: rawType,

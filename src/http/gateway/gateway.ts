@@ -5,14 +5,13 @@
 import { LRUCache } from 'lru-cache';
 import { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
+import { ProblemError, wrongField } from '../../base/problem-error.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
 import { inlineBytesMax } from '../../content/formats/dag.ts';
 import { type PathWalk, readError, walkPath } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
-import { ProblemError } from '../server/problem.ts';
 import type { AdmitReader } from '../server/readers.ts';
-import { wrongField } from '../server/validation.ts';
 import { sendBlock, sendCar, sendDocument } from './block-responses.ts';
 import { entryOf, sendFile, sendFolder, sendTar } from './file-responses.ts';
 import { isUnixfs, type Negotiated, negotiate, servableAccept } from './formats.ts';

@@ -1,10 +1,10 @@
 /** Answers a path that a site lacks by the rules of its `_redirects` file. */
 import { unescape as percentDecoded } from 'node:querystring';
 import { errorText } from '../../base/error.ts';
+import { ProblemError } from '../../base/problem-error.ts';
 import { sizeOf } from '../../content/formats/file-bytes.ts';
 import { savedText } from '../../system/saved-text.ts';
 import { collected, started } from '../server/byte-range.ts';
-import { ProblemError } from '../server/problem.ts';
 import { bytesOf, fileAt, sendFile, typeOf } from './file-responses.ts';
 import { parseRedirects, type Rule, redirectsBytesMax, ruleFor } from './redirects-file.ts';
 import { type Found, partsOf } from './response.ts';

@@ -11,11 +11,11 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { assert } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { ProblemError } from '../../base/problem-error.ts';
 import type { AccessServices, Caller } from '../../node/access/api.ts';
 import { withCallerCheck } from '../../node/access/caller-check.ts';
 import { isLoopback } from '../../system/loopback.ts';
 import { apiTokenPrefix, covers, type Scope } from '../../wire/api-token.ts';
-import { ProblemError } from './problem.ts';
 
 /** The name in a Host header: lower case, without port and brackets; null if it is malformed. */
 export function hostNameOf(header: string | undefined): string | null {

@@ -6,10 +6,10 @@ import { once } from 'node:events';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
+import { ProblemError } from '../../base/problem-error.ts';
 import type { Span } from '../../content/api.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { giveBack, isLent } from '../../system/lent-buffers.ts';
-import { ProblemError } from './problem.ts';
 import type { Exchange } from './route.ts';
 
 const sliceBytes = 256 * 1024;

@@ -8,14 +8,13 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
+import { ProblemError, wrongField } from '../../base/problem-error.ts';
 import { parseDuration } from '../../base/units.ts';
 import { cidOf } from '../../content/formats/cid-reference.ts';
 import { pinnableCid } from '../../content/formats/cid-text.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import { isPackPin, prefixOf } from '../../wire/reserved-keys.ts';
 import type { Agent, Fresh } from '../agent.ts';
-import { ProblemError } from './problem.ts';
-import { wrongField } from './validation.ts';
 
 export const timeoutMsDefault = 10_000;
 const timeoutMsMax = 60_000;
@@ -158,10 +157,4 @@ export const isOutdated = (result: CommandResult): boolean =>
 export function refusalOf(result: Extract<CommandResult, { ok: false }>): ProblemError {
   const { code, detail, version } = result;
   return new ProblemError(code, detail, version === undefined ? {} : { currentVersion: version });
-}
-
-/** The result of a command that was applied with success; throws the refusal otherwise. */
-export function appliedOf(result: CommandResult): Extract<CommandResult, { ok: true }> {
-  if (!result.ok) throw refusalOf(result);
-  return result;
 }

@@ -11,6 +11,7 @@ import {
   isDiskFull,
   systemCode,
 } from '../../base/error.ts';
+import { ProblemError } from '../../base/problem-error.ts';
 
 interface ProblemKind {
   readonly status: number;
@@ -63,18 +64,6 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
   'outcome-unknown': kind(504, 'It may or may not have happened', 1),
   'disk-full': kind(507, 'The disk is full'),
 };
-
-/**
- * An AgentError with more members for the problem document, such as `currentVersion`; `status`
- * where HTTP has a closer one than the code's.
- */
-export class ProblemError extends AgentError {
-  readonly members: Readonly<Record<string, unknown>>;
-  constructor(code: ErrorCode, message: string, members: Readonly<Record<string, unknown>>) {
-    super(code, message);
-    this.members = members;
-  }
-}
 
 export interface Problem {
   readonly type: string;

@@ -1,34 +1,7 @@
-/**
- * Formats invalid input uniformly: the field, the value received and what is accepted. Both schema
- * validation and the handlers' own checks use it.
- */
+/** Checks input against a schema, and names the field, the value and what is accepted. */
 import { z } from 'zod';
 import { expecting } from '../../base/expected-value.ts';
-import { ProblemError } from './problem.ts';
-
-interface Issue {
-  readonly field: string;
-  readonly got: string;
-  readonly text: string;
-}
-
-function shown(value: unknown): string {
-  if (value === undefined) return 'nothing';
-  const text = JSON.stringify(value) ?? String(value);
-  return text.length > 80 ? `${text.slice(0, 77)}...` : text;
-}
-
-const issueOf = (field: string, given: unknown, takes: string): Issue => {
-  const got = shown(given);
-  return { field, got, text: `${field}: got ${got}. ${takes}` };
-};
-
-const refusalOf = (errors: readonly Issue[]): ProblemError =>
-  new ProblemError('bad-request', errors.map(({ text }) => text).join('; '), { errors });
-
-/** The refusal of one field, found by hand; `takes` is a sentence. */
-export const wrongField = (field: string, got: unknown, takes: string): ProblemError =>
-  refusalOf([issueOf(field, got, takes)]);
+import { type FieldIssue, fieldIssue, wrongFields } from '../../base/problem-error.ts';
 
 /** The field names that the schema allows at `path`, whose value is `input`. */
 function fieldsAt(schema: unknown, path: readonly PropertyKey[], input: unknown): string[] {
@@ -51,7 +24,7 @@ function fieldsAt(schema: unknown, path: readonly PropertyKey[], input: unknown)
     : fieldsAt(schema.shape[String(name)], below, input);
 }
 
-function issueIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): Issue {
+function issueIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): FieldIssue {
   const field = [where, ...issue.path.map(String)].join('.');
   if (issue.code === 'unrecognized_keys') {
     const known = fieldsAt(schema, issue.path, issue.input).join(', ');
@@ -60,7 +33,7 @@ function issueIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): Iss
   }
   // For an invalid key the reason is nested one level down.
   const reason = issue.code === 'invalid_key' ? issue.issues[0]?.message : undefined;
-  return issueOf(field, issue.input, reason ?? issue.message);
+  return fieldIssue(field, issue.input, reason ?? issue.message);
 }
 
 /** Validates a value as a part of a request is validated. Throws `bad-request`. */
@@ -78,6 +51,6 @@ export function validatorOf(schema: z.ZodType, part: string) {
     if (parsed.success) return { value: parsed.data };
     const again = schema.safeParse(input, { reportInput: true, error: expecting('It takes') });
     const issues = again.success ? [] : again.error.issues;
-    return { error: refusalOf(issues.map((issue) => issueIn(where, issue, schema))) };
+    return { error: wrongFields(issues.map((issue) => issueIn(where, issue, schema))) };
   };
 }

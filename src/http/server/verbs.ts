@@ -4,7 +4,8 @@
  */
 import type { FastifyReply, FastifyRequest, onSendHookHandler } from 'fastify';
 import { AgentError } from '../../base/error.ts';
-import { ProblemError, problemOf, sendProblem } from './problem.ts';
+import { ProblemError } from '../../base/problem-error.ts';
+import { problemOf, sendProblem } from './problem.ts';
 import type { Route } from './route.ts';
 
 /** The verbs that one route answers. */

@@ -9,6 +9,7 @@ import { AgentError } from '../../base/error.ts';
 import { type SharedPin, writeRow } from '../../catalog/cluster-pins.ts';
 import { usersPinsIn } from '../../catalog/query-records.ts';
 import { allocationSchema } from '../../daemons/cluster/rest.ts';
+import { appliedOf } from '../../node/replica/commit.ts';
 import { removalsAllowed } from '../../node/replica/unpin-guard.ts';
 import {
   batchesOf,
@@ -28,7 +29,7 @@ import { progressRow, stateRow } from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { cid, peerId } from '../../wire/fields.ts';
 import type { Agent } from '../agent.ts';
-import { after, appliedOf, limit } from '../server/fields.ts';
+import { after, limit } from '../server/fields.ts';
 import { type Route, route, type Sent } from '../server/route.ts';
 
 const timeoutMs = 30_000;

@@ -5,6 +5,7 @@
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { AgentError, asAgentError } from '../../base/error.ts';
+import { ProblemError, wrongField } from '../../base/problem-error.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
@@ -12,6 +13,7 @@ import { importProfiles } from '../../content/formats/import-profile.ts';
 import { carType, mediaTypeOf, symlinkType } from '../../content/formats/media-type.ts';
 import { createPace } from '../../content/formats/pace.ts';
 import { pathInside, readTar } from '../../content/formats/tar-folder.ts';
+import { appliedOf } from '../../node/replica/commit.ts';
 import { resolveName } from '../../pinset/names/resolve.ts';
 import { placementOf, ruleOf } from '../../pinset/pins/placement.ts';
 import type { AddOptions } from '../../replication/add.ts';
@@ -21,7 +23,6 @@ import type { SimpleCommand } from '../../wire/command.ts';
 import type { Agent } from '../agent.ts';
 import { sendBytes } from '../server/byte-range.ts';
 import {
-  appliedOf,
   checkCopies,
   cidField,
   contentCidOf,
@@ -31,11 +32,9 @@ import {
   timeoutMsDefault,
   wholeNumber,
 } from '../server/fields.ts';
-import { ProblemError } from '../server/problem.ts';
 import { readersOf } from '../server/readers.ts';
 import { reading, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
-import { wrongField } from '../server/validation.ts';
 import { folderArchive } from './folder-archive.ts';
 
 const fileType = 'application/octet-stream';

@@ -1,11 +1,11 @@
 /** Routes that read this node's history of figures. */
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
+import { wrongField } from '../../base/problem-error.ts';
 import { historyMetrics, sampleMs } from '../../monitoring/history/metrics.ts';
 import type { Agent } from '../agent.ts';
 import { orDuration, wholeNumber } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
-import { wrongField } from '../server/validation.ts';
 
 const rangeDaysMax = 366;
 const rangeMsMax: Ms = rangeDaysMax * 86_400_000;

@@ -2,11 +2,12 @@
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { cidOf } from '../../content/formats/cid-reference.ts';
+import { appliedOf } from '../../node/replica/commit.ts';
 import { resolveToCid } from '../../pinset/names/resolve.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import type { Agent } from '../agent.ts';
-import { after, appliedOf, cidField, limit, timeoutMs, withFreshness } from '../server/fields.ts';
+import { after, cidField, limit, timeoutMs, withFreshness } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const pinsPerRequest = 1000;

@@ -3,10 +3,10 @@
  * election reports. The agent makes all decisions.
  */
 import { z } from 'zod';
+import { ProblemError } from '../../base/problem-error.ts';
 import { stopTurnMsMax } from '../../wire/operation-command.ts';
 import type { Agent } from '../agent.ts';
 import { orDuration, wholeNumber } from '../server/fields.ts';
-import { ProblemError } from '../server/problem.ts';
 import { type Route, route } from '../server/route.ts';
 
 const name = z.object({ name: z.string().min(1).max(128) });

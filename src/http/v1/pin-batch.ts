@@ -12,13 +12,13 @@ import { pinPut } from '../../catalog/pin-request.ts';
 import { usersPinsIn } from '../../catalog/query-records.ts';
 import { cidOf, cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { isNameReference } from '../../content/formats/name-reference.ts';
+import { appliedOf } from '../../node/replica/commit.ts';
 import { beforeWrite, localRead, resolveToCid } from '../../pinset/names/resolve.ts';
 import { keptFor, type PinCommand, sparingNames } from '../../pinset/pins/held-pins.ts';
 import { placementOf } from '../../pinset/pins/placement.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { Agent } from '../agent.ts';
 import {
-  appliedOf,
   checkCopies,
   cidField,
   contentCidOf,

@@ -4,12 +4,14 @@
  */
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
+import { ProblemError, wrongField } from '../../base/problem-error.ts';
 import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { usersPinsIn } from '../../catalog/query-records.ts';
 import { cidOf, cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { isNameReference } from '../../content/formats/name-reference.ts';
+import { appliedOf } from '../../node/replica/commit.ts';
 import { beforeWrite, resolveToCid } from '../../pinset/names/resolve.ts';
 import { holdsOf, keptFor, type PinCommand, sparingNames } from '../../pinset/pins/held-pins.ts';
 import { listPins, pinFilter, pinNow } from '../../pinset/pins/listing.ts';
@@ -22,7 +24,6 @@ import { ruleSchema } from '../../wire/pin-rule.ts';
 import type { Agent } from '../agent.ts';
 import {
   after,
-  appliedOf,
   checkCopies,
   cidField,
   contentCidOf,
@@ -37,9 +38,7 @@ import {
   timeoutMsDefault,
   withFreshness,
 } from '../server/fields.ts';
-import { ProblemError } from '../server/problem.ts';
 import { type Exchange, type Route, route } from '../server/route.ts';
-import { wrongField } from '../server/validation.ts';
 import { checkIndexing } from './indexing.ts';
 import { createKuboPinsRoute } from './kubo-pins.ts';
 

@@ -3,13 +3,14 @@
  * replica and report its freshness. Writes go through the leader and may be compare-and-set.
  */
 import { z } from 'zod';
+import { ProblemError, wrongField } from '../../base/problem-error.ts';
+import { appliedOf } from '../../node/replica/commit.ts';
 import { type Command, indexTypes, type SimpleCommand } from '../../wire/command.ts';
 import { isPrivate, isReserved, kindOf, reservedPrefix } from '../../wire/reserved-keys.ts';
 import type { Agent } from '../agent.ts';
 import { hasScope } from '../server/access.ts';
 import {
   after,
-  appliedOf,
   consistency,
   expectedVersion,
   expectedVersionOf,
@@ -21,9 +22,7 @@ import {
   wholeNumber,
   withFreshness,
 } from '../server/fields.ts';
-import { ProblemError } from '../server/problem.ts';
 import { type Exchange, type Route, route } from '../server/route.ts';
-import { wrongField } from '../server/validation.ts';
 import { createIndexWait, waitMsMax } from './index-wait.ts';
 
 const operationsMax = 1000;

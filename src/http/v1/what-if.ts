@@ -1,11 +1,11 @@
 /** The routes that tell what the loss of some members would do, or a new one. */
 import { z } from 'zod';
+import { wrongField } from '../../base/problem-error.ts';
 import { listOf } from '../../node/config/as-typed.ts';
 import { tagsSchema } from '../../wire/pin-rule.ts';
 import type { Agent } from '../agent.ts';
 import { wholeNumber } from '../server/fields.ts';
 import { type Exchange, type Route, route } from '../server/route.ts';
-import { wrongField } from '../server/validation.ts';
 
 const repeatable = z.union([z.string(), z.array(z.string())]).optional();
 

@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { ProblemError } from '../../base/problem-error.ts';
 import { withGiven } from '../../catalog/given-cid.ts';
 import { type Holds, holdForName, release } from '../../catalog/holds.ts';
 import {
@@ -21,7 +22,6 @@ import { usersPinsIn } from '../../catalog/query-records.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import type { Agent } from '../../http/agent.ts';
 import { contentCidOf, refusalOf } from '../../http/server/fields.ts';
-import { ProblemError } from '../../http/server/problem.ts';
 import type { ProposeBatch } from '../../replication/add.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';

@@ -4,11 +4,11 @@
  */
 
 import { AgentError, errorText } from '../../base/error.ts';
+import { wrongField } from '../../base/problem-error.ts';
 import type { Follow, NameRecord, SeenRecord } from '../../catalog/names.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { verifyRecord } from '../../content/ipns/records.ts';
 import type { Agent } from '../../http/agent.ts';
-import { wrongField } from '../../http/server/validation.ts';
 import { domainPattern } from '../../wire/domain.ts';
 import { type Change, changeSettings, type Moved, moveName } from './changes.ts';
 import type { Sources } from './ipns-sources.ts';

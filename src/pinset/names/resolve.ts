@@ -1,12 +1,12 @@
 /** Replaces `@NAME[/path]` in a request with what it stands for. Other text passes unchanged. */
 
 import type { Ms } from '../../base/brand.ts';
+import { ProblemError } from '../../base/problem-error.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import { cidOf } from '../../content/formats/cid-reference.ts';
 import { isName, nameReferenceOf } from '../../content/formats/name-reference.ts';
 import type { Agent } from '../../http/agent.ts';
 import { timeoutMsDefault } from '../../http/server/fields.ts';
-import { ProblemError } from '../../http/server/problem.ts';
 import { resolvePinPath } from '../pins/path.ts';
 
 export interface Reading {

@@ -1,6 +1,7 @@
 /** Reads the fields of a request that say how many copies a pin has, and on which nodes. */
+
+import { wrongField } from '../../base/problem-error.ts';
 import type { Agent } from '../../http/agent.ts';
-import { wrongField } from '../../http/server/validation.ts';
 import { listOf } from '../../node/config/as-typed.ts';
 import type { RuleContext, RulePolicy, RuleRequest } from '../../replication/plan/rule-request.ts';
 import { type Rule, ruleSchema } from '../../wire/pin-rule.ts';

@@ -14,9 +14,9 @@ import {
   transcode,
 } from '../../../content/formats/ipld-codecs.ts';
 import { resolvePath } from '../../../content/formats/resolve-path.ts';
+import { appliedOf } from '../../../node/replica/commit.ts';
 import type { Agent } from '../../agent.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';
-import { appliedOf } from '../../server/fields.ts';
 import { readersOf } from '../../server/readers.ts';
 import type { Exchange, Route } from '../../server/route.ts';
 import { bytesOf } from '../multipart.ts';

@@ -3,11 +3,11 @@ import { hash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
+import { wrongField } from '../../../base/problem-error.ts';
 import { currentRecordOf, type NameRecord } from '../../../catalog/names.ts';
 import { ipnsIdOf } from '../../../content/ipns/ipns-id.ts';
 import { ttlMs } from '../../../pinset/names/ipns-schedule.ts';
 import type { Exchange } from '../../server/route.ts';
-import { wrongField } from '../../server/validation.ts';
 import { formatTypes } from '../formats.ts';
 
 /** A master signs the record a moment after a move. */

@@ -6,6 +6,7 @@
  */
 
 import { AgentError } from '../../../base/error.ts';
+import { wrongField } from '../../../base/problem-error.ts';
 import type { NameRecord } from '../../../catalog/names.ts';
 import { cidText, inlineBytes } from '../../../content/formats/cid-text.ts';
 import { ipnsIdOf } from '../../../content/ipns/ipns-id.ts';
@@ -13,7 +14,7 @@ import { localRead } from '../../../pinset/names/resolve.ts';
 import { labelCharactersMax, subdomainOf } from '../../../pinset/public/address.ts';
 import type { Agent } from '../../agent.ts';
 import type { Exchange } from '../../server/route.ts';
-import { validatorOf, wrongField } from '../../server/validation.ts';
+import { validatorOf } from '../../server/validation.ts';
 import { gatewayQuery, negotiate } from '../formats.ts';
 import { type Gateway, namesOf, sandbox, startOf } from '../gateway.ts';
 import { type Mount, partsOf } from '../response.ts';

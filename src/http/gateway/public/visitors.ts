@@ -3,8 +3,8 @@
  * browser asks for many files at once, so further requests wait before any is refused.
  */
 import { BlockList, isIPv6, type Socket, SocketAddress } from 'node:net';
+import { ProblemError } from '../../../base/problem-error.ts';
 import { createSemaphore, type Semaphore } from '../../../system/semaphore.ts';
-import { ProblemError } from '../../server/problem.ts';
 
 const connectionsPerVisitorMax = 128;
 const waitingPerVisitorMax = 512;

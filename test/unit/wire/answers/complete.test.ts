@@ -5,10 +5,10 @@
 import { expect, test } from 'vitest';
 import type * as sent from '../../../../src/client/generated/types.ts';
 import type { DaemonView } from '../../../../src/daemons/api.ts';
-import type { Readiness } from '../../../../src/http/agent.ts';
 import type * as operations from '../../../../src/operations/api.ts';
 import type { RecoveryPlan } from '../../../../src/operations/recovery/api.ts';
 import type { ShownPin } from '../../../../src/pinset/pins/listing.ts';
+import type { Readiness } from '../../../../src/status/mode.ts';
 import type { MemberDetail, StatusPage } from '../../../../src/status/status-document.ts';
 import type { EventData } from '../../../../src/wire/event.ts';
 
