@@ -3,7 +3,9 @@
  * shares an event loop or a connection with consensus: the embedded engine runs in its own thread
  * with its own host, and the node gossips that host's key and addresses.
  */
+
 import type { CidText, Ms } from '../base/brand.ts';
+import type { Remote } from '../system/call-protocol.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { CopySize } from '../wire/node-message.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
@@ -149,7 +151,53 @@ export type BackendEvent =
 /** Default number of pins in a page. */
 export const pinPageMax = 1000;
 
-export interface ContentEngine {
+export interface BlockCount {
+  readonly blocks: number;
+  readonly bytes: number;
+}
+
+/**
+ * The operations that take and return plain data, as the content thread implements them. The
+ * engine has each of them too, and forwards it unchanged.
+ */
+export interface PlainOperations {
+  /** Returns the page of pins that follows `after`, in CID order. A short page is the last. */
+  pins(after?: CidText | null, limit?: number): PinStatus[];
+  /** Returns the status of those CIDs that are pinned or requested here, in no fixed order. */
+  pinsOf(cids: readonly CidText[]): PinStatus[];
+  /**
+   * Returns those CIDs whose root block is stored here although no local pin needs it. The next
+   * garbage collection would delete them.
+   */
+  abandoned(cids: readonly CidText[]): CidText[];
+  /**
+   * Pages through the stored blocks that no local pin needs, as CIDs of every codec. Start at 0;
+   * `next` is null at the end, and a page may be empty before that.
+   */
+  looseRoots(after: number): Promise<LooseRoots>;
+  /** For each complete copy its bytes, and those that no other copy here has; otherwise null. */
+  sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
+  /** Tries this failed copy again now, or all of them. Returns how many there were. */
+  retry(cid: CidText | null): number;
+  /** Proof of possession: the SHA-256 of the nonce and the block, in hex. Throws `not-found`. */
+  prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
+  /**
+   * Re-reads and hashes every block of the DAG on this node, and resolves only for a whole copy.
+   * Throws `damaged` if the copy is damaged, became so during the read or is not repaired yet, and
+   * `not-found` if there is no copy. It never relies on a read that began before known damage.
+   */
+  verify(cid: CidText): Promise<BlockCount>;
+  /** Deletes blocks that no pin needs, except those of the `spared` DAGs. */
+  collectGarbage(spared?: readonly CidText[]): Promise<BlockCount>;
+  /**
+   * Has kubo delete what `collectGarbage` has given up. In a user's kubo that also deletes the
+   * user's unpinned blocks, so it needs `inUsersKubo`.
+   */
+  reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
+  usage(): { bytesStored: number; bytesFree: number; blocks: number };
+}
+
+export interface ContentEngine extends Remote<PlainOperations> {
   readonly name: 'embedded' | 'kubo' | 'ipfs-cluster';
   start(): Promise<void>;
   stop(): Promise<void>;
@@ -224,42 +272,5 @@ export interface ContentEngine {
    * (see `releaseAdded`), it rejects with `conflict` and changes nothing.
    */
   unpin(cid: CidText): Promise<void>;
-  /** Returns the page of pins that follows `after`, in CID order. A short page is the last. */
-  pins(after?: CidText | null, limit?: number): Promise<PinStatus[]>;
-  /** Returns the status of those CIDs that are pinned or requested here, in no fixed order. */
-  pinsOf(cids: readonly CidText[]): Promise<PinStatus[]>;
-  /**
-   * Returns those CIDs whose root block is stored here although no local pin needs it. The next
-   * garbage collection would delete them.
-   */
-  abandoned(cids: readonly CidText[]): Promise<CidText[]>;
-  /**
-   * Pages through the stored blocks that no local pin needs, as CIDs of every codec. Start at 0;
-   * `next` is null at the end, and a page may be empty before that.
-   */
-  looseRoots(after: number): Promise<LooseRoots>;
-  /** For each complete copy its bytes, and those that no other copy here has; otherwise null. */
-  sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
-  /** Tries this failed copy again now, or all of them. Returns how many there were. */
-  retry(cid: CidText | null): Promise<number>;
   onPinChange(listener: (status: PinStatus) => void): void;
-  /**
-   * Proof of possession: SHA-256 over nonce and the named block's bytes, hex; throws `not-
-   * found`.
-   */
-  prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
-  /**
-   * Re-reads and hashes every block of the DAG on this node, and resolves only for a whole copy.
-   * Throws `damaged` if the copy is damaged, became so during the read or is not repaired yet, and
-   * `not-found` if there is no copy. It never relies on a read that began before known damage.
-   */
-  verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
-  /** Deletes blocks that no pin needs, except those of the `spared` DAGs. */
-  collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
-  /**
-   * Has kubo delete what `collectGarbage` has given up. In a user's kubo that also deletes the
-   * user's unpinned blocks, so it needs `inUsersKubo`.
-   */
-  reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
-  usage(): Promise<{ bytesStored: number; bytesFree: number; blocks: number }>;
 }

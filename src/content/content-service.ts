@@ -3,23 +3,14 @@
  * implements the engine's operations. The parts start in order and stop in reverse. Tests run the
  * same service in their own thread.
  */
+
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
-import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
-import type { CopySize } from '../wire/node-message.ts';
-import { type Adds, createAdds } from './adds.ts';
-import {
-  type BlockPlace,
-  type ListedFile,
-  type LooseRoots,
-  type PinStatus,
-  type Provider,
-  pinPageMax,
-  type Reclaimed,
-} from './api.ts';
+import { onlyNetworkKey } from '../wire/network-key.ts';
+import { createAdds } from './adds.ts';
+import { type BlockCount, type PinStatus, type Provider, pinPageMax } from './api.ts';
 import { type BackendDeps, openBackend } from './backend.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
-import type { OnPage } from './formats/list-tree.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
 import { createCopySizes } from './pins/copy-sizes.ts';
 import { createCollector, discardHolder } from './pins/gc.ts';
@@ -35,7 +26,6 @@ import {
   createLoader,
   createSharedByReads,
   exportCar,
-  type FilePart,
   listTree,
   type ReadOptions,
   readBlock,
@@ -43,8 +33,8 @@ import {
   readEach,
   readFile,
 } from './reads.ts';
+import type { ContentService } from './service-api.ts';
 import { watchStore } from './stores/embedded/store-watch.ts';
-import type { KuboLink } from './stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from './stores/options.ts';
 import { createBlockExchange } from './transfer/block-exchange.ts';
 import { createContentHost } from './transfer/content-host.ts';
@@ -61,37 +51,6 @@ const addressesMax = 16;
 /** The machine may get its address after the agent starts, and it may change at any time. */
 const addressCheckMs: Ms = 5000;
 const storeCheckMs: Ms = 1000;
-
-export interface ContentService extends Adds {
-  provider(): Provider;
-  setProviders(providers: readonly Provider[]): void;
-  /** Applies to new connections. */
-  setNetworkKeys(keys: NetworkKeys): void;
-  setKubo(link: KuboLink): void;
-  setWritesRows(writesRows: boolean): void;
-  releaseAdded(cids: readonly CidText[]): void;
-  block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
-  cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
-  catEach(files: readonly ListedFile[], options: ReadOptions): AsyncGenerator<Uint8Array>;
-  car(cid: CidText, options: ReadOptions): AsyncGenerator<Uint8Array>;
-  ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;
-  exportCar(cids: readonly CidText[], options: ReadOptions): AsyncGenerator<Uint8Array>;
-  pin(cids: readonly CidText[]): void;
-  unpin(cid: CidText): Promise<void>;
-  pins(after?: CidText | null, limit?: number): PinStatus[];
-  pinsOf(cids: readonly CidText[]): PinStatus[];
-  /** Returns those CIDs whose root is stored here and would go with the next collection. */
-  abandoned(cids: readonly CidText[]): CidText[];
-  looseRoots(after: number): Promise<LooseRoots>;
-  sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
-  retry(cid: CidText | null): number;
-  reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
-  prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
-  verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
-  collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
-  usage(): { bytesStored: number; bytesFree: number; blocks: number };
-  stop(): Promise<void>;
-}
 
 export interface ServiceDeps extends BackendDeps {
   readonly onRefused: (refused: RefusedPeer) => void;
@@ -270,7 +229,7 @@ export async function openContentService(
   });
   /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
   const exporting = new Set<number>();
-  let collecting: Promise<{ blocks: number; bytes: number }> | null = null;
+  let collecting: Promise<BlockCount> | null = null;
 
   async function unpin(cid: CidText): Promise<void> {
     const text = cidText(parseCid(cid, 'cid'));
@@ -299,9 +258,7 @@ export async function openContentService(
     }
   }
 
-  async function collect(
-    spared: readonly CidText[] = [],
-  ): Promise<{ blocks: number; bytes: number }> {
+  async function collect(spared: readonly CidText[] = []): Promise<BlockCount> {
     watch.check();
     if (!listAudit.isDone()) await listAudit.run();
     releaseOrphans(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });

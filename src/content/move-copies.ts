@@ -6,8 +6,8 @@
  */
 import type { CidText, Ms } from '../base/brand.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
-import type { ContentService } from './content-service.ts';
 import type { PinTable } from './pins/pin-table.ts';
+import type { ContentService } from './service-api.ts';
 
 const roundMs: Ms = 1000;
 const pageLimit = 200;

@@ -4,6 +4,11 @@ import { AgentError, asAgentError, type ErrorCode, systemCode } from '../base/er
 
 export type Functions<F> = { [Name in keyof F]: (...args: never[]) => unknown };
 
+/** The functions as their caller sees them: each returns a promise. */
+export type Remote<F extends Functions<F>> = {
+  [Name in keyof F]: (...args: Parameters<F[Name]>) => Promise<Awaited<ReturnType<F[Name]>>>;
+};
+
 export type Request =
   | { readonly id: number; readonly method: string; readonly args: readonly unknown[] }
   | { readonly id: number; readonly cancel: true };

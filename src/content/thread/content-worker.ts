@@ -3,9 +3,11 @@
  * to byte streams and batches pin changes. An uncaught error ends the thread. The main thread then
  * reports it and starts a new one.
  */
+
 import { getPriority, setPriority } from 'node:os';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
+import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import {
@@ -14,12 +16,14 @@ import {
   type SerializedError,
   serializeError,
 } from '../../system/call-protocol.ts';
-import { createCallServer } from '../../system/call-server.ts';
+import { type CallContext, createCallServer } from '../../system/call-server.ts';
 import { type Allocate, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
 import { limitOldGeneration } from '../../system/old-generation.ts';
 import type { PinStatus } from '../api.ts';
-import { type ContentService, openContentService } from '../content-service.ts';
+import { openContentService } from '../content-service.ts';
 import type { ImportEntry } from '../formats/unixfs-import.ts';
+import type { ReadOptions } from '../reads.ts';
+import type { ContentService } from '../service-api.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
 import { storeError } from '../stores/store-error.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
@@ -29,7 +33,7 @@ import {
   type PartReader,
   partBytesMax,
 } from './part-stream.ts';
-import type { FromWorker, OperationHandlers } from './worker-protocol.ts';
+import type { FromWorker, Operations } from './worker-protocol.ts';
 
 const port = present(parentPort, 'the port to the main thread');
 const pinEventMs = 20;
@@ -133,7 +137,7 @@ function contentOf(reader: PartReader, first: Uint8Array | null) {
 async function sendFrom(
   stream: MessagePort,
   work: (send: (bytes: Uint8Array) => Promise<void>, signal: AbortSignal) => Promise<void>,
-): Promise<null> {
+): Promise<void> {
   const abort = new AbortController();
   stream.on('close', () => abort.abort(new AgentError('stopped', 'the reader has gone')));
   // There may be many readers, and each may stall with a full window.
@@ -157,16 +161,15 @@ async function sendFrom(
   } catch (thrown) {
     writer.fail(explained(thrown));
   }
-  return null;
 }
 
-const sendBytes = (
-  stream: MessagePort,
-  open: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
-): Promise<null> =>
-  sendFrom(stream, async (send, signal) => {
-    for await (const bytes of swept(open(signal))) await send(bytes);
-  });
+/** Serves a read of the service through a port. */
+const sendingBytes =
+  <Subject>(read: (subject: Subject, options: ReadOptions) => AsyncIterable<Uint8Array>) =>
+  (subject: Subject, timeoutMs: Ms, stream: MessagePort): Promise<void> =>
+    sendFrom(stream, async (send, signal) => {
+      for await (const bytes of swept(read(subject, { timeoutMs, signal }))) await send(bytes);
+    });
 
 /** Runs an import on the entries that arrive at `stream`, and reports its progress there. */
 async function importFrom<T>(
@@ -207,16 +210,15 @@ async function ownBlock(read: (allocate: Allocate) => Promise<Uint8Array>): Prom
   return copy;
 }
 
-function handlersOf(service: ContentService): OperationHandlers {
+function handlersOf(service: ContentService): Operations & ThisType<CallContext> {
   return {
+    ...service,
     add: (stream, ...how) =>
       importFrom(stream, (entries, onProgress) => service.add(entries, onProgress, ...how)),
-    addSmall: (...how) => service.addSmall(...how),
     addCar: (stream, roots, ...how) =>
       importFrom(stream, (files, onProgress) =>
         service.addCar({ files, roots }, onProgress, ...how),
       ),
-    releaseAdded: (cids) => done(() => service.releaseAdded(cids)),
     async block(where, timeoutMs) {
       const { signal } = this;
       const block = await ownBlock((allocate) =>
@@ -225,50 +227,24 @@ function handlersOf(service: ContentService): OperationHandlers {
       if (block.length >= lentBytesMin) this.transfer.push(block.buffer as ArrayBuffer);
       return block;
     },
-    reuse: (buffer) => done(() => spares.put(buffer)),
-    cat: (where, timeoutMs, stream) =>
-      sendBytes(stream, (signal) => service.cat(where, { timeoutMs, signal })),
-    catEach: (files, timeoutMs, stream) =>
-      sendBytes(stream, (signal) => service.catEach(files, { timeoutMs, signal })),
-    exportCar: (cids, timeoutMs, stream) =>
-      sendBytes(stream, (signal) => service.exportCar(cids, { timeoutMs, signal })),
-    car: (cid, timeoutMs, stream) =>
-      sendBytes(stream, (signal) => service.car(cid, { timeoutMs, signal })),
+    reuse: spares.put,
+    cat: sendingBytes(service.cat),
+    catEach: sendingBytes(service.catEach),
+    car: sendingBytes(service.car),
+    exportCar: sendingBytes(service.exportCar),
     ls: (where, timeoutMs, stream) =>
       sendFrom(stream, (send, signal) =>
         service.ls(where, { timeoutMs, signal }, (page) => send(Buffer.from(JSON.stringify(page)))),
       ),
-    setProviders: (providers) => done(() => service.setProviders(providers)),
-    setNetworkKeys: (keys) => done(() => service.setNetworkKeys(keys)),
-    setKubo: (link) => done(() => service.setKubo(link)),
-    setWritesRows: (writesRows) => done(() => service.setWritesRows(writesRows)),
-    pin: (cids) => done(() => service.pin(cids)),
     unpin: async (cid) => {
       await service.unpin(cid);
       postChanges(); // if sent after the answer, they would show the pin as present
-      return null;
     },
-    pins: (after, limit) => service.pins(after, limit),
-    pinsOf: (cids) => service.pinsOf(cids),
-    abandoned: (cids) => service.abandoned(cids),
-    looseRoots: (after) => service.looseRoots(after),
-    sizesOf: (cids) => service.sizesOf(cids),
-    retry: (cid) => service.retry(cid),
-    reclaim: (inUsersKubo) => service.reclaim(inUsersKubo),
-    prove: (cid, blockIndex, nonce) => service.prove(cid, blockIndex, nonce),
-    verify: (cid) => service.verify(cid),
-    collectGarbage: (spared) => service.collectGarbage(spared),
-    usage: () => service.usage(),
     stop: () => {
       isStopping = true;
-      return service.stop().then(() => null);
+      return service.stop();
     },
   };
-}
-
-function done(work: () => void): null {
-  work();
-  return null;
 }
 
 async function run(): Promise<void> {

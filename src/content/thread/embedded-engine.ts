@@ -4,6 +4,7 @@
  * thread dies, it rejects all pending calls, reports the death and restarts the thread with
  * exponential backoff.
  */
+
 import {
   MessageChannel,
   type MessagePort,
@@ -11,6 +12,7 @@ import {
   type Worker,
 } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { deserializeError } from '../../system/call-protocol.ts';
@@ -28,6 +30,7 @@ import type {
   StoreSignal,
 } from '../api.ts';
 import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
+import type { ByteStreams } from '../service-api.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
@@ -35,14 +38,27 @@ import { spawnContentWorker } from './content-thread.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
 import { createStreamSlots } from './stream-slots.ts';
-import type { FromWorker, Operations } from './worker-protocol.ts';
+import type { FromWorker, Operations, Subject } from './worker-protocol.ts';
 
 const pendingMax = 10_000;
 const streamedAddsMax = 16;
 const deathWindowMs: Ms = 600_000;
-const restartPauseMsMin: Ms = 500;
-const restartPauseMsMax: Ms = 300_000;
+const restartBackoff: Backoff = { firstMs: 500, maxMs: 300_000 };
 const stopMsMax: Ms = 10_000;
+
+/** The compiler refuses the engine if one of `PlainOperations` is neither here nor written out. */
+const forwardedNames = [
+  'pins',
+  'pinsOf',
+  'abandoned',
+  'looseRoots',
+  'sizesOf',
+  'retry',
+  'prove',
+  'verify',
+  'reclaim',
+  'usage',
+] as const;
 
 /** The events that are shown to operators. */
 export type ReportedEvent =
@@ -108,7 +124,7 @@ export function createEmbeddedEngine(
     op: K,
     args: Parameters<Operations[K]>,
     transfer: readonly Transferable[] = [],
-  ): Promise<ReturnType<Operations[K]>> {
+  ): Promise<Awaited<ReturnType<Operations[K]>>> {
     if (caller === null || provider === null)
       throw new AgentError(stopping ? 'stopped' : 'unavailable', 'content is not running');
     // A claim that is not given back would keep its copy for ever.
@@ -152,8 +168,8 @@ export function createEmbeddedEngine(
     if (stopping || refusal?.code === 'bad-request') return;
     const nowMs = performance.now();
     while (nowMs - (deathsMs[0] ?? nowMs) > deathWindowMs) deathsMs.shift();
-    const restartInMs = Math.min(restartPauseMsMax, restartPauseMsMin * 2 ** deathsMs.length);
     deathsMs.push(nowMs);
+    const restartInMs = backoffMs(restartBackoff, deathsMs.length);
     deps.report({ type: 'content-died', error, restartInMs });
     restartTimer = setTimeout(() => {
       ready = open().then(() => {
@@ -251,16 +267,18 @@ export function createEmbeddedEngine(
   const send: typeof sendNow = (entries, ...how) =>
     inSlot(entries, (watched) => sendNow(watched, ...how));
 
-  /** The bytes that the content thread sends through the port it is handed. */
-  async function* received(
-    ask: (port: MessagePort) => Promise<unknown>,
-    signal?: AbortSignal,
+  /** Starts a read in the content thread, and yields the bytes that it sends. */
+  async function* received<Name extends keyof ByteStreams | 'ls'>(
+    name: Name,
+    subject: Subject<Name>,
+    { timeoutMs, signal }: { timeoutMs: Ms; signal?: AbortSignal | undefined },
   ): AsyncGenerator<Uint8Array> {
     signal?.throwIfAborted();
     const { port1, port2 } = new MessageChannel();
     const cancel = (): void => port1.close();
     signal?.addEventListener('abort', cancel);
-    const failed = ask(port2).catch((thrown: unknown) => {
+    const args = [subject, timeoutMs, port2] as Parameters<Operations[Name]>;
+    const failed = call(name, args, [port2]).catch((thrown: unknown) => {
       port1.close();
       return thrown;
     });
@@ -294,7 +312,15 @@ export function createEmbeddedEngine(
     }
   }
 
+  const forwarded = Object.fromEntries(
+    forwardedNames.map((name) => [
+      name,
+      (...args: Parameters<Operations[typeof name]>) => call(name, args),
+    ]),
+  ) as Pick<ContentEngine, (typeof forwardedNames)[number]>;
+
   return {
+    ...forwarded,
     name: kubo?.engine ?? 'embedded',
     setKubo: (link) => {
       kubo &&= { ...kubo, link };
@@ -352,36 +378,22 @@ export function createEmbeddedEngine(
         lend(buffer, () => void call('reuse', [buffer], [buffer]).catch(() => undefined));
       return block;
     },
-    cat: (cid, path, { timeoutMs, span }) =>
-      received((port) => call('cat', [{ cid, path, span }, timeoutMs, port], [port])),
-    catEach: (files, { timeoutMs }) =>
-      received((port) => call('catEach', [files, timeoutMs, port], [port])),
-    exportCar: (cids, { timeoutMs }) =>
-      received((port) => call('exportCar', [cids, timeoutMs, port], [port])),
-    car: (cid, { timeoutMs }) => received((port) => call('car', [cid, timeoutMs, port], [port])),
-    ls: async (cid, path, { timeoutMs, signal }) => {
+    cat: (cid, path, { timeoutMs, span }) => received('cat', { cid, path, span }, { timeoutMs }),
+    catEach: (files, { timeoutMs }) => received('catEach', files, { timeoutMs }),
+    exportCar: (cids, { timeoutMs }) => received('exportCar', cids, { timeoutMs }),
+    car: (cid, { timeoutMs }) => received('car', cid, { timeoutMs }),
+    ls: async (cid, path, how) => {
       const listing: Listing[] = [];
-      const ask = (port: MessagePort) => call('ls', [{ cid, path }, timeoutMs, port], [port]);
-      for await (const page of received(ask, signal)) listing.push(...entriesIn(page));
+      for await (const page of received('ls', { cid, path }, how)) listing.push(...entriesIn(page));
       return listing;
     },
     pin,
-    unpin: async (cid) => void (await call('unpin', [cid])),
-    pins: (after, limit) => call('pins', [after, limit]),
-    pinsOf: (cids) => call('pinsOf', [cids]),
-    abandoned: (cids) => call('abandoned', [cids]),
-    looseRoots: (after) => call('looseRoots', [after]),
-    sizesOf: (cids) => call('sizesOf', [cids]),
-    retry: (cid) => call('retry', [cid]),
-    reclaim: (inUsersKubo) => call('reclaim', [inUsersKubo]),
+    unpin: (cid) => call('unpin', [cid]),
     onPinChange: (listener) => void listeners.add(listener),
-    prove: (cid, blockIndex, nonce) => call('prove', [cid, blockIndex, nonce]),
-    verify: (cid) => call('verify', [cid]),
-    collectGarbage: async (spared = []) => {
+    collectGarbage: async (spared) => {
       // Let pins that were just requested reach the thread first.
       await new Promise(setImmediate);
       return call('collectGarbage', [spared]);
     },
-    usage: () => call('usage', []),
   };
 }

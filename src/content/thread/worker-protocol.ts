@@ -7,77 +7,49 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { Reply, SerializedError } from '../../system/call-protocol.ts';
-import type { CallContext } from '../../system/call-server.ts';
-import type { NetworkKeys } from '../../wire/network-key.ts';
-import type { CopySize } from '../../wire/node-message.ts';
 import type {
   BackendEvent,
   BlockPlace,
   CopyTo,
   Damage,
-  ListedFile,
-  LooseRoots,
   PinStatus,
   Provider,
-  Reclaimed,
-  SmallFile,
   StoredItem,
 } from '../api.ts';
 import type { ImportProfile } from '../formats/import-profile.ts';
-import type { FilePart } from '../reads.ts';
-import type { KuboLink } from '../stores/kubo/kubo-link.ts';
+import type { ByteStreams, ContentService } from '../service-api.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
 
-/** The operations of the content thread. On the main thread each returns a promise. */
-export interface Operations {
-  add(port: MessagePort, profile?: ImportProfile, copyTo?: CopyTo): StoredItem;
-  addSmall(file: SmallFile, profile?: ImportProfile, copyTo?: CopyTo): StoredItem;
+/** The first argument of a read of the service, which says what to read. */
+export type Subject<Name extends keyof ByteStreams | 'ls'> = Parameters<ContentService[Name]>[0];
+
+/** A read whose bytes come through `port`. A part of `ls` is a page of the listing in JSON. */
+type PortReads = {
+  [Name in keyof ByteStreams | 'ls']: (
+    subject: Subject<Name>,
+    timeoutMs: Ms,
+    port: MessagePort,
+  ) => Promise<void>;
+};
+
+/** The calls that differ from the service's, since streams and signals can't be cloned. */
+export interface StreamOperations extends PortReads {
+  add(port: MessagePort, profile?: ImportProfile, copyTo?: CopyTo): Promise<StoredItem>;
   /** Each entry is a CAR. */
   addCar(
     port: MessagePort,
     roots?: readonly string[],
     copyTo?: CopyTo,
     base?: CidText,
-  ): StoredItem[];
-  releaseAdded(cids: readonly CidText[]): null;
+  ): Promise<StoredItem[]>;
   /** A block of `lentBytesMin` or more has a buffer of its own. */
-  block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
+  block(where: BlockPlace, timeoutMs: Ms): Promise<Uint8Array>;
   /** Takes such a buffer back. */
-  reuse(buffer: ArrayBuffer): null;
-  cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
-  /** Each part is one file. */
-  catEach(files: readonly ListedFile[], timeoutMs: Ms, port: MessagePort): null;
-  car(cid: CidText, timeoutMs: Ms, port: MessagePort): null;
-  /** Each part is a page of the listing in JSON, so that a long one blocks no thread. */
-  ls(where: { cid: CidText; path: string }, timeoutMs: Ms, port: MessagePort): null;
-  exportCar(cids: readonly CidText[], timeoutMs: Ms, port: MessagePort): null;
-  setProviders(providers: readonly Provider[]): null;
-  setNetworkKeys(keys: NetworkKeys): null;
-  setKubo(link: KuboLink): null;
-  setWritesRows(writesRows: boolean): null;
-  pin(cids: readonly CidText[]): null;
-  unpin(cid: CidText): null;
-  pins(after?: CidText | null, limit?: number): PinStatus[];
-  pinsOf(cids: readonly CidText[]): PinStatus[];
-  abandoned(cids: readonly CidText[]): CidText[];
-  looseRoots(after: number): LooseRoots;
-  sizesOf(cids: readonly CidText[]): (CopySize | null)[];
-  retry(cid: CidText | null): number;
-  reclaim(inUsersKubo: boolean): Reclaimed;
-  prove(cid: CidText, blockIndex: number, nonce: string): string;
-  verify(cid: CidText): { blocks: number; bytes: number };
-  collectGarbage(spared: readonly CidText[]): { blocks: number; bytes: number };
-  usage(): { bytesStored: number; bytesFree: number; blocks: number };
-  stop(): null;
+  reuse(buffer: ArrayBuffer): void;
 }
 
-/** The handlers in the content thread. */
-export type OperationHandlers = {
-  [K in keyof Operations]: (
-    this: CallContext,
-    ...args: Parameters<Operations[K]>
-  ) => ReturnType<Operations[K]> | Promise<ReturnType<Operations[K]>>;
-};
+/** The calls that the content thread serves. */
+export type Operations = Omit<ContentService, keyof StreamOperations> & StreamOperations;
 
 export type FromWorker =
   | { readonly type: 'ready'; readonly provider: Provider }

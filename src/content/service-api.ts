@@ -1,0 +1,34 @@
+/**
+ * What the content thread implements. The thread's protocol (thread/worker-protocol.ts) is derived
+ * from it.
+ */
+import type { CidText } from '../base/brand.ts';
+import type { NetworkKeys } from '../wire/network-key.ts';
+import type { Adds } from './adds.ts';
+import type { BlockPlace, ListedFile, PlainOperations, Provider } from './api.ts';
+import type { OnPage } from './formats/list-tree.ts';
+import type { FilePart, ReadOptions } from './reads.ts';
+import type { KuboLink } from './stores/kubo/kubo-link.ts';
+
+/** The reads that yield bytes. Each crosses to the main thread through a message port. */
+export interface ByteStreams {
+  cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
+  catEach(files: readonly ListedFile[], options: ReadOptions): AsyncGenerator<Uint8Array>;
+  car(cid: CidText, options: ReadOptions): AsyncGenerator<Uint8Array>;
+  exportCar(cids: readonly CidText[], options: ReadOptions): AsyncGenerator<Uint8Array>;
+}
+
+export interface ContentService extends PlainOperations, ByteStreams, Adds {
+  provider(): Provider;
+  setProviders(providers: readonly Provider[]): void;
+  /** Applies to new connections. */
+  setNetworkKeys(keys: NetworkKeys): void;
+  setKubo(link: KuboLink): void;
+  setWritesRows(writesRows: boolean): void;
+  releaseAdded(cids: readonly CidText[]): void;
+  block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
+  ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;
+  pin(cids: readonly CidText[]): void;
+  unpin(cid: CidText): Promise<void>;
+  stop(): Promise<void>;
+}
