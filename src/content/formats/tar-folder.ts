@@ -222,7 +222,7 @@ async function packInto<Item extends TarItem>(
   pack: tar.Pack,
   items: Items<Item>,
   read: ReadItem<Item>,
-  out: PassThrough,
+  { out, mtime }: { out: PassThrough; mtime: Date },
 ): Promise<void> {
   const closed = new AbortController();
   out.once('close', () => closed.abort());
@@ -233,15 +233,15 @@ async function packInto<Item extends TarItem>(
     while (out.writableNeedDrain) await once(out, 'drain', { signal: closed.signal });
     const { path, type, bytes } = item;
     if (type === 'directory') {
-      pack.entry({ name: `${path}/`, type: 'directory', mode: 0o755 });
+      pack.entry({ name: `${path}/`, type: 'directory', mode: 0o755, mtime });
       continue;
     }
     if (item.symlink) {
       const linkname = await symlinkTarget(item, () => read(item));
-      pack.entry({ name: path, type: 'symlink', linkname, mode: 0o777 });
+      pack.entry({ name: path, type: 'symlink', linkname, mode: 0o777, mtime });
       continue;
     }
-    const header = { name: path, type: 'file', size: bytes, mode: 0o644 } as const;
+    const header = { name: path, type: 'file', size: bytes, mode: 0o644, mtime } as const;
     const content = read(item);
     if (content instanceof Uint8Array) await packWhole(pack, header, content);
     else await pipeline(content, pack.entry(header) as unknown as NodeJS.WritableStream);
@@ -250,12 +250,16 @@ async function packInto<Item extends TarItem>(
 }
 
 /** The tree as an archive; `read` is called for one file after the other as the reader takes it. */
-export function writeTar<Item extends TarItem>(items: Items<Item>, read: ReadItem<Item>): Readable {
+export function writeTar<Item extends TarItem>(
+  items: Items<Item>,
+  read: ReadItem<Item>,
+  { mtime = new Date() } = {},
+): Readable {
   const pack = tar.pack();
   const out = new PassThrough();
   pipeline(pack as unknown as NodeJS.ReadableStream, out).catch((error: Error) =>
     out.destroy(error),
   );
-  packInto(pack, items, read, out).catch((error: Error) => pack.destroy(error));
+  packInto(pack, items, read, { out, mtime }).catch((error: Error) => pack.destroy(error));
   return out;
 }
