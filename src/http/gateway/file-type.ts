@@ -1,6 +1,7 @@
 /** Finds the media type of a served file from its name, or else from its first bytes. */
+
 import { fileTypeFromBuffer } from 'file-type';
-import mime from 'mime';
+import { apiTypeOf, typeByExtension, unknownType } from '../../base/file-extensions.ts';
 
 /** Enough for every signature that `file-type` knows. */
 export const headBytes = 4100;
@@ -21,16 +22,22 @@ async function sniffed(head: Uint8Array): Promise<string> {
   if (text !== null && /^\s*<(!doctype html|html|head|body)[\s>]/i.test(text)) return 'text/html';
   if (text !== null && !/^(%PDF-|<\?xml)/.test(text)) return 'text/plain';
   const found = await fileTypeFromBuffer(head).catch(() => undefined);
-  return found?.mime ?? 'application/octet-stream';
+  return found?.mime ?? unknownType;
 }
 
 export async function fileTypeOf(
   name: string,
   readHead: () => Promise<Uint8Array>,
 ): Promise<string> {
-  // `.ts` names both video and TypeScript.
-  const named = /\.(?!m?ts$)[^.]+$/i.test(name) ? mime.getType(name) : null;
-  const type = named ?? (await sniffed(await readHead()));
+  const type = typeByExtension(name) ?? (await sniffed(await readHead()));
   // A page names its own encoding, which a charset here would override.
   return type.startsWith('text/') && type !== 'text/html' ? `${type}; charset=utf-8` : type;
+}
+
+/** The type in `/v1/content`, which never looks at the bytes. */
+export function mediaTypeOf(path: string): string {
+  const type = apiTypeOf(path);
+  // Clients take this type to mean a folder, and would unpack the file.
+  if (type === 'application/x-tar') return unknownType;
+  return type.startsWith('text/') ? `${type}; charset=utf-8` : type;
 }

@@ -10,7 +10,7 @@ import type { Copies } from '../../catalog/pin-request.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { importProfiles } from '../../content/formats/import-profile.ts';
-import { carType, mediaTypeOf, symlinkType } from '../../content/formats/media-type.ts';
+import { carType, symlinkType } from '../../content/formats/media-type.ts';
 import { createPace } from '../../content/formats/pace.ts';
 import { pathInside, readTar } from '../../content/formats/tar-folder.ts';
 import { appliedOf } from '../../node/replica/commit.ts';
@@ -21,6 +21,7 @@ import { requestIndexing } from '../../search/plan/rows.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { Agent } from '../agent.ts';
+import { mediaTypeOf } from '../gateway/file-type.ts';
 import { sendBytes } from '../server/byte-range.ts';
 import {
   checkCopies,

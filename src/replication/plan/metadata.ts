@@ -3,7 +3,9 @@
  * extension, and the text and links of its first bytes. It uses only what the adding node has
  * already read, and fetches nothing.
  */
+
 import type { CidText, Ms } from '../../base/brand.ts';
+import { apiTypeOf } from '../../base/file-extensions.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 
 export interface AddedContent {
@@ -26,45 +28,10 @@ export const textCharactersMax = 16_384;
 export const linksMax = 100;
 export const pathsMax = 200;
 
-const types: Readonly<Record<string, string>> = {
-  md: 'text/markdown',
-  txt: 'text/plain',
-  log: 'text/plain',
-  html: 'text/html',
-  htm: 'text/html',
-  css: 'text/css',
-  csv: 'text/csv',
-  js: 'text/javascript',
-  mjs: 'text/javascript',
-  ts: 'text/x-typescript',
-  json: 'application/json',
-  yaml: 'application/yaml',
-  yml: 'application/yaml',
-  xml: 'application/xml',
-  svg: 'image/svg+xml',
-  png: 'image/png',
-  jpg: 'image/jpeg',
-  jpeg: 'image/jpeg',
-  gif: 'image/gif',
-  webp: 'image/webp',
-  pdf: 'application/pdf',
-  zip: 'application/zip',
-  gz: 'application/gzip',
-  tar: 'application/x-tar',
-  car: 'application/vnd.ipld.car',
-  mp3: 'audio/mpeg',
-  mp4: 'video/mp4',
-  webm: 'video/webm',
-  wasm: 'application/wasm',
-};
-
 /** By the extension of the name; `inode/directory` for a folder. */
 export function typeOf(name: string, directory: boolean): string {
   if (directory) return 'inode/directory';
-  const extension = /\.([^./]+)$/.exec(name)?.[1]?.toLowerCase() ?? '';
-  return Object.hasOwn(types, extension)
-    ? (types[extension] ?? 'application/octet-stream')
-    : 'application/octet-stream';
+  return /\.ts$/i.test(name) ? 'text/x-typescript' : apiTypeOf(name);
 }
 
 /** The head as text, or '' when it doesn't look like UTF-8 text. */

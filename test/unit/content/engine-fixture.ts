@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Worker } from 'node:worker_threads';
 import type { ContentEngine, Damage, PinStatus, Provider } from '../../../src/content/api.ts';
-import { type ContentService, openContentService } from '../../../src/content/content-service.ts';
+import { openContentService } from '../../../src/content/content-service.ts';
+import type { ContentService } from '../../../src/content/service-api.ts';
 import type { EmbeddedOptions } from '../../../src/content/stores/options.ts';
 import { spawnContentWorker } from '../../../src/content/thread/content-thread.ts';
 import {
