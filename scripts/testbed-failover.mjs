@@ -6,10 +6,10 @@ import { execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { connect } from '../src/cli/client/connect.ts';
 import { partsOf } from '../src/cli/demo/content.ts';
 import { failoverHolds, performFailover } from '../src/cli/demo/failover-script.ts';
 import { actingLeader, settleVoters, until } from '../src/cli/demo/wait.ts';
+import { connect } from '../src/client/connect.ts';
 
 const run = promisify(execFile);
 const root = join(fileURLToPath(new URL('.', import.meta.url)), '..');

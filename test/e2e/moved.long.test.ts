@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { createAgent } from '../../src/agent/agent.ts';
-import type { Agent } from '../../src/http/agent.ts';
+import type { RunningAgent } from '../../src/agent/api.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
 import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
 import { freePorts } from './ports.ts';
@@ -26,7 +26,7 @@ test.each([2, 3])(
       mesh: `/ip4/127.0.0.1/tcp/${port}`,
     }));
     await bootstrapMembers(nodes, Date.now());
-    let agents: Agent[] = [];
+    let agents: RunningAgent[] = [];
     const start = async (shift: number): Promise<void> => {
       agents = nodes.map(({ name, role, data }, i) => {
         const place = { meshHost: '127.0.0.1', meshPort: ports[(i + shift) % n] };

@@ -1,14 +1,10 @@
-/**
- * The `agent` command. It runs the agent and its HTTP API until a signal, a fatal error or the exit
- * of its parent. The API is up before the agent joins and until it has stopped, so that probes
- * cover both phases.
- */
-import { networkInterfaces } from 'node:os';
+/** The `agent` command. It runs an agent until a signal, a fatal error or its parent's exit. */
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
+import type { PortOptions } from '../../agent/api.ts';
+import { gatewayTlsOf } from '../../agent/ports/public-gateway.ts';
 import { asAgentError } from '../../base/error.ts';
 import { filecoinStopMs } from '../../daemons/timeouts.ts';
-import type { HttpServerOptions } from '../../http/server/server.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberEngine } from '../../node/config/engine.ts';
@@ -18,14 +14,11 @@ import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { trialVariable } from '../../operations/update/state.ts';
 import { saveMemoryWhenIdle } from '../../system/memory-saver.ts';
-import { version } from '../../system/version.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
-import { gatewayTlsOf, serveGateway } from '../gateway-service.ts';
 import type { Io } from '../io.ts';
-import { serveMcp } from '../mcp-service.ts';
 import { repeated } from '../option-values.ts';
 import {
   agentArguments,
@@ -34,7 +27,6 @@ import {
   isStartedAgain,
   type ServiceFlags,
 } from '../service-unit.ts';
-import { certifiedUrlOf, statusUrlOf } from '../status-url.ts';
 import { become, thisProgram } from '../update/program.ts';
 import { recordSettings } from '../update/settings.ts';
 
@@ -188,51 +180,28 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   });
 }
 
+function rememberPorts({ data }: Config, options: Options, io: Io): void {
+  try {
+    rememberFlags(data, options);
+  } catch (thrown) {
+    io.err(`bellwether: ports and tags are not remembered: ${asAgentError(thrown).message}\n`);
+  }
+}
+
 async function runUntilEnd(config: Config, options: Options, io: Io): Promise<number> {
   const tls = await loadTls(config.http.tls);
   const { ended, hooks, update } = watchForEnd(options.parentPipe === true);
   // The agent's packages are only loaded by the command that needs them.
   const { createAgent } = await import('../../agent/agent.ts');
-  const { createHttpServer } = await import('../../http/server/server.ts');
   const check = () => checkTls(configOf(options, io));
   const updateHooks = process.execve ? { check, restart: update.restart } : null;
-  const agent = await createAgent(config, { ...hooks, startsAgain, tls, updateHooks });
+  const ports: PortOptions = {
+    print: (line) => io.err(`${line}\n`),
+    onListening: () => rememberPorts(config, options, io),
+  };
+  const agent = createAgent(config, { ...hooks, startsAgain, tls, updateHooks, ports });
   await recordSettings(config.data, options.config, io);
   if (options.engine !== undefined) rememberEngine(config.data, config.content.engine);
-  const onBug = (error: unknown, request: string): void => {
-    const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    io.err(`http: ${request}: ${text}\n`);
-  };
-  const gateway = await serveGateway(agent, config.gateway, io, onBug);
-  const serving: HttpServerOptions = {
-    host: config.httpHost,
-    port: config.httpPort,
-    names: config.httpHosts,
-    openProbes: config.openProbes,
-    version,
-    gateway: gateway?.address,
-    gateways: config.content.gateways,
-    onBug,
-  };
-  const port = createHttpServer(agent, serving);
-  const { port: number } = await port.listen();
-  const { serveClusterApi } = await import('../cluster-api-service.ts');
-  const closeClusterApi = await serveClusterApi(agent, config.clusterApi, serving).catch(
-    async (thrown: unknown) => {
-      await port.close();
-      throw thrown;
-    },
-  );
-  try {
-    rememberFlags(config.data, options);
-  } catch (thrown) {
-    io.err(`bellwether: ports and tags are not remembered: ${asAgentError(thrown).message}\n`);
-  }
-  const url = statusUrlOf(config.httpHost, number, networkInterfaces(), tls ? 'https' : 'http');
-  const named = tls ? certifiedUrlOf(url, tls.leaf, config.httpHosts) : url;
-  agent.setStatusUrl(url, named);
-  io.err(`${config.nodeId} (${config.role}) answers on ${named}\n`);
-  const closeMcp = await serveMcp(agent, config, url, io);
   const inPod = options.kubernetes === true ? await import('../kubernetes/duties.ts') : null;
   const endDuties = inPod?.startDuties(agent, config, io);
   const started = agent.start().then(
@@ -255,7 +224,6 @@ async function runUntilEnd(config: Config, options: Options, io: Io): Promise<nu
   }, stopMsMax).unref();
   endDuties?.();
   await agent.stop(end.reason);
-  await Promise.all([port.close(), closeMcp(), closeClusterApi(), gateway?.close()]);
   // What follows, such as a new epoch, has no time limit.
   clearTimeout(hangs);
   if (end.thrown) throw end.thrown;

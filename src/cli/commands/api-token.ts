@@ -1,8 +1,8 @@
 /** The `api-token` and `audit` commands. */
 import { type Command, Option } from 'commander';
+import { firstAnswering } from '../../client/connect.ts';
 import type { AuditEntry } from '../../node/access/api.ts';
 import { idInToken, type Scope, scopes } from '../../wire/api-token.ts';
-import { firstAnswering } from '../client/connect.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, wholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';

@@ -7,6 +7,7 @@ import { hostname, userInfo } from 'node:os';
 import type { Command } from 'commander';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
+import { firstAnswering } from '../../client/connect.ts';
 import {
   type Candidate,
   type Client,
@@ -16,7 +17,6 @@ import {
   type SafeToStop,
 } from '../../client/index.ts';
 import { boundText } from '../../replication/plan/safety.ts';
-import { firstAnswering } from '../client/connect.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';

@@ -9,9 +9,9 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { execa } from 'execa';
+import { connect } from '../../client/connect.ts';
 import type { Client } from '../../client/index.ts';
 import type { Role } from '../../wire/member.ts';
-import { connect } from '../client/connect.ts';
 import { tokenFileName } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFailed, test, vi } from 'vitest';
 import { createAgent } from '../../../src/agent/agent.ts';
+import type { RunningAgent } from '../../../src/agent/api.ts';
 import { createPrng } from '../../../src/base/prng.ts';
 import { createManagedDaemon, type ManagedDaemon } from '../../../src/daemons/managed-daemon.ts';
-import type { Agent } from '../../../src/http/agent.ts';
 import { loadConfig } from '../../../src/node/config/config.ts';
 import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
 import { bootstrapMembers } from '../../../src/node/trust/bootstrap.ts';
@@ -14,7 +14,7 @@ import { createSystemClock } from '../../../src/system/system-clock.ts';
 import { needs } from '../../machine.ts';
 
 let dir = '';
-let agent: Agent | null = null;
+let agent: RunningAgent | null = null;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'bellwether-agent-'));
@@ -25,7 +25,7 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-async function startOne(): Promise<Agent> {
+async function startOne(): Promise<RunningAgent> {
   const flags = {
     role: 'master',
     nodeId: 'only',

@@ -9,9 +9,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { expect, test } from 'vitest';
-import { connect } from '../../../src/cli/client/connect.ts';
 import { treeOf } from '../../../src/cli/local-tree.ts';
 import { upload } from '../../../src/cli/upload.ts';
+import { connect } from '../../../src/client/connect.ts';
 import { token } from '../http/fake-agent.ts';
 import { commandLine } from './command-line.ts';
 

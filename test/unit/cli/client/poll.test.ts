@@ -4,8 +4,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import { connect } from '../../../../src/cli/client/connect.ts';
 import { askUntil } from '../../../../src/cli/client/poll.ts';
+import { connect } from '../../../../src/client/connect.ts';
 
 const done = (answer: { drained: boolean }): boolean => answer.drained;
 

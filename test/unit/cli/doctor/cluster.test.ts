@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import { connect } from '../../../../src/cli/client/connect.ts';
 import { checkCluster, findingsOf, type Page } from '../../../../src/cli/doctor/cluster.ts';
+import { connect } from '../../../../src/client/connect.ts';
 
 const fine: Page = {
   node: { name: 'm1' },

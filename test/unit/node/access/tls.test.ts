@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
-import { certifiedUrlOf } from '../../../../src/cli/status-url.ts';
+import { certifiedUrlOf } from '../../../../src/agent/ports/status-url.ts';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
 import { watchCertificate } from '../../../../src/node/access/served-certificate.ts';
 import { checkTlsTexts, loadTls, readTlsTexts } from '../../../../src/node/access/tls-files.ts';

@@ -1,23 +1,22 @@
 /** Keeps the MCP port open for as long as the agent is a master or a worker. */
 
-import { errorText } from '../base/error.ts';
-import type { Agent } from '../http/agent.ts';
-import type { McpPort } from '../http/server/mcp-port.ts';
-import type { Config } from '../node/config/config.ts';
-import { createMutex } from '../system/mutex.ts';
-import { connect } from './client/connect.ts';
-import type { Io } from './io.ts';
-import { trustOf } from './trust.ts';
+import { errorText } from '../../base/error.ts';
+import { connect } from '../../client/connect.ts';
+import { trustOf } from '../../client/trust.ts';
+import type { McpPort } from '../../http/server/mcp-port.ts';
+import type { Config } from '../../node/config/config.ts';
+import { createMutex } from '../../system/mutex.ts';
+import type { RunningAgent } from '../api.ts';
 
-/** `url` is that of the agent's HTTP API. Returns the function that closes the port. */
+/** `url` is that of the agent's HTTP API. */
 export async function serveMcp(
-  agent: Agent,
+  agent: RunningAgent,
   config: Config,
   url: string,
-  io: Io,
-): Promise<() => Promise<void>> {
-  const { openMcpPort } = await import('../http/server/mcp-port.ts');
-  const inTurn = createMutex();
+  print: (line: string) => void,
+): Promise<Pick<McpPort, 'close'>> {
+  const { openMcpPort } = await import('../../http/server/mcp-port.ts');
+  const exclusive = createMutex();
   let isWanted = config.mcp.enabled;
   let open: McpPort | null = null;
 
@@ -41,16 +40,18 @@ export async function serveMcp(
         return connect({ url, token, tls: own === undefined ? undefined : trustOf([own], own) });
       },
     }).catch((thrown: unknown) => {
-      io.err(`bellwether: the MCP port stays closed: ${errorText(thrown)}\n`);
+      print(`bellwether: the MCP port stays closed: ${errorText(thrown)}`);
       return null;
     });
 
   agent.onEvent(({ type }) => {
-    if (type === 'role-changed' || type === 'started') void inTurn(follow);
+    if (type === 'role-changed' || type === 'started') void exclusive(follow);
   });
-  await inTurn(follow);
-  return () => {
-    isWanted = false;
-    return inTurn(follow);
+  await exclusive(follow);
+  return {
+    close: () => {
+      isWanted = false;
+      return exclusive(follow);
+    },
   };
 }

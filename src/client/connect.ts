@@ -1,13 +1,9 @@
 /**
- * The typed client as the commands use it. A person is waiting, so a call goes round the addresses
- * once. Only a write whose outcome is unknown is repeated, under its idempotency key.
+ * The typed client as the commands and the MCP port use it; the package does not export this. A
+ * person is waiting, so a call tries each address once. Only a write whose outcome is unknown is
+ * repeated, under its idempotency key.
  */
-import {
-  type AddressOptions,
-  type Client,
-  type ClientError,
-  createClient,
-} from '../../client/index.ts';
+import { type AddressOptions, type Client, type ClientError, createClient } from './index.ts';
 
 const repeatsMax = 3;
 

@@ -1,7 +1,7 @@
 /** How the commands use several addresses. */
 import { expect, test } from 'vitest';
-import { connect, firstAnswering } from '../../../../src/cli/client/connect.ts';
-import { agent, answer, deadUrl, hangUp, refuse } from '../../client/servers.ts';
+import { connect, firstAnswering } from '../../../src/client/connect.ts';
+import { agent, answer, deadUrl, hangUp, refuse } from './servers.ts';
 
 test('a command about this node stays with the first agent that answers', async () => {
   const [first, second] = [await agent([refuse('unavailable', 503)]), await agent([answer({})])];

@@ -1,12 +1,11 @@
 /** Opens the public gateway's port for an agent, and keeps its certificate current. */
 import { networkInterfaces } from 'node:os';
-import { errorText } from '../base/error.ts';
-import type { Agent } from '../http/agent.ts';
-import { watchCertificate } from '../node/access/served-certificate.ts';
-import { loadTls } from '../node/access/tls-files.ts';
-import type { GatewayConfig } from '../node/config/gateway-schema.ts';
-import type { PublicAddress } from '../pinset/public/address.ts';
-import type { Io } from './io.ts';
+import { errorText } from '../../base/error.ts';
+import type { Agent } from '../../http/agent.ts';
+import { watchCertificate } from '../../node/access/served-certificate.ts';
+import { loadTls } from '../../node/access/tls-files.ts';
+import type { GatewayConfig } from '../../node/config/gateway-schema.ts';
+import type { PublicAddress } from '../../pinset/public/address.ts';
 import { statusUrlOf } from './status-url.ts';
 
 export interface GatewayService {
@@ -20,12 +19,12 @@ export const gatewayTlsOf = ({ tls }: GatewayConfig) => tls && { ...tls, setting
 export async function serveGateway(
   agent: Agent,
   config: GatewayConfig,
-  io: Io,
+  print: (line: string) => void,
   onBug: (error: unknown, request: string) => void,
 ): Promise<GatewayService | null> {
   const { port, host, domain } = config;
   if (port === null) return null;
-  const { createPublicServer } = await import('../http/gateway/public/server.ts');
+  const { createPublicServer } = await import('../../http/gateway/public/server.ts');
   const paths = gatewayTlsOf(config);
   const first = await loadTls(paths);
   const certificate =
@@ -36,13 +35,13 @@ export async function serveGateway(
       first,
       dataFolder: null,
       wallMs: Date.now,
-      event: (type, details) => io.err(`gateway: ${type} ${JSON.stringify(details)}\n`),
-      onFailure: (text, error) => io.err(`gateway: ${text}: ${errorText(error)}\n`),
+      event: (type, details) => print(`gateway: ${type} ${JSON.stringify(details)}`),
+      onFailure: (text, error) => print(`gateway: ${text}: ${errorText(error)}`),
     });
   const server = createPublicServer(agent, { ...config, port, certificate, onBug });
   const scheme = certificate ? 'https' : 'http';
   const url = statusUrlOf(host, await server.listen(), networkInterfaces(), scheme);
-  io.err(`the public gateway answers on ${url}\n`);
+  print(`the public gateway answers on ${url}`);
   return {
     address: { url, domain },
     close: async () => void (await Promise.all([certificate?.stop(), server.close()])),

@@ -1,0 +1,46 @@
+/** The agent as the program that runs it sees it. The doors get only `Agent`. */
+import type { Agent } from '../http/agent.ts';
+import type { TlsCredentials } from '../node/access/tls-files.ts';
+import type { DiskRecovery } from '../node/replica/disk-recovery.ts';
+import type { EpochOrder } from '../operations/recovery/recovery.ts';
+import type { UpdateHooks } from '../operations/update/api.ts';
+import type { StatusPage } from '../status/status-document.ts';
+
+export interface AgentControls {
+  /** Resolves once this node has joined. After a failure the caller must still call `stop`. */
+  start(): Promise<void>;
+  /** Transfers leadership if this node leads, then stops everything in reverse order. */
+  stop(reason: string): Promise<void>;
+  /** Records the URL of the HTTP API, and announces it, or `named`, to the other members. */
+  setStatusUrl(url: string, named?: string): void;
+  /** Sets what the status page says about the MCP port. */
+  setMcp(state: StatusPage['mcp']): void;
+}
+
+export type RunningAgent = Agent & AgentControls;
+
+export interface PortOptions {
+  /** Prints one line for the operator. */
+  readonly print: (line: string) => void;
+  /** Called once the HTTP API and the compatible ports listen, before their URL is recorded. */
+  readonly onListening?: () => void;
+}
+
+export interface AgentOptions {
+  /** Without this the agent opens no port but the mesh's. */
+  readonly ports?: PortOptions;
+  /** The files of `http.tls`, already checked. */
+  readonly tls?: TlsCredentials | null;
+  /** Restarts the agent once a failed disk accepts writes again. */
+  readonly storeReturn?: DiskRecovery | null;
+  /** Called once when the agent can't continue. The process should exit. */
+  readonly onFatal?: (error: Error) => void;
+  /** A new epoch was forced. The caller stops the agent, applies the order and restarts it. */
+  readonly onNewEpoch?: (order: EpochOrder) => void;
+  /** Called once this node has left its cluster. The process should exit. */
+  readonly onLeft?: () => void;
+  /** Restarts the agent for an automatic update. */
+  readonly updateHooks?: UpdateHooks | null;
+  /** Whether a start that fails with this error is retried. If so, the daemons keep running. */
+  readonly startsAgain?: (error: unknown) => boolean;
+}

@@ -1,0 +1,109 @@
+/** What every part of an agent shares: configuration, data folder, clock, telemetry and state. */
+import type { Logger } from 'pino';
+import type { Ms } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import { createLiveConfig, type LiveConfig } from '../node/config/cluster-settings.ts';
+import type { Config } from '../node/config/config.ts';
+import { type DataFolder, openDataFolder } from '../node/datadir/data-folder.ts';
+import { createEventLog, type EventLog } from '../node/telemetry/event-log.ts';
+import { createFailureLog } from '../node/telemetry/failure-log.ts';
+import { createAgentLog } from '../node/telemetry/logger.ts';
+import { type AgentMetrics, createMetrics } from '../node/telemetry/metrics.ts';
+import { createFileFindings, type FileFindings } from '../status/file-findings.ts';
+import type { StatusPage } from '../status/status-document.ts';
+import { createSystemClock } from '../system/system-clock.ts';
+import type { EmitEvent } from '../wire/event.ts';
+import type { AgentOptions } from './api.ts';
+
+export interface AgentState {
+  /** The URL of the HTTP API that other members are told. */
+  statusUrl: string | null;
+  mcp: StatusPage['mcp'];
+  /** Why this machine's kubo can't be used, or null. */
+  kuboDown: string | null;
+  /** An internal invariant has failed. */
+  isFatal: boolean;
+  /** The start has failed, and the agent will be started again. */
+  retriesStart: boolean;
+}
+
+export interface Context {
+  readonly options: AgentOptions;
+  readonly live: LiveConfig;
+  /** Follows the cluster-wide settings. */
+  readonly config: Config;
+  readonly folder: DataFolder;
+  readonly clock: Clock;
+  readonly startedAtMs: Ms;
+  readonly metrics: AgentMetrics;
+  readonly events: EventLog;
+  readonly event: EmitEvent;
+  readonly logger: Logger;
+  readonly files: FileFindings;
+  readonly state: AgentState;
+  /** Aborted when the stop begins. */
+  readonly stopping: AbortSignal;
+  readonly onFailure: (text: string, thrown: unknown) => void;
+  readonly onFatal: (thrown: unknown) => void;
+}
+
+function endProcess(error: Error): void {
+  process.stderr.write(`bellwether: ${error.message}\n`);
+  process.exit(1);
+}
+
+/** Opens and locks the data folder. */
+export function createContext(own: Config, options: AgentOptions, stopping: AbortSignal): Context {
+  const live = createLiveConfig(own);
+  const { config } = live;
+  const folder = openDataFolder(config.data);
+  const clock = createSystemClock();
+  const metrics = createMetrics();
+  const events = createEventLog(() => clock.wallMs());
+  const logger = createAgentLog(config, events);
+  const files = createFileFindings(folder.path, () => clock.wallMs());
+  const state: AgentState = {
+    statusUrl: null,
+    mcp: null,
+    kuboDown: null,
+    isFatal: false,
+    retriesStart: false,
+  };
+  events.onEvent(({ type }) => {
+    if (type === 'damage-repaired') metrics.count('damage_repaired');
+  });
+  const logFailure = createFailureLog({
+    clock,
+    count: () => metrics.count('failures'),
+    report: (what, failure) => {
+      events.append('failure', { what, ...failure });
+      logger.warn(failure, what);
+    },
+  });
+  return {
+    options,
+    live,
+    config,
+    folder,
+    clock,
+    startedAtMs: clock.wallMs(),
+    metrics,
+    events,
+    event: events.append,
+    logger,
+    files,
+    state,
+    stopping,
+    onFailure: (text, thrown) => {
+      files.note(thrown);
+      logFailure(text, thrown);
+    },
+    onFatal: (thrown) => {
+      if (state.isFatal) return;
+      state.isFatal = true;
+      const error = thrown instanceof Error ? thrown : new Error(String(thrown));
+      logger.fatal({ err: error }, 'the agent is stopping because an internal invariant failed');
+      (options.onFatal ?? endProcess)(error);
+    },
+  };
+}

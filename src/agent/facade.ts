@@ -1,0 +1,106 @@
+/** The interface that the doors get. It passes each call to the service that owns it. */
+import type { Agent } from '../http/agent.ts';
+import { createRecovery } from '../operations/recovery/recovery.ts';
+import type { Replication } from '../replication/api.ts';
+import type { Readiness } from '../status/mode.ts';
+import type { NodeView } from '../status/node-view.ts';
+import type { AgentControls } from './api.ts';
+import type { Context } from './context.ts';
+import { ownProposalTimeoutMs, type Services } from './services.ts';
+
+const notJoined: Readiness = {
+  ready: false,
+  unmet: ['joined', 'catalog-replayed', 'leader-known'],
+  mode: 'degraded',
+  degradedReason: 'not-joined',
+};
+
+export function createFacade(
+  context: Context,
+  services: Services,
+): Omit<Agent, keyof AgentControls> {
+  const { config, events } = context;
+  const { joined, node, view, health, replication, daemons, access } = services;
+  const content = (): Replication => joined(replication);
+  const runningView = (): NodeView | null => (context.stopping.aborted ? null : view.current());
+  return {
+    search: () => joined(services.search),
+    monitoring: () => joined(services.monitoring),
+    whatIf: () => joined(services.whatIf),
+    stores: content,
+    copiesDefault: config.replication,
+    mayWriteNewFormats: async () => joined(services.mayWriteNewFormats)(),
+    add: async (entries, how) => content().add(entries, how),
+    addCar: async (car, how) => content().addCar(car, how),
+    waitForCopies: async (wanted) => content().waitForCopies(wanted),
+    block: async (where) => content().block(where),
+    cat: (cid, path, span) => content().cat(cid, path, span),
+    catEach: (files) => content().catEach(files),
+    ls: async (cid, path, signal) => content().ls(cid, path, signal),
+    pin: async (cid) => {
+      const pin = await content().pin(cid);
+      return { ...pin, followerCopies: await daemons.followerCopies(pin) };
+    },
+    pins: async (after, limit) => content().pins(after, limit),
+    tasks: () => replication.current()?.tasks() ?? [],
+    replication: () => replication.current()?.summary() ?? null,
+    token: context.folder.token,
+    access,
+    get role() {
+      return node.current()?.certificate().role ?? config.role;
+    },
+    peerId: () => node.current()?.self ?? null,
+    status: () => joined(view).status(),
+    clusterWallMs: () => joined(view).clusterWallMs(),
+    readiness: () => runningView()?.readiness() ?? notJoined,
+    leader: () =>
+      runningView()?.leader() ?? {
+        acting: false,
+        leader: null,
+        term: 0,
+        since: null,
+        reason: 'not joined or stopping',
+      },
+    freshness: () => ({
+      appliedIndex: node.current()?.stores.catalog.appliedIndex() ?? 0,
+      staleMs: node.current()?.replica.staleMs() ?? null,
+    }),
+    propose: async (command, how) => joined(node).replica.proposer.propose(command, how),
+    query: async (name, args, { consistency, timeoutMs }) => {
+      const { replica, stores } = joined(node);
+      if (consistency === 'linearizable') await replica.read(timeoutMs);
+      const staleMs = consistency === 'linearizable' ? 0 : replica.staleMs();
+      const { value, appliedIndex } = await stores.catalog.query(name, args);
+      return { value, appliedIndex, staleMs };
+    },
+    member: (name) => joined(view).member(name),
+    identity: () => ({
+      ...joined(node).identity,
+      retireAuthority: async (force) => {
+        await access.tokens.signAnew(ownProposalTimeoutMs);
+        return joined(node).identity.retireAuthority(force);
+      },
+    }),
+    get operations() {
+      return joined(services.maintenance).operations;
+    },
+    events: events.after,
+    eventsSince: events.since,
+    nextEvent: events.nextSeq,
+    onEvent: events.onNumbered,
+    daemons,
+    askDaemons: async (member, request) => joined(services.askDaemons)(member, request),
+    resources: () => health.current()?.resources() ?? null,
+    mesh: () => health.current()?.meshReport() ?? null,
+    healMesh: async (why) => joined(view).healMesh(why),
+    metrics: () => context.metrics.registry.metrics(),
+    recovery: createRecovery({
+      node: () => joined(node),
+      view: () => joined(view),
+      blocks: content,
+      clock: context.clock,
+      onFailure: context.onFailure,
+      onNewEpoch: context.options.onNewEpoch ?? null,
+    }),
+  };
+}

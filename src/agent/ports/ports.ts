@@ -1,0 +1,74 @@
+/**
+ * The agent's ports as parts: the public gateway, the HTTP API, the ports for the clients of
+ * ipfs-cluster and kubo, and MCP. The code of a port is only loaded if the port is opened.
+ */
+import { networkInterfaces } from 'node:os';
+import type { HttpServer, HttpServerOptions } from '../../http/server/server.ts';
+import type { TlsCredentials } from '../../node/access/tls-files.ts';
+import type { Config } from '../../node/config/config.ts';
+import { version } from '../../system/version.ts';
+import type { PortOptions, RunningAgent } from '../api.ts';
+import { createService, type Part, type Service, started } from '../parts.ts';
+import { serveMcp } from './mcp.ts';
+import { serveGateway } from './public-gateway.ts';
+import { certifiedUrlOf, statusUrlOf } from './status-url.ts';
+
+interface OpenPort {
+  readonly port: number;
+  readonly close: HttpServer['close'];
+}
+
+const close = (open: Pick<OpenPort, 'close'> | null): unknown => open?.close();
+
+export function createPorts(
+  agent: RunningAgent,
+  config: Config,
+  tls: TlsCredentials | null,
+  { print, onListening }: PortOptions,
+): Part[] {
+  const onBug = (error: unknown, request: string): void => {
+    const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    print(`http: ${request}: ${text}`);
+  };
+  const gateway = createService(() => serveGateway(agent, config.gateway, print, onBug), close);
+
+  /** Throws `port-in-use`. */
+  async function listen(port: number, dialect?: 'restDialect' | 'rpcDialect'): Promise<OpenPort> {
+    const { createHttpServer } = await import('../../http/server/server.ts');
+    const dialectOf = dialect && (await import('../../http/compat/dialects.ts'))[dialect];
+    const options: HttpServerOptions = {
+      host: config.httpHost,
+      port,
+      names: config.httpHosts,
+      openProbes: dialect === undefined && config.openProbes,
+      version,
+      gateway: gateway.current()?.address,
+      gateways: config.content.gateways,
+      onBug,
+    };
+    const server = createHttpServer(agent, options, dialectOf?.(agent, version));
+    return { ...(await server.listen()), close: server.close };
+  }
+
+  const compatible = (port: number | null, dialect: 'restDialect' | 'rpcDialect'): Part =>
+    port === null ? {} : createService(() => listen(port, dialect), close);
+
+  const api = createService(() => listen(config.httpPort), close);
+  const apiUrl: Service<string> = createService(() => {
+    onListening?.();
+    const scheme = tls ? 'https' : 'http';
+    const url = statusUrlOf(config.httpHost, started(api).port, networkInterfaces(), scheme);
+    const named = tls ? certifiedUrlOf(url, tls.leaf, config.httpHosts) : url;
+    agent.setStatusUrl(url, named);
+    print(`${config.nodeId} (${config.role}) answers on ${named}`);
+    return url;
+  });
+  return [
+    gateway,
+    api,
+    compatible(config.clusterApi.port, 'restDialect'),
+    compatible(config.clusterApi.proxyPort, 'rpcDialect'),
+    apiUrl,
+    createService(() => serveMcp(agent, config, started(apiUrl), print), close),
+  ];
+}

@@ -1,0 +1,328 @@
+/**
+ * Wires the agent's services to each other. Creating them starts nothing: agent.ts lists the order.
+ * A service reads one that starts before it with `started`, and any other with `current`.
+ */
+import type { Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { HealthWatch } from '../health/api.ts';
+import { startHealth } from '../health/start-health.ts';
+import { createGossipedFigures } from '../monitoring/figures.ts';
+import { type RunningMonitoring, startMonitoring } from '../monitoring/monitoring.ts';
+import {
+  createAccessServices,
+  type RunningAccessServices,
+} from '../node/access/access-services.ts';
+import { announce, announceAgainMs } from '../node/announce.ts';
+import { createNodeStarter, type Node, type NodeStarter } from '../node/node.ts';
+import { createConsensusEventSink } from '../node/replica/consensus-events.ts';
+import { engineEvents } from '../node/trust/refusal-log.ts';
+import { type AskDaemons, startDaemonRelay } from '../operations/daemons/daemon-relay.ts';
+import {
+  createDaemonServices,
+  type DaemonServices,
+} from '../operations/daemons/daemon-services.ts';
+import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
+import { createRowsGate } from '../operations/update/rows-gate.ts';
+import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
+import type { Replication } from '../replication/api.ts';
+import { createReplication } from '../replication/replication.ts';
+import { type Search, startSearch } from '../search/search.ts';
+import { leaderlessReason } from '../status/mode.ts';
+import { createNodeView, type NodeView } from '../status/node-view.ts';
+import type { Command } from '../wire/command.ts';
+import type { Context } from './context.ts';
+import { createService, type Part, type Service, started } from './parts.ts';
+
+export const ownProposalTimeoutMs: Ms = 10_000;
+
+export interface Services {
+  readonly access: RunningAccessServices;
+  readonly daemons: DaemonServices;
+  readonly node: Service<Node>;
+  readonly askDaemons: Service<AskDaemons>;
+  readonly health: Service<HealthWatch>;
+  readonly view: Service<NodeView>;
+  readonly maintenance: Service<Maintenance>;
+  readonly mayWriteNewFormats: Service<() => Promise<boolean>>;
+  readonly replication: Service<Replication>;
+  readonly search: Service<Search>;
+  readonly whatIf: Service<WhatIf>;
+  readonly monitoring: Service<RunningMonitoring>;
+  /** Gossips this node's member record periodically. */
+  readonly announcer: Part & { now(): void };
+  /** Throws `unavailable` before the node has joined, and once the stop has begun. */
+  joined<Value>(service: Service<Value>): Value;
+}
+
+export function createServices(context: Context): Services {
+  const { config, clock, metrics, folder, event, onFailure, options, state, stopping } = context;
+
+  function joined<Value>(service: Service<Value>): Value {
+    if (stopping.aborted) throw new AgentError('unavailable', 'the agent is stopping');
+    const value = service.current();
+    if (value !== null) return value;
+    throw new AgentError('unavailable', `the agent has not joined: ${starter.joinBlocker()}`);
+  }
+
+  const starter = createStarter(context, () => services);
+  const node: Service<Node> = {
+    ...createService(() => starter.start(stopping)),
+    stop: starter.stop,
+  };
+  const services: Services = {
+    joined,
+    node,
+    daemons: createDaemonServices({
+      config,
+      clock,
+      event,
+      onFailure,
+      folder,
+      health: () => services.health.current(),
+      node: node.current,
+      statusUrl: () => state.statusUrl,
+      car: (cid) => joined(services.replication).car(cid),
+    }),
+    access: createAccessServices({
+      config,
+      clock,
+      metrics,
+      // Tokens stay valid while the agent stops, so that it can say so.
+      node: () => node.current() ?? joined(node),
+      tls: options.tls ?? null,
+      event,
+      onFailure,
+    }),
+    askDaemons: createService(() =>
+      startDaemonRelay(started(node), services.daemons, services.access.audit),
+    ),
+    health: createService(() => healthOf(context, services)),
+    view: createService(() => viewOf(context, services)),
+    maintenance: createService(() => maintenanceOf(context, services)),
+    mayWriteNewFormats: createService(() => createRowsGate(started(node), folder)),
+    replication: createService(() => replicationOf(context, services)),
+    search: createService(
+      () => searchOf(context, services),
+      (search) => search.stop(),
+    ),
+    whatIf: createService(() => whatIfOf(context, services)),
+    monitoring: createService(
+      () => monitoringOf(context, services),
+      (monitoring) => monitoring.stop(),
+    ),
+    announcer: createAnnouncer(context, () => services),
+  };
+  return services;
+}
+
+function createStarter(context: Context, services: () => Services): NodeStarter {
+  const { config, folder, clock, metrics, events, event, onFailure, onFatal } = context;
+  /** Does not wait for the result, and does nothing before this node has joined. */
+  const propose = (command: Command): void => {
+    const node = services().node.current();
+    node?.replica.proposer
+      .propose(command, { idempotency: null, timeoutMs: ownProposalTimeoutMs })
+      .catch((error: unknown) => onFailure(`${command.type} was not committed`, error));
+  };
+  return createNodeStarter({
+    config,
+    folder,
+    clock,
+    metrics,
+    storeReturn: context.options.storeReturn ?? null,
+    event,
+    statusUrl: () => context.state.statusUrl,
+    onRefused: ({ peer, name, what, code, detail }) =>
+      event('peer-refused', { peer, name, what, code, detail: detail.slice(0, 300) }),
+    onCertified: () => services().announcer.now(),
+    onConsensusEvent: createConsensusEventSink({ clock, metrics, events, propose }),
+    onChanged: (isControl) => {
+      const { replication, search, maintenance } = services();
+      replication.current()?.onApplied();
+      search.current()?.onApplied();
+      if (isControl) maintenance.current()?.maintenanceState.trigger();
+    },
+    onFailure,
+    onFatal,
+  });
+}
+
+function createAnnouncer(context: Context, services: () => Services): Services['announcer'] {
+  let timer: NodeJS.Timeout | undefined;
+  function now(): void {
+    const node = services().node.current();
+    if (node === null || context.stopping.aborted) return;
+    const provider = services().replication.current()?.provider() ?? null;
+    announce(node, { provider, statusUrl: context.state.statusUrl }, context.onFailure);
+    clearTimeout(timer);
+    timer = setTimeout(now, announceAgainMs(node.directory.configuration().members.length));
+  }
+  return { now, start: now, stop: () => clearTimeout(timer) };
+}
+
+function healthOf(context: Context, services: Services): HealthWatch {
+  const { config, clock, metrics, events, event, onFailure } = context;
+  const { daemons } = services;
+  const node = started(services.node);
+  const replication = services.replication.current;
+  return startHealth({
+    node,
+    clock,
+    metrics,
+    dataFolder: context.folder.path,
+    event,
+    onFailure,
+    contentUp: () =>
+      node.certificate().role === 'witness' || (replication()?.provider() ?? null) !== null,
+    contentFailed: () => !context.stopping.aborted && (replication()?.contentGone() ?? false),
+    storeConditions: () => replication()?.conditions() ?? null,
+    fileFindings: () =>
+      context.files.of({
+        content: replication()?.conditions() ?? null,
+        lacksCaKey: node.certificate().role === 'master' && node.custody.secret() === null,
+        isCutOff:
+          node.directory.configuration().members.length > 1 &&
+          !node.mesh.links().some(({ connected }) => connected),
+        lastRefusal: node.refusalLog.report().last,
+      }),
+    daemons: daemons.views,
+    figures: createGossipedFigures(() => ({
+      daemons: daemons.views(),
+      replication: replication()?.summary() ?? null,
+      reserveBytes: config.content.reserveBytes,
+      certificateExpires: node.trust.own().claims.exp,
+      events: events.newest(),
+      wallMs: clock.wallMs(),
+    })),
+    bootstrapPeers: config.peers.length,
+    dialOutOnly: config.dialOutOnly,
+  });
+}
+
+function viewOf(context: Context, services: Services): NodeView {
+  const { config, clock, metrics, startedAtMs, state } = context;
+  const { daemons, replication } = services;
+  return createNodeView(started(services.node), {
+    config,
+    clock,
+    metrics,
+    startedAtMs,
+    health: started(services.health),
+    statusUrl: () => state.statusUrl,
+    replication: () => replication.current()?.summary() ?? null,
+    daemons: daemons.views,
+    federation: daemons.page,
+    indexing: () => services.joined(services.search).status(),
+    mcp: () => state.mcp,
+    kuboDown: () => state.kuboDown,
+    warnings: services.access.warnings,
+    alerts: () => services.monitoring.current()?.knownAlerts() ?? [],
+    events: context.events.newest,
+    holdsContent: () => (replication.current()?.provider() ?? null) !== null,
+    maintenanceState: () => services.maintenance.current()?.maintenanceState ?? null,
+  });
+}
+
+function maintenanceOf(context: Context, services: Services): Maintenance {
+  const { config, clock, folder, event, onFailure, options } = context;
+  return createMaintenance({
+    node: started(services.node),
+    config,
+    clock,
+    folder,
+    health: started(services.health),
+    event,
+    onFailure,
+    need: () => services.joined(services.replication),
+    replication: services.replication.current,
+    leader: () => services.joined(services.view).leader(),
+    suspend: services.daemons.suspend,
+    events: context.events.newest,
+    onLeft: () => options.onLeft?.(),
+    updateHooks: options.updateHooks ?? null,
+    readiness: started(services.view).readiness,
+  });
+}
+
+function replicationOf(context: Context, services: Services): Replication {
+  const { config, folder, clock, metrics, event, onFailure } = context;
+  const node = started(services.node);
+  const { maintenanceState } = started(services.maintenance);
+  return createReplication({
+    node,
+    config,
+    daemons: services.daemons,
+    folder,
+    clock,
+    metrics,
+    event,
+    incarnation: node.mesh.incarnation,
+    health: started(services.health),
+    mayWriteRows: started(services.mayWriteNewFormats),
+    paused: () => maintenanceState.pause() !== null,
+    isDraining: maintenanceState.isDraining,
+    isStopReserved: maintenanceState.isStopReserved,
+    onEngine: engineEvents(node.refusalLog, event),
+    trace: (text, data) => context.logger.debug(data, text),
+    onProvider: services.announcer.now,
+    onKubo: (link) => {
+      context.state.kuboDown = link.state === 'down' ? link.why : null;
+    },
+    onFailure,
+  });
+}
+
+function searchOf(context: Context, services: Services): Search {
+  const { config, folder, clock, event, onFailure } = context;
+  const { maintenanceState } = started(services.maintenance);
+  return startSearch({
+    node: started(services.node),
+    config: config.index,
+    dataDir: folder.path,
+    catalogDir: folder.catalogDir,
+    reserveBytes: config.content.reserveBytes,
+    clock,
+    health: started(services.health),
+    content: started(services.replication),
+    mayPack: started(services.mayWriteNewFormats),
+    isPaused: () => maintenanceState.pause() !== null,
+    isDraining: maintenanceState.isDraining,
+    event,
+    onFailure,
+  });
+}
+
+function whatIfOf({ config }: Context, services: Services): WhatIf {
+  const { maintenanceState } = started(services.maintenance);
+  const replication = started(services.replication);
+  return createWhatIf({
+    node: started(services.node),
+    health: started(services.health),
+    votes: started(services.view).votes,
+    isDraining: maintenanceState.isDraining,
+    replication: replication.summary,
+    gaps: replication.gaps,
+    members: replication.taggedMembers,
+    rebalances: () => config.replication.rebalance,
+    isPaused: () => maintenanceState.pause() !== null,
+  });
+}
+
+function monitoringOf(context: Context, services: Services): RunningMonitoring {
+  const { live, clock, metrics, event, onFailure } = context;
+  const { readiness, votes } = started(services.view);
+  return startMonitoring({
+    node: started(services.node),
+    health: started(services.health),
+    votes,
+    isDraining: started(services.maintenance).maintenanceState.isDraining,
+    replication: started(services.replication).summary,
+    live,
+    clock,
+    metrics,
+    leaderless: () => leaderlessReason(readiness()),
+    daemons: services.daemons.views,
+    event,
+    onFailure,
+  });
+}
