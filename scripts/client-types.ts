@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { compile } from 'json-schema-to-typescript';
 import type { Operation } from '../src/client/request.ts';
 import { createHttpServer } from '../src/http/server/server.ts';
-import { createFakeAgent } from '../test/unit/http/fake-agent.ts';
+import { createTestAgent } from '../test/unit/http/test-agent.ts';
 
 type Schema = Record<string, unknown>;
 type Content = Readonly<Record<string, { readonly schema: Schema }>>;
@@ -39,7 +39,7 @@ const refusals = /\/(Problem|CompatError|PinRequestError)$/;
 /** The routes do not depend on the agent's state, so a stand-in serves. */
 export async function openApiDocument(): Promise<Document> {
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: console.error };
-  const { server } = createHttpServer(createFakeAgent(), options);
+  const { server } = createHttpServer(createTestAgent(), options);
   return (await server.inject('/openapi.json')).json();
 }
 

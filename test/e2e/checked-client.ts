@@ -3,11 +3,11 @@ import { expect } from 'vitest';
 import type { Client } from '../../src/client/index.ts';
 import { createHttpServer } from '../../src/http/server/server.ts';
 import * as components from '../../src/wire/answers/components.ts';
-import { createFakeAgent } from '../unit/http/fake-agent.ts';
+import { createTestAgent } from '../unit/http/test-agent.ts';
 
 const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: console.error };
 
-const typed = createHttpServer(createFakeAgent(), options).routes.flatMap((route) => {
+const typed = createHttpServer(createTestAgent(), options).routes.flatMap((route) => {
   const { schema, types = ['application/json'] } = Object.values(route.answers)[0] ?? {};
   if (schema === undefined || types[0] !== 'application/json') return [];
   // biome-ignore lint/performance/noDynamicNamespaceImportAccess: routes name them as text

@@ -23,7 +23,7 @@ import { mediaTypeOf } from '../../../src/search/extract/media-type.ts';
 import { linkTarget } from '../../../src/search/plan/links.ts';
 import { decodeJoinToken } from '../../../src/wire/join-token.ts';
 import { parseNetworkKey } from '../../../src/wire/network-key.ts';
-import { createFakeAgent, token } from '../../unit/http/fake-agent.ts';
+import { createTestAgent, token } from '../../unit/http/test-agent.ts';
 import type { Decode, Decoders } from './decoder.ts';
 
 const asText =
@@ -110,7 +110,7 @@ function requestOf(bytes: Uint8Array) {
 
 /** A whole status port, whose agent keeps nothing. */
 export function openRequestDecoder(): { readonly decoders: Decoders; close(): Promise<void> } {
-  const agent = createFakeAgent();
+  const agent = createTestAgent();
   agent.propose = async () => ({ ok: true, index: 1, version: 1, value: null });
   const bugs: unknown[] = [];
   const port = createHttpServer(agent, {

@@ -9,7 +9,6 @@ import { expect, onTestFinished, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { cidOf } from '../../../src/content/formats/cid-reference.ts';
 import { versionsOf } from '../../../src/http/compat/command.ts';
-import { useCatalog } from '../http/engine-agent.ts';
 import { commandLine } from './command-line.ts';
 
 const hashOf = (n: number) => create(0x12, createHash('sha256').update(`${n}`).digest());
@@ -30,7 +29,7 @@ const pinOf = (n: number, fields: object = {}) => ({
 
 async function setUp(pins: object[]) {
   const line = await commandLine();
-  const catalog = useCatalog(line.agent);
+  line.agent.verifiedCopiesOf = (cid) => line.agent.pinOf(cid)?.min ?? 0;
   Object.assign(line.agent.daemons, { kuboIdOf: async () => 'kubo-1' });
   const theirs = { pins, isCut: false, peer: 'theirs-1', version: '1.1.6' };
   const server = createServer(({ url }, response) => {
@@ -51,8 +50,8 @@ async function setUp(pins: object[]) {
     const ran = await line.run(['adopt', 'ipfs-cluster', `127.0.0.1:${port}`, '--json', ...flags]);
     return { ...JSON.parse(ran.out.split('\n')[0] || '{}'), ...ran };
   }
-  const ours = (n: number) => catalog.pinOf(cidOf(qm(n)));
-  return { ...line, ...catalog, theirs, adopt, ours };
+  const ours = (n: number) => line.agent.pinOf(cidOf(qm(n)));
+  return { ...line, bench: line.agent.bench, pinOf: line.agent.pinOf, theirs, adopt, ours };
 }
 
 test('a pin arrives whole, allocated to the node on its kubo, and a dry run changes nothing', async () => {

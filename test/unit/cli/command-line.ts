@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest';
 import type { Io } from '../../../src/cli/io.ts';
 import { runProgram } from '../../../src/cli/program.ts';
 import { createHttpServer } from '../../../src/http/server/server.ts';
-import { createFakeAgent, token } from '../http/fake-agent.ts';
+import { createTestAgent, token } from '../http/test-agent.ts';
 
 export function scratchHome() {
   const home = mkdtempSync(join(tmpdir(), 'bellwether-input-'));
@@ -31,7 +31,7 @@ export function scratchHome() {
 
 export async function commandLine() {
   const scratch = scratchHome();
-  const agent = createFakeAgent();
+  const agent = createTestAgent();
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
   const server = createHttpServer(agent, options);
   const url = `http://127.0.0.1:${(await server.listen()).port}`;

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { createHttpServer } from '../../../src/http/server/server.ts';
 import { loadConfig } from '../../../src/node/config/config.ts';
-import { createFakeAgent, token } from '../http/fake-agent.ts';
+import { createTestAgent, token } from '../http/test-agent.ts';
 
 const dockerfile = readFileSync(new URL('../../../Dockerfile', import.meta.url), 'utf8');
 const settings = /^ENV (.*)$/m.exec(dockerfile)?.[1] ?? '';
@@ -36,7 +36,7 @@ test('the health check asks the port that the agent has recorded, with the token
   const data = mkdtempSync(join(tmpdir(), 'bellwether-image-'));
   writeFileSync(join(data, 'http.token'), `${token}\n`);
   const options = { host: '0.0.0.0', port: 0, names: [], version: '0', onBug: () => undefined };
-  const port = createHttpServer(createFakeAgent(), options);
+  const port = createHttpServer(createTestAgent(), options);
   const words = /^HEALTHCHECK .* CMD (\[.*\])$/m.exec(dockerfile)?.[1] ?? '[]';
   const root = join(import.meta.dirname, '../../..');
   const [, ...args] = JSON.parse(words.replace('/opt/bellwether', root)) as string[];

@@ -9,8 +9,7 @@ import { sha256 } from 'multiformats/hashes/sha2';
 import { afterAll, expect, test } from 'vitest';
 import { carHeader, sectionHead } from '../../../src/content/formats/car-file.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
-import { useEngine } from '../http/engine-agent.ts';
-import { token } from '../http/fake-agent.ts';
+import { token, useEngine } from '../http/test-agent.ts';
 import { commandLine } from './command-line.ts';
 
 const place = await createEnginePlace();

@@ -12,7 +12,7 @@ import { expect, test } from 'vitest';
 import { treeOf } from '../../../src/cli/local-tree.ts';
 import { upload } from '../../../src/cli/upload.ts';
 import { connect } from '../../../src/client/connect.ts';
-import { token } from '../http/fake-agent.ts';
+import { token } from '../http/test-agent.ts';
 import { commandLine } from './command-line.ts';
 
 /** Adds `what`, and calls `change` with the path of `site/a.bin` once its first bytes are read. */

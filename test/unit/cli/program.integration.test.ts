@@ -23,16 +23,16 @@ import { problemKinds } from '../../../src/http/server/problem.ts';
 import { createHttpServer, type HttpServer } from '../../../src/http/server/server.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 import { runningView } from '../http/compat/dashboard/fake-daemons.ts';
-import { createFakeAgent, type FakeAgent, token } from '../http/fake-agent.ts';
+import { createTestAgent, type TestAgent, token } from '../http/test-agent.ts';
 import { lackingBackup, missingCid, sample } from '../operations/recovery/lacking-backup.ts';
 
-let agent: FakeAgent;
+let agent: TestAgent;
 let port: HttpServer;
 let url: string;
 let folder: string;
 
 beforeEach(async () => {
-  agent = createFakeAgent();
+  agent = createTestAgent();
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
   port = createHttpServer(agent, options);
   url = `http://127.0.0.1:${(await port.listen()).port}`;
@@ -415,7 +415,7 @@ test('pins: add, ls, status, rm', async () => {
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   const added = await run(['pin', 'add', cid, '--name', 'doc', '--min', '1', '--max', '2']);
   expect(added.out).toBe(
-    `pinned ${cid}, version 1\n` +
+    `pinned ${cid}, version 2\n` +
       'no copy yet (1 to 2 wanted): the nodes ask members, their kubos and content.gateways; ' +
       '--wait shows progress\n',
   );
@@ -426,7 +426,7 @@ test('pins: add, ls, status, rm', async () => {
   expect((await run(['pin', 'rm', cid])).code).toBe(3);
   await run(['pin', 'add', cid]);
   expect((await run(['pin', 'rm', cid, '--confirm-many'])).code).toBe(0);
-  expect(agent.proposals.at(-1)?.command).toEqual({ type: 'pin.rm', cid, expectedVersion: 1 });
+  expect(agent.proposals.at(-1)?.command).toEqual({ type: 'pin.rm', cid, expectedVersion: 5 });
 });
 
 test('pins: a copy that is old, or age unknown, is told as such', async () => {
@@ -451,7 +451,7 @@ test('pins: labels and an end are set, shown, kept and taken away', async () => 
   const shown = async () => (await run(['pin', 'status', cid])).out;
   await add('--label', 'team=a', '--label', 'note=b=c', '--expire-in', '30d');
   await add('--min', '1');
-  expect(await shown()).toMatch(/\nlabels team=a, note=b=c\nends \d{4}-.*Z\n/);
+  expect(await shown()).toMatch(/\nlabels note=b=c, team=a\nends \d{4}-.*Z\n/);
   await add('--label', 'team=b', '--expire-in', 'never');
   expect(await shown()).toContain('\nlabels team=b\n\n');
 });
@@ -463,9 +463,9 @@ test('pins: who pins what somebody else pinned for a while hears that it ends', 
     /^pinned .*\nthe pin expires at \d{4}-.*Z; use --expire-in never to keep it\n/,
   );
   const { out } = await run(['pin', 'add', cid, '--json']);
-  expect(JSON.parse(out)).toMatchObject({ version: 3, expiresAt: expect.any(String), verified: 0 });
+  expect(JSON.parse(out)).toMatchObject({ version: 4, expiresAt: expect.any(String), verified: 0 });
   const stays = await run(['pin', 'add', cid, '--expire-in', 'never', '--json']);
-  expect(JSON.parse(stays.out)).toMatchObject({ version: 4, expiresAt: null });
+  expect(JSON.parse(stays.out)).toMatchObject({ version: 5, expiresAt: null });
 });
 
 test('pins: a duration counts by the clocks of the cluster, not by that of whoever asks', async () => {
@@ -480,22 +480,22 @@ test('pins: one that is made is told, even if nothing more can be said of it', a
   agent.pin = () => Promise.reject(new AgentError('internal', 'a broken catalog'));
   expect(await run(['pin', 'add', cid])).toMatchObject({
     code: 0,
-    out: `pinned ${cid}, version 1\n`,
+    out: `pinned ${cid}, version 2\n`,
   });
 });
 
 describe('index', () => {
   test('put, get, ls, cas, rm', async () => {
     const put = await run(['index', 'put', 'embeddings', 'a/b', '{"x":1}', '--json']);
-    expect(JSON.parse(put.out)).toMatchObject({ key: 'a/b', version: 1 });
+    expect(JSON.parse(put.out)).toMatchObject({ key: 'a/b', version: 2 });
     expect((await run(['index', 'get', 'embeddings', 'a/b'])).out).toContain('"x": 1');
     const listed = await run(['index', 'ls', 'embeddings', '--prefix', 'a', '--linearizable']);
     expect(listed.out).toContain('a/b');
-    expect((await run(['index', 'cas', 'embeddings', 'a/b', '1', '{"x":2}'])).code).toBe(0);
-    const stale = await run(['index', 'cas', 'embeddings', 'a/b', '1', '{"x":3}']);
-    expect([stale.code, stale.err]).toEqual([4, 'bellwether: the version is 2\n']);
-    expect((await run(['index', 'rm', 'embeddings', 'a/b', '--if-version', '1'])).code).toBe(4);
-    expect((await run(['index', 'rm', 'embeddings', 'a/b', '--if-version', '2'])).code).toBe(0);
+    expect((await run(['index', 'cas', 'embeddings', 'a/b', '2', '{"x":2}'])).code).toBe(0);
+    const stale = await run(['index', 'cas', 'embeddings', 'a/b', '2', '{"x":3}']);
+    expect([stale.code, stale.err]).toEqual([4, 'bellwether: embeddings a/b is at version 3\n']);
+    expect((await run(['index', 'rm', 'embeddings', 'a/b', '--if-version', '2'])).code).toBe(4);
+    expect((await run(['index', 'rm', 'embeddings', 'a/b', '--if-version', '3'])).code).toBe(0);
   });
 
   /** Puts the entry right after somebody has seen what was there before. */
@@ -513,13 +513,13 @@ describe('index', () => {
     const get = ['index', 'get', 'embeddings', 'k'];
     putAfterNextLook('{"x":1}');
     const made = await run([...get, '--wait']);
-    expect([made.code, made.out]).toEqual([0, expect.stringContaining('\nversion 1 ')]);
+    expect([made.code, made.out]).toEqual([0, expect.stringContaining('\nversion 2 ')]);
     putAfterNextLook('{"x":2}');
-    const changed = await run([...get, '--unless-version', '1', '--json']);
-    expect([changed.code, JSON.parse(changed.out)]).toMatchObject([0, { version: 2 }]);
-    expect((await run([...get, '--unless-version', '1', '--wait', '1h'])).code).toBe(0);
+    const changed = await run([...get, '--unless-version', '2', '--json']);
+    expect([changed.code, JSON.parse(changed.out)]).toMatchObject([0, { version: 3 }]);
+    expect((await run([...get, '--unless-version', '2', '--wait', '1h'])).code).toBe(0);
     await run(['index', 'rm', 'embeddings', 'k']);
-    expect((await run([...get, '--unless-version', '2'])).code).toBe(3);
+    expect((await run([...get, '--unless-version', '3'])).code).toBe(3);
   });
 
   test('get ends with 9 if no other version came in time, with 3 if no entry did', async () => {
@@ -536,8 +536,8 @@ describe('index', () => {
       const get = ['index', 'get', 'embeddings', 'k', '--wait', '1h'];
       expect((await run(get)).code).toBe(3);
       await run(['index', 'put', 'embeddings', 'k', '{}']);
-      const same = await run([...get, '--unless-version', '1']);
-      expect([same.code, same.err]).toEqual([9, expect.stringContaining('other than 1')]);
+      const same = await run([...get, '--unless-version', '2']);
+      expect([same.code, same.err]).toEqual([9, expect.stringContaining('other than 2')]);
     } finally {
       clock.mockRestore();
     }

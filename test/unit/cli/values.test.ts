@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { durationMs, durationMsOrNever, waitMs } from '../../../src/cli/option-values.ts';
 import { recordAgentUrl } from '../../../src/node/datadir/agent-url.ts';
-import { token } from '../http/fake-agent.ts';
+import { token } from '../http/test-agent.ts';
 import { commandLine } from './command-line.ts';
 
 const failed = (code: number, text: string) => ({ code, err: expect.stringContaining(text) });

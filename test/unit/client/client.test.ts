@@ -7,12 +7,12 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { type Client, createClient, jsonText } from '../../../src/client/index.ts';
 import { createHttpServer } from '../../../src/http/server/server.ts';
 import { createCa } from '../../certificates.ts';
-import { createFakeAgent, token } from '../http/fake-agent.ts';
+import { createTestAgent, token } from '../http/test-agent.ts';
 import { agent, answer, clientOf, listen } from './servers.ts';
 
 async function served(): Promise<{ url: string; client: Client }> {
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: console.error };
-  const server = createHttpServer(createFakeAgent(), options);
+  const server = createHttpServer(createTestAgent(), options);
   const url = `http://127.0.0.1:${(await server.listen()).port}`;
   onTestFinished(() => server.close());
   return { url, client: clientOf(url, { token }) };

@@ -1,15 +1,15 @@
-/** Status ports of fake agents, closed after each test of the file that asks for them. */
+/** Status ports of test agents, closed after each test of the file that asks for them. */
 import { afterEach } from 'vitest';
 import { createHttpServer, type HttpServer } from '../../../src/http/server/server.ts';
-import { createFakeAgent } from './fake-agent.ts';
+import { createTestAgent, type TestAgentOptions } from './test-agent.ts';
 
 export function openPorts() {
   const open: HttpServer[] = [];
   afterEach(async () => {
     for (const port of open.splice(0)) await port.close();
   });
-  return () => {
-    const agent = createFakeAgent();
+  return (given?: TestAgentOptions) => {
+    const agent = createTestAgent(given);
     const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
     const port = createHttpServer(agent, options);
     open.push(port);

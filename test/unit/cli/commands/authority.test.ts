@@ -2,13 +2,13 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { runProgram } from '../../../../src/cli/program.ts';
 import { createHttpServer, type HttpServer } from '../../../../src/http/server/server.ts';
-import { createFakeAgent, token } from '../../http/fake-agent.ts';
+import { createTestAgent, token } from '../../http/test-agent.ts';
 
 let port: HttpServer;
 let url = '';
 beforeEach(async () => {
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
-  port = createHttpServer(createFakeAgent(), options);
+  port = createHttpServer(createTestAgent(), options);
   url = `http://127.0.0.1:${(await port.listen()).port}`;
 });
 afterEach(() => port.close());

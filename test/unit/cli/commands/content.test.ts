@@ -65,7 +65,7 @@ test('hidden entries are included and named, or left out', async () => {
   expect(JSON.parse(all.out)).toMatchObject({ files: 3, hidden: ['.env', '.git'] });
   expect(all.err).toContain('includes hidden .env, .git; --no-hidden');
   for (const flags of [['--no-hidden'], ['--exclude', '*env', '--exclude', '.git/']]) {
-    const without = await run(['add', '~/all', ...flags]);
+    const without = await run(['add', '~/all', '--name', 'plain', ...flags]);
     expect([cidIn(without), without.err]).toEqual([cidIn(plain), '']);
   }
 });

@@ -4,11 +4,9 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import { createAdding } from '../../../../src/replication/add.ts';
-import { createTasks } from '../../../../src/replication/tasks.ts';
 import { bytesOf } from '../../../conformance/content.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
-import { token } from '../../http/fake-agent.ts';
+import { token } from '../../http/test-agent.ts';
 import { useNodes } from '../../pinset/names/cluster.ts';
 import { scratchHome } from '../command-line.ts';
 
@@ -22,20 +20,7 @@ async function setUp(storing = engine) {
   const node = nodeOf();
   const { agent } = node;
   const { home, write, run } = scratchHome();
-  const adding = createAdding({
-    engine: storing,
-    tasks: createTasks(() => 0),
-    node: 'me',
-    wallMs: () => 0,
-    appliedIndex: node.bench.log.index,
-    isPinned: async (cid) => node.pinOf(cid) !== null,
-    metadataOf: async () => null,
-    place: async () => ({ others: [], settle: async () => ({ peers: [], term: 1 }) }),
-    hostsOf: () => [],
-    onAdd: () => undefined,
-    propose: (command, how) => agent.propose(command, how),
-  });
-  Object.assign(agent, adding);
+  agent.engine = storing;
   agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
   const url = `http://127.0.0.1:${(await node.port.listen()).port}`;
   const folder = join(home, 'site');
@@ -140,7 +125,9 @@ test('a full disk is reported with its node', async () => {
   const addCar = () => Promise.reject(new AgentError('disk-full', '9 bytes do not fit'));
   const { folder, write, cli } = await setUp({ ...engine, addCar });
   write('site/a.txt');
-  expect((await cli('sync', folder, 'site')).err).toContain('me is full: 9 bytes do not fit; make');
+  expect((await cli('sync', folder, 'site')).err).toContain(
+    'master-1 is full: 9 bytes do not fit; make',
+  );
 });
 
 test('an agent that ends during a sync, or before it, is reported with what to do', async () => {

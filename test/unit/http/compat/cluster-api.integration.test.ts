@@ -13,8 +13,7 @@ import { policyOf } from '../../../../src/replication/plan/rule-request.ts';
 import { stateRow } from '../../../../src/wire/adoption-rows.ts';
 import type { Role } from '../../../../src/wire/member.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
-import { useEngine } from '../engine-agent.ts';
-import { createFakeAgent, token } from '../fake-agent.ts';
+import { createTestAgent, token, useEngine } from '../test-agent.ts';
 
 const place = await createEnginePlace();
 const { engine } = await place.open('cluster-api');
@@ -27,7 +26,7 @@ const all = <T>(items: AsyncIterable<T>): Promise<T[]> => Readable.from(items).t
 const textOf = async (bytes: AsyncIterable<Uint8Array>) => String(await buffer(bytes));
 
 async function setUp(role: Role = 'master') {
-  const agent = createFakeAgent(role);
+  const agent = createTestAgent({ role });
   useEngine(agent, engine);
   const members = [{ name: 'master-1', peerId: 'peer-1', role, tags: { disk: 'ssd' } }];
   /** What the node's store was asked to do. */

@@ -11,8 +11,8 @@ import { cidText } from '../../../../src/content/formats/cid-text.ts';
 import { createPageGrants } from '../../../../src/http/gateway/page-grants.ts';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
 import { bytesOf, nobodysCid } from '../../../conformance/content.ts';
-import { createFakeAgent, token } from '../fake-agent.ts';
 import { openPorts } from '../open-ports.ts';
+import { createTestAgent, token } from '../test-agent.ts';
 
 const portOf = openPorts();
 const hostile = '"><script>alert(1)<x> & 100%';
@@ -188,7 +188,7 @@ test('a missing block is an error that is not cached', async () => {
 
 test('beyond loopback it needs the token, and lets a browser ask for it', async () => {
   const options = { host: '0.0.0.0', port: 0, names: [], version: '0', onBug: () => undefined };
-  const port = createHttpServer(createFakeAgent(), options);
+  const port = createHttpServer(createTestAgent(), options);
   const url = `/ipfs/${nobodysCid(1)}`;
   const refused = await port.server.inject(url);
   expect([refused.statusCode, refused.headers['www-authenticate']]).toEqual([

@@ -4,7 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { createHttpServer, type HttpServer } from '../../../../src/http/server/server.ts';
-import { createFakeAgent, token } from '../fake-agent.ts';
+import { createTestAgent, token } from '../test-agent.ts';
 
 // The tests count timers, so the server's background loops must set none.
 vi.mock('../../../../src/system/reconcile-loop.ts', () => ({
@@ -18,7 +18,7 @@ afterEach(async () => {
 });
 
 async function open(host = '127.0.0.1') {
-  const agent = createFakeAgent();
+  const agent = createTestAgent();
   const onBug = (error: unknown): void => {
     throw error;
   };
@@ -131,7 +131,7 @@ test('a body that drips is ended, a stream may take its time', async () => {
 
 test('on every route, only an upload may take longer than a minute', async () => {
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: vi.fn() };
-  const port = createHttpServer(createFakeAgent(), options);
+  const port = createHttpServer(createTestAgent(), options);
   opened.push(port);
   // No route may answer by itself.
   const arrived = vi.fn();

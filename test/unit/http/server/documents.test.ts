@@ -2,13 +2,13 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { problemKinds } from '../../../../src/http/server/problem.ts';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
-import { createFakeAgent } from '../fake-agent.ts';
+import { createTestAgent } from '../test-agent.ts';
 
 const text = readFileSync(new URL('../../../../docs/http-api.md', import.meta.url), 'utf8');
 
 test('docs/http-api.md names every path', async () => {
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
-  const port = createHttpServer(createFakeAgent(), options);
+  const port = createHttpServer(createTestAgent(), options);
   for (const { url } of port.routes) {
     const shown = url.startsWith('/api/dashboard/') ? '/api/dashboard/...' : url;
     expect(text, url).toContain(shown.replace('{*path}', '{path}'));

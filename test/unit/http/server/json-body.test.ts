@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { lossOf } from '../../../../src/http/server/json-body.ts';
-import { token } from '../fake-agent.ts';
 import { openPorts } from '../open-ports.ts';
+import { token } from '../test-agent.ts';
 
 describe('JSON that would come back as something else', () => {
   test.each([
@@ -60,7 +60,9 @@ test('a body may nest as deep as a command, and no deeper, wherever it is sent',
   for (const levels of [65, 100_000])
     expect(await put(number, nested(levels))).toMatch(/^HTTP\/1.1 400 [\s\S]*than 64 levels/);
   expect(agent.proposals).toEqual([]);
-  expect(await put(number, nested(64))).toMatch(/^HTTP\/1.1 200 /);
+  // The envelope and the command around a value are two of the 64 levels.
+  expect(await put(number, nested(64))).toMatch(/^HTTP\/1.1 400 [\s\S]*command is nested deeper/);
+  expect(await put(number, nested(62))).toMatch(/^HTTP\/1.1 200 /);
   const answer = await port.server.inject({
     method: 'POST',
     url: '/api/dashboard/health/check',

@@ -4,15 +4,15 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { createHttpServer, type HttpServer } from '../../../../src/http/server/server.ts';
-import { createFakeAgent, type FakeAgent, token } from '../fake-agent.ts';
+import { createTestAgent, type TestAgent, token } from '../test-agent.ts';
 
 const opened: HttpServer[] = [];
 afterEach(async () => {
   for (const port of opened.splice(0)) await port.close();
 });
 
-async function open(role?: Parameters<typeof createFakeAgent>[0]) {
-  const agent: FakeAgent = createFakeAgent(role);
+async function open(role?: Parameters<typeof createTestAgent>[0]) {
+  const agent: TestAgent = createTestAgent({ role });
   const bugs: unknown[] = [];
   const onBug = (error: unknown): void => void bugs.push(error);
   const port = createHttpServer(agent, {

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
 import type { Scope } from '../../../../src/wire/api-token.ts';
-import { createFakeAgent, token as ownToken } from '../fake-agent.ts';
+import { createTestAgent, token as ownToken } from '../test-agent.ts';
 
 const cid = 'bafkreiddrcha4m5f4h4ynmujjp7yjkzmcb3ii2ri6xjzx2vclwywurfvvi';
 const parameters: Record<string, string> = { cid, file: 'app.js', type: 'knowledge_graph' };
@@ -59,7 +59,7 @@ const adminReads = [
 ];
 
 describe.each(['127.0.0.1', '0.0.0.0'])('listening on %s', (host) => {
-  const agent = createFakeAgent();
+  const agent = createTestAgent();
   const { tokens, owner, audit } = agent.access;
   const options = { host, port: 0, names: [], version: '0', onBug: () => undefined };
   const { server, close } = createHttpServer(agent, options);

@@ -4,7 +4,7 @@ import { AgentError, type ErrorCode } from '../../../../src/base/error.ts';
 import { createAccess } from '../../../../src/http/server/access.ts';
 import { problemKinds } from '../../../../src/http/server/problem.ts';
 import { createHttpServer, type HttpServer } from '../../../../src/http/server/server.ts';
-import { createFakeAgent, token } from '../fake-agent.ts';
+import { createTestAgent, token } from '../test-agent.ts';
 
 const open: HttpServer[] = [];
 afterEach(async () => {
@@ -12,7 +12,7 @@ afterEach(async () => {
 });
 
 function portOf(
-  agent = createFakeAgent(),
+  agent = createTestAgent(),
   options: { host?: string; names?: string[]; openProbes?: boolean } = {},
 ) {
   const bugs: unknown[] = [];
@@ -99,7 +99,7 @@ describe('the port for administration is open neither to the network nor to any 
   });
 
   test('beyond loopback every path needs it, unknown ones too', async () => {
-    const { server } = portOf(createFakeAgent(), { host: '0.0.0.0' });
+    const { server } = portOf(createTestAgent(), { host: '0.0.0.0' });
     for (const url of ['/livez', '/status', '/nowhere', '/openapi.json'])
       expect((await server.inject({ url, headers: { host: 'localhost' } })).statusCode).toBe(401);
     const headers = { host: 'localhost', ...auth };
@@ -118,19 +118,19 @@ describe('the port for administration is open neither to the network nor to any 
     ['node7.flock.', 200],
     ['a b', 403],
   ])('Host %s answers %i', async (host, status) => {
-    const { server } = portOf(createFakeAgent(), { names: ['node7.flock'] });
+    const { server } = portOf(createTestAgent(), { names: ['node7.flock'] });
     expect((await server.inject({ url: '/status', headers: { host } })).statusCode).toBe(status);
   });
 
   test('the name that the port listens on is one of ours', async () => {
-    const { server } = portOf(createFakeAgent(), { host: 'm1.example' });
+    const { server } = portOf(createTestAgent(), { host: 'm1.example' });
     const ask = async (host: string) =>
       (await server.inject({ url: '/status', headers: { host, ...auth } })).statusCode;
     expect([await ask('m1.example:9099'), await ask('evil.example')]).toEqual([200, 403]);
   });
 
   test('opened probes answer everybody under any name, and nothing else does', async () => {
-    const { server } = portOf(createFakeAgent(), { host: '0.0.0.0', openProbes: true });
+    const { server } = portOf(createTestAgent(), { host: '0.0.0.0', openProbes: true });
     const ask = async (method: 'GET' | 'HEAD' | 'OPTIONS' | 'POST', url: string) => {
       const { statusCode } = await server.inject({ method, url, headers: { host: 'm1.example' } });
       return `${method} ${url} ${statusCode}`;
@@ -144,7 +144,7 @@ describe('the port for administration is open neither to the network nor to any 
   });
 
   test.each(['0.0.0.0', '::'])('on %s the address that was called is a name', async (host) => {
-    const { access } = createFakeAgent();
+    const { access } = createTestAgent();
     const { check } = createAccess({ host, names: [], token, access, openProbes: false });
     const called = host === '::' ? '::ffff:10.0.0.7' : '10.0.0.7';
     const to = (address: string) =>
@@ -177,7 +177,7 @@ describe('the port for administration is open neither to the network nor to any 
   });
 
   test("a leecher's port refuses every write and says where to send it", async () => {
-    const { agent, port, server } = portOf(createFakeAgent('leecher'));
+    const { agent, port, server } = portOf(createTestAgent({ role: 'leecher' }));
     const writes = port.routes.filter(({ access }) => access === 'write');
     expect(writes.length).toBeGreaterThan(6);
     for (const { method, url } of writes) {
@@ -193,7 +193,7 @@ describe('the port for administration is open neither to the network nor to any 
   });
 
   test('what means the leecher itself is not to be sent to another node as it is', async () => {
-    const { agent, server } = portOf(createFakeAgent('leecher'));
+    const { agent, server } = portOf(createTestAgent({ role: 'leecher' }));
     const detailOf = async (method: 'POST' | 'PUT' | 'DELETE', url: string) =>
       (await server.inject({ method, url, headers: auth })).json().detail;
     expect(await detailOf('PUT', '/v1/drains/l1')).toMatch(/name the node .*: drain NAME$/);
@@ -502,7 +502,7 @@ test('metrics hold those of the agent and of the port', async () => {
 test('a port in use is named', async () => {
   const first = portOf().port;
   const { port } = await first.listen();
-  const second = createHttpServer(createFakeAgent(), {
+  const second = createHttpServer(createTestAgent(), {
     host: '127.0.0.1',
     port,
     names: [],

@@ -12,8 +12,8 @@ import type { AddEntry } from '../../../../src/content/api.ts';
 import { pathInside, readTar, writeTar } from '../../../../src/content/formats/tar-folder.ts';
 import { importUnixfs } from '../../../../src/content/formats/unixfs-import.ts';
 import type { Agent } from '../../../../src/http/agent.ts';
-import { token } from '../fake-agent.ts';
 import { openPorts } from '../open-ports.ts';
+import { token } from '../test-agent.ts';
 
 const portOf = openPorts();
 
@@ -247,8 +247,8 @@ describe('over HTTP', () => {
     };
     const first = await put('a');
     expect(first).toMatchObject([201, { version: expect.any(Number) }]);
-    expect(await put('a')).toEqual(first);
-    expect((await put('b'))[0]).toBe(400);
+    expect(await put('a')).toEqual([201, { ...(first[1] as object), task: expect.any(String) }]);
+    expect((await put('b'))[0]).toBe(409);
   });
 
   describe('a Range of a file', () => {

@@ -1,9 +1,9 @@
 import { afterAll, expect, test } from 'vitest';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
 import type { Monitoring } from '../../../../src/monitoring/api.ts';
-import { createFakeAgent } from '../fake-agent.ts';
+import { createTestAgent } from '../test-agent.ts';
 
-const agent = createFakeAgent();
+const agent = createTestAgent();
 agent.monitoring = () => ({ history: async () => [] }) as unknown as Monitoring;
 const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
 const port = createHttpServer(agent, options);

@@ -3,9 +3,10 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text as readText } from 'node:stream/consumers';
 import { afterEach, expect, test, vi } from 'vitest';
+import { queries } from '../../../../src/catalog/queries.ts';
 import type { Command } from '../../../../src/wire/command.ts';
-import type { FakeAgent } from '../fake-agent.ts';
 import { openPorts } from '../open-ports.ts';
+import type { TestAgent } from '../test-agent.ts';
 
 const portOf = openPorts();
 afterEach(() => void vi.useRealTimers());
@@ -27,38 +28,38 @@ function setUp() {
 }
 
 /** Commands that are applied right after somebody has seen what was there before. */
-function applyAfterNextLook(agent: FakeAgent, ...commands: Command[]): void {
+function applyAfterNextLook(agent: TestAgent, ...commands: Command[]): void {
   vi.mocked(agent.query).mockImplementationOnce(async () => {
-    const { appliedIndex } = agent.freshness();
-    const [value, staleMs] = [appliedIndex === 0 ? null : { key: 'k', value: {}, version: 1 }, 0];
+    const value = queries['index.get'](agent.bench.db, { index: 'embeddings', key: 'k' });
+    const seen = { value, ...agent.freshness() };
     for (const command of commands) await agent.propose(command, how);
-    return { value, appliedIndex, staleMs };
+    return seen;
   });
 }
 
 test('it is answered as soon as the entry exists, has another version, or is gone', async () => {
   const { agent, get } = setUp();
   applyAfterNextLook(agent, putOf('k'));
-  expect(await get('waitMs=60000')).toMatchObject([200, { version: 1 }]);
+  expect(await get('waitMs=60000')).toMatchObject([200, { version: 2 }]);
   applyAfterNextLook(agent, putOf('k'));
-  expect(await get('waitMs=60000&unlessVersion=1')).toMatchObject([200, { version: 2 }]);
-  expect(await get('waitMs=60000&unlessVersion=1')).toMatchObject([200, { version: 2 }]);
+  expect(await get('waitMs=60000&unlessVersion=2')).toMatchObject([200, { version: 3 }]);
+  expect(await get('waitMs=60000&unlessVersion=2')).toMatchObject([200, { version: 3 }]);
   await agent.propose({ type: 'index.rm', ...at, key: 'k' }, how);
-  expect(await get('waitMs=60000&unlessVersion=2')).toMatchObject([404, { appliedIndex: 3 }]);
+  expect(await get('waitMs=60000&unlessVersion=3')).toMatchObject([404, { appliedIndex: 4 }]);
 });
 
 test('a copy that is behind the version that the caller knows has no news', async () => {
   const { agent, get } = setUp();
   await agent.propose(putOf('k'), how);
   applyAfterNextLook(agent, putOf('a'), putOf('b'), putOf('c'));
-  expect(await get('waitMs=60000&unlessVersion=4')).toMatchObject([200, { appliedIndex: 4 }]);
+  expect(await get('waitMs=60000&unlessVersion=5')).toMatchObject([200, { appliedIndex: 5 }]);
 });
 
 test('it looks again only when something was applied, and at the end of the time', async () => {
   const { agent, looks, get } = setUp();
   await agent.propose(putOf('k'), how);
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
-  const answer = get('waitMs=30000&unlessVersion=1');
+  const answer = get('waitMs=30000&unlessVersion=2');
   while (vi.getTimerCount() === 0) await turn();
   await vi.advanceTimersByTimeAsync(20_000);
   expect(looks).toHaveBeenCalledTimes(1);
@@ -66,7 +67,7 @@ test('it looks again only when something was applied, and at the end of the time
   await vi.advanceTimersByTimeAsync(9000);
   expect(looks).toHaveBeenCalledTimes(2);
   await vi.advanceTimersByTimeAsync(1000);
-  expect(await answer).toMatchObject([200, { version: 1, appliedIndex: 2 }]);
+  expect(await answer).toMatchObject([200, { version: 2, appliedIndex: 3 }]);
   expect(looks).toHaveBeenCalledTimes(3);
 });
 
@@ -90,7 +91,7 @@ test('only so many may wait, and their places are free again', async () => {
   await agent.propose(putOf('k'), how);
   for (const answer of await Promise.all(waiting)) expect(answer).toMatchObject([200, {}]);
   applyAfterNextLook(agent, putOf('k'));
-  expect(await get('waitMs=60000&unlessVersion=1')).toMatchObject([200, { version: 2 }]);
+  expect(await get('waitMs=60000&unlessVersion=2')).toMatchObject([200, { version: 3 }]);
 });
 
 test.each([

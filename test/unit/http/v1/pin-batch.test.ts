@@ -2,8 +2,8 @@
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test, vi } from 'vitest';
-import { token } from '../fake-agent.ts';
 import { openPorts } from '../open-ports.ts';
+import { token } from '../test-agent.ts';
 
 const portOf = openPorts();
 const cidAt = async (n: number) =>

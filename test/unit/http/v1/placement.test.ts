@@ -3,7 +3,6 @@ import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { pinPut } from '../../../../src/catalog/pin-request.ts';
 import type { Agent } from '../../../../src/http/agent.ts';
-import { policyOf } from '../../../../src/replication/plan/rule-request.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 import { allocate, cidOf } from '../../catalog/log-writer.ts';
 import { useNodes } from '../../pinset/names/cluster.ts';
@@ -27,10 +26,9 @@ const histories: Record<string, number[][]> = {
 
 function setUp() {
   const node = nodeOf();
+  node.agent.members = members;
   const stores = {
-    taggedMembers: async () => members,
-    placeRule: async (request: never, pin: never) =>
-      policyOf(request, { members: members as never, current: pin ?? { min: 2, max: 3 } }),
+    ...node.agent.stores(),
     upkeep: async (peer: string) => {
       if (peer === 'peer-silent') throw new AgentError('timeout', 'no answer');
       return { bytesStored: 48_000, bytesFree: 72_000 };

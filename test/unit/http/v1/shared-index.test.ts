@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import { token } from '../fake-agent.ts';
 import { openPorts } from '../open-ports.ts';
+import { token } from '../test-agent.ts';
 
 const portOf = openPorts();
 
@@ -30,20 +30,21 @@ describe('index entries', () => {
     const { call } = setUp();
     expect((await call('PUT', at, { text: 'one' })).json()).toEqual({
       key: 'a',
-      version: 1,
-      index: 1,
+      version: 2,
+      index: 2,
     });
-    expect((await call('PUT', at, { text: 'two' })).json().version).toBe(2);
+    expect((await call('PUT', at, { text: 'two' })).json().version).toBe(3);
     const got = await call('GET', at);
     expect(got.json()).toEqual({
       key: 'a',
       value: { text: 'two' },
-      version: 2,
-      appliedIndex: 2,
+      version: 3,
+      updatedAtMs: expect.any(Number),
+      appliedIndex: 3,
       staleMs: 12.5,
     });
-    expect(got.headers.etag).toBe('"2"');
-    expect(got.headers['bellwether-applied-index']).toBe('2');
+    expect(got.headers.etag).toBe('"3"');
+    expect(got.headers['bellwether-applied-index']).toBe('3');
     expect(got.headers['bellwether-stale-ms']).toBe('13');
     await call('PUT', '/v1/index/content_metadata/b', { text: 'three' });
     const page = (await call('GET', '/v1/index/content_metadata?prefix=b')).json();
@@ -52,7 +53,7 @@ describe('index entries', () => {
     expect((await call('DELETE', at)).statusCode).toBe(200);
     const gone = await call('GET', at);
     expect([gone.statusCode, gone.json().code]).toEqual([404, 'not-found']);
-    expect(gone.json().appliedIndex).toBe(4);
+    expect(gone.json().appliedIndex).toBe(5);
     expect((await call('DELETE', at)).statusCode).toBe(404);
   });
 
@@ -70,10 +71,10 @@ describe('index entries', () => {
     expect((await call('PUT', at, { n: 1 }, none)).statusCode).toBe(200);
     const again = await call('PUT', at, { n: 1 }, none);
     expect([again.statusCode, again.json().code]).toEqual([409, 'conflict']);
-    expect(again.json().currentVersion).toBe(1);
-    expect((await call('PUT', at, { n: 2 }, { 'if-match': '"1"' })).json().version).toBe(2);
-    expect((await call('PUT', at, { n: 3 }, { 'if-match': '"1"' })).json().currentVersion).toBe(2);
-    expect((await call('PUT', `${at}?expectedVersion=2`, { n: 3 })).json().version).toBe(3);
+    expect(again.json().currentVersion).toBe(2);
+    expect((await call('PUT', at, { n: 2 }, { 'if-match': '"2"' })).json().version).toBe(4);
+    expect((await call('PUT', at, { n: 3 }, { 'if-match': '"2"' })).json().currentVersion).toBe(4);
+    expect((await call('PUT', `${at}?expectedVersion=4`, { n: 3 })).json().version).toBe(6);
     expect((await call('DELETE', at, undefined, { 'if-match': '"9"' })).statusCode).toBe(409);
   });
 
@@ -117,7 +118,7 @@ describe('index entries', () => {
     const repeat = await call('PUT', `${at}?timeoutMs=777`, { n: 1 }, key);
     expect(repeat.json()).toEqual(first.json());
     expect(agent.proposals.at(-1)).toMatchObject({ key: 'order-7', timeoutMs: 777 });
-    expect((await call('PUT', at, { n: 2 }, key)).statusCode).toBe(400);
+    expect((await call('PUT', at, { n: 2 }, key)).statusCode).toBe(409);
   });
 
   test('a batch is one proposal of up to 1000 operations', async () => {
@@ -151,16 +152,16 @@ describe('pins', () => {
     const { call } = setUp();
     expect((await call('PUT', `/v1/pins/${cid}`, { name: 'doc', min: 1 })).json()).toMatchObject({
       cid,
-      version: 1,
+      version: 2,
     });
-    expect((await call('PUT', `/v1/pins/${cid}`, { max: 5 })).json().version).toBe(2);
-    expect((await call('PUT', `/v1/pins/${cid}`)).json().version).toBe(3);
+    expect((await call('PUT', `/v1/pins/${cid}`, { max: 5 })).json().version).toBe(3);
+    expect((await call('PUT', `/v1/pins/${cid}`)).json().version).toBe(4);
     expect((await call('GET', `/v1/pins/${cid}`)).json()).toMatchObject({
       name: 'doc',
       min: 1,
       max: 5,
     });
-    expect((await call('GET', `/v1/pins/${cid}`)).headers.etag).toBe('"3"');
+    expect((await call('GET', `/v1/pins/${cid}`)).headers.etag).toBe('"4"');
     expect((await call('GET', '/v1/pins')).json().pins).toHaveLength(1);
     expect((await call('DELETE', `/v1/pins/${cid}`)).statusCode).toBe(200);
     expect((await call('GET', `/v1/pins/${cid}`)).statusCode).toBe(404);
@@ -188,12 +189,12 @@ describe('pins', () => {
     const gone = await call('DELETE', `/v1/pins/${cid}`, undefined, { 'idempotency-key': 'rm-7' });
     const again = await call('DELETE', `/v1/pins/${cid}`, undefined, { 'idempotency-key': 'rm-7' });
     expect([again.statusCode, again.json()]).toEqual([200, gone.json()]);
-    expect((await call('PUT', `/v1/pins/${cid}`, { max: 3 }, key)).statusCode).toBe(400);
+    expect((await call('PUT', `/v1/pins/${cid}`, { max: 3 }, key)).statusCode).toBe(409);
   });
 
   test('a removal tells the leader of how many, unless it is confirmed or removes nothing', async () => {
     const { agent, call } = setUp();
-    const asked = { type: 'pin.rm', cid, expectedVersion: 1 };
+    const asked = { type: 'pin.rm', cid };
     const path = `/v1/pins/${cid}`;
     await call('PUT', path);
     await call('DELETE', `${path}?expectedVersion=7`);
@@ -203,12 +204,12 @@ describe('pins', () => {
     const refused = await call('DELETE', path);
     expect([refused.statusCode, refused.json().code]).toEqual([409, 'needs-confirmation']);
     expect((await call('DELETE', path)).statusCode).toBe(200);
-    expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, ofPins: 1 });
+    expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, expectedVersion: 4, ofPins: 1 });
     expect((await call('DELETE', path)).statusCode).toBe(404);
     expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, expectedVersion: 0 });
     await call('PUT', path);
     expect((await call('DELETE', `${path}?confirmMany=true`)).statusCode).toBe(200);
-    expect(agent.proposals.at(-1)?.command).toEqual(asked);
+    expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, expectedVersion: 7 });
   });
 
   test('labels and the end are shown, and stay until they are named', async () => {

@@ -8,10 +8,10 @@ import {
   signStatement,
 } from '../../../../src/node/trust/signatures.ts';
 import { apiTokenRows } from '../../../../src/wire/api-token.ts';
-import { createFakeAgent, tokenDepsOf } from '../../http/fake-agent.ts';
+import { createTestAgent, tokenDepsOf } from '../../http/test-agent.ts';
 
 function setUp() {
-  const agent = createFakeAgent();
+  const agent = createTestAgent();
   const time = { wallMs: Date.UTC(2026, 0) };
   const clock = { wallMs: () => time.wallMs, now: () => ({ monoMs: 0, skippedMs: 0 }) };
   const deps = { ...tokenDepsOf(() => agent), clock };

@@ -12,7 +12,7 @@ import { watchCertificate } from '../../../../src/node/access/served-certificate
 import { checkTlsTexts, loadTls, readTlsTexts } from '../../../../src/node/access/tls-files.ts';
 import { loadConfig } from '../../../../src/node/config/config.ts';
 import { createCa } from '../../../certificates.ts';
-import { createFakeAgent } from '../../http/fake-agent.ts';
+import { createTestAgent } from '../../http/test-agent.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'bellwether-tls-'));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -91,7 +91,7 @@ test('a server takes a new certificate, keeps it when the next is bad, and close
     onFailure: (text) => events.push(text),
   });
   onTestFinished(certificate.stop);
-  const fake = createFakeAgent();
+  const fake = createTestAgent();
   const options = { host: 'localhost', port: 0, names: [], version: '0', onBug: () => undefined };
   const server = createHttpServer({ ...fake, access: { ...fake.access, certificate } }, options);
   const { port } = await server.listen();

@@ -3,13 +3,10 @@ import { importer } from 'ipfs-unixfs-importer';
 import { expect } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
-import { createUnpinGuard } from '../../../../src/node/replica/unpin-guard.ts';
 import { releaseOldVersions } from '../../../../src/pinset/names/old-versions.ts';
-import type { PinReport } from '../../../../src/replication/pin-reports.ts';
-import { encodeEnvelope } from '../../../../src/wire/command.ts';
 import { createBench } from '../../catalog/log-writer.ts';
-import { token } from '../../http/fake-agent.ts';
 import { openPorts } from '../../http/open-ports.ts';
+import { token } from '../../http/test-agent.ts';
 
 type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
@@ -17,33 +14,12 @@ export function useNodes() {
   const portOf = openPorts();
   /** Nodes with the same `bench` are one cluster. */
   return (bench = createBench()) => {
-    const { agent, port } = portOf();
+    const { agent, port } = portOf({ bench });
     const verified = new Set<string>();
     const blocks = new Map<string, Uint8Array>();
-    const guard = createUnpinGuard();
-    const time = { monoMs: 0, skippedMs: 0 };
-    /** Each runs once, between the reads of a request and its proposal. */
-    const meanwhile: (() => Promise<unknown>)[] = [];
-    const pinOf = (cid: string) => queries['pins.get'](bench.db, { cid });
-    agent.query = async (name, args) => ({
-      value: queries[name](bench.db, args),
-      appliedIndex: bench.log.index(),
-      staleMs: 0,
-    });
-    agent.freshness = () => ({ appliedIndex: bench.log.index(), staleMs: 0 });
-    agent.propose = async (command, { idempotency }) => {
-      await meanwhile.shift()?.();
-      const envelope = { v: 1, session: 'a'.repeat(32), seq: 1, atMs: 0, idempotency } as const;
-      const objection = guard(encodeEnvelope({ ...envelope, command }), time);
-      if (objection !== null) throw new AgentError(objection.code, objection.detail);
-      return bench.run(command, { idempotency });
-    };
-    agent.pin = async (cid) => {
-      const pin = pinOf(cid);
-      if (pin === null) throw new AgentError('not-found', 'no pin');
-      const copies = { allocations: ['x', 'y'], verified: verified.has(cid) ? 2 : 0, copies: [] };
-      return { ...pin, ...copies, expiresAt: null } as unknown as PinReport;
-    };
+    const { time, meanwhile, pinOf, pin } = agent;
+    agent.verifiedCopiesOf = (cid) => (verified.has(cid) ? 2 : 0);
+    agent.pin = async (cid) => ({ ...(await pin(cid)), allocations: ['x', 'y'] });
     agent.block = async ({ cid }) =>
       blocks.get(cid) ?? Promise.reject(new AgentError('not-found', `no block ${cid}`));
 

@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createHttpServer } from '../../../../../src/http/server/server.ts';
-import { createFakeAgent, type FakeAgent, token } from '../../fake-agent.ts';
+import { createTestAgent, type TestAgent, token } from '../../test-agent.ts';
 import { runningView, stopped } from './fake-daemons.ts';
 
 const type = 'ipfs_cluster_service';
 const config = '/api/dashboard/cluster/config';
-let agent: FakeAgent;
+let agent: TestAgent;
 let server: FastifyInstance;
 let folder: string;
 
@@ -31,7 +31,7 @@ const stored = () => JSON.parse(readFileSync(file(), 'utf8'));
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'bellwether-cluster-config-'));
-  agent = createFakeAgent();
+  agent = createTestAgent();
   agent.fakeDaemons.one(type).set({ ...stopped, folder });
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0' };
   const onBug = (error: unknown): void => {

@@ -17,7 +17,7 @@ import {
   CompatOverview,
   CompatRealtimeMetrics,
 } from '../../../../../src/wire/answers/compat.ts';
-import { createFakeAgent, type FakeAgent, token } from '../../fake-agent.ts';
+import { createTestAgent, type TestAgent, token } from '../../test-agent.ts';
 import {
   type createFakeDaemons,
   finding,
@@ -26,12 +26,12 @@ import {
   stopped,
 } from './fake-daemons.ts';
 
-let agent: FakeAgent;
+let agent: TestAgent;
 let server: FastifyInstance;
 let daemons: ReturnType<typeof createFakeDaemons>;
 
 beforeEach(() => {
-  agent = createFakeAgent();
+  agent = createTestAgent();
   daemons = agent.fakeDaemons;
   ({ server } = createHttpServer(agent, {
     host: '127.0.0.1',

@@ -3,22 +3,19 @@
 import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../../src/base/error.ts';
-import { queries } from '../../../../../src/catalog/queries.ts';
 import type { IndexRecord } from '../../../../../src/catalog/query-index.ts';
 import type { PinRecord } from '../../../../../src/catalog/query-pins.ts';
 import type { PinState } from '../../../../../src/content/api.ts';
 import type { PinStatus } from '../../../../../src/http/compat/pinning/schemas.ts';
-import { createUnpinGuard } from '../../../../../src/node/replica/unpin-guard.ts';
 import { releaseReplacedPins } from '../../../../../src/pinset/requests/replaced-pins.ts';
 import { progressOf, supersedes } from '../../../../../src/pinset/requests/status.ts';
 import type { PinReport } from '../../../../../src/replication/pin-reports.ts';
 import type { Scope } from '../../../../../src/wire/api-token.ts';
-import { encodeEnvelope } from '../../../../../src/wire/command.ts';
 import { nobodysCid } from '../../../../conformance/content.ts';
 import { ask } from '../../../catalog/ask.ts';
 import { createBench } from '../../../catalog/log-writer.ts';
-import { token } from '../../fake-agent.ts';
 import { openPorts } from '../../open-ports.ts';
+import { token } from '../../test-agent.ts';
 
 const portOf = openPorts();
 const a = nobodysCid(1);
@@ -46,24 +43,11 @@ function reportOf(pin: Partial<PinRecord>, states: PinState[]): PinReport {
 
 /** A node of the cluster whose catalog is `bench`. At first only the pin `a` has copies. */
 function setUp(bench = createBench()) {
-  const { agent, port } = portOf();
+  const { agent, port } = portOf({ bench });
   const verified = new Set([a]);
-  const guard = createUnpinGuard();
-  const time = { monoMs: 0, skippedMs: 0 };
-  const pinOf = (cid: string) => ask(bench.db, 'pins.get', { cid }) as PinRecord | null;
+  const { time, pinOf } = agent;
   const shown = (pin: PinRecord) =>
     reportOf(pin, verified.has(pin.cid) ? ['pinned', 'pinned'] : ['unavailable']);
-  agent.query = async (name, args) => ({
-    value: queries[name](bench.db, args),
-    appliedIndex: 1,
-    staleMs: 0,
-  });
-  agent.propose = async (command) => {
-    const envelope = { v: 1, session: 'a'.repeat(32), seq: 1, atMs: 0, idempotency: null } as const;
-    const objection = guard(encodeEnvelope({ ...envelope, command }), time);
-    if (objection !== null) throw new AgentError(objection.code, objection.detail);
-    return bench.run(command);
-  };
   agent.pin = async (cid) => {
     const pin = pinOf(cid);
     if (pin === null) throw new AgentError('not-found', 'no pin');

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { formatTypes } from '../../../../../src/http/gateway/formats.ts';
 import { createBlockIndex } from '../../../../../src/pinset/public/block-index.ts';
 import { nobodysCid } from '../../../../conformance/content.ts';
-import { token } from '../../fake-agent.ts';
+import { token } from '../../test-agent.ts';
 import { folderBytes, useGateways } from './gateway.ts';
 
 const setUp = useGateways();

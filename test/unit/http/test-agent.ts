@@ -1,0 +1,408 @@
+/**
+ * An agent without a cluster. Its catalog, the guard against mass removals, adding, rules and pin
+ * reports are the real code; the rest is fixed answers. Its members call each other through the
+ * agent, so a test may replace any of them.
+ */
+import { AgentError } from '../../../src/base/error.ts';
+import { queries } from '../../../src/catalog/queries.ts';
+import type { PinRecord } from '../../../src/catalog/query-pins.ts';
+import type { ContentEngine } from '../../../src/content/api.ts';
+import { type DaemonType, daemonTypes } from '../../../src/daemons/api.ts';
+import type { Agent } from '../../../src/http/agent.ts';
+import type { AuditEntry } from '../../../src/node/access/api.ts';
+import { type ApiTokenDeps, createApiTokens } from '../../../src/node/access/api-tokens.ts';
+import type { LeaderAnswer } from '../../../src/node/replica/leadership.ts';
+import { createUnpinGuard } from '../../../src/node/replica/unpin-guard.ts';
+import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
+import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
+import type { ReplicationDeps } from '../../../src/replication/api.ts';
+import { createPinReports } from '../../../src/replication/pin-reports.ts';
+import { createRules, type Rules } from '../../../src/replication/rules.ts';
+import { createTasks } from '../../../src/replication/tasks.ts';
+import type { SearchApi } from '../../../src/search/api.ts';
+import type { MemberDetail, StatusPage } from '../../../src/status/status-document.ts';
+import type { CatalogQuery } from '../../../src/store/api.ts';
+import { type Command, encodeEnvelope } from '../../../src/wire/command.ts';
+import type { Role } from '../../../src/wire/member.ts';
+import { createBench, sessionA } from '../catalog/log-writer.ts';
+import { createFakeDaemons } from './compat/dashboard/fake-daemons.ts';
+import { createFakeOperations, type FakeOperations } from './fake-operations.ts';
+import { createMemoryContent, type Stored, type TestEngine } from './memory-content.ts';
+
+export const token = 'f00d'.repeat(16);
+
+export const leaderNode = {
+  name: 'master-1',
+  peerId: 'peer-1',
+  role: 'master' as const,
+  statusUrl: 'http://127.0.0.1:9099',
+};
+
+type Bench = ReturnType<typeof createBench>;
+
+export interface TaggedMember {
+  readonly name: string;
+  readonly peerId: string;
+  readonly role: string;
+  readonly zone: string;
+  readonly tags: Readonly<Record<string, string>>;
+}
+
+export interface TestAgentOptions {
+  readonly role?: Role;
+  /** Agents with the same catalog are one cluster. */
+  readonly bench?: Bench;
+}
+
+export interface TestAgent extends Agent {
+  /** The catalog and its log. */
+  readonly bench: Bench;
+  pinOf(cid: string): PinRecord | null;
+  /** Holds the content. At first it is a stand-in that keeps files in `stored`. */
+  engine: TestEngine;
+  /** The members that rules are checked against. */
+  members: TaggedMember[];
+  /** How many verified copies of a pin the leader knows. At first there are none. */
+  verifiedCopiesOf(cid: string): number;
+  /** The clock of the guard against mass removals. */
+  readonly time: { monoMs: number; skippedMs: number };
+  /** Each runs once, between the reads of a request and its proposal. */
+  readonly meanwhile: (() => Promise<unknown>)[];
+  /** What the next propose throws, once. */
+  failNext: AgentError | Error | null;
+  answer: LeaderAnswer;
+  unmet: string[];
+  emit(type: string): void;
+  listeners: number;
+  readonly stored: Map<string, Stored>;
+  readonly operations: FakeOperations;
+  proposals: { command: Command; key: string | null; timeoutMs: number }[];
+  readonly fakeDaemons: ReturnType<typeof createFakeDaemons>;
+  /** What daemons score, by type. */
+  scores: Partial<Record<DaemonType, number>>;
+}
+
+/** When everything happens here. */
+const today = '2026-01-01T00:00:00.000Z';
+
+const local = { consistency: 'local', timeoutMs: 1000 } as const;
+const briefly = { timeoutMs: 1000 };
+
+/** Real API tokens on a test agent's index. Nothing is cached. */
+export const tokenDepsOf = (agent: () => Agent): ApiTokenDeps => ({
+  clock: { wallMs: Date.now, now: () => ({ monoMs: performance.now(), skippedMs: 0 }) },
+  appliedIndex: () => Number.POSITIVE_INFINITY,
+  query: (name, args) => agent().query(name, args, local),
+  catchUp: async () => undefined,
+  propose: (command, timeoutMs) => agent().propose(command, { idempotency: null, timeoutMs }),
+  signatures: { sign: async () => 'signed', signerOf: async () => 'current' },
+  event: () => undefined,
+});
+
+const queryOf =
+  (agent: () => TestAgent): CatalogQuery =>
+  async (name, args) =>
+    (await agent().query(name, args, local)).value;
+
+function rulesOf(agent: () => TestAgent): Rules {
+  const deps = {
+    node: {
+      directory: { configuration: () => ({ members: agent().members }) },
+      replica: { read: async () => undefined },
+    },
+    config: {
+      get replication() {
+        return agent().copiesDefault;
+      },
+    },
+    mayWriteRows: () => agent().mayWriteNewFormats(),
+  };
+  const tags = async () =>
+    Object.fromEntries(agent().members.map(({ peerId, tags }) => [peerId, tags]));
+  return createRules(deps as unknown as ReplicationDeps, tags as CatalogQuery);
+}
+
+function addingOf(agent: () => TestAgent) {
+  const engine: Pick<ContentEngine, 'add' | 'addCar' | 'releaseAdded'> = {
+    add: (...given) => agent().engine.add(...given),
+    addCar: (...given) => agent().engine.addCar(...given),
+    releaseAdded: (roots) => agent().engine.releaseAdded(roots),
+  };
+  return createAdding({
+    engine: engine as ContentEngine,
+    tasks: createTasks(Date.now),
+    appliedIndex: () => agent().freshness().appliedIndex,
+    node: 'master-1',
+    wallMs: Date.now,
+    isPinned: async (cid) => agent().pinOf(cid) !== null,
+    metadataOf: metadataFrom(queryOf(agent)),
+    propose: (command, options) => agent().propose(command, options),
+    place: async () => ({ others: [], settle: async () => ({ peers: [], term: 0 }) }),
+    hostsOf: () => [],
+    onAdd: () => undefined,
+  });
+}
+
+function reportsOf(agent: () => TestAgent) {
+  const copiesOf = (cid: string) =>
+    Array.from({ length: agent().verifiedCopiesOf(cid) }, (_, at) => ({
+      peerId: `peer-${at + 1}`,
+      status: null,
+      verified: true,
+      unasked: false,
+      ageMs: 0,
+    }));
+  return createPinReports({
+    self: leaderNode.peerId,
+    engine: { pinsOf: async () => [] },
+    query: queryOf(agent),
+    nameOf: (peer) => peer.replace('peer', 'master'),
+    askLeader: async (cids) => ({
+      leads: true,
+      gathering: false,
+      pins: cids.map((cid) => ({ cid, copies: copiesOf(cid) })),
+    }),
+  });
+}
+
+export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
+  const { role = 'master', bench = createBench() } = options;
+  const guard = createUnpinGuard();
+  const rules = rulesOf(() => agent);
+  const stored = new Map<string, Stored>();
+  const events: AgentEvent[] = [];
+  const listeners = new Set<(event: AgentEvent) => void>();
+  const fakeDaemons = createFakeDaemons();
+  const changes: AuditEntry[] = [];
+
+  const agent: TestAgent = {
+    ...addingOf(() => agent),
+    ...reportsOf(() => agent),
+    bench,
+    pinOf: (cid) => queries['pins.get'](bench.db, { cid }),
+    engine: createMemoryContent(stored),
+    members: [{ name: 'master-1', peerId: 'peer-1', role, zone: 'default', tags: {} }],
+    verifiedCopiesOf: () => 0,
+    time: { monoMs: 0, skippedMs: 0 },
+    meanwhile: [],
+    failNext: null,
+    unmet: [],
+    answer: { acting: true, leader: leaderNode, term: 3, since: null, reason: null },
+    stored,
+    proposals: [],
+    listeners: 0,
+    role,
+    token,
+    access: {
+      owner: { id: 'node:master-1', name: null, scope: 'admin' },
+      tokens: createApiTokens(tokenDepsOf(() => agent)),
+      audit: {
+        record: (change) => changes.push({ seq: changes.length + 1, at: today, ...change }),
+        list: async (after, limit) => changes.slice(after, after + limit),
+      },
+      certificate: null,
+    },
+    emit(type) {
+      const event = { seq: events.length + 1, at: today, type, data: {} } as AgentEvent;
+      events.push(event);
+      for (const listener of listeners) listener(event);
+    },
+    mayWriteNewFormats: async () => true,
+    setMcp: () => undefined,
+    monitoring: () => {
+      throw new AgentError('unavailable', 'the agent has not joined');
+    },
+    stores: () => ({
+      placeRule: rules.place,
+      taggedMembers: rules.members,
+      upkeep: () => Promise.reject(new AgentError('unavailable', 'there is no store here')),
+    }),
+    whatIf: () => {
+      throw new AgentError('unavailable', 'the agent has not joined');
+    },
+    copiesDefault: { min: 2, max: 3 },
+    search: () =>
+      ({
+        isEnabled: true,
+        totals: async () => null,
+        withPacked: async (page: unknown) => page,
+      }) as unknown as SearchApi,
+    start: async () => undefined,
+    stop: async () => undefined,
+    status: async () =>
+      ({
+        node: { name: 'master-1', peerId: 'peer-1', role },
+        members: [{ name: 'master-1', peerId: 'peer-1', role }],
+        departed: [],
+        content: { engine: 'embedded' },
+        replication: {
+          pins: 4,
+          underReplicated: 1,
+          overReplicated: 0,
+          fetching: 0,
+          failed: 0,
+          bytesStored: 10,
+          bytesFree: 1000,
+        },
+        index: { embeddings: 2, knowledge_graph: 3, content_metadata: 4 },
+        indexing: { pending: 0, indexed: 0, failed: 0 },
+        health: {
+          state: 'healthy',
+          score: 100,
+          reasons: [],
+          components: ['agent', 'machine', 'mesh'].map((name) => ({ name, score: 100, weight: 2 })),
+        },
+        daemons: Object.fromEntries(
+          daemonTypes.map((type) => [type, { score: agent.scores[type] ?? null }]),
+        ),
+      }) as unknown as StatusPage,
+    readiness: () => ({
+      ready: agent.unmet.length === 0,
+      unmet: agent.unmet,
+      mode: 'normal',
+      degradedReason: null,
+    }),
+    leader: () => agent.answer,
+    clusterWallMs: () => Date.now(),
+    async propose(command, { idempotency, timeoutMs }) {
+      agent.proposals.push({ command, key: idempotency?.key ?? null, timeoutMs });
+      if (agent.failNext) {
+        const error = agent.failNext;
+        agent.failNext = null;
+        throw error;
+      }
+      await agent.meanwhile.shift()?.();
+      const envelope = { v: 1, session: sessionA, seq: 1, atMs: 0, idempotency } as const;
+      const objection = guard(encodeEnvelope({ ...envelope, command }), agent.time);
+      if (objection !== null) throw new AgentError(objection.code, objection.detail);
+      return bench.run(command, { idempotency });
+    },
+    query: async (name, args) => ({ value: queries[name](bench.db, args), ...agent.freshness() }),
+    replication: () => null,
+    waitForCopies: () => Promise.reject(new AgentError('not-built', 'no copies here')),
+    block: (where) => agent.engine.block(where, briefly),
+    cat: (cid, path, span) => agent.engine.cat(cid, path, { ...briefly, span }),
+    catEach: (files) => agent.engine.catEach(files, briefly),
+    ls: (cid, path) => agent.engine.ls(cid, path, briefly),
+    member: async (name) =>
+      name === 'master-1' ? ({ name, peerId: 'peer-1' } as MemberDetail) : null,
+    operations: createFakeOperations(() => agent.answer),
+    identity: () => ({
+      createToken: async ({ role, name }) => ({
+        token: 'bw1_text',
+        id: '0'.repeat(16),
+        role,
+        name,
+        expiresAtMs: 0,
+      }),
+      tokens: async () => [],
+      signApiToken: async () => 'signed',
+      vault: { seal: async () => 'sealed', open: async () => null },
+      setRole: async (name, role, zone) => {
+        if (name === 'nobody') throw new AgentError('not-found', 'no member is called nobody');
+        const changed = role !== 'worker';
+        const was = { was: 'worker', zone: zone ?? 'default', changed, handedOver: false } as const;
+        return { name, peerId: `peer-of-${name}`, role, ...was };
+      },
+      authorities: () => ({
+        authorities: [
+          { fingerprint: 'a'.repeat(16), state: 'accepted' },
+          { fingerprint: 'b'.repeat(16), state: 'signing' },
+        ],
+        members: [
+          {
+            name: 'master-1',
+            peerId: 'peer-1',
+            role: 'master',
+            followed: false,
+            authority: 'a'.repeat(16),
+          },
+        ],
+        statementsIgnored: 0,
+      }),
+      rotateAuthority: async () => ({
+        fingerprint: 'b'.repeat(16),
+        was: 'a'.repeat(16),
+        heldBy: ['master-1'],
+        waiting: [],
+        tokensEnded: 0,
+      }),
+      retireAuthority: async (force) => {
+        if (!force) throw new AgentError('conflict', 'not certified by it yet: master-1');
+        const [fingerprint, retired] = ['b'.repeat(16), ['a'.repeat(16)]];
+        return { fingerprint, retired, behind: ['master-1'] };
+      },
+      revoke: async (name) => {
+        if (name === 'nobody') throw new AgentError('not-found', 'no member is called nobody');
+        return { name, peerId: `peer-of-${name}` };
+      },
+    }),
+    events: (after, limit) => events.filter(({ seq }) => seq > after).slice(0, limit),
+    eventsSince: (after, limit) => agent.events(after, limit),
+    nextEvent: () => events.length + 1,
+    onEvent(listener) {
+      listeners.add(listener);
+      agent.listeners = listeners.size;
+      return () => {
+        listeners.delete(listener);
+        agent.listeners = listeners.size;
+      };
+    },
+    tasks: () => [],
+    fakeDaemons,
+    scores: {},
+    peerId: () => null,
+    askDaemons: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
+    daemons: fakeDaemons as unknown as Agent['daemons'],
+    resources: () => ({
+      cpuPercent: 12.5,
+      memoryPercent: 40,
+      diskPercent: 55.5,
+      diskFreeBytes: 1e12,
+      load: [0.5, 0.25, 0.1],
+      gpu: null,
+    }),
+    mesh: () => ({
+      peerId: 'peer-1',
+      port: 4101,
+      addresses: ['/ip4/127.0.0.1/tcp/4101'],
+      protocols: ['/bellwether/1/frames'],
+      bootstrapPeers: 1,
+      bytesSent: 1200,
+      bytesReceived: 3400,
+      lastHealAt: null,
+      members: 3,
+      discovered: 3,
+      wanted: 3,
+      connected: 3,
+      links: 3,
+      roundTripsMs: [1],
+      gossipAgeMs: 100,
+      upForMs: 100_000,
+      oneSided: [],
+    }),
+    healMesh: async () => ({ redialled: ['a'], asked: ['b', 'c'], rejoined: [] }),
+    setStatusUrl: () => undefined,
+    freshness: () => ({ appliedIndex: bench.log.index(), staleMs: 12.5 }),
+    recovery: {
+      plan: async () => {
+        throw new AgentError('unavailable', 'nothing to recover here');
+      },
+      forceNewEpoch: async () => {
+        throw new AgentError('conflict', 'a majority answers');
+      },
+      backup: async () =>
+        (async function* () {
+          yield Buffer.from('backup');
+        })(),
+    },
+    metrics: async () => 'bellwether_up 1\n',
+  };
+  return agent;
+}
+
+/** Gives the agent a real engine, so that CIDs are real. No add waits for copies. */
+export function useEngine(agent: TestAgent, engine: ContentEngine): void {
+  agent.engine = engine;
+  Object.assign(agent, { waitForCopies: async () => undefined });
+}
