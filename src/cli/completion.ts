@@ -5,8 +5,8 @@
 import tab from '@bomb.sh/tab/commander';
 import { type Command, type Option, Command as Parser } from 'commander';
 import type { Client } from '../client/index.ts';
-import { daemonTypes } from '../daemons/api.ts';
 import { within } from '../system/deadline.ts';
+import { daemonTypes } from '../wire/enums.ts';
 import { roles } from '../wire/member.ts';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.ts';
 import type { Io } from './io.ts';

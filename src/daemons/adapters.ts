@@ -3,8 +3,9 @@
  * Configuring a type that has no adapter is an error.
  */
 import { AgentError } from '../base/error.ts';
+import type { DaemonType } from '../wire/enums.ts';
 import type { Role } from '../wire/member.ts';
-import type { DaemonAdapter, DaemonType } from './api.ts';
+import type { DaemonAdapter } from './api.ts';
 import type { Federation } from './cluster/federation.ts';
 import { createClusterFollowAdapter } from './cluster/follow.ts';
 import type { ForeignPeers } from './cluster/foreign-peers.ts';

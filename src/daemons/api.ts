@@ -4,20 +4,15 @@
  * sequencing. An adapter only defines how its daemon is prepared, probed and shut down. It never
  * starts or signals a process itself.
  */
+
 import type { Ms } from '../base/brand.ts';
+import type { Answer } from '../wire/answers/answer.ts';
+import type { DaemonType } from '../wire/enums.ts';
 import type { DaemonClient } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
 import type { OutputLog } from './output-log.ts';
-import type { Ask, Cause, DaemonState, Desired } from './supervise/api.ts';
+import type { Ask, Cause } from './supervise/api.ts';
 import type { DaemonTimeouts } from './timeouts.ts';
-
-export const daemonTypes = [
-  'ipfs',
-  'ipfs_cluster_service',
-  'ipfs_cluster_follow',
-  'lotus',
-] as const;
-export type DaemonType = (typeof daemonTypes)[number];
 
 /** The base URL of a daemon's API and the credentials that it requires. */
 export interface Endpoint {
@@ -74,19 +69,7 @@ export const outdated = 'outdated';
 export const outdatedEverywhere = 'outdated-everywhere';
 
 /** The result of one probe of a daemon's API. */
-export interface Finding {
-  /** Ready for its work; `false`: it answers, but is still loading. */
-  readonly ready: boolean;
-  readonly version: string | null;
-  /** One line for a person: version, peers, pins by state. */
-  readonly detail: string;
-  /** Changes while the daemon makes progress; null if it reports none. */
-  readonly progress: string | null;
-  /** Statistics for health scores and status pages. The adapter chooses the names. */
-  readonly facts: Readonly<Record<string, string | number | boolean | null>>;
-  /** Problems of a daemon that answers, each with an adapter's code and a message. */
-  readonly problems: readonly { readonly code: string; readonly text: string }[];
-}
+export type Finding = NonNullable<DaemonView['finding']>;
 
 export interface Exit {
   readonly code: number | null;
@@ -138,42 +121,7 @@ export interface DaemonAdapter {
 }
 
 /** The reported state of one daemon (`/status.daemons`), always served from memory. */
-export interface DaemonView {
-  readonly type: DaemonType;
-  readonly title: string;
-  readonly mode: 'managed' | 'external' | 'off';
-  readonly desired: Desired;
-  readonly state: DaemonState;
-  readonly autoHeal: boolean;
-  readonly pid: number | null;
-  /** Taken over from an earlier run of the agent. */
-  readonly adopted: boolean;
-  readonly ports: Readonly<Record<string, number>>;
-  readonly url: string | null;
-  readonly folder: string | null;
-  readonly binary: string | null;
-  readonly restarts: number;
-  readonly failures: number;
-  readonly cooldownMsRemaining: Ms;
-  /** Why nothing is healed now, or null. */
-  readonly held: string | null;
-  /** It has been healthy long enough for its last start to count as a success. */
-  readonly steady: boolean;
-  readonly lastFailure: { cause: Cause; detail: string; at: string } | null;
-  readonly lastHealAt: string | null;
-  readonly alertSince: string | null;
-  /** The result and time of the last successful probe. */
-  readonly finding: Finding | null;
-  readonly findingAt: string | null;
-  /** Time of the last probe, successful or not. */
-  readonly lastCheckAt: string | null;
-  /** Why the last probe failed; null if it succeeded. */
-  readonly checkError: string | null;
-  /** Limits that this machine cannot enforce, one sentence each. */
-  readonly unenforced: readonly string[];
-  /** Notes on its ports: which process holds the default port, and which port replaced it. */
-  readonly notes: readonly string[];
-}
+export type DaemonView = Answer<'Daemon'>;
 
 /** Returns a text such as `waits for kubo` if a dependency is down, otherwise null. */
 export const waitingOf = ({ held }: Pick<DaemonView, 'held'>): string | null =>

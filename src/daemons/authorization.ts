@@ -1,7 +1,8 @@
 /** Reads a daemon's API credentials, and reports a daemon that refuses them. */
 import { readFileSync } from 'node:fs';
 import { AgentError, errorText } from '../base/error.ts';
-import type { DaemonType, Endpoint, Finding } from './api.ts';
+import type { DaemonType } from '../wire/enums.ts';
+import type { Endpoint, Finding } from './api.ts';
 import type { DaemonOptions } from './options.ts';
 
 export function readSecret(file: string): string {

@@ -6,13 +6,14 @@ import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import { hideCredentials } from '../base/secrets.ts';
+import type { DaemonState, DaemonType } from '../wire/enums.ts';
 import type { EmitEvent } from '../wire/event.ts';
-import type { Daemon, DaemonAdapter, DaemonType, DaemonView, Endpoint } from './api.ts';
+import type { Daemon, DaemonAdapter, DaemonView, Endpoint } from './api.ts';
 import { authorizationOf, readSecret } from './authorization.ts';
 import type { DaemonOptions } from './options.ts';
 import { createProber } from './prober.ts';
 import { findProcesses } from './proc.ts';
-import type { DaemonState, Supervision } from './supervise/api.ts';
+import type { Supervision } from './supervise/api.ts';
 import { viewOf } from './view.ts';
 
 export interface ExternalDeps {

@@ -7,15 +7,9 @@ import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
+import type { DaemonType } from '../wire/enums.ts';
 import type { EmitEvent } from '../wire/event.ts';
-import type {
-  Daemon,
-  DaemonAdapter,
-  DaemonContext,
-  DaemonType,
-  DaemonView,
-  Endpoint,
-} from './api.ts';
+import type { Daemon, DaemonAdapter, DaemonContext, DaemonView, Endpoint } from './api.ts';
 import type { BinaryChoice } from './binaries.ts';
 import { failureOf } from './cause.ts';
 import { createDaemonContext, homeOf } from './daemon-context.ts';

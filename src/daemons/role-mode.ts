@@ -4,8 +4,8 @@
  * neither.
  */
 
+import type { DaemonType } from '../wire/enums.ts';
 import { type Role, rightsOf } from '../wire/member.ts';
-import type { DaemonType } from './api.ts';
 import type { DaemonMode } from './options.ts';
 
 export function modeOfRole(

@@ -5,13 +5,8 @@
 import { mkdirSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import { withDeadline } from '../system/deadline.ts';
-import {
-  type DaemonAdapter,
-  type DaemonContext,
-  type DaemonType,
-  daemonTypes,
-  type Endpoint,
-} from './api.ts';
+import { type DaemonType, daemonTypes } from '../wire/enums.ts';
+import type { DaemonAdapter, DaemonContext, Endpoint } from './api.ts';
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';
 import { createDaemonContext, daemonHome } from './daemon-context.ts';

@@ -4,8 +4,9 @@
  * problem without a deduction of its own counts as a failed check.
  */
 import type { Ms } from '../base/brand.ts';
-import { type DaemonType, type DaemonView, waitingOf } from '../daemons/api.ts';
+import { type DaemonView, waitingOf } from '../daemons/api.ts';
 import type { DaemonPhase } from '../daemons/supervise/api.ts';
+import type { DaemonType } from '../wire/enums.ts';
 import type { Role } from '../wire/member.ts';
 import type { DaemonHealth } from './monitor.ts';
 import { advanceProgress, type Progress } from './rules/daemon-score.ts';

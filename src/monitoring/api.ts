@@ -1,57 +1,16 @@
-/** The monitoring module's interface, with the schemas of what the HTTP API returns from it. */
+/** The monitoring module's interface. */
+
 import { z } from 'zod';
 import type { Ms } from '../base/brand.ts';
 import type { Setting } from '../node/config/setting-list.ts';
-import { type RuleName, severities } from '../wire/alert-rules.ts';
-import type { SettingValue } from '../wire/monitoring-rows.ts';
-
-const time = z.string().meta({ format: 'date-time' });
+import type { RuleName } from '../wire/alert-rules.ts';
+import type { Answer } from '../wire/answers/answer.ts';
 
 export const timeOf = (wallMs: Ms): string => new Date(wallMs).toISOString();
 
-const alertSchema = z.object({
-  /** The same in an alert's firing and resolved notifications. */
-  id: z.string(),
-  rule: z.string(),
-  state: z.enum(['pending', 'firing', 'resolved']),
-  severity: z.enum(severities),
-  /** null: the whole cluster. */
-  node: z.string().nullable(),
-  /** When the condition began. */
-  since: time,
-  resolvedAt: time.nullable(),
-  detail: z.string(),
-  silenced: z.boolean(),
-});
-export type Alert = z.infer<typeof alertSchema>;
-
-export const silenceSchema = z.object({
-  id: z.string(),
-  rule: z.string(),
-  node: z.string().nullable(),
-  until: time,
-  reason: z.string(),
-});
-export type Silence = z.infer<typeof silenceSchema>;
-
-export const alertReportSchema = z.object({
-  alerts: z.array(alertSchema),
-  silences: z.array(silenceSchema),
-  /** The last attempt for each receiver. `node` sent it. */
-  deliveries: z.array(
-    z.object({
-      receiver: z.string(),
-      type: z.string(),
-      ok: z.boolean(),
-      at: time,
-      detail: z.string(),
-      node: z.string(),
-    }),
-  ),
-  /** The receivers in this node's configuration. */
-  receivers: z.array(z.object({ receiver: z.string(), type: z.string() })),
-});
-export type AlertReport = z.infer<typeof alertReportSchema>;
+export type Alert = Answer<'Alert'>;
+export type Silence = Answer<'Silence'>;
+export type AlertReport = Answer<'AlertReport'>;
 
 export interface SilenceRequest {
   readonly rule: RuleName;
@@ -76,14 +35,7 @@ export interface Alerts {
   unsilence(id: string, timeoutMs: Ms): Promise<Silence>;
 }
 
-export interface SettingChange {
-  readonly key: string;
-  /** null: unset. */
-  readonly value: SettingValue | null;
-  readonly previous: SettingValue | null;
-  readonly at: string;
-  readonly node: string;
-}
+export type SettingChange = Answer<'SettingChange'>;
 
 export interface Settings {
   list(): Promise<Setting[]>;

@@ -1,9 +1,10 @@
 /** Collects the numbers that the history keeps and that a node gossips for the alert rules. */
 import type { Ms } from '../base/brand.ts';
-import type { DaemonType, DaemonView } from '../daemons/api.ts';
+import type { DaemonView } from '../daemons/api.ts';
 import { damageFoundIn } from '../node/telemetry/damage-events.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
+import type { DaemonType } from '../wire/enums.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import type { Figures } from './history/metrics.ts';
 

@@ -3,6 +3,7 @@
  * entry, and a question about the current state goes to the leader. This file wires together the
  * others in this folder.
  */
+
 import { hash } from 'node:crypto';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
@@ -14,7 +15,8 @@ import type { Node } from '../node/node.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { Replication } from '../replication/api.ts';
-import type { EmitEvent, MaintenanceCommand } from '../wire/event.ts';
+import type { Command } from '../wire/command.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.ts';
 import { createElectionAccounts } from './election-history.ts';
 import { createForget } from './forget.ts';
@@ -28,6 +30,12 @@ const proposeTimeoutMs: Ms = 10_000;
 const reconfigureTimeoutMs: Ms = 15_000;
 /** A drain's state is polled, so it waits only briefly for copies in flight. */
 const drainWaitMs: Ms = 500;
+
+/** A committed maintenance command is recorded as an event of its type, with all its fields. */
+type MaintenanceCommand = Extract<
+  Command,
+  { type: `${'drain' | 'pause'}.${string}` | 'stop.release' }
+>;
 
 export interface OperationsDeps {
   readonly node: Pick<

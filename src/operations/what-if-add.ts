@@ -2,26 +2,14 @@
  * Estimates what a new machine would receive: the copies that pins lack, and then its share of the
  * others, as far as zones and rules let them move there. It does no I/O.
  */
-import { z } from 'zod';
+
 import type { PeerId } from '../base/brand.ts';
 import { mayMove, type Site } from '../catalog/placements.ts';
 import type { PinGroup } from '../catalog/query-monitoring.ts';
+import type { Answer } from '../wire/answers/answer.ts';
 import { matches } from '../wire/pin-rule.ts';
 
-export const arrivalSchema = z.object({
-  /** Copies that pins lack today. */
-  bytesMissing: z.number(),
-  /** Copies that would move from other nodes. */
-  bytesMoved: z.number(),
-  /** About how many pins that makes. */
-  pins: z.int(),
-  /** The part of the new machine's capacity that would be taken, from 0 to 1. */
-  fill: z.number(),
-  /** What each node would give away. */
-  from: z.array(z.object({ node: z.string(), bytes: z.number() })),
-  notes: z.array(z.string()),
-});
-export type Arrival = z.infer<typeof arrivalSchema>;
+export type Arrival = Answer<'ArrivalOutcome'>;
 
 export interface Newcomer extends Pick<Site, 'zone' | 'tags'> {
   /** Its capacity. */

@@ -5,7 +5,6 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { z } from 'zod';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { listOf, plural } from '../base/words.ts';
@@ -16,6 +15,7 @@ import type { Replication, ReplicationSummary } from '../replication/api.ts';
 import { isStoring } from '../replication/plan/observed.ts';
 import type { IndexedResult } from '../store/api.ts';
 import { createMutex } from '../system/mutex.ts';
+import type { Answer } from '../wire/answers/answer.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
@@ -35,28 +35,7 @@ const waitingMax = 32;
 const gapPagesMax = 30;
 const gapsPerTurn = 50;
 
-export const outcomeSchema = z.object({
-  /** The members that are assumed lost. */
-  lose: z.array(z.string()),
-  /** Other members that are down already, and count as lost too. */
-  alreadyDown: z.array(z.string()),
-  quorum: z.boolean(),
-  leader: z.string().nullable(),
-  /** How many more voters could fail right afterwards. */
-  failureTolerance: z.int(),
-  pins: z.int(),
-  /** Pins with fewer copies than their minimum right afterwards, including the lost ones. */
-  pinsBelowMin: z.int(),
-  /** Pins without any copy. */
-  pinsLost: z.int(),
-  /** Pins that repairs would not bring back to their minimum, including the lost ones. */
-  pinsStayingBelowMin: z.int(),
-  /** What the repairs would copy. */
-  bytesToCopy: z.number(),
-  /** What makes this answer less certain. */
-  notes: z.array(z.string()),
-});
-export type Outcome = z.infer<typeof outcomeSchema>;
+export type Outcome = Answer<'LossOutcome'>;
 
 export interface Loss {
   readonly names: readonly string[];
@@ -105,7 +84,7 @@ function notesOf({ replication, isPaused }: WhatIfDeps, knowsGaps: boolean): str
   return notes;
 }
 
-type Sums = Pick<Outcome, 'pinsBelowMin' | 'pinsLost' | 'pinsStayingBelowMin' | 'bytesToCopy'>;
+type Sums = Record<'pinsBelowMin' | 'pinsLost' | 'pinsStayingBelowMin' | 'bytesToCopy', number>;
 
 /** Adds a group's outcome to the sums, or takes it off again. */
 function tally(sums: Sums, group: PinGroup, outcome: GroupOutcome, sign: 1 | -1): void {
@@ -241,11 +220,10 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       const estimate = createArrivalEstimate(newcomer, nodes);
       const sizeNotes = await inTurn(() => eachGroup(signal, estimate.count));
       const arrival = estimate.finish(deps.rebalances());
-      arrival.notes.push(...sizeNotes);
+      const notes = [...arrival.notes, ...sizeNotes];
       const unknown = storing.filter(({ bytesFree }) => bytesFree === null).map(({ name }) => name);
-      if (unknown.length > 0)
-        arrival.notes.push(`the usage of ${listOf(unknown)} is not known yet`);
-      return arrival;
+      if (unknown.length > 0) notes.push(`the usage of ${listOf(unknown)} is not known yet`);
+      return { ...arrival, notes };
     },
   };
 }

@@ -8,11 +8,10 @@ import { present } from '../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
-import type { ContentEngine, PinStatus } from '../content/api.ts';
+import type { ContentEngine } from '../content/api.ts';
 import type { CatalogQuery } from '../store/api.ts';
+import type { Answer } from '../wire/answers/answer.ts';
 import type { CopiesAnswer } from '../wire/node-message.ts';
-import type { Rule } from '../wire/pin-rule.ts';
-import type { FollowerCopy } from './federation/follower-copies.ts';
 
 const timeText = (wallMs: Ms): string => new Date(wallMs).toISOString();
 
@@ -29,6 +28,9 @@ export interface PinReports {
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
 }
+
+/** Where the copies of one pin are, as the answering node knows. */
+export type PinReport = Omit<Answer<'Pin'>, 'given' | 'public'>;
 
 type Row = PinReport['copies'][number];
 type Known = Pick<CopiesAnswer['pins'][number], 'copies' | 'states' | 'why'>;
@@ -112,43 +114,4 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
       return { pins: await reportsOf(page.pins), next: page.next };
     },
   };
-}
-
-/** Where the copies of one pin are, as the answering node knows. */
-export interface PinReport {
-  readonly cid: CidText;
-  readonly name: string;
-  readonly bytes: number | null;
-  readonly blocks: number | null;
-  readonly min: number;
-  readonly max: number;
-  /** Its rule; absent if it may be on any node. */
-  readonly on?: Rule;
-  readonly labels: Readonly<Record<string, string>>;
-  /** RFC 3339; null: it stays for good. */
-  readonly expiresAt: string | null;
-  readonly createdAt: string;
-  readonly version: number;
-  readonly allocations: readonly PeerId[];
-  /**
-   * null without a leader's answer, or if it is below `min` while copies are still being checked.
-   */
-  readonly verified: number | null;
-  /** Copies that are neither verified nor known to be missing; null without a leader's answer. */
-  readonly checking: number | null;
-  /** Why it lacks copies, in a sentence; absent if it lacks none, or no leader says. */
-  readonly why?: string;
-  readonly copies: readonly {
-    peerId: PeerId;
-    node: string;
-    status: PinStatus | null;
-    verified: boolean | null;
-    ageMs: Ms | null;
-    /** The leader's verdict (plan/copy-state.ts); absent without its answer. */
-    state?: string;
-    /** Why the copy is unknown, or was for the whole grace time. */
-    cause?: string | null;
-  }[];
-  /** Copies on ipfs-cluster followers, which are not counted. Listings omit them. */
-  readonly followerCopies?: readonly FollowerCopy[];
 }

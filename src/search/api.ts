@@ -1,9 +1,8 @@
 /** The interface of search: queries on this node's copy, and the state of indexing. */
-import type { CidText, LogIndex, Ms } from '../base/brand.ts';
-import type { PageRange, RowPage } from './packs/pack-reader.ts';
 
-export const searchModes = ['hybrid', 'text', 'semantic'] as const;
-export type SearchMode = (typeof searchModes)[number];
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import type { SearchMode } from '../wire/enums.ts';
+import type { PageRange, RowPage } from './packs/pack-reader.ts';
 
 export const directions = ['out', 'in', 'both'] as const;
 export type Direction = (typeof directions)[number];

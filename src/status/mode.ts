@@ -3,10 +3,12 @@
  * for probes and scripts. In degraded mode reads, daemon supervision and content transfers
  * continue, but nothing new is committed. An uncertain state counts as degraded, never as normal.
  */
+
 import type { PeerId } from '../base/brand.ts';
 import type { Configuration } from '../consensus/api.ts';
 import { spareVoters } from '../health/failure-tolerance.ts';
 import type { MemberState } from '../health/rules/watched-member.ts';
+import type { Answer } from '../wire/answers/answer.ts';
 
 /**
  * - `store-failed`: the disk refuses writes, or the data folder is gone.
@@ -44,10 +46,7 @@ const still: readonly (DegradedReason | null)[] = [
 export const standsStill = ({ degradedReason }: Mode): boolean => still.includes(degradedReason);
 
 /** Why this node has no leader that can commit; null if it has one. */
-export function leaderlessReason(
-  mode: Mode & { readonly unmet: readonly string[] },
-): string | null {
-  const { degradedReason: why, unmet } = mode;
+export function leaderlessReason({ degradedReason: why, unmet }: Readiness): string | null {
   const isLeaderless = why === 'no-quorum' || why === 'leader-unheard';
   return isLeaderless || unmet.includes('leader-known') ? (why ?? 'no-leader') : null;
 }
@@ -99,8 +98,4 @@ export function modeOf(input: ModeInput): Mode {
   }
 }
 
-export type Readiness = Mode & {
-  readonly ready: boolean;
-  /** Unmet: `joined`, `catalog-replayed`, `leader-known`, `quorum`, `member`, `content`. */
-  readonly unmet: readonly string[];
-};
+export type Readiness = Answer<'Readiness'>;

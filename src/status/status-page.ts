@@ -3,6 +3,7 @@
  * election, the members, the log and the copies. A value that has not been measured is null or
  * `unknown`, never a guess.
  */
+
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Pause } from '../catalog/query-operations.ts';
 import type { Status } from '../consensus/api.ts';
@@ -12,7 +13,6 @@ import type { MemberHealth } from '../health/api.ts';
 import { canVote, failureTolerance } from '../health/failure-tolerance.ts';
 import { gradeOf } from '../health/rules/grade.ts';
 import { recordLastsMs } from '../health/rules/publish-schedule.ts';
-import type { EngineName } from '../node/config/engine.ts';
 import type { Warning } from '../node/config/warnings.ts';
 import type { MemberFile } from '../node/datadir/data-folder.ts';
 import type { Stray } from '../node/membership/strays.ts';
@@ -25,17 +25,11 @@ import type { FederationPage } from '../operations/daemons/daemon-services.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import { ownRelease } from '../system/release.ts';
 import { version } from '../system/version.ts';
+import type { Answer } from '../wire/answers/answer.ts';
+import type { EngineName } from '../wire/enums.ts';
 import { type Certificate, roles } from '../wire/member.ts';
 import type { Mode } from './mode.ts';
-import type {
-  DaemonRow,
-  DepartedRow,
-  ElectionRow,
-  ElectionSection,
-  MemberRow,
-  StatusPage,
-  TrustSection,
-} from './status-document.ts';
+import type { MemberRow, StatusPage } from './status-document.ts';
 
 export interface StatusInput {
   readonly member: MemberFile;
@@ -170,11 +164,11 @@ export function votes(input: VotingInput, peer: PeerId): boolean {
   });
 }
 
-function electionPart(input: StatusInput): ElectionSection {
+function electionPart(input: StatusInput): Answer<'Election'> {
   const { consensus, directory } = input;
   const { voters, outgoing, members } = consensus.configuration;
   const voting = new Set([...voters, ...(outgoing ?? [])]);
-  const row = (peer: PeerId): ElectionRow => {
+  const row = (peer: PeerId): Answer<'Voter'> => {
     const certificate = directory.certificateOf(peer);
     const { state } = input.healthOf(peer);
     const alive = peer === consensus.leader ? 'leader' : 'follower';
@@ -204,7 +198,7 @@ function electionPart(input: StatusInput): ElectionSection {
 }
 
 /** One entry of `daemons`. */
-const daemonRow = (view: DaemonView, score: number | null): DaemonRow => ({
+const daemonRow = (view: DaemonView, score: number | null): StatusPage['daemons'][string] => ({
   mode: view.mode,
   desired: view.desired,
   state: view.state,
@@ -223,7 +217,7 @@ export const publishesContent = (daemons: readonly DaemonView[], engine = 'embed
     daemons.some(({ type, mode }) => type.startsWith('ipfs_cluster_') && mode === 'managed'));
 
 /** This node's certificate, and the peers that it refused because of theirs. */
-function trustPart(input: StatusInput): TrustSection {
+function trustPart(input: StatusInput): Answer<'Trust'> {
   const { trust, clashes, refusalLog, consensus } = input;
   const { jti, gen, exp } = trust.own().claims;
   const { total, last } = trust.refusals();
@@ -242,7 +236,7 @@ function trustPart(input: StatusInput): TrustSection {
 }
 
 /** Former members: they left, or an operator forgot them. A failed node is still a member. */
-function departedRows(directory: Directory): DepartedRow[] {
+function departedRows(directory: Directory): Answer<'DepartedMember'>[] {
   const { departed = [] } = directory.configuration();
   return departed.map(({ name, peerId, role, how, atMs, by }) => ({
     name,

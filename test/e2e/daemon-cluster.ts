@@ -4,8 +4,9 @@
  * can say that reads and probes were answered throughout.
  */
 import { join } from 'node:path';
-import { type DaemonType, type DaemonView, daemonTypes } from '../../src/daemons/api.ts';
+import type { DaemonView } from '../../src/daemons/api.ts';
 import { adopt } from '../../src/daemons/process.ts';
+import { type DaemonType, daemonTypes } from '../../src/wire/enums.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 
 export interface ReportedDaemon {

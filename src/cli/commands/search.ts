@@ -3,7 +3,7 @@
 import { type Command, Option } from 'commander';
 import { plural } from '../../base/words.ts';
 import type { FileHit, IndexingProblem, IndexingReport, InputOf } from '../../client/index.ts';
-import { searchModes } from '../../search/api.ts';
+import { searchModes } from '../../wire/enums.ts';
 import type { Act, Context } from '../command.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
 import { withPinResolved } from '../pin-name.ts';

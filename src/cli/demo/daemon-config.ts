@@ -3,7 +3,7 @@
  * masters, and a follower elsewhere. The engine kubo has no ipfs-cluster. Ports are explicit, since
  * five nodes share one machine.
  */
-import type { EngineName } from '../../node/config/engine.ts';
+import type { EngineName } from '../../wire/enums.ts';
 import type { Role } from '../../wire/member.ts';
 
 /** Shorter than the defaults, to keep the demo quick. */

@@ -5,7 +5,7 @@
  */
 
 import type { AgentEvent, Daemon } from '../../client/index.ts';
-import type { DaemonType } from '../../daemons/api.ts';
+import type { DaemonType } from '../../wire/enums.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import type { DemoOptions } from './command.ts';

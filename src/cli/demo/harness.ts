@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { EngineName } from '../../node/config/engine.ts';
+import type { EngineName } from '../../wire/enums.ts';
 import type { Role } from '../../wire/member.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';

@@ -7,12 +7,12 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import { type DaemonType, daemonTypes } from '../../daemons/api.ts';
 import { CauseError } from '../../daemons/cause.ts';
 import { readServiceFile } from '../../daemons/cluster/home.ts';
 import { needsCredentials, readKuboConfig } from '../../daemons/kubo/kubo-config.ts';
 import { firstUrl } from '../../daemons/listen-address.ts';
 import { findProcesses } from '../../daemons/proc.ts';
+import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
 import { engineFor } from './engine-advice.ts';
 import { programs } from './machine.ts';
 

@@ -1,5 +1,5 @@
 /** Proposes the storage engine that fits the daemons which this machine already has. */
-import type { EngineName } from '../../node/config/engine.ts';
+import type { EngineName } from '../../wire/enums.ts';
 import type { Install } from './adopt.ts';
 import type { Finding } from './machine.ts';
 

@@ -5,11 +5,11 @@
 
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
-import { type DaemonType, daemonTypes } from '../../daemons/api.ts';
 import { findBinary, installAdvice, shippedFile } from '../../daemons/binaries.ts';
 import { holderOf, type Protocol } from '../../daemons/proc.ts';
 import { freeBytesOf } from '../../system/disk-space.ts';
 import { run } from '../../system/run.ts';
+import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
 
 const versionMsMax = 10_000;
 const bytesLow = 2 * 1024 ** 3;

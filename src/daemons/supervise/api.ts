@@ -7,22 +7,12 @@
  * costs one period. It never gives up: a daemon that should run and may be healed starts again
  * within the cool-down plus jitter.
  */
+
 import type { Ms } from '../../base/brand.ts';
+import type { DaemonState } from '../../wire/enums.ts';
 
 /** The operator's desired state. `stopped` persists across restarts and is never healed. */
 export type Desired = 'started' | 'stopped';
-
-/** The states of the status page. */
-export const daemonStates = [
-  'stopped',
-  'starting',
-  'running',
-  'unresponsive',
-  'cooling-down',
-  'crash-loop',
-  'stopping',
-] as const;
-export type DaemonState = (typeof daemonStates)[number];
 
 /** Why a daemon ended or did not start. `true`: trying again at once is no use. */
 const coldCauses = {

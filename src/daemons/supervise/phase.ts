@@ -3,7 +3,8 @@
  * supervisor.ts implements the transitions.
  */
 import type { Ms } from '../../base/brand.ts';
-import type { Cause, DaemonState, StartReason, SupervisePolicy } from './api.ts';
+import type { DaemonState } from '../../wire/enums.ts';
+import type { Cause, StartReason, SupervisePolicy } from './api.ts';
 
 export interface Starting {
   readonly type: 'starting';

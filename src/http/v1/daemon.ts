@@ -3,9 +3,9 @@
  * restart. Reads return the last probe's result, unless `timeoutMs` asks for a new probe.
  */
 import { z } from 'zod';
-import { daemonTypes } from '../../daemons/api.ts';
 import { carryOut, type DaemonAnswers } from '../../daemons/requests.ts';
 import { type DaemonRequest, daemonActions, logCursor } from '../../wire/daemon-message.ts';
+import { daemonTypes } from '../../wire/enums.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
 import { limit, orDuration, wholeNumber } from '../server/fields.ts';

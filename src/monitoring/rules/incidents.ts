@@ -6,25 +6,18 @@
  * a silent node are replaced after the grace time, up to each pin's maximum, only on a node that
  * has none and matches the pin's rule, and not during a pause. Pins below their minimum go first.
  */
+
 import type { Ms } from '../../base/brand.ts';
 import { listOf, plural, spanOf } from '../../base/words.ts';
 import { type Severity, severities } from '../../wire/alert-rules.ts';
+import type { Answer } from '../../wire/answers/answer.ts';
 import { daemonStateText, daemonTitle, relaysDaemons } from '../../wire/daemon-text.ts';
 import { alertText } from '../../wire/event-text.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 import type { Role } from '../../wire/member.ts';
 import { failingDaemons } from './conditions.ts';
 
-export interface Incident {
-  readonly code: string;
-  readonly severity: Severity;
-  /** The members that it is about; empty if it is about the whole cluster. */
-  readonly nodes: readonly string[];
-  /** How long it has lasted; null if that is not known. */
-  readonly forMs: Ms | null;
-  /** Whole sentences. Commands stand in backquotes. */
-  readonly text: string;
-}
+export type Incident = Answer<'Incident'>;
 
 export interface MemberSituation {
   readonly name: string;

@@ -10,10 +10,10 @@ import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { expecting } from '../../base/expected-value.ts';
 import { systemReason } from '../../base/system-reason.ts';
-import { daemonTypes } from '../../daemons/api.ts';
 import { expandHome, homeFolder } from '../../system/home.ts';
 import { savedText } from '../../system/saved-text.ts';
 import { readStored } from '../../system/stored-file.ts';
+import { daemonTypes } from '../../wire/enums.ts';
 import { certificateFile } from '../datadir/file-names.ts';
 import { withRemedy } from '../datadir/remedies.ts';
 import {

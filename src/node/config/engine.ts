@@ -3,6 +3,7 @@
  * without it does not move the copies back. An engine runs the daemons that it needs, unless the
  * configuration gives them a mode.
  */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
@@ -10,11 +11,9 @@ import { kuboFolder } from '../../content/stores/kubo/kubo-link.ts';
 import type { DaemonsOptions } from '../../daemons/options.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
 import { readStored } from '../../system/stored-file.ts';
+import { type EngineName, engines } from '../../wire/enums.ts';
 import { isSection } from './as-typed.ts';
 import type { Warning } from './warnings.ts';
-
-export const engines = ['embedded', 'kubo', 'ipfs-cluster'] as const;
-export type EngineName = (typeof engines)[number];
 
 const engineFile = (data: string): string => join(data, 'engine');
 

@@ -8,9 +8,9 @@ import { z } from 'zod';
 import { copiesDefault, copiesOf } from '../../catalog/pin-request.ts';
 import type { Timing } from '../../consensus/api.ts';
 import { defaultTiming, validateTiming } from '../../consensus/timing.ts';
-import { daemonTypes } from '../../daemons/api.ts';
 import type { DaemonsConfig } from '../../daemons/options.ts';
 import { daemonIssues, daemonsSchema } from '../../daemons/options.ts';
+import { daemonTypes, type EngineName, engines } from '../../wire/enums.ts';
 import { roles } from '../../wire/member.ts';
 import { tagsSchema } from '../../wire/pin-rule.ts';
 import {
@@ -21,7 +21,7 @@ import {
   multiaddrProblem,
   peerAddress,
 } from './addresses.ts';
-import { type EngineName, engineIssues, engines } from './engine.ts';
+import { engineIssues } from './engine.ts';
 import { gatewaySchema } from './gateway-schema.ts';
 import {
   type AlertsConfig,

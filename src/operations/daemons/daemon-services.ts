@@ -3,6 +3,7 @@
  * federation), the leader's mirror of the catalog's pins into it, and the configuration that
  * ipfs-cluster followers start from.
  */
+
 import { readFileSync } from 'node:fs';
 import type { CidText } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -26,12 +27,12 @@ import { createFederation, type FederationNode } from '../../replication/federat
 import {
   createFollowerCopies,
   type FollowerCopy,
-  type FollowerTotals,
 } from '../../replication/federation/follower-copies.ts';
 import { createKuboPeering } from '../../replication/federation/kubo-peering.ts';
-import { createMirror, type MirrorState } from '../../replication/federation/mirror.ts';
+import { createMirror } from '../../replication/federation/mirror.ts';
 import { createPeerPinsets } from '../../replication/federation/peer-pinsets.ts';
 import { createPinGuard } from '../../replication/federation/pin-guard.ts';
+import type { Answer } from '../../wire/answers/answer.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 
 export interface DaemonServicesDeps {
@@ -46,19 +47,7 @@ export interface DaemonServicesDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-/** `federation` on the status page; it shows no secret. */
-export interface FederationPage {
-  readonly peers: readonly {
-    readonly node: string;
-    readonly kind: string;
-    readonly peerId: string;
-    readonly trusted: boolean;
-  }[];
-  readonly leaderService: string | null;
-  readonly mirror: MirrorState;
-  /** What the followers hold besides the planned copies. */
-  readonly followers: readonly FollowerTotals[];
-}
+export type FederationPage = Answer<'Federation'>;
 
 export interface DaemonServices extends Daemons {
   /** Starts the federation and the mirror. Call it once the node has joined. */

@@ -1,5 +1,5 @@
 /** The agent's part in an automatic update, as the HTTP API sees it. */
-import type { Reason } from '../api.ts';
+import type { Answer } from '../../wire/answers/answer.ts';
 import type { Outcome } from './state.ts';
 
 export interface UpdateStatus {
@@ -39,7 +39,7 @@ export interface UpdateRequest {
 export interface Updates {
   status(): Promise<UpdateStatus>;
   /** Takes the turn and restarts into the staged release, or returns the reasons against it. */
-  begin(request: UpdateRequest): Promise<readonly Reason[]>;
+  begin(request: UpdateRequest): Promise<Answer<'SafeToStop'>['reasons']>;
   /** Lets a rejected release be tried again. */
   retry(release: string): Promise<void>;
   /** Records that a release could not be fetched or installed. */

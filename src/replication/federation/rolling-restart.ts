@@ -6,13 +6,9 @@
  * is suspended.
  */
 import type { Ms } from '../../base/brand.ts';
-import {
-  type DaemonType,
-  type DaemonView,
-  outdated,
-  outdatedEverywhere,
-} from '../../daemons/api.ts';
+import { type DaemonView, outdated, outdatedEverywhere } from '../../daemons/api.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { DaemonType } from '../../wire/enums.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import type { RestartLock } from './restart-lock.ts';
 

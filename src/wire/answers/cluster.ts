@@ -60,6 +60,7 @@ const daemon = z.object({
   score: int.nullable(),
   version: text.nullable(),
 });
+/** The member's row, and its last health record with its age. */
 export const MemberDetail = Member.extend({
   stale: flag.describe('It is down or its record is overdue, so the figures describe the past'),
   healthReasons: z.array(HealthReason),
@@ -89,6 +90,7 @@ export const Leadership = z.object({
 export const Alive = z.object({ alive: z.literal(true) });
 export const Readiness = z.object({
   ready: flag,
+  /** Any of `joined`, `catalog-replayed`, `leader-known`, `quorum`, `member` and `content`. */
   unmet: texts,
   mode: z.enum(['normal', 'degraded']),
   degradedReason: text.nullable(),
@@ -141,9 +143,12 @@ export const LeaderReport = z.object({
   term: int,
   election: ElectionReport.nullable(),
 });
+/** What is known of the election of one term, across the cluster. */
 export const TermReport = z.object({
   term: int,
+  /** The winner's ballot, from the log; null: nobody won, or it is not here (yet). */
   election: ElectionReport.nullable(),
+  /** The candidates' other ballots of that term: failed votes and pre-votes. */
   attempts: z.array(ElectionReport),
   unheard: texts.describe('Members that did not answer'),
 });

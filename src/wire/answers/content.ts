@@ -74,6 +74,7 @@ export const Copy = z.object({
   status: pinStatusSchema.nullable(),
   verified: flag.nullable(),
   ageMs: number.nullable(),
+  /** The leader's verdict (replication/plan/copy-state.ts); absent without its answer. */
   state: text.optional().describe('proved, vouched, unknown, incomplete or absent'),
   cause: text.nullable().optional().describe('Why the copy is unknown, or counts as absent'),
 });
@@ -92,7 +93,9 @@ export const Pin = z.object({
   version: int,
   public: isPublic,
   allocations: texts,
+  /** Also null if it is below `min` while copies are still being checked. */
   verified: int.nullable().describe('null while no leader knows'),
+  /** Copies that are neither verified nor known to be missing; null without a leader's answer. */
   checking: int.nullable(),
   why: text.optional().describe('Why it lacks copies, in a sentence'),
   copies: z.array(Copy),

@@ -1,12 +1,61 @@
-/** A node's daemons. */
-import { z } from 'zod';
-import { scalar, text, texts } from './parts.ts';
+/** A node's daemons, as the HTTP API sends them and as other members relay them. */
 
-export {
-  daemonListSchema as DaemonList,
-  daemonLogsSchema as DaemonLogs,
-  daemonViewSchema as Daemon,
-} from '../../daemons/answer-schemas.ts';
+import { z } from 'zod';
+import { daemonStates, daemonTypes } from '../enums.ts';
+import { flag, int, number, scalar, text, texts, time } from './parts.ts';
+
+export const Daemon = z.object({
+  type: z.enum(daemonTypes),
+  title: text,
+  mode: z.enum(['managed', 'external', 'off']),
+  desired: z.enum(['started', 'stopped']),
+  state: z.enum(daemonStates),
+  autoHeal: flag,
+  pid: int.nullable(),
+  /** Taken over from an earlier run of the agent. */
+  adopted: flag,
+  ports: z.record(text, int),
+  url: text.nullable(),
+  folder: text.nullable(),
+  binary: text.nullable(),
+  restarts: int,
+  failures: int,
+  cooldownMsRemaining: number,
+  /** Why nothing is healed now, or null. */
+  held: text.nullable(),
+  /** It has been healthy long enough for its last start to count as a success. */
+  steady: flag,
+  lastFailure: z.object({ cause: text, detail: text, at: time }).nullable(),
+  lastHealAt: time.nullable(),
+  alertSince: time.nullable(),
+  /** The result of the last successful probe. */
+  finding: z
+    .object({
+      /** Ready for its work; `false`: it answers, but is still loading. */
+      ready: flag,
+      version: text.nullable(),
+      /** One line for a person: version, peers, pins by state. */
+      detail: text,
+      /** Changes while the daemon makes progress; null if it reports none. */
+      progress: text.nullable(),
+      /** Statistics for health scores and status pages. The adapter chooses the names. */
+      facts: z.record(text, scalar.nullable()),
+      /** Problems of a daemon that answers, each with an adapter's code and a message. */
+      problems: z.array(z.object({ code: text, text })),
+    })
+    .nullable(),
+  findingAt: time.nullable(),
+  /** Time of the last probe, successful or not. */
+  lastCheckAt: time.nullable(),
+  /** Why the last probe failed; null if it succeeded. */
+  checkError: text.nullable(),
+  /** Limits that this machine cannot enforce, one sentence each. */
+  unenforced: texts,
+  /** Notes on its ports: which process holds the default port, and which port replaced it. */
+  notes: texts,
+});
+export const DaemonList = z.object({ daemons: z.array(Daemon) });
+export const DaemonLogs = z.object({ lines: texts, cursor: text });
 
 export const FollowerConfig = z.object({
   cluster: z.object({

@@ -1,8 +1,10 @@
-/** The events, each with its data. A new event in wire/event.ts needs a line here. */
+/**
+ * Every event that an agent records, with its data. Event names and fields are public: they reach
+ * `GET /v1/events` and the event files, so they can be added but never renamed or removed.
+ */
 import { z } from 'zod';
-import type { EventData } from '../event.ts';
 import { Ballot, Role } from './cluster.ts';
-import { flag, int, number, scalar, text, texts, time } from './parts.ts';
+import { type DeepReadonly, flag, int, number, scalar, text, texts, time } from './parts.ts';
 
 const of = z.object;
 const maybe = text.nullable();
@@ -34,6 +36,7 @@ const plan = of({
 });
 const mirror = of({ code: maybe, detail: maybe, queued: int });
 const tokenChange = of({ id: text, name: maybe, scope: text, by: text });
+/** `release` and `version` are null if the release could not be fetched. */
 const update = of({ release: maybe, version: maybe, from: text, ...detail });
 const daemon = <Shape extends z.ZodRawShape>(shape: Shape) => of({ daemon: text, ...shape });
 
@@ -41,8 +44,11 @@ const dataOf = {
   started: of({ name: text, role: Role, version: text }),
   stopping: of({ reason: text }),
   failure: of({ what: text, code: text, ...detail }),
+  /** Not stored: sent first to a client that asks for events beyond the end of the history. */
   'history-restarted': of({ after: int }),
+  /** Stored content is corrupt or gone, and is fetched again. */
   'damage-found': of({ what: z.literal('block'), ...detail }),
+  /** Stored data was damaged, and was restored from another copy or made anew. */
   'damage-repaired': of({ what: z.enum(['log', 'block', 'host-key']), ...detail }),
   'log-note': of({ note: text }),
   'event-store-note': of({ note: text }),
@@ -192,7 +198,12 @@ const dataOf = {
   'daemon-port': daemon({ note: text }),
   'daemon-renewed': daemon({ reason: text }),
   'daemon-external-state': daemon({ state: text, ...detail }),
-} satisfies Record<keyof EventData, z.ZodType>;
+};
+
+/** The data of each event, by event type. */
+export type EventData = {
+  [Type in keyof typeof dataOf]: DeepReadonly<z.infer<(typeof dataOf)[Type]>>;
+};
 
 type Event = {
   [Type in keyof typeof dataOf]: {

@@ -42,26 +42,33 @@ export const AuthorityRotation = z.object({
 });
 export const AuthorityRetirement = z.object({ fingerprint: text, retired: texts, behind: texts });
 
+/** The fingerprints of the network keys, and each member's progress. Never the keys themselves. */
 export const NetworkKeys = z.object({
   keys: z.array(
     z.object({
       fingerprint: text,
+      /** `added`: accepted, to be sent once everybody accepts it; `accepted`: was sent before. */
       state: z.enum(['added', 'sending', 'accepted']),
       since: time.nullable(),
       by: text.nullable(),
     }),
   ),
   sending: text,
+  /** The key that was added and is not sent yet. */
   next: text.nullable(),
   members: z.array(
     z.object({
       name: text,
       peerId: text,
       state: MemberState,
+      /** Whether it accepts the added key or, if there is none, sends the current one. */
       follows: flag,
+      /** Why it does not; null when it does. */
       detail: text.nullable(),
+      /** The fingerprints that it last reported; null if it has not reported. */
       accepts: texts.nullable(),
       sends: text.nullable(),
+      /** The configured file that its first key came from. */
       file: text.nullable(),
     }),
   ),

@@ -1,11 +1,41 @@
 /** Alerts, the history of figures, and settings. */
 import { z } from 'zod';
-import { alertReportSchema, silenceSchema } from '../../monitoring/api.ts';
+import { severities } from '../alert-rules.ts';
 import { flag, foreignJson, int, number, scalar, text, time } from './parts.ts';
 
-export const AlertReport = alertReportSchema;
-export const Alert = alertReportSchema.shape.alerts.element;
-export const Silence = silenceSchema;
+export const Alert = z.object({
+  /** The same in an alert's firing and resolved notifications. */
+  id: text,
+  rule: text,
+  state: z.enum(['pending', 'firing', 'resolved']),
+  severity: z.enum(severities),
+  /** null: the whole cluster. */
+  node: text.nullable(),
+  /** When the condition began. */
+  since: time,
+  resolvedAt: time.nullable(),
+  detail: text,
+  silenced: flag,
+});
+
+export const Silence = z.object({
+  id: text,
+  rule: text,
+  node: text.nullable(),
+  until: time,
+  reason: text,
+});
+
+export const AlertReport = z.object({
+  alerts: z.array(Alert),
+  silences: z.array(Silence),
+  /** The last attempt for each receiver. `node` sent it. */
+  deliveries: z.array(
+    z.object({ receiver: text, type: text, ok: flag, at: time, detail: text, node: text }),
+  ),
+  /** The receivers in this node's configuration. */
+  receivers: z.array(z.object({ receiver: text, type: text })),
+});
 
 export const History = z.object({
   metric: text,
@@ -40,6 +70,7 @@ export const Setting = z.object({
 export const SettingList = z.object({ settings: z.array(Setting) });
 export const SettingChange = z.object({
   key: text,
+  /** null: unset. */
   value: scalar.nullable(),
   previous: scalar.nullable(),
   at: time,

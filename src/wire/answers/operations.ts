@@ -1,26 +1,28 @@
 /** The answers of maintenance and recovery. */
 import { z } from 'zod';
-import { outcomeSchema } from '../../operations/what-if.ts';
-import { arrivalSchema } from '../../operations/what-if-add.ts';
 import { Leadership, Role } from './cluster.ts';
-import { flag, int, text, texts, time } from './parts.ts';
+import { flag, int, number, text, texts, time } from './parts.ts';
 
 export const Done = z.object({ done: z.literal(true) });
 export const Forgotten = Done.extend({ peerId: text });
 
+/** A member that may lead, with its own current answer on whether it can. */
 export const Candidate = z.object({
   name: text,
   peerId: text,
   role: Role,
   rank: int,
   electable: flag,
+  /** Machine-readable: why it can't lead now; null when it can. */
   reason: text.nullable(),
   detail: text.nullable(),
 });
 export const Transfer = Leadership.extend({
   moved: flag,
   from: text,
+  /** The new leader or, with `dryRun`, the intended one; null if there is none. */
   to: text.nullable(),
+  /** Why it did not happen, or null. */
   refused: text.nullable(),
   candidates: z.array(Candidate),
 });
@@ -36,8 +38,10 @@ export const Drain = z.object({
   owner: text.nullable(),
   reason: text.nullable(),
   since: time.nullable(),
+  /** null if no leader acts, or the leader has no full report from the node yet. */
   pinsAtRisk: int.nullable(),
   pinsBound,
+  /** null: no leader acts. */
   allocated: int.nullable(),
 });
 
@@ -46,23 +50,64 @@ export const PauseInForce = z.object({ pause: Pause.nullable() });
 
 export const SafeToStop = z.object({
   safe: flag,
+  /** After a request for the stop reservation: whether this node has it. A non-voter needs none. */
   reserved: flag.optional(),
   reasons: z.array(z.object({ code: text, detail: text })),
+  /** Pins that are below their minimum during the stop, since their rules allow no other node. */
   pinsBound,
 });
 
-export const LossOutcome = outcomeSchema;
-export const ArrivalOutcome = arrivalSchema;
+export const LossOutcome = z.object({
+  /** The members that are assumed lost. */
+  lose: texts,
+  /** Other members that are down already, and count as lost too. */
+  alreadyDown: texts,
+  quorum: flag,
+  leader: text.nullable(),
+  /** How many more voters could fail right afterwards. */
+  failureTolerance: int,
+  pins: int,
+  /** Pins with fewer copies than their minimum right afterwards, including the lost ones. */
+  pinsBelowMin: int,
+  /** Pins without any copy. */
+  pinsLost: int,
+  /** Pins that repairs would not bring back to their minimum, including the lost ones. */
+  pinsStayingBelowMin: int,
+  /** What the repairs would copy. */
+  bytesToCopy: number,
+  /** What makes this answer less certain. */
+  notes: texts,
+});
 
+export const ArrivalOutcome = z.object({
+  /** Copies that pins lack today. */
+  bytesMissing: number,
+  /** Copies that would move from other nodes. */
+  bytesMoved: number,
+  /** About how many pins that makes. */
+  pins: int,
+  /** The part of the new machine's capacity that would be taken, from 0 to 1. */
+  fill: number,
+  /** What each node would give away. */
+  from: z.array(z.object({ node: text, bytes: number })),
+  notes: texts,
+});
+
+/** What is known before a new epoch is forced, and what may be lost by it. */
 export const RecoveryPlan = z.object({
   name: text,
   epoch: int,
   epochId: text,
+  /** The new epoch continues after this entry. Entries that only other nodes have are lost. */
   lastIndex: int,
   commitIndex: int,
+  /** `error` says why a voter can't vote, even if it answers. */
   voters: z.array(z.object({ name: text, peerId: text, answers: flag, error: text.nullable() })),
+  /** A majority of the old voters answers and can vote, so no recovery is needed. */
   quorum: flag,
+  /** Members that don't answer. */
   lostMembers: texts,
+  /** Pins that are allocated only to lost members: their number, and the first few. */
   pinsOnlyOnLost: z.object({ count: int, first: texts }),
   warnings: texts,
 });

@@ -19,3 +19,7 @@ export const freshness = {
 };
 
 export const next = text.nullable().describe('Goes into `after`; null at the end');
+
+export type DeepReadonly<T> = T extends object
+  ? { readonly [K in keyof T]: DeepReadonly<T[K]> }
+  : T;

@@ -1,6 +1,6 @@
 /** The shared index, search, and the progress of indexing. */
 import { z } from 'zod';
-import { searchModes } from '../../search/api.ts';
+import { searchModes } from '../enums.ts';
 import { flag, foreignJson, freshness, int, next, number, text, texts } from './parts.ts';
 
 export const IndexEntry = z.object({

@@ -1,7 +1,7 @@
 /** The status page. */
 import { z } from 'zod';
-import { engines } from '../../node/config/engine.ts';
 import { severities } from '../alert-rules.ts';
+import { engines } from '../enums.ts';
 import { rebalanceSchema } from '../node-message.ts';
 import {
   Health,
@@ -36,6 +36,7 @@ export const Election = z.object({
   failureTolerance: int,
 });
 
+/** A former member. A failed node is still a member. */
 export const DepartedMember = z.object({
   name: text,
   peerId: text,
@@ -91,6 +92,7 @@ export const Replication = z.object({
     .optional(),
 });
 
+/** The ipfs-cluster that the agents run. Its secret is never shown. */
 export const Federation = z.object({
   peers: z.array(z.object({ node: text, kind: text, peerId: text, trusted: flag })),
   leaderService: text.nullable(),
@@ -102,6 +104,7 @@ export const Federation = z.object({
     queued: int,
     removalsHeld: int.optional().describe('Pins that ipfs-cluster has dropped and we keep'),
   }),
+  /** What the followers hold besides the planned copies. */
   followers: z.array(z.object({ node: text, pins: int, bytes: number })),
 });
 
@@ -164,6 +167,7 @@ export const Status = z.object({
     reasons: z.array(HealthReason),
     components: z.array(HealthComponent),
   }),
+  /** null if this node serves no MCP. */
   mcp: z.object({ running: flag, port: int.nullable() }).nullable(),
   paused: z.object({ by: text, reason: text, until: time.nullable() }).nullable(),
 });

@@ -1,9 +1,10 @@
 /** How views of daemons become what their health is judged by. */
 import { expect, test } from 'vitest';
-import { type DaemonType, type DaemonView, daemonTypes } from '../../../src/daemons/api.ts';
+import type { DaemonView } from '../../../src/daemons/api.ts';
 import { offView } from '../../../src/daemons/off-daemon.ts';
 import { createDaemonEvaluator, isRequired } from '../../../src/health/daemon-health.ts';
 import { daemonComponent } from '../../../src/health/rules/daemon-score.ts';
+import { type DaemonType, daemonTypes } from '../../../src/wire/enums.ts';
 
 const running = (type: DaemonType, more: Partial<DaemonView> = {}): DaemonView => ({
   ...offView(type),

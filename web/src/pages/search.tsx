@@ -2,7 +2,8 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useRef } from 'preact/hooks';
 import type { FileEntry } from '../../../src/client/generated/types.ts';
-import { type FileHits, type Hit, searchModes } from '../../../src/search/api.ts';
+import type { FileHits, Hit } from '../../../src/search/api.ts';
+import { searchModes } from '../../../src/wire/enums.ts';
 import { urlOf } from '../api.ts';
 import { plural, shortCid } from '../format.ts';
 import { useLive } from '../live.ts';

@@ -5,8 +5,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { asAgentError } from '../../../base/error.ts';
-import { type DaemonType, type DaemonView, daemonTypes } from '../../../daemons/api.ts';
+import type { DaemonView } from '../../../daemons/api.ts';
 import { isRequired } from '../../../health/daemon-health.ts';
+import { type DaemonType, daemonTypes } from '../../../wire/enums.ts';
 import type { DaemonStatus, DaemonStatusAnswer } from './answer-types.ts';
 import type { ApiDaemon, CompatDeps } from './names.ts';
 

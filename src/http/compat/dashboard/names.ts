@@ -2,16 +2,12 @@
  * The backend and daemon names of the compatibility API, and what its routes need from the agent.
  */
 import { z } from 'zod';
-import {
-  type DaemonType,
-  type DaemonView,
-  daemonTypes,
-  type Endpoint,
-} from '../../../daemons/api.ts';
+import type { DaemonView, Endpoint } from '../../../daemons/api.ts';
 import type { MeshReport } from '../../../health/api.ts';
 import type { MeshHealing } from '../../../mesh/api.ts';
 import type { SearchApi } from '../../../search/api.ts';
 import type { StatusPage } from '../../../status/status-document.ts';
+import { type DaemonType, daemonTypes } from '../../../wire/enums.ts';
 import type { Resources } from '../../../wire/health-record.ts';
 import type { Role } from '../../../wire/member.ts';
 

@@ -1,5 +1,5 @@
 /** The default `detailed_info` of each daemon, with every field that callers expect. */
-import type { DaemonType } from '../../../daemons/api.ts';
+import type { DaemonType } from '../../../wire/enums.ts';
 
 export const unavailableInfo: Readonly<Record<DaemonType, Readonly<Record<string, unknown>>>> = {
   ipfs: {

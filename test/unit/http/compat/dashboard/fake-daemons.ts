@@ -3,9 +3,10 @@
  * are made by the same rules as those of real ones.
  */
 import { AgentError } from '../../../../../src/base/error.ts';
-import { type DaemonType, type DaemonView, daemonTypes } from '../../../../../src/daemons/api.ts';
+import type { DaemonView } from '../../../../../src/daemons/api.ts';
 import { offView } from '../../../../../src/daemons/off-daemon.ts';
 import type { ApiDaemon } from '../../../../../src/http/compat/dashboard/names.ts';
+import { type DaemonType, daemonTypes } from '../../../../../src/wire/enums.ts';
 
 const at = '2026-01-01T00:00:00.000Z';
 

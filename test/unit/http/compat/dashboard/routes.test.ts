@@ -6,7 +6,6 @@
 import type { FastifyInstance } from 'fastify';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { z } from 'zod';
-import { daemonTypes } from '../../../../../src/daemons/api.ts';
 import { createHttpServer } from '../../../../../src/http/server/server.ts';
 import {
   CompatAction,
@@ -17,6 +16,7 @@ import {
   CompatOverview,
   CompatRealtimeMetrics,
 } from '../../../../../src/wire/answers/compat.ts';
+import { daemonTypes } from '../../../../../src/wire/enums.ts';
 import { createTestAgent, type TestAgent, token } from '../../test-agent.ts';
 import {
   type createFakeDaemons,
