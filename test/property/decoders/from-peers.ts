@@ -10,10 +10,10 @@ import { dagPbCode } from '../../../src/content/formats/cid-text.ts';
 import { linksOf } from '../../../src/content/formats/dag.ts';
 import { mendSizes } from '../../../src/content/formats/legacy/malformed-sizes.ts';
 import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
-import * as daemonAnswers from '../../../src/daemons/answer-schemas.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
 import { rowsInPackText } from '../../../src/search/packs/format.ts';
+import * as daemonAnswers from '../../../src/wire/answers/daemons.ts';
 import {
   possessionSchema,
   retirementSchema,
