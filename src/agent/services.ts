@@ -22,7 +22,7 @@ import {
   type DaemonServices,
 } from '../operations/daemons/daemon-services.ts';
 import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
-import { createRowsGate } from '../operations/update/rows-gate.ts';
+import { createNewFormatsGate } from '../operations/update/legacy/new-formats-gate.ts';
 import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
@@ -99,7 +99,7 @@ export function createServices(context: Context): Services {
     health: createService(() => healthOf(context, services)),
     view: createService(() => viewOf(context, services)),
     maintenance: createService(() => maintenanceOf(context, services)),
-    mayWriteNewFormats: createService(() => createRowsGate(started(node), folder)),
+    mayWriteNewFormats: createService(() => createNewFormatsGate(started(node), folder)),
     replication: createService(() => replicationOf(context, services)),
     search: createService(
       () => searchOf(context, services),
@@ -258,7 +258,7 @@ function replicationOf(context: Context, services: Services): Replication {
     event,
     incarnation: node.mesh.incarnation,
     health: started(services.health),
-    mayWriteRows: started(services.mayWriteNewFormats),
+    mayWriteNewFormats: started(services.mayWriteNewFormats),
     paused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,
     isStopReserved: maintenanceState.isStopReserved,
@@ -284,7 +284,7 @@ function searchOf(context: Context, services: Services): Search {
     clock,
     health: started(services.health),
     content: started(services.replication),
-    mayPack: started(services.mayWriteNewFormats),
+    mayWriteNewFormats: started(services.mayWriteNewFormats),
     isPaused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,
     event,

@@ -45,8 +45,8 @@ export interface ReplicationDeps {
   /** Of this process. */
   readonly incarnation: number;
   readonly health: Pick<HealthWatch, 'of' | 'flaps'>;
-  /** Whether small blocks may be stored in the format that releases before 0.3 can't read. */
-  readonly mayWriteRows: () => Promise<boolean>;
+  /** Whether no member runs a release before 0.3, or can be rolled back to one. */
+  readonly mayWriteNewFormats: () => Promise<boolean>;
   /** No automatic action may be carried out now. */
   readonly paused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;

@@ -25,7 +25,7 @@ function announceOf({ announce, content: { port } }: Config): string[] {
 export interface NodeEngineDeps
   extends Pick<
     ReplicationDeps,
-    'config' | 'daemons' | 'folder' | 'event' | 'onKubo' | 'onFailure' | 'mayWriteRows'
+    'config' | 'daemons' | 'folder' | 'event' | 'onKubo' | 'onFailure' | 'mayWriteNewFormats'
   > {
   readonly node: Pick<ReplicationDeps['node'], 'networkKeys' | 'member' | 'directory'>;
 }
@@ -73,7 +73,7 @@ export function createNodeEngine(
     gatherMs: 0,
     apartMs: 0,
     run: async () => {
-      thread.setWritesRows(await deps.mayWriteRows());
+      thread.setWritesRows(await deps.mayWriteNewFormats());
       return 0;
     },
     onFailure: (error) => deps.onFailure("the store's format was not chosen", error),

@@ -57,7 +57,7 @@ export function createRules(deps: ReplicationDeps, query: CatalogQuery): Rules {
 
   async function place(request: RuleRequest, pin: RuleContext['current'] | null) {
     const current = pin ?? config.replication;
-    if (request.on !== undefined && !(await deps.mayWriteRows()))
+    if (request.on !== undefined && !(await deps.mayWriteNewFormats()))
       throw new AgentError(
         'conflict',
         'a rule can be set once every member has been updated to release 0.3 or later',

@@ -49,8 +49,8 @@ export interface SearchDeps {
   readonly clock: Clock;
   readonly health: Pick<HealthWatch, 'of'>;
   readonly content: IndexerDeps['content'] & PackContent & PackUpkeepDeps['copies'];
-  /** Whether every member can read packs, and none can be rolled back to a release that can't. */
-  readonly mayPack: () => Promise<boolean>;
+  /** Whether no member runs a release before 0.3, which can't read packs, or can go back to one. */
+  readonly mayWriteNewFormats: () => Promise<boolean>;
   readonly isPaused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly event: EmitEvent;
@@ -117,7 +117,7 @@ export function startSearch(deps: SearchDeps): Search {
   const ownAnswer = async (): Promise<IndexerAnswer> => ({
     model: embedder.isUsable() ? embedder.model : null,
     indexer: indexerVersion,
-    packs: await deps.mayPack(),
+    packs: await deps.mayWriteNewFormats(),
   });
   if (config.enabled)
     node.peers.serve(indexerRequest, 'member', async () => encodeNodeMessage(await ownAnswer()));
@@ -173,7 +173,7 @@ export function startSearch(deps: SearchDeps): Search {
     room,
     packs,
     packStore,
-    mayPack: deps.mayPack,
+    mayWriteNewFormats: deps.mayWriteNewFormats,
     content: deps.content,
     isPaused: deps.isPaused,
     onChange: () => working.trigger(),

@@ -32,7 +32,7 @@ export interface IndexerDeps {
   readonly packs: PackReader;
   readonly packStore: PackStore;
   /** False while a member may need the results in the log. */
-  readonly mayPack: () => Promise<boolean>;
+  readonly mayWriteNewFormats: () => Promise<boolean>;
   readonly extractor: Extractor;
   readonly embedder: Embedder;
   readonly room: DiskRoom;
@@ -143,7 +143,7 @@ export function createIndexer(deps: IndexerDeps): Indexer {
   async function run(job: Row<'job'>, pin: PinRecord | null): Promise<void> {
     const log = createJobLog(job, isRemoval(job, pin) ? propose : proposeWithRoom);
     const isText = job.value.stage === 'text';
-    const packs = pin !== null && (await deps.mayPack());
+    const packs = pin !== null && (await deps.mayWriteNewFormats());
     const writePack = packs ? packWriterOf(deps.packStore, pin, storeWithRoom) : null;
     const embeds = embedder.model !== null;
     try {

@@ -7,9 +7,9 @@ import { AgentError } from '../../base/error.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { IndexerAnswer } from '../../wire/indexer-message.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
+import { createOutdatedPins, type OutdatedPins, queuedMax } from '../legacy/outdated-pins.ts';
 import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
 import { cidIn, indexerVersion, type Row, requestIndexing, type Stage } from '../plan/rows.ts';
-import { createOutdatedPins, type OutdatedPins, queuedMax } from './outdated-pins.ts';
 import { createRemovedPins, type RemovedPins } from './removed-pins.ts';
 import type { RowReader } from './row-reader.ts';
 

@@ -8,6 +8,7 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { Listing, Span } from '../../content/api.ts';
 import type { Semaphore } from '../../system/semaphore.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
+import { versionUpTo } from '../legacy/outdated-pins.ts';
 import { linkTarget, nodeOf } from '../plan/links.ts';
 import {
   above,
@@ -18,7 +19,7 @@ import {
   removeRow,
   type Values,
 } from '../plan/rows.ts';
-import { rowsBelow, writeEntry } from './file-rows.ts';
+import { writeEntry } from './file-rows.ts';
 import type { JobLog } from './job-log.ts';
 import { createPackingLog, type WritePack } from './packing-log.ts';
 import { packRequest, packsOf, removePacks } from './pin-packs.ts';
@@ -137,15 +138,6 @@ async function writeEntries(
 async function shortListingOf(content: ContentSource, cid: CidText) {
   const all = await listingOf(content, cid);
   return all.length > smallEntriesMax ? null : all;
-}
-
-/** The version of the files up to a cursor, which a node of an earlier release may have written. */
-async function versionUpTo(reader: RowReader, cid: CidText, cursor: string): Promise<number> {
-  const last = keyOf('file', idOf(cid, Number(cursor)));
-  const files = await rowsBelow(reader, 'file', `${cid}/`);
-  return files.some(({ key, value }) => key <= last && value.indexer === undefined)
-    ? 1
-    : indexerVersion;
 }
 
 /** A pin beyond a limit is finished like any other, with the reason, so it is not tried again. */

@@ -115,7 +115,7 @@ function rulesOf(agent: () => TestAgent): Rules {
         return agent().copiesDefault;
       },
     },
-    mayWriteRows: () => agent().mayWriteNewFormats(),
+    mayWriteNewFormats: () => agent().mayWriteNewFormats(),
   };
   const tags = async () =>
     Object.fromEntries(agent().members.map(({ peerId, tags }) => [peerId, tags]));

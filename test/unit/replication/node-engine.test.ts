@@ -18,7 +18,7 @@ async function openEngine(content: Partial<Config['content']>, events: string[] 
         networkKeys: { keys: () => 'ef'.repeat(32), onChange: () => undefined },
         directory: { onChange: () => undefined },
       },
-      mayWriteRows: async () => true,
+      mayWriteNewFormats: async () => true,
       config: { ...config, content: { ...config.content, ...content } },
       folder: { contentDir: join(dir, 'content'), catalogDir: dir },
       event: (type: string) => events.push(type),

@@ -49,7 +49,7 @@ function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infi
       whyWaiting: async () => (isFull() ? 'full' : null),
       take: async () => (isFull() ? 'refused' : 'granted'),
     },
-    mayPack: async () => false,
+    mayWriteNewFormats: async () => false,
     isPaused: () => false,
     wallMs: () => 0,
     propose: async ({ commands }: { commands: Written[] }) => ({

@@ -26,7 +26,7 @@ const verified: KnownCopies = { verified: 1, copies: [] };
 function open(files: number) {
   const { db, catalog, apply, reader, propose, packs } = createCatalogFile();
   const state = {
-    mayPack: true,
+    mayWriteNewFormats: true,
     model: 'm',
     term: 1,
     wallMs: 0,
@@ -57,7 +57,7 @@ function open(files: number) {
     ...both,
     self,
     packStore,
-    mayPack: async () => state.mayPack,
+    mayWriteNewFormats: async () => state.mayWriteNewFormats,
     content: { ls: async () => listing, held: async () => [cid] },
     extractor: {
       extract: async ({ name }: { name: string }) => ({
@@ -94,7 +94,11 @@ function open(files: number) {
       changedIndex: catalog.changedIndex,
       mustWait: async () => false,
       candidates: () => [self],
-      ask: async () => ({ model: state.model, indexer: indexerVersion, packs: state.mayPack }),
+      ask: async () => ({
+        model: state.model,
+        indexer: indexerVersion,
+        packs: state.mayWriteNewFormats,
+      }),
     });
   const upkeep = createPackUpkeep({
     ...common,
@@ -194,11 +198,11 @@ test('a result that is smaller than the record of a pin stays in the log', async
 
 test('results are in the log while a member needs that, and then move without embedding', async () => {
   const { state, settle, rowsOf, inLog, expectWhole, packPins } = open(400);
-  state.mayPack = false;
+  state.mayWriteNewFormats = false;
   await settle();
   expect([await inLog(), await packPins()]).toEqual([1600, []]);
   const before = await Promise.all(packedKinds.map((kind) => rowsOf(kind)));
-  state.mayPack = true;
+  state.mayWriteNewFormats = true;
   await settle();
   await expectWhole();
   expect([await inLog(), state.embedded]).toEqual([0, 400]);
@@ -216,12 +220,12 @@ test.each([
     let stored = 0;
     state.onPack = () => {
       if (![2, 8].includes(++stored)) return;
-      if (stored === 2) state.mayPack = packs;
+      if (stored === 2) state.mayWriteNewFormats = packs;
       throw new AgentError(code, 'it failed');
     };
     await settle();
     await expectWhole();
-    state.mayPack = true;
+    state.mayWriteNewFormats = true;
     await settle();
     await expectWhole();
     expect(await inLog()).toBe(0);

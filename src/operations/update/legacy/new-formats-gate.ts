@@ -1,18 +1,19 @@
 /**
- * Decides whether this node may store small blocks as rows, and search results as packs. Releases
- * before 0.3 can't read either, so the first one is written only when no member runs such a release
- * or can be rolled back to it. From then on, a member that is down or updating changes nothing.
+ * Answers `mayWriteNewFormats`: whether this node may write names, rules, small blocks as rows and
+ * search results as packs. Releases before 0.3 can't handle these, so the first is written only
+ * when no member runs such a release or can be rolled back to it. From then on, a member that is
+ * down or updating changes nothing.
  */
 import { existsSync } from 'node:fs';
-import { rowFileOf } from '../../content/stores/embedded/block-rows.ts';
-import type { DataFolder } from '../../node/datadir/data-folder.ts';
-import type { Node } from '../../node/node.ts';
-import { createRecordStore } from './record-store.ts';
-import { readState, trialVariable } from './state.ts';
+import { rowFileOf } from '../../../content/stores/embedded/block-rows.ts';
+import type { DataFolder } from '../../../node/datadir/data-folder.ts';
+import type { Node } from '../../../node/node.ts';
+import { createRecordStore } from '../record-store.ts';
+import { readState, trialVariable } from '../state.ts';
 
-const lacksRows = (version: string): boolean => /^0\.[0-2]\./.test(version);
+const lacksNewFormats = (version: string): boolean => /^0\.[0-2]\./.test(version);
 
-export function createRowsGate(
+export function createNewFormatsGate(
   node: Pick<Node, 'self' | 'directory' | 'replica' | 'stores'>,
   folder: Pick<DataFolder, 'path' | 'contentDir'>,
 ): () => Promise<boolean> {
@@ -25,7 +26,7 @@ export function createRowsGate(
   function isUpdatingFromOlder(): boolean {
     try {
       const attempt = readState(folder.path)?.attempt ?? null;
-      return attempt !== null && lacksRows(attempt.from);
+      return attempt !== null && lacksNewFormats(attempt.from);
     } catch {
       // Without a readable state there are no further updates. The agent reports that elsewhere.
       return process.env[trialVariable] === 'tried';
@@ -39,7 +40,7 @@ export function createRowsGate(
       .configuration()
       .members.filter(({ peerId }) => peerId !== node.self)
       .map(({ peerId }) => directory.infoOf(peerId).version);
-    if (versions.some((version) => version !== null && lacksRows(version))) return false;
+    if (versions.some((version) => version !== null && lacksNewFormats(version))) return false;
     if (hasBegun) return true;
     if (!directory.isMember(node.self) || versions.includes(null)) return false;
     // A member on trial already reports the new version.

@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { rowFileOf } from '../../../../src/content/stores/embedded/block-rows.ts';
-import { createRowsGate } from '../../../../src/operations/update/rows-gate.ts';
-import { writeState } from '../../../../src/operations/update/state.ts';
+import { rowFileOf } from '../../../../../src/content/stores/embedded/block-rows.ts';
+import { createNewFormatsGate } from '../../../../../src/operations/update/legacy/new-formats-gate.ts';
+import { writeState } from '../../../../../src/operations/update/state.ts';
 
 /** The gate of node `a`. `versions` has the members, and null for one that has not been heard. */
 function openGate(versions: Record<string, string | null>, { hasRows = false } = {}) {
@@ -25,7 +25,7 @@ function openGate(versions: Record<string, string | null>, { hasRows = false } =
       byName: (name: string) => (name in versions ? {} : null),
     },
     stores: { catalog: { query: async () => ({ value: { value: { turn: turn() } } }) } },
-  } as unknown as Parameters<typeof createRowsGate>[0];
+  } as unknown as Parameters<typeof createNewFormatsGate>[0];
 
   function setUpdatingFrom(from: string | null): Promise<void> {
     const release = { id: 'a'.repeat(40), version: '0.3.0' };
@@ -40,7 +40,11 @@ function openGate(versions: Record<string, string | null>, { hasRows = false } =
       attempt: from === null ? null : { ...trial, from, owner, child: null },
     });
   }
-  return { cluster, setUpdatingFrom, isOpen: createRowsGate(node, { path, contentDir: path }) };
+  return {
+    cluster,
+    setUpdatingFrom,
+    isOpen: createNewFormatsGate(node, { path, contentDir: path }),
+  };
 }
 
 test.each([

@@ -3,9 +3,12 @@
  * log for their sake, and rows of the kind `textless`, which they do not delete with a pin. It
  * walks both once, a page in each round.
  */
+
+import type { CidText } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { cidIn, indexerVersion, putRow, removeRow } from '../plan/rows.ts';
-import type { RowReader } from './row-reader.ts';
+import { rowsBelow } from '../jobs/file-rows.ts';
+import type { RowReader } from '../jobs/row-reader.ts';
+import { cidIn, idOf, indexerVersion, keyOf, putRow, removeRow } from '../plan/rows.ts';
 
 export interface OutdatedPins {
   isDone(): boolean;
@@ -63,4 +66,17 @@ export function createOutdatedPins(reader: RowReader, packs: boolean): OutdatedP
       if (after === null) walks.shift();
     },
   };
+}
+
+/** The version of the files up to a cursor, which a node of an earlier release may have written. */
+export async function versionUpTo(
+  reader: RowReader,
+  cid: CidText,
+  cursor: string,
+): Promise<number> {
+  const last = keyOf('file', idOf(cid, Number(cursor)));
+  const files = await rowsBelow(reader, 'file', `${cid}/`);
+  return files.some(({ key, value }) => key <= last && value.indexer === undefined)
+    ? 1
+    : indexerVersion;
 }
