@@ -7,13 +7,11 @@ import { z } from 'zod';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { isPackPin, reservedPrefix } from '../wire/reserved-keys.ts';
+import { anyValue, defineRow } from '../wire/row.ts';
 import { namesHolding } from './holds.ts';
 import { defineQuery, pageLimitMax } from './query.ts';
-import { indexGet, indexKeys } from './query-index.ts';
+import { indexKeys, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
-
-const index = 'content_metadata';
-const prefix = `${reservedPrefix}cluster-pin/`;
 
 export const sharedFields = ['name', 'copies', 'labels', 'expiry'] as const;
 export type Digests = Readonly<Record<(typeof sharedFields)[number], string>>;
@@ -37,6 +35,8 @@ export interface ClusterPinRow {
   readonly isOwn: boolean;
 }
 
+const rows = defineRow(`${reservedPrefix}cluster-pin/`, anyValue<ClusterPinRow>());
+
 export interface SharedPin {
   readonly cid: CidText;
   readonly pin: PinRecord | null;
@@ -53,13 +53,13 @@ export const clusterPinsGet = defineQuery(
   (db, { cids }): SharedPin[] =>
     cids.map((cid) => {
       const pin = pinsGet(db, { cid });
-      const row = indexGet(db, { index, key: prefix + cid });
+      const row = readRow(db, rows, cid);
       return {
         cid,
         pin,
         hasTombstone: pin === null && tombstonesGet(db, { cid }) !== null,
         isNeeded: pin !== null && (isPackPin(pin) || namesHolding(db, cid).length > 0),
-        row: (row?.value ?? null) as ClusterPinRow | null,
+        row: row?.value ?? null,
         rowVersion: row?.version ?? 0,
       };
     }),
@@ -69,15 +69,14 @@ export const clusterPinsGet = defineQuery(
 export const clusterPinsList = defineQuery(
   z.object({ after: z.string().nullable(), limit: z.int().min(1).max(pageLimitMax) }),
   (db, { after, limit }) => {
-    const page = indexKeys(db, { index, prefix, after: after && prefix + after, limit });
-    const cids = page.keys.map((key) => key.slice(prefix.length));
+    const page = indexKeys(db, { ...rows.range, after: after && rows.at(after).key, limit });
+    const cids = page.keys.map(rows.idOf);
     return { cids, next: page.next === null ? null : (cids.at(-1) ?? null) };
   },
 );
 
 /** Null removes the row. The command fails if the row has changed since it was read. */
-export function writeRow({ cid, rowVersion }: SharedPin, row: ClusterPinRow | null): SimpleCommand {
-  const place = { index, key: prefix + cid, expectedVersion: rowVersion } as const;
-  if (row === null) return { type: 'index.rm', ...place };
-  return { type: 'index.put', ...place, value: { ...row } };
-}
+export const writeRow = (
+  { cid, rowVersion }: SharedPin,
+  row: ClusterPinRow | null,
+): SimpleCommand => rows.write(cid, row, rowVersion);

@@ -1,9 +1,9 @@
 /**
  * Records who wants a pin besides a user. A CID that pinning requests or names hold has one
  * reserved row. It counts the holds, and has the version of the pin that the first of them made.
- * The last release removes the pin only at that version, so a pin that was made or changed in any
+ * The pin goes with the last hold only at that version, so a pin that was made or changed in any
  * other way stays. Release 0.2.0 uses the same row for its requests and drops fields that it does
- * not know, so the names among the holders are listed in a second row.
+ * not know, so the names that have a hold are listed in a second row.
  *
  * Each function returns commands for a batch. They fail if the count has changed since it was read.
  */
@@ -12,21 +12,21 @@ import { z } from 'zod';
 import type { CidText, LogIndex } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { privatePrefixes, reservedPrefix } from '../wire/reserved-keys.ts';
+import { anyValue, defineRow } from '../wire/row.ts';
 import { type PinPut, pinPut } from './pin-request.ts';
 import { defineQuery, pageLimitMax } from './query.ts';
-import { indexGet } from './query-index.ts';
+import { readRow } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
-
-const index = 'content_metadata';
-const keyOf = (cid: CidText): string => `${privatePrefixes.pinning}cid/${cid}`;
-const namesKeyOf = (cid: CidText): string => `${reservedPrefix}name-holds/${cid}`;
 
 interface Stored {
   /** The number of holds, those of names included. */
   readonly requests: number;
-  /** `same`: the pin was written with this row and has its version. 0: no holder made it. */
+  /** `same`: the pin was written with this row and has its version. 0: no hold made it. */
   readonly pinVersion: LogIndex | 'same';
 }
+
+const countRows = defineRow(`${privatePrefixes.pinning}cid/`, anyValue<Partial<Stored>>());
+const nameRows = defineRow(`${reservedPrefix}name-holds/`, anyValue<{ names?: string[] }>());
 
 export interface Holds {
   readonly cid: CidText;
@@ -34,22 +34,22 @@ export interface Holds {
   readonly count: number;
   /** The names that have it among their versions. Each is one hold. */
   readonly names: readonly string[];
-  /** While the pin has this version, it belongs to its holders. */
+  /** While the pin has this version, it goes with its last hold. */
   readonly pinVersion: LogIndex;
   /** 0 if there is no row. */
   readonly rowVersion: LogIndex;
 }
 
 export const namesHolding = (db: DatabaseSync, cid: CidText): string[] =>
-  (indexGet(db, { index, key: namesKeyOf(cid) })?.value.names ?? []) as string[];
+  readRow(db, nameRows, cid)?.value.names ?? [];
 
 /** The pin and the holds of each CID, read at one index. */
 export const holdsGet = defineQuery(
   z.object({ cids: z.array(z.string()).max(pageLimitMax) }),
   (db, { cids }): Holds[] =>
     cids.map((cid) => {
-      const row = indexGet(db, { index, key: keyOf(cid) });
-      const { requests = 0, pinVersion = 0 } = (row?.value ?? {}) as Partial<Stored>;
+      const row = readRow(db, countRows, cid);
+      const { requests = 0, pinVersion = 0 } = row?.value ?? {};
       const rowVersion = row?.version ?? 0;
       return {
         cid,
@@ -68,16 +68,12 @@ export const belongsToHolders = ({ pin, pinVersion }: Holds): boolean =>
 
 function write(holds: Holds, change: Partial<Stored>): SimpleCommand {
   const { requests = holds.count, pinVersion = holds.pinVersion } = change;
-  const place = { index, key: keyOf(holds.cid), expectedVersion: holds.rowVersion } as const;
-  if (requests === 0) return { type: 'index.rm', ...place };
-  return { type: 'index.put', ...place, value: { requests, pinVersion } };
+  const value = requests === 0 ? null : { requests, pinVersion };
+  return countRows.write(holds.cid, value, holds.rowVersion);
 }
 
-function writeNames({ cid }: Holds, names: readonly string[]): SimpleCommand {
-  const place = { index, key: namesKeyOf(cid), expectedVersion: null } as const;
-  if (names.length === 0) return { type: 'index.rm', ...place };
-  return { type: 'index.put', ...place, value: { names } };
-}
+const writeNames = ({ cid }: Holds, names: string[]): SimpleCommand =>
+  nameRows.write(cid, names.length === 0 ? null : { names });
 
 function hold(holds: Holds, put: PinPut, change: Partial<Stored>): SimpleCommand[] {
   if (holds.pin !== null) return [write(holds, change)];
@@ -112,7 +108,7 @@ export interface Release {
   readonly ofPins?: number | undefined;
 }
 
-/** Ends one hold. With the last one, a pin that belongs to its holders goes. */
+/** Ends one hold. With the last one, a pin that only the holds wanted goes. */
 export function release(holds: Holds, { name, keepPin, ofPins }: Release): SimpleCommand[] {
   if (name === undefined ? holds.count === 0 : !holds.names.includes(name)) return [];
   const others = holds.names.filter((one) => one !== name);

@@ -9,13 +9,9 @@ import { z } from 'zod';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
-import { defineQuery, pageArgs } from './query.ts';
-import { type IndexRecord, indexGet, indexKeys, indexList } from './query-index.ts';
-
-const index = 'content_metadata';
-const namePrefix = `${reservedPrefix}name/`;
-const surplusPrefix = `${reservedPrefix}name-surplus/`;
-const aliasPrefix = `${reservedPrefix}name-alias/`;
+import { anyValue, defineRow } from '../wire/row.ts';
+import { allPages, defineQuery, pageArgs } from './query.ts';
+import { type IndexRecord, indexGet, indexKeys, indexList, readRow } from './query-index.ts';
 
 export const namesMax = 1000;
 
@@ -96,12 +92,16 @@ export interface NameValue {
   readonly settings: NameSettings;
 }
 
+const nameRows = defineRow(`${reservedPrefix}name/`, anyValue<NameValue>());
+const surplusRows = defineRow(`${reservedPrefix}name-surplus/`, z.object({}));
+const aliasRows = defineRow(`${reservedPrefix}name-alias/`, z.object({ name: z.string() }));
+
 function nameRecord({ key, value, version, updatedAtMs }: IndexRecord): NameRecord {
   const { versions, settings } = value as unknown as NameRecord;
   const [newest, ...older] = versions;
   const { version: number = version, atMs = updatedAtMs } = newest as Partial<NameVersion>;
   return {
-    name: key.slice(namePrefix.length),
+    name: nameRows.idOf(key),
     versions: [{ ...newest, version: number, atMs }, ...older],
     settings: { ...settingsDefault, ...settings },
     rowVersion: version,
@@ -110,29 +110,24 @@ function nameRecord({ key, value, version, updatedAtMs }: IndexRecord): NameReco
 
 /** The name, or null. */
 export const namesGet = defineQuery(z.object({ name: z.string() }), (db, { name }) => {
-  const row = indexGet(db, { index, key: namePrefix + name });
+  const row = indexGet(db, nameRows.at(name));
   return row && nameRecord(row);
 });
 
 /** The name with this name, domain or IPNS name, or null. */
 export const namesFind = defineQuery(z.object({ id: z.string() }), (db, { id }) => {
-  const name = indexGet(db, { index, key: aliasPrefix + id })?.value.name ?? id;
-  return namesGet(db, { name: String(name) });
+  const name = readRow(db, aliasRows, id)?.value.name ?? id;
+  return namesGet(db, { name });
 });
 
 export const namesList = defineQuery(z.object(pageArgs), (db, { after, limit }) => {
-  const from = after === null ? null : namePrefix + after;
-  const { entries, next } = indexList(db, { index, prefix: namePrefix, after: from, limit });
-  return { names: entries.map(nameRecord), next: next?.slice(namePrefix.length) ?? null };
+  const from = after === null ? null : nameRows.at(after).key;
+  const { entries, next } = indexList(db, { ...nameRows.range, after: from, limit });
+  return { names: entries.map(nameRecord), next: next && nameRows.idOf(next) };
 });
 
 export function* allNames(db: DatabaseSync): Generator<NameRecord> {
-  let after: string | null = null;
-  do {
-    const page = namesList(db, { after });
-    yield* page.names;
-    after = page.next;
-  } while (after !== null);
+  for (const { names } of allPages((after) => namesList(db, { after }))) yield* names;
 }
 
 /** The names that are public or follow another, each with only its current version. */
@@ -152,14 +147,12 @@ export function currentRecordOf({ versions, settings }: NameRecord, wallMs: Ms) 
 /** Counts up to `namesMax`. */
 export const namesCount = defineQuery(
   z.object({}),
-  (db) => indexKeys(db, { index, prefix: namePrefix, limit: namesMax }).keys.length,
+  (db) => indexKeys(db, { ...nameRows.range, limit: namesMax }).keys.length,
 );
 
 /** The names that have more versions than they keep. */
 export const namesWithSurplus = defineQuery(z.object({}), (db) =>
-  indexKeys(db, { index, prefix: surplusPrefix, limit: namesMax }).keys.map((key) =>
-    key.slice(surplusPrefix.length),
-  ),
+  indexKeys(db, { ...surplusRows.range, limit: namesMax }).keys.map(surplusRows.idOf),
 );
 
 /** The CIDs that are an earlier version of some name, and the current version of none. */
@@ -185,18 +178,14 @@ export function writeName(
   old: NameRecord | null,
   value: NameValue | null,
 ): SimpleCommand[] {
-  const write = (key: string, expectedVersion: number | null, row: object | null): SimpleCommand =>
-    row === null
-      ? { type: 'index.rm', index, key, expectedVersion }
-      : { type: 'index.put', index, key, expectedVersion, value: { ...row } };
-  const commands = [write(namePrefix + name, old?.rowVersion ?? 0, value)];
+  const commands = [nameRows.write(name, value, old?.rowVersion ?? 0)];
   if (hasSurplus(old) !== hasSurplus(value))
-    commands.push(write(surplusPrefix + name, null, hasSurplus(value) ? {} : null));
+    commands.push(surplusRows.write(name, hasSurplus(value) ? {} : null));
   const before = aliasesOf(old);
   const after = aliasesOf(value);
   for (const alias of before.filter((one) => !after.includes(one)))
-    commands.push(write(aliasPrefix + alias, null, null));
+    commands.push(aliasRows.remove(alias));
   for (const alias of after.filter((one) => !before.includes(one)))
-    commands.push(write(aliasPrefix + alias, 0, { name }));
+    commands.push(aliasRows.put(alias, { name }, 0));
   return commands;
 }

@@ -9,10 +9,11 @@ import { z } from 'zod';
 import type { CidText, PeerId } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
+import { defineRow } from '../wire/row.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 
-const index = 'content_metadata';
-const prefix = `${reservedPrefix}size/`;
+const sizeRows = defineRow(`${reservedPrefix}size/`, z.object({}));
+const { index, prefix } = sizeRows.range;
 /** A page looks at this many rows, so it may be empty before the end. */
 const scannedMax = 10_000;
 
@@ -22,20 +23,10 @@ export const pinSizeSql = `coalesce(pins.bytes, (
   FROM index_rows AS size WHERE size.type = '${index}'
     AND size.key > '${prefix}' || pins.cid || '/' AND size.key < '${prefix}' || pins.cid || '0'))`;
 
-export const sizePut = (cid: CidText, bytes: number): SimpleCommand => ({
-  type: 'index.put',
-  index,
-  key: `${prefix}${cid}/${bytes}`,
-  value: {},
-  expectedVersion: null,
-});
+export const sizePut = (cid: CidText, bytes: number): SimpleCommand =>
+  sizeRows.put(`${cid}/${bytes}`, {});
 
-export const sizeRemove = (key: string): SimpleCommand => ({
-  type: 'index.rm',
-  index,
-  key,
-  expectedVersion: null,
-});
+export const sizeRemove = (key: string): SimpleCommand => sizeRows.remove(sizeRows.idOf(key));
 
 export interface UnsizedPin {
   readonly cid: CidText;
@@ -58,9 +49,9 @@ export const sizesMissing = defineQuery(z.object(pageArgs), (db, { after, limit 
 
 /** The keys of the next sizes whose pin was removed. */
 export const sizesUnused = defineQuery(z.object(pageArgs), (db, { after, limit }) => {
-  const rest = `substr(key, ${prefix.length + 1})`;
+  const id = `substr(key, ${prefix.length + 1})`;
   const sql = `SELECT key,
-      EXISTS (SELECT 1 FROM pins WHERE cid = substr(${rest}, 1, instr(${rest}, '/') - 1)) AS used
+      EXISTS (SELECT 1 FROM pins WHERE cid = substr(${id}, 1, instr(${id}, '/') - 1)) AS used
     FROM index_rows WHERE type = ? AND key > ? AND key < ? ORDER BY key`;
   const keys: string[] = [];
   let scanned = 0;

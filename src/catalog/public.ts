@@ -8,22 +8,24 @@ import { z } from 'zod';
 import type { CidText } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
+import type { Row } from '../wire/row.ts';
+import { defineRow } from '../wire/row.ts';
 import { namesHolding } from './holds.ts';
 import { allNames, namesGet } from './names.ts';
-import { defineQuery, pageLimitMax } from './query.ts';
-import { type IndexRecord, indexGet, indexList } from './query-index.ts';
+import { allPages, defineQuery, pageLimitMax } from './query.ts';
+import { indexList, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
 
-const index = 'content_metadata';
-const prefix = `${reservedPrefix}public/`;
+const markSchema = z.object({ createdIndex: z.number() });
+const markRows = defineRow(`${reservedPrefix}public/`, markSchema);
 
 export const publicPinsMax = 10_000;
 
-const marks = (row: IndexRecord | null, pin: PinRecord | null): boolean =>
+const marks = (row: Row<z.infer<typeof markSchema>> | null, pin: PinRecord | null): boolean =>
   pin !== null && row?.value.createdIndex === pin.createdIndex;
 
 function isPublicRoot(db: DatabaseSync, cid: CidText): boolean {
-  const row = indexGet(db, { index, key: prefix + cid });
+  const row = readRow(db, markRows, cid);
   if (row !== null && marks(row, pinsGet(db, { cid }))) return true;
   const isCurrent = namesHolding(db, cid).some((name) => {
     const record = namesGet(db, { name });
@@ -43,15 +45,6 @@ export const publicAmong = defineQuery(
   (db, { cids }): CidText[] => cids.filter((cid) => isPublicRoot(db, cid)),
 );
 
-function* markRows(db: DatabaseSync): Generator<IndexRecord> {
-  let after: string | null = null;
-  do {
-    const page = indexList(db, { index, prefix, after });
-    yield* page.entries;
-    after = page.next;
-  } while (after !== null);
-}
-
 export interface PublicRoots {
   readonly names: { name: string; cid: CidText; domain: string | null }[];
   readonly pins: { cid: CidText; name: string }[];
@@ -63,27 +56,19 @@ export const publicList = defineQuery(z.object({}), (db): PublicRoots => {
   const roots: PublicRoots = { names: [], pins: [], stale: [] };
   for (const { name, versions, settings } of allNames(db))
     if (settings.public) roots.names.push({ name, cid: versions[0].cid, domain: settings.domain });
-  for (const row of markRows(db)) {
-    const cid = row.key.slice(prefix.length);
-    const pin = pinsGet(db, { cid });
-    if (pin !== null && marks(row, pin)) roots.pins.push({ cid, name: pin.name });
-    else roots.stale.push(cid);
-  }
+  for (const { entries } of allPages((after) => indexList(db, { ...markRows.range, after })))
+    for (const entry of entries) {
+      const cid = markRows.idOf(entry.key);
+      const pin = pinsGet(db, { cid });
+      if (pin !== null && marks(markRows.read(entry), pin))
+        roots.pins.push({ cid, name: pin.name });
+      else roots.stale.push(cid);
+    }
   return roots;
 });
 
-export const markPublic = ({ cid, createdIndex }: PinRecord): SimpleCommand => ({
-  type: 'index.put',
-  index,
-  key: prefix + cid,
-  value: { createdIndex },
-  expectedVersion: null,
-});
+export const markPublic = ({ cid, createdIndex }: PinRecord): SimpleCommand =>
+  markRows.put(cid, { createdIndex });
 
 /** It is refused with `not-found` if there is no row. */
-export const unmarkPublic = (cid: CidText): SimpleCommand => ({
-  type: 'index.rm',
-  index,
-  key: prefix + cid,
-  expectedVersion: null,
-});
+export const unmarkPublic = (cid: CidText): SimpleCommand => markRows.remove(cid);

@@ -3,30 +3,28 @@ import { z } from 'zod';
 import type { CidText, PeerId } from '../base/brand.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { type Tags, tagRows, tagsSchema } from '../wire/pin-rule.ts';
+import { type Tags, tagsSchema } from '../wire/pin-rule.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
+import { defineRow } from '../wire/row.ts';
 import { givenLabel } from './given-cid.ts';
 import { isPackPinSql } from './packs.ts';
 import { pinSizeSql } from './pin-sizes.ts';
 import { defineQuery, pageLimitMax, statement } from './query.ts';
 import { placementsOf } from './query-placements.ts';
 
-export const tagsPut = (peer: PeerId, tags: Tags): SimpleCommand => ({
-  type: 'index.put',
-  index: tagRows.index,
-  key: `${tagRows.prefix}${peer}`,
-  value: tags,
-  expectedVersion: null,
-});
+/** Each node keeps its tags in the row of its peer id. */
+const tagRows = defineRow<Tags>(`${reservedPrefix}tags/`, tagsSchema);
+
+export const tagsPut = (peer: PeerId, tags: Tags): SimpleCommand => tagRows.put(peer, tags);
 
 /** The tags by peer id. A row that this release cannot read counts as no tags. */
 export const nodesTags = defineQuery(z.object({}), (db): Readonly<Record<PeerId, Tags>> => {
-  const { index, prefix } = tagRows;
+  const { index, prefix } = tagRows.range;
   const sql = 'SELECT key, value FROM index_rows WHERE type = ? AND key > ? AND key < ?';
   const rows = statement(db, sql).all(index, prefix, `${prefix}\u{10ffff}`);
   return Object.fromEntries(
     rows.map(({ key, value }) => [
-      String(key).slice(prefix.length),
+      tagRows.idOf(String(key)),
       tagsSchema.safeParse(decodeCbor(value as Uint8Array)).data ?? {},
     ]),
   );

@@ -12,6 +12,7 @@ import {
   privatePrefixes,
   reservedPrefix,
 } from '../wire/reserved-keys.ts';
+import type { Row, RowKind } from '../wire/row.ts';
 import { defineQuery, pageArgs, pageLimitMax, pageOf, statement } from './query.ts';
 
 export interface IndexRecord {
@@ -39,6 +40,13 @@ function rowOf(db: DatabaseSync, type: string, key: string): IndexRecord | null 
 export const indexGet = defineQuery(z.object({ index, key: z.string() }), (db, args) =>
   rowOf(db, args.index, args.key),
 );
+
+/** A row of a kind that the agents keep, or null. */
+export const readRow = <Value>(
+  db: DatabaseSync,
+  kind: RowKind<Value>,
+  id: string,
+): Row<Value> | null => kind.read(indexGet(db, kind.at(id)));
 
 /** One item per key, in the order asked; null where there is no row. */
 export const indexGetMany = defineQuery(

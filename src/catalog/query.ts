@@ -79,3 +79,15 @@ export function pageOf<T>(
   }
   return { items, next: null };
 }
+
+/** Every page of a query. This is `pagesOf` (system/pages.ts) for synchronous code. */
+export function* allPages<Result extends { readonly next: string | null }>(
+  read: (after: string | null) => Result,
+): Generator<Result> {
+  let after: string | null = null;
+  do {
+    const page = read(after);
+    yield page;
+    after = page.next;
+  } while (after !== null);
+}

@@ -5,10 +5,10 @@
  */
 
 import type { Ms, PeerId } from '../base/brand.ts';
-import type { QueryResult } from '../catalog/queries.ts';
 import type { Node } from '../node/node.ts';
 import type { Directory } from '../node/replica/peer-directory.ts';
 import type { CatalogQuery } from '../store/api.ts';
+import { pagesOf } from '../system/pages.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import {
   isWrittenByLeader,
@@ -41,17 +41,9 @@ export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
   const { members } = directory.configuration();
   const ids = new Set(members.map((member) => member.peerId));
   const rows: PeerRow[] = [];
-  let after: string | null = null;
-  do {
-    const page: QueryResult<'index.list'> = await deps.query('index.list', {
-      index: 'peer_lists',
-      prefix: idPrefix,
-      after,
-      limit: pageLimit,
-    });
+  const range = { index: 'peer_lists', prefix: idPrefix, limit: pageLimit } as const;
+  for await (const page of pagesOf((after) => deps.query('index.list', { ...range, after })))
     rows.push(...page.entries.filter((row) => ids.has(row.key) || isWrittenByLeader(row)));
-    after = page.next;
-  } while (after !== null);
   const readMs = performance.now() - begunMs;
   const details = members.flatMap((member) =>
     detailsOf(directory, member.peerId, deps.healthOf(member.peerId)),

@@ -3,9 +3,10 @@ import { DatabaseSync } from 'node:sqlite';
 import type { CidText, LogIndex } from '../base/brand.ts';
 import { asAgentError, errorText } from '../base/error.ts';
 import { queries } from '../catalog/queries.ts';
-import { statement } from '../catalog/query.ts';
+import { allPages, statement } from '../catalog/query.ts';
 import { indexGet } from '../catalog/query-index.ts';
 import { type PinRecord, pinsChanged, pinsGet, pinsList } from '../catalog/query-pins.ts';
+import { pagesOf } from '../system/pages.ts';
 import { type IndexingKind, indexingKinds, isPackPin } from '../wire/reserved-keys.ts';
 import { packsOf } from './jobs/pin-packs.ts';
 import { createRowReader } from './jobs/row-reader.ts';
@@ -56,7 +57,7 @@ export function openStoredResults(catalogPath: string, readPack: ReadPack): Stor
   const unreadPacks = new Set<CidText>();
 
   /** Each page is its own read, since a long one would keep the catalog's WAL from being cut. */
-  function* pagesOf(kind: IndexingKind) {
+  function* versionsOf(kind: IndexingKind) {
     const page = statement(
       db,
       `SELECT key, version FROM index_rows WHERE type = ? AND key > ? AND key < ?
@@ -85,23 +86,15 @@ export function openStoredResults(catalogPath: string, readPack: ReadPack): Stor
       return { cids: pins.map(({ cid }) => cid), next };
     },
     *pinsChanged(index) {
-      let after: string | null = null;
-      do {
-        const page: ReturnType<typeof pinsChanged> = pinsChanged(db, {
-          above: index,
-          after,
-          limit,
-        });
-        // A new allocation changes nothing that is searched.
+      // A new allocation changes nothing that is searched.
+      for (const page of allPages((after) => pinsChanged(db, { above: index, after, limit })))
         yield page.changes
           .map(({ cid }) => cid)
           .filter((cid) => (pin(cid)?.version ?? Infinity) > index);
-        after = page.next;
-      } while (after !== null);
     },
     *resultsChanged(index) {
       for (const kind of jobKinds)
-        for (const rows of pagesOf(kind))
+        for (const rows of versionsOf(kind))
           yield rows.filter(({ version }) => version > index).map(({ key }) => cidIn(key));
     },
     packs: (cid) => packsOf(reader, cid),
@@ -115,16 +108,9 @@ export function openStoredResults(catalogPath: string, readPack: ReadPack): Stor
           return [];
         });
       });
-      let after: string | null = null;
-      do {
-        const page: { entries: ResultRow<Kind>[]; next: string | null } = await listDerived(
-          { reader, packs },
-          kind,
-          { below: `${cid}/`, after, limit },
-        );
-        yield* page.entries;
-        after = page.next;
-      } while (after !== null);
+      const read = (after: string | null) =>
+        listDerived({ reader, packs }, kind, { below: `${cid}/`, after, limit });
+      for await (const { entries } of pagesOf(read)) yield* entries;
     },
     mediaTypeOf: (cid, packs) => {
       const first = indexGet(db, { index: indexingKinds.file, key: keyOf('file', idOf(cid, 0)) });

@@ -1,8 +1,43 @@
 /** Where an adoption of an ipfs-cluster is recorded: its state, and each node's hand-over. */
+
+import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
 import { reservedPrefix } from './reserved-keys.ts';
+import { anyValue, defineRow } from './row.ts';
 
-const index = 'content_metadata';
-export const stateRow = { index, key: `${reservedPrefix}adoption/state` } as const;
-export const progressRow = (node: PeerId) =>
-  ({ index, key: `${reservedPrefix}adoption/node/${node}` }) as const;
+export const theirPeerSchema = z.object({
+  id: z.string().min(1).max(128),
+  name: z.string().max(256),
+  /** The peer id of its kubo; empty if the peer or the kubo did not answer. */
+  kubo: z.string().max(128),
+  /** The multiaddrs on which it listens for other peers. */
+  addresses: z.array(z.string().max(512)).max(16),
+});
+export type TheirPeer = z.infer<typeof theirPeerSchema>;
+
+export interface AdoptionState {
+  /** `node` is the member that stores its copies in the peer's kubo. */
+  readonly peers: readonly (TheirPeer & { readonly node: PeerId | null })[];
+  readonly isFinishing: boolean;
+}
+
+export interface Progress {
+  /** The version of the adoption's state that the node acted on. */
+  readonly stateVersion: number;
+  /** Their kubo pins that became ours, that were removed, and that a user had made. */
+  readonly taken: number;
+  readonly removed: number;
+  readonly left: number;
+  readonly isDone: boolean;
+  /** Why the node waits. */
+  readonly obstacle: string | null;
+}
+
+export const adoptionState = defineRow(
+  `${reservedPrefix}adoption/state`,
+  anyValue<AdoptionState>(),
+);
+export const adoptionProgress = defineRow(`${reservedPrefix}adoption/node/`, anyValue<Progress>());
+
+export const stateRow = adoptionState.at();
+export const progressRow = (node: PeerId) => adoptionProgress.at(node);

@@ -3,7 +3,6 @@
  * A node matches if it is named, or if for every key of the rule it has one of the listed values.
  */
 import { z } from 'zod';
-import { reservedPrefix } from './reserved-keys.ts';
 
 /** Without terms, every node matches. */
 export type Rule = readonly string[];
@@ -33,9 +32,6 @@ export const ruleSchema = z
     }),
   )
   .max(everywhereMax);
-
-/** Each node keeps its tags in the row of this prefix and its peer id. */
-export const tagRows = { index: 'content_metadata', prefix: `${reservedPrefix}tags/` } as const;
 
 export const isTag = (term: string): boolean => term.includes('=');
 

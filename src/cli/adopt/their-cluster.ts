@@ -3,7 +3,6 @@ import { AgentError, errorText } from '../../base/error.ts';
 import { readSecret } from '../../daemons/authorization.ts';
 import { eachAllocation, listPeers } from '../../daemons/cluster/rest.ts';
 import { createDaemonClient } from '../../daemons/daemon-client.ts';
-import type { TheirPeer } from '../../replication/adoption/state.ts';
 import {
   isPart,
   isSharded,
@@ -11,6 +10,7 @@ import {
   type TheirPin,
 } from '../../replication/adoption/their-pins.ts';
 import { withDeadline } from '../../system/deadline.ts';
+import type { TheirPeer } from '../../wire/adoption-rows.ts';
 import { ExitError } from '../exit-code.ts';
 
 const silentMsMax = 120_000;

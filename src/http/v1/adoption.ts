@@ -17,15 +17,16 @@ import {
   intakeOf,
   removalOf,
 } from '../../replication/adoption/intake.ts';
+import { listeningAt } from '../../replication/adoption/state.ts';
+import { ourCidOf } from '../../replication/adoption/their-pins.ts';
 import {
   type AdoptionState,
-  listeningAt,
   type Progress,
+  progressRow,
+  stateRow,
   type TheirPeer,
   theirPeerSchema,
-} from '../../replication/adoption/state.ts';
-import { ourCidOf } from '../../replication/adoption/their-pins.ts';
-import { progressRow, stateRow } from '../../wire/adoption-rows.ts';
+} from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { cid, peerId } from '../../wire/fields.ts';
 import type { Agent } from '../agent.ts';

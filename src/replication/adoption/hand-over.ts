@@ -14,9 +14,16 @@ import { formsOf, pinNamePrefix } from '../../daemons/kubo/agent-pins.ts';
 import { addPin, findPin, removePin } from '../../daemons/kubo/kubo-pins.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
+import { pagesOf } from '../../system/pages.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import { progressRow, stateRow } from '../../wire/adoption-rows.ts';
-import { type AdoptionState, listeningAt, type Progress } from './state.ts';
+import {
+  adoptionProgress,
+  adoptionState,
+  type Progress,
+  progressRow,
+  stateRow,
+} from '../../wire/adoption-rows.ts';
+import { listeningAt } from './state.ts';
 
 const roundMs: Ms = 3000;
 const proposeMsMax: Ms = 10_000;
@@ -80,6 +87,9 @@ async function handOver({ cid, pin, row }: SharedPin, place: Place): Promise<Res
   return results;
 }
 
+const stateOf = async ({ stores }: HandOverNode) =>
+  adoptionState.read((await stores.catalog.query('index.get', stateRow)).value);
+
 export function createHandOver(deps: HandOverDeps) {
   const aborter = new AbortController();
   const { signal } = aborter;
@@ -94,11 +104,10 @@ export function createHandOver(deps: HandOverDeps) {
     if (endpoint === null) throw new AgentError('unavailable', 'its kubo is not running');
     const { catalog } = node.stores;
     const place = { kubo: createDaemonClient(endpoint), self: node.self, peer, signal };
+    const list = async (after: string | null) =>
+      (await catalog.query('clusterPins.list', { after, limit: pageSize })).value;
     try {
-      for (let after: string | null = null, more = true; more; more = after !== null) {
-        const page: { cids: string[]; next: string | null } = (
-          await catalog.query('clusterPins.list', { after, limit: pageSize })
-        ).value;
+      for await (const page of pagesOf(list)) {
         const results: Result[] = [];
         for (let at = 0; at < page.cids.length; at += pinsAtOnce) {
           const cids = page.cids.slice(at, at + pinsAtOnce);
@@ -106,7 +115,6 @@ export function createHandOver(deps: HandOverDeps) {
           results.push(...(await Promise.all(value.map((each) => handOver(each, place)))).flat());
         }
         await onPage(results);
-        after = page.next;
       }
     } finally {
       await place.kubo.close();
@@ -114,8 +122,7 @@ export function createHandOver(deps: HandOverDeps) {
   }
 
   async function ownPeerAddress(node: HandOverNode): Promise<Uint8Array> {
-    const row = (await node.stores.catalog.query('index.get', stateRow)).value;
-    const state = row?.value as AdoptionState | undefined;
+    const state = (await stateOf(node))?.value;
     const peer = state?.peers.find((each) => each.node === node.self);
     return Buffer.from((peer && (await listeningAt(peer, true))) ?? stopped);
   }
@@ -130,13 +137,13 @@ export function createHandOver(deps: HandOverDeps) {
 
   async function round(node: HandOverNode): Promise<void> {
     const { catalog } = node.stores;
-    const found = (await catalog.query('index.get', stateRow)).value;
-    const state = found?.value as AdoptionState | undefined;
+    const found = await stateOf(node);
+    const state = found?.value;
     isRetired = state?.isFinishing === true && deps.engine === 'kubo';
     const peer = state?.peers.find((each) => each.node === node.self);
     if (found === null || peer === undefined || !state?.isFinishing) return;
-    const row = progressRow(node.self);
-    const last = (await catalog.query('index.get', row)).value?.value as Progress | undefined;
+    const row = await catalog.query('index.get', progressRow(node.self));
+    const last = adoptionProgress.read(row.value)?.value;
     const stateVersion = found.version;
     const fresh = { stateVersion, taken: 0, removed: 0, left: 0, isDone: false, obstacle: null };
     let progress: Progress = last?.stateVersion === stateVersion ? last : fresh;
@@ -145,12 +152,7 @@ export function createHandOver(deps: HandOverDeps) {
     async function report(change: Partial<Progress>): Promise<void> {
       progress = { ...progress, ...change };
       if (JSON.stringify(progress) === JSON.stringify(last)) return;
-      const put = {
-        type: 'index.put',
-        ...row,
-        value: { ...progress },
-        expectedVersion: null,
-      } as const;
+      const put = adoptionProgress.put(node.self, progress);
       await node.replica.proposer.propose(put, { idempotency: null, timeoutMs: proposeMsMax });
     }
 

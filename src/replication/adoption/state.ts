@@ -1,35 +1,6 @@
-/** The rows that say which ipfs-cluster is being adopted, and how far each node is with its end. */
+/** Finds out whether a peer of the ipfs-cluster that is being adopted still runs. */
 import { connect } from 'node:net';
-import { z } from 'zod';
-import type { PeerId } from '../../base/brand.ts';
-
-export const theirPeerSchema = z.object({
-  id: z.string().min(1).max(128),
-  name: z.string().max(256),
-  /** The peer id of its kubo; empty if the peer or the kubo did not answer. */
-  kubo: z.string().max(128),
-  /** The multiaddrs on which it listens for other peers. */
-  addresses: z.array(z.string().max(512)).max(16),
-});
-export type TheirPeer = z.infer<typeof theirPeerSchema>;
-
-export interface AdoptionState {
-  /** `node` is the member that stores its copies in the peer's kubo. */
-  readonly peers: readonly (TheirPeer & { readonly node: PeerId | null })[];
-  readonly isFinishing: boolean;
-}
-
-export interface Progress {
-  /** The version of the state that this answers. */
-  readonly stateVersion: number;
-  /** Their kubo pins that became ours, that were removed, and that a user had made. */
-  readonly taken: number;
-  readonly removed: number;
-  readonly left: number;
-  readonly isDone: boolean;
-  /** Why the node waits. */
-  readonly obstacle: string | null;
-}
+import type { TheirPeer } from '../../wire/adoption-rows.ts';
 
 const dialMsMax = 2000;
 

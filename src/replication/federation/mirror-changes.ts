@@ -3,6 +3,8 @@
  * new pin replaces the old one, whoever created it. So each change reads the pin just beforehand
  * and leaves it alone if the mirror did not create it.
  */
+
+import { LRUCache } from 'lru-cache';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
@@ -106,7 +108,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     );
 
   /** Pins whose blocks are all in kubo, but that the service has not accepted. */
-  const brought = new Set<CidText>();
+  const brought = new LRUCache<CidText, true>({ max: broughtMax });
 
   /**
    * Imports the blocks once, unless they are lost, because the service may refuse a pin for days.
@@ -114,8 +116,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   async function bring(kubo: Endpoint, cid: CidText): Promise<void> {
     if (brought.has(cid) && (await ask((signal) => hasBlock(kubo, cid, signal)))) return;
     await fill(kubo, cid);
-    if (brought.size >= broughtMax) brought.clear();
-    brought.add(cid);
+    brought.set(cid, true);
   }
 
   /** Adds a pin that ipfs-cluster lacks, after importing its blocks into the local kubo. */

@@ -6,6 +6,8 @@
  * users made in kubo are protected by pin-guard.ts. With the engine ipfs-cluster, changes go in
  * both directions instead (shared-pinset.ts).
  */
+
+import { LRUCache } from 'lru-cache';
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
@@ -67,7 +69,7 @@ export interface Mirror {
 export function createMirror(deps: MirrorDeps): Mirror {
   let state: MirrorState = off;
   let service: { readonly url: string; readonly client: DaemonClient } | null = null;
-  let tried = new Map<string, Ms>();
+  const tried = new LRUCache<string, Ms>({ max: triedMax });
   let reportedCode: string | null = null;
   /** The last CID that was moved, when the moves take several rounds. */
   let movedTo = '';
@@ -124,7 +126,6 @@ export function createMirror(deps: MirrorDeps): Mirror {
     deps.nowMs() - (tried.get(cid) ?? Number.NEGATIVE_INFINITY) >= againMs;
 
   async function put(to: Target, wanted: Wanted, known?: ClusterAllocation): Promise<void> {
-    if (tried.size >= triedMax) tried = new Map();
     tried.set(wanted.cid, deps.nowMs());
     const finish = (work: Promise<void>): Promise<void> =>
       work
@@ -160,7 +161,6 @@ export function createMirror(deps: MirrorDeps): Mirror {
     let changes = 0;
     const mayChange = (cid: string): boolean => {
       if (changes >= changesMax || stop.aborted || !mayTry(cid)) return false;
-      if (tried.size >= triedMax) tried = new Map();
       tried.set(cid, deps.nowMs());
       changes += 1;
       return true;

@@ -13,8 +13,8 @@ import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { addPin, findPin, listPins, shield, unshield } from '../../daemons/kubo/kubo-pins.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
-import type { IndexedResult } from '../../store/api.ts';
 import { withDeadline } from '../../system/deadline.ts';
+import { pagesOf } from '../../system/pages.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import { pinsetAnswerSchema } from '../../wire/federation-message.ts';
@@ -42,15 +42,9 @@ function catalogOf({ stores: { catalog } }: Pick<Node, 'stores'>): PinSources['c
   return {
     all: async () => {
       const cids = new Set<string>();
-      let after: string | null = null;
-      do {
-        const page: IndexedResult<'pins.list'> = await catalog.query('pins.list', {
-          after,
-          limit: pageLimit,
-        });
-        for (const { cid } of page.value.pins) cids.add(cid);
-        after = page.value.next;
-      } while (after !== null);
+      const read = async (after: string | null) =>
+        (await catalog.query('pins.list', { after, limit: pageLimit })).value;
+      for await (const { pins } of pagesOf(read)) for (const { cid } of pins) cids.add(cid);
       return cids;
     },
     has: async (cid) => (await catalog.query('pins.get', { cid })).value !== null,

@@ -3,6 +3,8 @@
  * ipfs-cluster unpins a CID on every peer that it is not allocated to, and on all peers when it
  * leaves the pinset, whoever pinned it in kubo. In doubt a pin counts as a user's.
  */
+
+import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
 import type { KuboPin } from '../../daemons/kubo/kubo-pins.ts';
 import type { PinNote, UserPinFile } from './user-pin-file.ts';
@@ -50,7 +52,7 @@ const isLive = async (from: PinSources, cid: string): Promise<boolean> =>
 export type UserPins = ReturnType<typeof createUserPins>;
 
 export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsDeps) {
-  const announced = new Map<string, Ms>();
+  const announced = new LRUCache<string, Ms>({ max: announcedMax });
   /** When each recently restored pin was restored. */
   const restored = new Map<string, Ms>();
   /** Pins whose failed restore has been reported. */
@@ -131,10 +133,7 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
     /** Notes a user's pin of a CID that the leader is about to change in ipfs-cluster. */
     beforeChange: async (from: PinSources, cid: string): Promise<void> => {
       if ((await from.kubo.find(cid)) !== null) await classify(from, cid);
-      else {
-        if (announced.size >= announcedMax) announced.clear();
-        announced.set(cid, nowMs());
-      }
+      else announced.set(cid, nowMs());
       if (!file.users.has(cid)) return;
       await from.kubo.shield(cid);
       await file.save();

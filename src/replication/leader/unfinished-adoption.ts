@@ -3,7 +3,12 @@
  * then take space on one node and free none on the other.
  */
 import type { PeerId } from '../../base/brand.ts';
-import { progressRow, stateRow } from '../../wire/adoption-rows.ts';
+import {
+  adoptionProgress,
+  adoptionState,
+  progressRow,
+  stateRow,
+} from '../../wire/adoption-rows.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';
 
@@ -12,14 +17,13 @@ export function* hasUnfinishedAdoption(
   query: LeaderContext['query'],
   nodes: readonly PeerId[],
 ): Procedure<boolean> {
-  const row = yield* query('index.get', stateRow);
-  if (row === null) return false;
-  const state = row.value as { isFinishing: boolean; peers: { node: PeerId | null }[] };
-  if (!state.isFinishing) return true;
-  for (const { node } of state.peers) {
+  const state = adoptionState.read(yield* query('index.get', stateRow));
+  if (state === null) return false;
+  if (!state.value.isFinishing) return true;
+  for (const { node } of state.value.peers) {
     if (node === null || !nodes.includes(node)) continue;
-    const progress = (yield* query('index.get', progressRow(node)))?.value;
-    if (progress?.stateVersion !== row.version || progress.isDone !== true) return true;
+    const progress = adoptionProgress.read(yield* query('index.get', progressRow(node)))?.value;
+    if (progress?.stateVersion !== state.version || progress.isDone !== true) return true;
   }
   return false;
 }

@@ -3,6 +3,7 @@
  * while, so that queries fall back to text without waiting.
  */
 import { join } from 'node:path';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { workerFile } from '../../base/worker-file.ts';
@@ -41,8 +42,7 @@ interface Backend {
 
 /** The least that the usual models behind an endpoint read. */
 const endpointTokensMax = 512;
-const retryMsMin: Ms = 5000;
-const retryMsMax: Ms = 300_000;
+const retries: Backoff = { firstMs: 5000, maxMs: 300_000 };
 
 function sourceOf(name: string, modelDir: string | null, fallbackDir: string): ModelSource {
   if (modelDir !== null) return { name, dir: modelDir, hub: null };
@@ -93,7 +93,7 @@ export function createEmbedder(config: IndexConfig, dataDir: string): Embedder {
       : remoteBackend(config.embedder, name, config.apiKeyFile);
   let hasWorked = false;
   let active = 0;
-  let failure: { detail: string; retryMs: Ms; untilMs: Ms } | null = null;
+  let failure: { detail: string; count: number; untilMs: Ms } | null = null;
   const isUsable = (): boolean => !isOff && performance.now() >= (failure?.untilMs ?? 0);
 
   async function vectorsOf(texts: readonly string[]): Promise<Float32Array[]> {
@@ -136,8 +136,12 @@ export function createEmbedder(config: IndexConfig, dataDir: string): Embedder {
       const { code, message } = asAgentError(thrown);
       if (code === 'overloaded' || code === 'bad-request') throw thrown;
       if (isUsable()) {
-        const retryMs = Math.min(retryMsMax, failure === null ? retryMsMin : failure.retryMs * 2);
-        failure = { detail: message, retryMs, untilMs: performance.now() + retryMs };
+        const count = (failure?.count ?? 0) + 1;
+        failure = {
+          detail: message,
+          count,
+          untilMs: performance.now() + backoffMs(retries, count),
+        };
       }
       throw new AgentError('unavailable', message);
     } finally {

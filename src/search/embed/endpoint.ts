@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { STATUS_CODES } from 'node:http';
 import { unescape as decodePercents } from 'node:querystring';
 import { z } from 'zod';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { hideQuoted, secretsIn } from '../../base/secrets.ts';
@@ -19,7 +20,7 @@ export interface Endpoint {
 
 const attemptsMax = 4;
 const requestMsMax: Ms = 60_000;
-const pauseMsMax: Ms = 30_000;
+const retries: Backoff = { firstMs: 500, maxMs: 30_000 };
 
 const http = createHttpClient({ redirectsMax: 5 });
 
@@ -65,7 +66,7 @@ export async function embedAt(
   const body = JSON.stringify({ model: endpoint.model, input: texts });
   for (let attempt = 1; ; attempt++) {
     let why: string;
-    let pauseMs = 250 * 2 ** attempt;
+    let pauseMs = backoffMs(retries, attempt);
     try {
       const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMsMax)]);
       const response = await http.request(url, { method: 'POST', headers, body, signal });
@@ -92,6 +93,6 @@ export async function embedAt(
       why = errorText((thrown as Error).cause ?? thrown);
     }
     if (attempt === attemptsMax || stop.aborted) throw failure(why);
-    await pause(Math.min(pauseMs, pauseMsMax), stop);
+    await pause(Math.min(pauseMs, retries.maxMs), stop);
   }
 }

@@ -3,6 +3,7 @@
  * a file that is indexed again can be found throughout, and is embedded again only if it changed.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { pagesOf } from '../../system/pages.ts';
 import type { IndexingKind } from '../../wire/reserved-keys.ts';
 import type { FileText } from '../extract/extractor.ts';
 import {
@@ -33,16 +34,8 @@ export async function rowsBelow<Kind extends IndexingKind>(
   below: string,
 ): Promise<Row<Kind>[]> {
   const rows: Row<Kind>[] = [];
-  let after: string | null = null;
-  do {
-    const page: { entries: readonly Row<Kind>[]; next: string | null } = await reader.list(kind, {
-      below,
-      after,
-      limit: 1000,
-    });
+  for await (const page of pagesOf((after) => reader.list(kind, { below, after, limit: 1000 })))
     rows.push(...page.entries);
-    after = page.next;
-  } while (after !== null);
   return rows;
 }
 

@@ -4,6 +4,7 @@
  * from its cursor. The job of a removed pin only deletes rows, and never waits for disk space.
  */
 import { setTimeout as wait } from 'node:timers/promises';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
@@ -56,7 +57,7 @@ const attemptsMax = 6;
 /** A job gives way to others if its content has not arrived here by then. */
 const contentWaitMs: Ms = 10_000;
 const roomCheckMs: Ms = 500;
-const retryMsMax: Ms = 120_000;
+const retries: Backoff = { firstMs: 2000, maxMs: 120_000 };
 
 /** Thrown when results cannot be committed now. The job itself is not at fault. */
 class Interrupted extends Error {}
@@ -121,7 +122,7 @@ export function createIndexer(deps: IndexerDeps): Indexer {
   async function giveBack(job: Row<'job'>, error: string, mayGiveUp: boolean): Promise<void> {
     const cid = cidIn(job.key);
     const attempts = job.value.attempts + 1;
-    const notBeforeMs = deps.wallMs() + Math.min(retryMsMax, 1000 * 2 ** attempts);
+    const notBeforeMs = deps.wallMs() + backoffMs(retries, attempts);
     const givesUp = mayGiveUp && attempts >= attemptsMax;
     const next = givesUp
       ? putRow('failed', idOf(cid, 0), { path: '', error })

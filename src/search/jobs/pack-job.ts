@@ -2,6 +2,8 @@
  * Moves the derived rows of a pin from the log into packs, without reading or embedding anything.
  * One entry adds a pack and removes its rows, so the job needs no cursor.
  */
+
+import { pagesOf } from '../../system/pages.ts';
 import type { PackedKind } from '../../wire/reserved-keys.ts';
 import {
   charactersOf,
@@ -33,25 +35,19 @@ export async function runPackJob(
   }
 
   async function moveAll(kinds: readonly PackedKind[]): Promise<void> {
-    let rest: PackedRow[] = [];
+    let unmoved: PackedRow[] = [];
     let hasMoved = false;
     for (const kind of kinds) {
-      let after: string | null = null;
-      do {
-        const page: { entries: PackedRow[]; next: string | null } = await reader.list(kind, {
-          below,
-          after,
-          limit: pageRows,
-        });
-        const packs = divide([...rest, ...page.entries]);
-        rest = packs.pop() ?? [];
+      const pages = pagesOf((after) => reader.list(kind, { below, after, limit: pageRows }));
+      for await (const page of pages) {
+        const packs = divide([...unmoved, ...page.entries]);
+        unmoved = packs.pop() ?? [];
         for (const rows of packs) await move(rows);
         hasMoved ||= packs.length > 0;
-        after = page.next;
-      } while (after !== null);
+      }
     }
-    const characters = rest.reduce((sum, row) => sum + charactersOf(row), 0);
-    if (hasMoved || characters >= packCharactersMin) await move(rest);
+    const characters = unmoved.reduce((sum, row) => sum + charactersOf(row), 0);
+    if (hasMoved || characters >= packCharactersMin) await move(unmoved);
   }
 
   await removePacks(reader, log, () => false);

@@ -1,6 +1,7 @@
 /** What a job does with the packs of its pin: it lists, writes and removes them. */
 import type { CidText } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import { pagesOf } from '../../system/pages.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { PackStore } from '../packs/pack-store.ts';
 import { charactersOf, packIn, packNameOf, summaryOf } from '../plan/packs.ts';
@@ -40,16 +41,9 @@ export async function removePacks(
     if (isRemoved(row)) await log.add(removeRow('pack', row.key));
     else kept.add(packIn(row.key));
   const name = packNameOf(log.cid);
-  let after: string | null = null;
-  do {
-    const page: { pins: PinRecord[]; next: string | null } = await reader.query('pins.packs', {
-      name,
-      after,
-      limit: 400,
-    });
+  const pages = pagesOf((after) => reader.query('pins.packs', { name, after, limit: 400 }));
+  for await (const page of pages)
     for (const pin of page.pins) if (!kept.has(pin.cid)) await log.add(unpin(pin));
-    after = page.next;
-  } while (after !== null);
   await log.flush();
 }
 

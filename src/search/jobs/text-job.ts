@@ -6,6 +6,7 @@
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { Listing, Span } from '../../content/api.ts';
+import { pagesOf } from '../../system/pages.ts';
 import type { Semaphore } from '../../system/semaphore.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
 import { versionUpTo } from '../legacy/outdated-pins.ts';
@@ -37,7 +38,7 @@ export interface TextJobDeps {
   readonly embeds: boolean;
   /** null while results must go into the log. */
   readonly writePack: WritePack | null;
-  /** Jobs with a long listing take turns, because each keeps its listing in memory. */
+  /** Jobs with a long listing wait for each other, because each keeps its listing in memory. */
   readonly largeJobs: Semaphore;
 }
 
@@ -52,12 +53,11 @@ const derivedKinds = ['file', 'text', 'failed', 'textless', 'vector', 'edge'] as
 /** Deletes the rows in the log of the entries from this number on. */
 async function deleteRows(reader: RowReader, log: JobLog, from: number): Promise<void> {
   for (const kind of derivedKinds) {
-    let after: string | null = from === 0 ? null : above(keyOf(kind, idOf(log.cid, from - 1)));
-    do {
-      const page = await reader.keys(kind, { below: `${log.cid}/`, after, limit: 1000 });
-      for (const key of page.keys) await log.add(removeRow(kind, key));
-      after = page.next as string | null;
-    } while (after !== null);
+    const start = from === 0 ? null : above(keyOf(kind, idOf(log.cid, from - 1)));
+    const read = (after: string | null) =>
+      reader.keys(kind, { below: `${log.cid}/`, after: after ?? start, limit: 1000 });
+    for await (const { keys } of pagesOf(read))
+      for (const key of keys) await log.add(removeRow(kind, key));
   }
 }
 
@@ -134,7 +134,7 @@ async function writeEntries(
   if (all.length > entriesMax) throw tooLarge(`it has ${all.length} entries`);
 }
 
-/** Resolves with null if the listing is too long for a job that does not take turns. */
+/** Resolves with null if the listing is too long to keep outside `largeJobs`. */
 async function shortListingOf(content: ContentSource, cid: CidText) {
   const all = await listingOf(content, cid);
   return all.length > smallEntriesMax ? null : all;

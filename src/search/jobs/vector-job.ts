@@ -1,6 +1,7 @@
 /** The second stage of indexing a pin: embed the chunks of its committed text. */
 import type { CidText } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
+import { pagesOf } from '../../system/pages.ts';
 import type { Embedder } from '../embed/embedder.ts';
 import { listDerived, type PackReader } from '../packs/pack-reader.ts';
 import { keysIn } from '../plan/packs.ts';
@@ -110,10 +111,10 @@ export async function runVectorJob(deps: VectorJobDeps, jobLog: JobLog): Promise
   }
 
   await removePacks(reader, jobLog, ({ value }) => (value.collection ?? collection) !== collection);
-  let after = log.resumeAfter ?? (await lastPacked(reader, cid));
-  do {
-    const range = { below: `${cid}/`, after, limit: sectionsPerPage };
-    const { entries, next } = await listDerived(deps, 'text', range);
+  const start = log.resumeAfter ?? (await lastPacked(reader, cid));
+  const read = (after: string | null) =>
+    listDerived(deps, 'text', { below: `${cid}/`, after: after ?? start, limit: sectionsPerPage });
+  for await (const { entries, next } of pagesOf(read))
     for (let at = 0; at < entries.length; at += sectionsPerRequest) {
       const sections = entries.slice(at, at + sectionsPerRequest);
       await embed(await missingChunks(sections));
@@ -121,8 +122,6 @@ export async function runVectorJob(deps: VectorJobDeps, jobLog: JobLog): Promise
       if (last !== undefined && (next !== null || last !== entries.at(-1)))
         await log.reach(last.key);
     }
-    after = next;
-  } while (after !== null);
   const indexer = marker?.value.indexer ?? 1;
   await log.finish(
     putRow('pin', cid, { indexer, hasText: true, model, ...(isPacked && { isPacked }) }),

@@ -7,8 +7,8 @@ import type { DatabaseSync } from 'node:sqlite';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { LogIndex } from '../../base/brand.ts';
 import type { RowName } from '../../catalog/index-changes.ts';
-import { statement } from '../../catalog/query.ts';
-import { type PinChange, pinsChanged } from '../../catalog/query-pins.ts';
+import { allPages, statement } from '../../catalog/query.ts';
+import { pinsChanged } from '../../catalog/query-pins.ts';
 import type { PackedRow } from '../plan/packs.ts';
 import { searchedRanges } from '../plan/rows.ts';
 import { inTransaction, progressOf, setProgress } from './database.ts';
@@ -58,15 +58,8 @@ function* pagesOfDifferingRows(db: DatabaseSync, hasFiles: boolean): Generator<S
 }
 
 function* pagesOfChangedPins(db: DatabaseSync, above: LogIndex): Generator<Source[]> {
-  let after: string | null = null;
-  do {
-    const page = pinsChanged(db, { above, after, limit: pageRows }) as {
-      changes: PinChange[];
-      next: string | null;
-    };
+  for (const page of allPages((after) => pinsChanged(db, { above, after, limit: pageRows })))
     yield page.changes.map(({ cid }) => [pinType, cid]);
-    after = page.next;
-  } while (after !== null);
 }
 
 /** The next keys of the rows of packs that have not been read. */

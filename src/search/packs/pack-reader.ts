@@ -1,6 +1,9 @@
 /** Reads the rows in packs in the order of their keys, together with those in the catalog. */
+
+import { LRUCache } from 'lru-cache';
 import type { CidText } from '../../base/brand.ts';
 import type { IndexRecord } from '../../catalog/query-index.ts';
+import { pagesOf } from '../../system/pages.ts';
 import type { IndexType } from '../../wire/index-write.ts';
 import { indexingKinds, type PackedKind, packedKinds, prefixOf } from '../../wire/reserved-keys.ts';
 import type { RowReader } from '../jobs/row-reader.ts';
@@ -42,13 +45,11 @@ const cachedMs = 10_000;
 
 /** Keeps the last few packs for a moment, since pages are read one after another. */
 export function createPackLoader(read: ReadPack): LoadPack {
-  const cached = new Map<CidText, readonly PackedRow[]>();
+  const cached = new LRUCache<CidText, readonly PackedRow[]>({ max: cachedMax });
   let expiry: NodeJS.Timeout | undefined;
   return async (cid) => {
     const rows = cached.get(cid) ?? (await decodePack(await read(cid)));
-    cached.delete(cid);
     cached.set(cid, rows);
-    for (const oldest of [...cached.keys()].slice(0, -cachedMax)) cached.delete(oldest);
     clearTimeout(expiry);
     expiry = setTimeout(() => cached.clear(), cachedMs).unref();
     return rows;
@@ -60,10 +61,11 @@ export function createPackReader(reader: Pick<RowReader, 'list'>, load: LoadPack
   async function* packsOf(prefix: string, after: string): AsyncGenerator<Row<'pack'>[]> {
     const isOneSource = prefix.split('/').length > 3;
     const below = isOneSource ? `${cidIn(prefix)}/` : cidIn(prefix);
-    let cursor = isOneSource || after <= prefix ? null : keyOf('pack', cidIn(after));
+    const start = isOneSource || after <= prefix ? null : keyOf('pack', cidIn(after));
     let group: Row<'pack'>[] = [];
-    do {
-      const page = await reader.list('pack', { below, after: cursor, limit: 500 });
+    const read = (cursor: string | null) =>
+      reader.list('pack', { below, after: cursor ?? start, limit: 500 });
+    for await (const page of pagesOf(read))
       for (const pack of page.entries) {
         if (group[0] !== undefined && cidIn(group[0].key) !== cidIn(pack.key)) {
           yield group;
@@ -71,8 +73,6 @@ export function createPackReader(reader: Pick<RowReader, 'list'>, load: LoadPack
         }
         group.push(pack);
       }
-      cursor = page.next;
-    } while (cursor !== null);
     yield group;
   }
 
@@ -111,7 +111,7 @@ export function createPackReader(reader: Pick<RowReader, 'list'>, load: LoadPack
   return {
     complete: async (page, range) => {
       const last = page.next ?? above('');
-      const rest = page.entries.toReversed();
+      const unmerged = page.entries.toReversed();
       const entries: UnpackedRow[] = [];
       let characters = 0;
       const cut = (): RowPage => {
@@ -120,15 +120,19 @@ export function createPackReader(reader: Pick<RowReader, 'list'>, load: LoadPack
       };
       for await (const row of rowsIn(range, last)) {
         if (row.key > last) break;
-        for (let own = rest.at(-1); own !== undefined && own.key <= row.key; own = rest.at(-1)) {
-          rest.pop();
+        for (
+          let own = unmerged.at(-1);
+          own !== undefined && own.key <= row.key;
+          own = unmerged.at(-1)
+        ) {
+          unmerged.pop();
           if (own.key < row.key) entries.push(own);
         }
         if (entries.length >= range.limit || characters > pageCharactersMax) return cut();
         if (entries.at(-1)?.key !== row.key) entries.push(row);
         characters += charactersOf(row);
       }
-      entries.push(...rest.reverse());
+      entries.push(...unmerged.reverse());
       return entries.length > range.limit ? cut() : { entries, next: page.next };
     },
   };

@@ -11,6 +11,8 @@ import {
   type PackedKind,
   prefixOf,
 } from '../../wire/reserved-keys.ts';
+import type { RowKind } from '../../wire/row.ts';
+import { anyValue, defineRow } from '../../wire/row.ts';
 
 /** Raise it when extraction changes, so that the leader has older content indexed again. */
 export const indexerVersion = 2;
@@ -135,14 +137,20 @@ export const numbersIn = (key: string): number[] => key.split('/').slice(3).map(
 /** The collection of the vectors that a model made. */
 export const collectionOf = (model: string): string => `$bw/${model}`;
 
+const rowKinds = Object.fromEntries(
+  (Object.keys(indexingKinds) as IndexingKind[]).map((kind) => [
+    kind,
+    defineRow(prefixOf(kind), anyValue(), indexingKinds[kind]),
+  ]),
+) as { readonly [Kind in IndexingKind]: RowKind<Values[Kind]> };
+
 export function putRow<Kind extends IndexingKind>(
   kind: Kind,
   id: string,
   value: Values[Kind],
   expectedVersion: LogIndex | null = null,
 ): SimpleCommand {
-  const key = keyOf(kind, id);
-  return { type: 'index.put', index: indexingKinds[kind], key, value, expectedVersion };
+  return rowKinds[kind].put(id, value, expectedVersion);
 }
 
 export function removeRow(
@@ -150,7 +158,7 @@ export function removeRow(
   key: string,
   expectedVersion: LogIndex | null = null,
 ): SimpleCommand {
-  return { type: 'index.rm', index: indexingKinds[kind], key, expectedVersion };
+  return rowKinds[kind].remove(rowKinds[kind].idOf(key), expectedVersion);
 }
 
 /** Asks for a pin to be indexed. */

@@ -4,6 +4,8 @@
  * copies that need it again, and an add's root can't be unpinned until the add is announced. Calls
  * run in order, and answers and events arrive in order, as through the port of a thread.
  */
+
+import { backoffMs } from '../../base/backoff.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -126,7 +128,7 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
   function fetchLater(cid: CidText, row: Row): void {
     if (fetching.has(row)) return;
     fetching.add(row);
-    const delayMs = prng.range(1, Math.min(retryMsMax, 30 * 2 ** row.attempts));
+    const delayMs = prng.range(1, backoffMs({ firstMs: 30, maxMs: retryMsMax }, row.attempts + 1));
     queue.in(delayMs, () =>
       toStore(() => {
         fetching.delete(row);

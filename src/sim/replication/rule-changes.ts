@@ -1,16 +1,16 @@
 /** Simulated operators who tag nodes and give pins rules. */
 import type { PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import { tagsPut } from '../../catalog/query-fleet.ts';
 import type { Command } from '../../wire/command.ts';
-import { type Rule, type Tags, tagRows } from '../../wire/pin-rule.ts';
+import type { Rule, Tags } from '../../wire/pin-rule.ts';
 import type { World } from '../world.ts';
 
 const disks = ['ssd', 'hdd'];
 
 /** It is a batch, which the oracle of the index leaves to the checks of replication. */
 export function tagCommand(peer: PeerId, tags: Tags): Command {
-  const row = { index: tagRows.index, key: `${tagRows.prefix}${peer}`, value: tags };
-  return { type: 'batch', commands: [{ type: 'index.put', ...row, expectedVersion: null }] };
+  return { type: 'batch', commands: [tagsPut(peer, tags)] };
 }
 
 export const randomTagging = ({ nodes }: World, prng: Prng): Command =>

@@ -2,7 +2,7 @@
 
 import { AgentError } from '../../../base/error.ts';
 import { copiesOf } from '../../../catalog/pin-request.ts';
-import type { AdoptionState } from '../../../replication/adoption/state.ts';
+import type { AdoptionState } from '../../../wire/adoption-rows.ts';
 import { stateRow } from '../../../wire/adoption-rows.ts';
 import { isTag } from '../../../wire/pin-rule.ts';
 import type { Agent } from '../../agent.ts';

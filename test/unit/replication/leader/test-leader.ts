@@ -74,7 +74,10 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
   const handlers: Handlers<LeaderCalls> = {
     query: ({ name, args }) => {
       if (name === 'pins.getMany') seen.examined += (args as { cids: [] }).cids.length;
-      if (name === 'index.get') return rows.get((args as { key: string }).key) ?? null;
+      if (name === 'index.get') {
+        const { key } = args as { key: string };
+        return rows.has(key) ? { key, ...rows.get(key) } : null;
+      }
       return catalog.ask(name, args);
     },
     propose: (command) => {
