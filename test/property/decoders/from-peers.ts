@@ -13,7 +13,7 @@ import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
 import { rowsInPackText } from '../../../src/search/packs/format.ts';
-import * as daemonAnswers from '../../../src/wire/answers/daemons.ts';
+import { Daemon, DaemonList, DaemonLogs } from '../../../src/wire/answers/daemons.ts';
 import {
   possessionSchema,
   retirementSchema,
@@ -64,7 +64,9 @@ const schemas = Object.entries<unknown>({
   ...searchMessages,
   upkeepRequestSchema,
   daemonRequestSchema,
-  ...daemonAnswers,
+  daemonListSchema: DaemonList,
+  daemonLogsSchema: DaemonLogs,
+  daemonViewSchema: Daemon,
 }).filter((entry): entry is [string, z.ZodType] => entry[1] instanceof z.ZodType);
 
 const statements = {
