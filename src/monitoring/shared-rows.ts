@@ -4,8 +4,10 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { ChangedRow } from '../catalog/query-monitoring.ts';
+import { commit, type Plan } from '../node/replica/commit.ts';
 import type { IndexedQuery } from '../store/api.ts';
-import type { Command, CommandResult } from '../wire/command.ts';
+import { createMutex } from '../system/mutex.ts';
+import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
 import {
   type MonitoringRowName,
   type MonitoringRows,
@@ -68,31 +70,47 @@ export function createSharedRows(deps: SharedRowsDeps): SharedRows {
     if (rows !== before) deps.onChange(rows, before);
   }
 
-  const put: SharedRows['put'] = async (name, value, timeoutMs) => {
-    const row = { ...monitoringRowOf(name), value, expectedVersion: versions[name] };
-    const result = await deps.propose({ type: 'index.put', ...row }, timeoutMs);
+  const putCommand = (
+    name: MonitoringRowName,
+    value: MonitoringRows[MonitoringRowName],
+  ): SimpleCommand => ({
+    type: 'index.put',
+    ...monitoringRowOf(name),
+    value,
+    expectedVersion: versions[name],
+  });
+
+  async function propose(command: Command, timeoutMs: Ms): Promise<CommandResult> {
+    const result = await deps.propose(command, timeoutMs);
     // A follower may get the result before the entry. The result stands even if it can't catch up.
     if (deps.appliedIndex() < result.index) await deps.catchUp(timeoutMs).catch(() => undefined);
     await refresh();
-    if (result.ok || result.code === 'conflict') return result.ok;
-    throw new AgentError(result.code, result.detail);
-  };
+    return result;
+  }
+
+  // This node's own updates would otherwise use up each other's attempts.
+  const exclusive = createMutex();
 
   return {
     now: () => rows,
     index: () => readIndex,
     refresh,
-    put,
-    update: async (name, change, timeoutMs) => {
+    put: async (name, value, timeoutMs) => {
+      const result = await propose(putCommand(name, value), timeoutMs);
+      if (result.ok || result.code === 'conflict') return result.ok;
+      throw new AgentError(result.code, result.detail);
+    },
+    update: (name, change, timeoutMs) => {
       const endMs = performance.now() + timeoutMs;
       const leftMs = (): Ms => Math.max(1, Math.ceil(endMs - performance.now()));
-      do {
+      async function plan(): Promise<Plan<void>> {
         await deps.catchUp(leftMs());
         await refresh();
         const next = change(rows[name]);
-        if (isDeepStrictEqual(next, rows[name]) || (await put(name, next, leftMs()))) return;
-      } while (performance.now() < endMs);
-      throw new AgentError('overloaded', `the ${name} keep changing; nothing was done`);
+        const commands = isDeepStrictEqual(next, rows[name]) ? [] : [putCommand(name, next)];
+        return { commands, result: () => undefined };
+      }
+      return exclusive(() => commit((command) => propose(command, leftMs()), plan));
     },
   };
 }

@@ -4,7 +4,7 @@
  * incomplete. A reader thread groups the pins page by page, so memory does not grow with them.
  */
 
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToLoop } from 'node:timers/promises';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { listOf, plural } from '../base/words.ts';
@@ -13,8 +13,8 @@ import type { HealthWatch } from '../health/api.ts';
 import type { Node } from '../node/node.ts';
 import type { Replication, ReplicationSummary } from '../replication/api.ts';
 import { isStoring } from '../replication/plan/observed.ts';
-import type { IndexedResult } from '../store/api.ts';
 import { createMutex } from '../system/mutex.ts';
+import { pagesOf } from '../system/pages.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
@@ -33,7 +33,7 @@ import {
 const sliceMs: Ms = 2;
 const waitingMax = 32;
 const gapPagesMax = 30;
-const gapsPerTurn = 50;
+const gapsPerSlice = 50;
 
 export type Outcome = Answer<'LossOutcome'>;
 
@@ -134,7 +134,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
         const group = { ...pin, peers: pin.allocation.peers, pins, bytes: pin.bytes ?? 0 };
         tally(sums, group, plan(group), -1);
         tally(sums, group, plan(group, page.pins[i]?.peers), 1);
-        if (i % gapsPerTurn === 0) await nextTurn();
+        if (i % gapsPerSlice === 0) await yieldToLoop();
       }
       after = page.next;
       if (after === null) return true;
@@ -148,23 +148,20 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     visit: (group: PinGroup) => void,
   ): Promise<string[]> {
     let unsized = 0;
-    let after: string | null = null;
-    do {
+    const pages = pagesOf(async (after) => {
       if (signal.aborted) throw new AgentError('unavailable', 'the request was cancelled');
-      const page: IndexedResult<'pins.grouped'> = await stores.catalog.query('pins.grouped', {
-        after,
-      });
-      const { groups, next } = page.value;
-      unsized += page.value.unsized;
+      return (await stores.catalog.query('pins.grouped', { after })).value;
+    });
+    for await (const page of pages) {
+      unsized += page.unsized;
       let yieldAtMs = performance.now() + sliceMs;
-      for (const group of groups) {
+      for (const group of page.groups) {
         visit(group);
         if (performance.now() < yieldAtMs) continue;
-        await nextTurn();
+        await yieldToLoop();
         yieldAtMs = performance.now() + sliceMs;
       }
-      after = next;
-    } while (after !== null);
+    }
     return unsized === 0 ? [] : [`the bytes leave out ${plural(unsized, 'pin')} of unknown size`];
   }
 
@@ -184,7 +181,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     return { sums, knowsGaps, sizeNotes };
   }
 
-  async function inTurn<T>(work: () => Promise<T>): Promise<T> {
+  async function queued<T>(work: () => Promise<T>): Promise<T> {
     if (waiting >= waitingMax)
       throw new AgentError('overloaded', `${waitingMax} what-if requests are waiting`);
     waiting += 1;
@@ -201,7 +198,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       const down = members.filter(({ isGone, name }) => isGone && !lose.includes(name));
       const halves = directory.configuration();
       const { leader, ...election } = electionAfter(halves, members, leadership.view().leader);
-      const { sums, knowsGaps, sizeNotes } = await inTurn(() =>
+      const { sums, knowsGaps, sizeNotes } = await queued(() =>
         countPins(members, leader !== null, signal),
       );
       const alreadyDown = down.map(({ name }) => name).sort();
@@ -218,7 +215,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
         bytesFree: one.bytesFree ?? 0,
       }));
       const estimate = createArrivalEstimate(newcomer, nodes);
-      const sizeNotes = await inTurn(() => eachGroup(signal, estimate.count));
+      const sizeNotes = await queued(() => eachGroup(signal, estimate.count));
       const arrival = estimate.finish(deps.rebalances());
       const notes = [...arrival.notes, ...sizeNotes];
       const unknown = storing.filter(({ bytesFree }) => bytesFree === null).map(({ name }) => name);

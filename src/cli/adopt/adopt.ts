@@ -1,7 +1,9 @@
 /** `adopt ipfs-cluster URL`: prints what will change, then takes the pins and removals. */
+
 import { plural } from '../../base/words.ts';
 import type { Adoption, Client } from '../../client/index.ts';
 import type { TheirPin } from '../../replication/adoption/their-pins.ts';
+import { apiPages } from '../client/pages.ts';
 import type { Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { clean, tableOf } from '../table.ts';
@@ -11,7 +13,7 @@ import { pageBytesMax, readCluster, type TheirCluster } from './their-cluster.ts
 const pageEntriesMax = 300;
 const listedMax = 20;
 
-function* pagesOf(groups: Iterable<TheirPin[]>): Generator<TheirPin[]> {
+function* batchesOf(groups: Iterable<TheirPin[]>): Generator<TheirPin[]> {
   let page: TheirPin[] = [];
   let bytes = 0;
   for (const group of groups) {
@@ -29,11 +31,8 @@ function* pagesOf(groups: Iterable<TheirPin[]>): Generator<TheirPin[]> {
 
 export async function adoptedCids(client: Client): Promise<string[]> {
   const cids: string[] = [];
-  for (let after: string | undefined, more = true; more; more = after !== undefined) {
-    const page = await client.listAdoptedPins({ after, limit: 1000 });
+  for await (const page of apiPages((after) => client.listAdoptedPins({ after, limit: 1000 })))
     cids.push(...page.cids);
-    after = page.next ?? undefined;
-  }
   return cids;
 }
 
@@ -63,7 +62,7 @@ async function takeAll({ client, io }: Context, theirs: TheirCluster, dryRun: bo
   const counts = { new: 0, changed: 0, same: 0, 'removed-here': 0, skipped: 0 };
   const notes: { cid: string; reason: string }[] = [];
   let done = 0;
-  for (const pins of pagesOf(theirs.pins.values())) {
+  for (const pins of batchesOf(theirs.pins.values())) {
     const { results } = await client.adoptPins({ body: { nodes, pins, dryRun } });
     for (const { cid, outcome, notes: own } of results) {
       counts[outcome] += 1;

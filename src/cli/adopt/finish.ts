@@ -1,7 +1,9 @@
 /** `adopt ipfs-cluster --finish`: checks the copies, and has the nodes take the kubo pins. */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import { plural } from '../../base/words.ts';
 import type { Adoption, Client, Pin } from '../../client/index.ts';
+import { apiPages } from '../client/pages.ts';
 import type { Context } from '../command.ts';
 import { copiesText } from '../commands/pin.ts';
 import { ExitError } from '../exit-code.ts';
@@ -23,13 +25,10 @@ function lackOf(pin: Pin): string {
 /** A pin for every peer cannot have more copies than there are nodes, whatever its minimum. */
 async function unverifiedIn(client: Client, adopted: ReadonlySet<string>, nodes: number) {
   const found: { cid: string; reason: string }[] = [];
-  for (let after: string | undefined, more = true; more; more = after !== undefined) {
-    const page = await client.listPins({ after, limit: 500 });
+  for await (const page of apiPages((after) => client.listPins({ after, limit: 500 })))
     for (const pin of page.pins)
       if (adopted.has(pin.cid) && !hasCopies({ ...pin, min: Math.min(pin.min, nodes) }))
         found.push({ cid: pin.given, reason: lackOf(pin) });
-    after = page.next ?? undefined;
-  }
   return found;
 }
 

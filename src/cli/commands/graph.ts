@@ -7,7 +7,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { wholeNumber } from '../option-values.ts';
 import { clean, tableOf } from '../table.ts';
-import { pagesOf } from './index-transfer.ts';
+import { entryPages } from './index-transfer.ts';
 
 type Options = Omit<InputOf<'getGraphNeighbors'>, 'node'>;
 
@@ -43,7 +43,7 @@ const isEdge = (value: IndexEntry['value']): value is IndexEntry['value'] & Grap
 async function exportGraph({ client, io, options }: Context): Promise<void> {
   const format = formats[options.format as keyof typeof formats];
   let { head } = format;
-  for await (const entries of pagesOf(client, 'knowledge_graph', { derived: true })) {
+  for await (const entries of entryPages(client, 'knowledge_graph', { derived: true })) {
     const lines = entries.map(({ key, value }) =>
       isEdge(value) ? format.edge(value) : format.node(key),
     );

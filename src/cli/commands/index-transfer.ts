@@ -8,6 +8,7 @@ import { systemReason } from '../../base/system-reason.ts';
 import { type Client, type IndexEntry, type IndexType, jsonText } from '../../client/index.ts';
 import { vectorIn } from '../../search/plan/vectors.ts';
 import { indexTypes } from '../../wire/command.ts';
+import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { drained } from '../io.ts';
@@ -156,25 +157,23 @@ async function importRows({ client, io, args, print }: Context) {
 }
 
 /** The rows of an index, a page at a time. */
-export async function* pagesOf(
+export async function* entryPages(
   client: Client,
   type: IndexType,
   query: { readonly prefix?: string | undefined; readonly derived?: true | undefined },
 ): AsyncIterable<readonly IndexEntry[]> {
-  let after: string | undefined;
-  do {
-    const page = await client.listIndexEntries({ type, ...query, after, limit: 200 });
-    yield page.entries;
+  const pages = apiPages((after) => client.listIndexEntries({ type, ...query, after, limit: 200 }));
+  for await (const { entries } of pages) {
+    yield entries;
     await drained();
-    after = page.next ?? undefined;
-  } while (after !== undefined);
+  }
 }
 
 async function exportRows({ client, io, args, options }: Context): Promise<void> {
   const [type] = args as [IndexType];
   const { prefix, derived } = options as { prefix?: string; derived?: true };
   const progress = process.stdout.isTTY ? null : createProgress(io, type, null);
-  for await (const entries of pagesOf(client, type, { prefix, derived })) {
+  for await (const entries of entryPages(client, type, { prefix, derived })) {
     const text = entries.map(({ key, value }) => `${JSON.stringify({ key, value })}\n`).join('');
     io.out(text);
     progress?.add(text.length);

@@ -7,6 +7,7 @@ import type { Command } from 'commander';
 import { systemReason } from '../../base/system-reason.ts';
 import type { Client, InputOf, Name, NameHistory, NameWritten } from '../../client/index.ts';
 import { asMissing } from '../client/failure.ts';
+import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { bytesOf } from '../local-tree.ts';
@@ -90,13 +91,10 @@ export async function namesIn(
 ): Promise<{ names: Name[]; ages: (number | null)[] }> {
   const names: Name[] = [];
   const ages: (number | null)[] = [];
-  let after: string | undefined;
-  do {
-    const page = await client.listNames({ after, consistency });
+  for await (const page of apiPages((after) => client.listNames({ after, consistency }))) {
     names.push(...page.names);
     ages.push(page.staleMs);
-    after = page.next ?? undefined;
-  } while (after !== undefined);
+  }
   return { names, ages };
 }
 

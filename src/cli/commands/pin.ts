@@ -6,6 +6,7 @@ import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidOrName, isNameReference } from '../../content/formats/name-reference.ts';
 import { everywhereMax } from '../../wire/pin-rule.ts';
+import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
@@ -142,35 +143,26 @@ function surprisesText(pin: Pin): string {
 }
 
 /** Yields the pins that match the command's filters, page by page. */
-async function* pagesOf(context: Context): AsyncGenerator<readonly Pin[]> {
+async function* pinPages(context: Context): AsyncGenerator<readonly Pin[]> {
   const { state, name, node, label } = context.options as InputOf<'listPins'>;
   const ages: (number | null)[] = [];
-  for (let after: string | undefined, more = true; more; ) {
-    const page = await context.client.listPins({
-      after,
-      limit: pageSize,
-      state,
-      name,
-      node,
-      label,
-    });
+  const query = { limit: pageSize, state, name, node, label };
+  for await (const page of apiPages((after) => context.client.listPins({ after, ...query }))) {
     yield page.pins;
     ages.push(page.staleMs);
-    more = page.next !== null;
-    after = page.next ?? undefined;
   }
   warnIfStale(context, ages);
 }
 
 async function list(context: Context): Promise<void> {
   const pins: Pin[] = [];
-  for await (const page of pagesOf(context)) pins.push(...page);
+  for await (const page of pinPages(context)) pins.push(...page);
   context.print(pins, () => pinsText(pins));
 }
 
 async function exportPins(context: Context): Promise<void> {
   const { pinLineOf } = await import('../pin-lists/entry.ts');
-  for await (const page of pagesOf(context)) context.io.out(page.map(pinLineOf).join(''));
+  for await (const page of pinPages(context)) context.io.out(page.map(pinLineOf).join(''));
 }
 
 function progressText(pin: Pin): string {

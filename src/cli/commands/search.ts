@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { plural } from '../../base/words.ts';
 import type { FileHit, IndexingProblem, IndexingReport, InputOf } from '../../client/index.ts';
 import { searchModes } from '../../wire/enums.ts';
+import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
 import { withPinResolved } from '../pin-name.ts';
@@ -86,12 +87,8 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
 
 async function rebuild({ client, args: [cid], print }: Context): Promise<void> {
   let queued = 0;
-  let after: string | undefined;
-  do {
-    const page = await client.rebuildIndexing({ body: { cid, after } });
-    queued += page.queued;
-    after = page.next ?? undefined;
-  } while (after !== undefined);
+  const pages = apiPages((after) => client.rebuildIndexing({ body: { cid, after } }));
+  for await (const page of pages) queued += page.queued;
   print(
     { queued },
     () => `${plural(queued, 'pin')} queued; 'bellwether index status' shows the progress\n`,

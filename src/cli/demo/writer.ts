@@ -2,8 +2,10 @@
  * Writes index entries continuously through one node and records each acknowledgement. An audit
  * then checks that every node has each acknowledged write exactly once.
  */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import { AgentError } from '../../base/error.ts';
+import { apiPages } from '../client/pages.ts';
 import { ExitError } from '../exit-code.ts';
 import type { LocalNode } from './local-cluster.ts';
 
@@ -86,15 +88,10 @@ export function createWriter(node: LocalNode, run: string): Writer {
 
   async function entriesOn(at: LocalNode) {
     const found = new Map<string, number[]>();
-    for (let after: string | undefined, more = true; more; ) {
-      const page = await at
-        .client()
-        .listIndexEntries({ type: indexType, prefix: `${run}-`, limit: pageSize, after });
+    const query = { type: indexType, prefix: `${run}-`, limit: pageSize } as const;
+    for await (const page of apiPages((after) => at.client().listIndexEntries({ ...query, after })))
       for (const { key, version } of page.entries)
         found.set(key, [...(found.get(key) ?? []), version]);
-      more = page.next !== null;
-      after = page.next ?? undefined;
-    }
     return found;
   }
 

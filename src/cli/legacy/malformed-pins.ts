@@ -3,12 +3,14 @@
  * those, but kubo and other IPFS programs do not. A pin's recorded size says nothing certain about
  * its files, so the root block of each is asked for.
  */
+
 import { errorText } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import { type Client, ClientError, type FilePage, type NameHistory } from '../../client/index.ts';
 import type { BlockLoader } from '../../content/formats/car-file.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import { type MendedDag, mendedDagOf } from '../../content/formats/legacy/mended-dag.ts';
+import { apiPages } from '../client/pages.ts';
 import type { Finding } from '../doctor/machine.ts';
 
 export const pinsPerPage = 1000;
@@ -60,12 +62,9 @@ export async function scanPins(
 /** The histories of the names that are moved here, and not by someone whom they follow. */
 export async function ownHistories(client: Client): Promise<NameHistory[]> {
   const histories: NameHistory[] = [];
-  for (let after: string | null | undefined; after !== null; ) {
-    const page = await client.listNames({ after, limit: pinsPerPage });
+  for await (const page of apiPages((after) => client.listNames({ after, limit: pinsPerPage })))
     for (const { name, follows } of page.names)
       if (follows === null) histories.push(await client.getNameHistory({ name }));
-    after = page.next;
-  }
   return histories;
 }
 

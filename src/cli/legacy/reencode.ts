@@ -2,6 +2,7 @@
  * The `pin reencode` command. It sends only the mended nodes; the new pin shares all other blocks
  * with the malformed one, which stays. Every step can be repeated after an interruption.
  */
+
 import { errorText } from '../../base/error.ts';
 import type { Client, NameHistory, Pin } from '../../client/index.ts';
 import { carHeader, sectionHead } from '../../content/formats/car-file.ts';
@@ -11,6 +12,7 @@ import { carType } from '../../content/formats/media-type.ts';
 import { cidOrName } from '../../content/formats/name-reference.ts';
 import { keepMax } from '../../pinset/names/changes.ts';
 import { indexingKinds, prefixOf } from '../../wire/reserved-keys.ts';
+import { apiPages } from '../client/pages.ts';
 import type { Context } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
 import { withPinResolved } from '../pin-name.ts';
@@ -83,11 +85,8 @@ async function* pagesToScan({ client, args: [given] }: Context): AsyncGenerator<
     yield [await client.getPin({ cid: cidOrName(await withPinResolved(client, given)) })];
     return;
   }
-  for (let after: string | null | undefined; after !== null; ) {
-    const page = await client.listPins({ after, limit: pinsPerPage });
+  for await (const page of apiPages((after) => client.listPins({ after, limit: pinsPerPage })))
     yield page.pins;
-    after = page.next;
-  }
 }
 
 /** null if there was nothing left to do. */

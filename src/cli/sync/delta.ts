@@ -71,10 +71,10 @@ export function deltaCar(
   const closed = new AbortController();
   car.once('close', () => closed.abort());
   const sent = new Set<WalkKey>();
-  const inTurn = createMutex();
+  const exclusive = createMutex();
   const isNew = (cid: CID): boolean => !stored.has(walkKey(cid)) && !sent.has(walkKey(cid));
   const put: PutBlock = (cid, bytes) =>
-    inTurn(async () => {
+    exclusive(async () => {
       closed.signal.throwIfAborted();
       if (!isNew(cid)) return;
       sent.add(walkKey(cid));

@@ -43,7 +43,7 @@ export function createHistory({ dir, bytesMax, wallMs, onFailure }: HistoryDeps)
   const exclusive = createMutex();
   let waiting = 0;
 
-  async function inTurn<T>(work: () => Promise<T>): Promise<T> {
+  async function queued<T>(work: () => Promise<T>): Promise<T> {
     if (waiting >= waitingMax)
       throw new AgentError('overloaded', `${waitingMax} requests wait for the history`);
     waiting += 1;
@@ -64,9 +64,9 @@ export function createHistory({ dir, bytesMax, wallMs, onFailure }: HistoryDeps)
 
   const report = (error: unknown): void => onFailure('the history was not written', error);
   return {
-    record: (sample) => inTurn(() => append(sample)).catch(report),
+    record: (sample) => queued(() => append(sample)).catch(report),
     points: (query) => {
-      const answer = inTurn(async () => {
+      const answer = queued(async () => {
         // On a full disk the older points can still be read.
         await child.call('absorb', wallMs()).catch(report);
         return child.call('points', query);

@@ -2,7 +2,9 @@
  * Delivers due notifications. Each receiver has its own request and its own back-off, so a slow one
  * delays no other. There is no queue: what is due follows from the alerts and their `sent` marks.
  */
+
 import { hash } from 'node:crypto';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { errorText, systemCode } from '../../base/error.ts';
@@ -18,8 +20,7 @@ import { type Refusal, refusalText } from './refusal.ts';
 /** A mail takes several exchanges, and servers delay some on purpose. */
 const mailMsMax: Ms = 120_000;
 const postMsMax: Ms = 10_000;
-const retryMsMin: Ms = 1000;
-const retryMsMax: Ms = 60_000;
+const retries: Backoff = { firstMs: 1000, maxMs: 60_000 };
 
 export interface NotifierDeps {
   readonly receivers: readonly ReceiverConfig[];
@@ -112,10 +113,8 @@ export function createNotifier(deps: NotifierDeps): Notifier {
     const { isDone, problem } = await attempt(receiver, alerts);
     const { monoMs } = clock.now();
     receiver.isBusy = false;
-    receiver.retryAtMs = isDone
-      ? 0
-      : monoMs + Math.min(retryMsMax, retryMsMin * 2 ** receiver.failures);
     receiver.failures = isDone ? 0 : receiver.failures + 1;
+    receiver.retryAtMs = isDone ? 0 : monoMs + backoffMs(retries, receiver.failures);
     if (isDone) receiver.repeatAtMs = monoMs + repeatMs;
     for (const alert of isDone ? alerts : [])
       marks.set(idOf(alert), { ...marks.get(idOf(alert)), [id]: stateOf(alert) });

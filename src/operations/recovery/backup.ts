@@ -12,8 +12,8 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Node } from '../../node/node.ts';
 import type { Replication } from '../../replication/api.ts';
-import type { IndexedResult } from '../../store/api.ts';
 import { type BackupHeader, encodeBackup } from '../../store/backup-file.ts';
+import { pagesOf } from '../../system/pages.ts';
 import { version } from '../../system/version.ts';
 
 const readTimeoutMs: Ms = 3000;
@@ -57,15 +57,11 @@ const pageLimit = 500;
 /** Every pin of the cluster. */
 export async function pinsOf(node: Pick<Node, 'stores'>): Promise<PinRecord[]> {
   const pins: PinRecord[] = [];
-  let after: string | null = null;
-  do {
-    const page: IndexedResult<'pins.list'> = await node.stores.catalog.query('pins.list', {
-      after,
-      limit: pageLimit,
-    });
-    pins.push(...page.value.pins);
-    after = page.value.next;
-  } while (after !== null);
+  const pages = pagesOf(
+    async (after) =>
+      (await node.stores.catalog.query('pins.list', { after, limit: pageLimit })).value,
+  );
+  for await (const page of pages) pins.push(...page.pins);
   return pins;
 }
 

@@ -8,9 +8,10 @@ import type { NameRecord } from '../../catalog/names.ts';
 import type { PublicRoots } from '../../catalog/public.ts';
 import type { RestoreFixup } from '../../catalog/restore-fixup.ts';
 import { beginLog, type Legacy } from '../../consensus/new-log.ts';
-import type { CatalogStore, IndexedResult } from '../../store/api.ts';
+import type { CatalogStore } from '../../store/api.ts';
 import { openCatalogStore } from '../../store/catalog-store.ts';
 import { openLogStore } from '../../store/log-store.ts';
+import { pagesOf } from '../../system/pages.ts';
 import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 
@@ -79,14 +80,20 @@ export interface CatalogInfo {
 
 const pageLimit = 500;
 
+async function pinsIn(catalog: CatalogStore): Promise<string[]> {
+  const cids: string[] = [];
+  const pages = pagesOf(
+    async (after) => (await catalog.query('pins.list', { after, limit: pageLimit })).value,
+  );
+  for await (const { pins } of pages)
+    cids.push(...pins.filter((pin) => !isPackPin(pin)).map(({ cid }) => cid));
+  return cids;
+}
+
 async function namesIn(catalog: CatalogStore): Promise<NameRecord[]> {
   const names: NameRecord[] = [];
-  let after: string | null = null;
-  do {
-    const page: IndexedResult<'names.list'> = await catalog.query('names.list', { after });
-    names.push(...page.value.names);
-    after = page.value.next;
-  } while (after !== null);
+  const pages = pagesOf(async (after) => (await catalog.query('names.list', { after })).value);
+  for await (const page of pages) names.push(...page.names);
   return names;
 }
 
@@ -101,16 +108,7 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
     at = index;
     await catalog.checkpoint();
     await catalog.verify();
-    const pins: string[] = [];
-    let after: string | null = null;
-    do {
-      const page: IndexedResult<'pins.list'> = await catalog.query('pins.list', {
-        after,
-        limit: pageLimit,
-      });
-      pins.push(...page.value.pins.filter((pin) => !isPackPin(pin)).map(({ cid }) => cid));
-      after = page.value.next;
-    } while (after !== null);
+    const pins = await pinsIn(catalog);
     const names = await namesIn(catalog);
     const { value: publicRoots } = await catalog.query('public.list', {});
     return { index, digest: await catalog.digest(), pins, names, publicRoots };

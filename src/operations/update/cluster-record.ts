@@ -2,16 +2,13 @@
  * The cluster's record of updates, one reserved index row: which node is updating, and what became
  * of the latest releases. It can only hold a node back. It never names code to run.
  */
+
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { reservedPrefix } from '../../wire/reserved-keys.ts';
+import { defineRow } from '../../wire/row.ts';
 import type { Reason } from '../api.ts';
 import { type Outcome, releaseText } from './state.ts';
-
-export const recordRow = {
-  index: 'content_metadata',
-  key: `${reservedPrefix}update/record`,
-} as const;
 
 const releasesMax = 32;
 /** Non-voting members wait this long for voting ones that do not update. */
@@ -38,6 +35,8 @@ export const recordSchema = z.looseObject({
   releases: z.array(verdictSchema).catch(() => []),
 });
 export type UpdateRecord = z.infer<typeof recordSchema>;
+
+export const recordRow = defineRow(`${reservedPrefix}update/record`, recordSchema);
 
 export interface Asker {
   readonly name: string;

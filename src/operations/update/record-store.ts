@@ -1,12 +1,12 @@
 /** Reads the cluster's record of updates, and changes it by compare-and-set. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
 import type { Node } from '../../node/node.ts';
+import { commit, type Propose } from '../../node/replica/commit.ts';
 import { recordRow, recordSchema, type UpdateRecord } from './cluster-record.ts';
 
 const timeoutMs: Ms = 5000;
-const triesMax = 5;
 
 export interface RecordStore {
   /** This node's copy. Needs no leader. */
@@ -19,26 +19,24 @@ export interface RecordStore {
 
 export function createRecordStore(node: Pick<Node, 'replica' | 'stores'>): RecordStore {
   async function read(): Promise<{ record: UpdateRecord; version: number }> {
-    const { value: row } = await node.stores.catalog.query('index.get', recordRow);
+    const { value: row } = await node.stores.catalog.query('index.get', recordRow.at());
     return { record: recordSchema.parse(row?.value ?? {}), version: row?.version ?? 0 };
   }
   const local = async (): Promise<UpdateRecord> => (await read()).record;
+  const propose: Propose = (command) =>
+    node.replica.proposer.propose(command, { idempotency: null, timeoutMs });
   return {
     local,
     latest: () => node.replica.read(timeoutMs).then(local),
-    change: async (next) => {
-      for (let tries = 0; tries < triesMax; tries++) {
+    change: (next) =>
+      commit(propose, async () => {
         await node.replica.read(timeoutMs);
-        const { record, version: expectedVersion } = await read();
+        const { record, version } = await read();
         const value = next(record);
-        if (isDeepStrictEqual(value, record)) return;
-        const command = { type: 'index.put', ...recordRow, value, expectedVersion } as const;
-        const options = { idempotency: null, timeoutMs };
-        const result = await node.replica.proposer.propose(command, options);
-        if (result.ok) return;
-        if (result.code !== 'conflict') throw new AgentError(result.code, result.detail);
-      }
-      throw new AgentError('overloaded', 'the record of updates keeps changing');
-    },
+        const commands = isDeepStrictEqual(value, record)
+          ? []
+          : [recordRow.put('', value, version)];
+        return { commands, result: () => undefined };
+      }),
   };
 }
