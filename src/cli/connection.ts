@@ -5,14 +5,15 @@
  * without a token.
  */
 
+import type { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
-import { asAgentError } from '../base/error.ts';
+import { asAgentError, errorText } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
 import { connect } from '../client/connect.ts';
 import type { AddressOptions, Client } from '../client/index.ts';
-import { trustOf } from '../client/trust.ts';
+import { certificatesIn, trustOf } from '../client/trust.ts';
 import { usersAt } from '../daemons/port-table.ts';
 import { isServiceLink } from '../node/config/config.ts';
 import { recordedAgentCertificates, recordedAgentUrl } from '../node/datadir/agent-url.ts';
@@ -24,7 +25,6 @@ import { ExitError, exitCodeOf, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { clean } from './table.ts';
 import { wrapped } from './terminal.ts';
-import { readCaFile } from './trust.ts';
 
 export const urlDefault = 'http://127.0.0.1:9099';
 export const tokenFileName = 'http.token';
@@ -61,6 +61,26 @@ function tokenFrom(text: string | undefined, source: string): string | null {
     'usage',
     `${source} holds more than a token; it takes one line of plain text`,
   );
+}
+
+/** Reads a file of CA certificates. `source` is the flag or variable that names it. */
+function readCaFile(file: string, source: string): string[] {
+  const refusal = (why: string, cause?: unknown): ExitError =>
+    new ExitError('usage', `${source}: ${file} ${why}`, { cause });
+  let bytes: Buffer;
+  try {
+    bytes = readFileSync(file);
+  } catch (cause) {
+    throw refusal(`can't be read: ${systemReason(cause)}`, cause);
+  }
+  let found: X509Certificate[];
+  try {
+    found = certificatesIn(savedText(bytes) ?? bytes.toString('latin1'));
+  } catch (cause) {
+    throw refusal(`holds a damaged certificate: ${errorText(cause)}`, cause);
+  }
+  if (found.length === 0) throw refusal('holds no certificate in PEM format');
+  return found.map(String);
 }
 
 /** Reads a token file. One that the user did not name counts as absent if it can't be read. */

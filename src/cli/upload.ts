@@ -11,7 +11,7 @@ import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
 import { bytesOf, counted, type Tree, tarOf, tarOfFiles } from './local-tree.ts';
-import type { RuleFields } from './rule-options.ts';
+import type { RuleFields } from './pin-options.ts';
 import { clean } from './table.ts';
 import { wrapped } from './terminal.ts';
 
@@ -39,23 +39,22 @@ const indexOf = ({ index }: UploadOptions): false | undefined =>
 /** In a query, one empty value stands for a rule without terms. */
 const ruleQueryOf = ({ rule }: UploadOptions) => ({ ...rule, on: rule?.on?.join(',') });
 
+/** The query that every upload has. */
+const queryOf = (options: UploadOptions, nameDefault: string) => ({
+  name: options.name ?? nameDefault,
+  min: options.min,
+  max: options.max,
+  ...ruleQueryOf(options),
+  index: indexOf(options),
+  root: options.root,
+});
+
 export function upload(client: Client, path: string, tree: Tree, options: UploadOptions) {
-  const { name = basename(resolve(path)), min, max, profile, onBytes = () => undefined } = options;
+  const { profile, onBytes = () => undefined } = options;
   const body = tree.isFolder ? tarOf(path, tree, onBytes) : bytesOf(path, onBytes);
   const contentType = tree.isFolder ? 'application/x-tar' : fileType(options);
-  const index = indexOf(options);
-  return client.addContent({
-    name,
-    min,
-    max,
-    ...ruleQueryOf(options),
-    profile,
-    index,
-    root: options.root,
-    bytes: tree.bytes,
-    contentType,
-    body,
-  });
+  const query = queryOf(options, basename(resolve(path)));
+  return client.addContent({ ...query, profile, bytes: tree.bytes, contentType, body });
 }
 
 /** Stores a stream of unknown length as one file. */
@@ -64,29 +63,17 @@ export function uploadStream(
   source: AsyncIterable<Uint8Array>,
   options: UploadOptions,
 ) {
-  const { name = 'stdin', min, max, profile, root, onBytes = () => undefined } = options;
-  const index = indexOf(options);
+  const { profile, onBytes = () => undefined } = options;
   const contentType = fileType(options);
   const body = counted(source, onBytes);
-  return client.addContent({
-    name,
-    min,
-    max,
-    ...ruleQueryOf(options),
-    profile,
-    index,
-    root,
-    contentType,
-    body,
-  });
+  return client.addContent({ ...queryOf(options, 'stdin'), profile, contentType, body });
 }
 
 /** Stores CAR files as one import. The pins get the name of the first file. */
 export function uploadCars(client: Client, paths: readonly string[], options: UploadOptions) {
-  const { name = basename(paths[0] ?? ''), min, max, root, onBytes = () => undefined } = options;
-  const body = tarOfFiles(paths, onBytes);
-  const how = { name, min, max, ...ruleQueryOf(options), root, index: indexOf(options), car: true };
-  return client.addContent({ ...how, contentType: 'application/x-tar', body });
+  const body = tarOfFiles(paths, options.onBytes ?? (() => undefined));
+  const query = queryOf(options, basename(paths[0] ?? ''));
+  return client.addContent({ ...query, car: true, contentType: 'application/x-tar', body });
 }
 
 /** A pin or a not-found problem, each with the applied index of the answering node. */

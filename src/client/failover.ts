@@ -2,12 +2,14 @@
  * Takes a request round the addresses until one answers it or time runs out. A request that may
  * have arrived is sent again only if it is a read, or carries an idempotency key and has its body.
  */
+
+import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Address } from './address.ts';
 import type { CallOptions, ClientOptions, Liveness } from './api.ts';
 import { attempt, type Outcome } from './attempt.ts';
 import { type CallLimit, limitCall } from './call-limit.ts';
-import { type ClientError, invalid } from './error.ts';
+import { ClientError, invalid } from './error.ts';
 import {
   asUnknown,
   didNothing,
@@ -17,8 +19,10 @@ import {
   settles,
   summaryOf,
 } from './failure-rules.ts';
-import { preflight } from './preflight.ts';
-import { isSentOnce, isStream, isStreamed, type Request } from './request.ts';
+import { operations } from './generated/operations.ts';
+import type { Status } from './generated/types.ts';
+import { isSentOnce, isStream, isStreamed, type Request, requestOf } from './request.ts';
+import { hung, probe, type Watching } from './watchdog.ts';
 
 const retryMsDefault = 30_000;
 const pauseMs = { first: 100, max: 1000 };
@@ -37,6 +41,31 @@ export interface Failover {
 const isSpent = (request: Request, failure: ClientError): boolean =>
   isSentOnce(request) &&
   (isStream(request.body) || request.operation.effect === 'node' || !didNothing(failure));
+
+/**
+ * Checks an address before it gets a request that can be sent only once. Returns why the request
+ * should go elsewhere, or null.
+ */
+async function preflight(
+  address: Address,
+  request: Request,
+  watching: Watching,
+  signal: AbortSignal,
+): Promise<ClientError | null> {
+  const { url } = address;
+  const over = new AbortController();
+  const aborted = once(signal, 'abort', { signal: over.signal }).then(() => null);
+  const found = await Promise.race([probe(address, watching), aborted]).finally(() => over.abort());
+  if (found !== null) return found === 'silent' ? hung(url, watching.probeMs) : found;
+  if (signal.aborted || !isStream(request.body)) return null;
+  // A leecher's refusal would come after the stream is used up.
+  const status = requestOf(operations.getStatus, {}, {});
+  const outcome = await attempt(address, status, { watching, signal });
+  if (!outcome.ok) return outcome.failure.code === 'unauthorized' ? outcome.failure : null;
+  if ((outcome.value as Status | null)?.node?.role !== 'leecher') return null;
+  const message = 'this node is a leecher: it is read-only';
+  return new ClientError('forbidden', message, { reason: 'refused', url });
+}
 
 export function createFailover(
   addresses: readonly [Address, ...Address[]],

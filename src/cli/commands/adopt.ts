@@ -1,9 +1,27 @@
 /** The `adopt` command, which moves the pins of an ipfs-cluster here. */
 import { type Command, Option } from 'commander';
-import { withCause } from '../adopt/interruption.ts';
+import { AgentError } from '../../base/error.ts';
+import { mayPass } from '../../client/failure-rules.ts';
+import { type Client, ClientError } from '../../client/index.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
+
+/**
+ * Says why the cluster has stopped taking the changes, and how to go on. A write to a full disk
+ * only times out, but the agent's incidents name the cause.
+ */
+async function withCause(client: Client, thrown: unknown): Promise<unknown> {
+  if (!(thrown instanceof ClientError) || thrown.reason !== 'refused') return thrown;
+  if (!mayPass(thrown) && thrown.code !== 'disk-full') return thrown;
+  const incidents = (await client.getStatus().catch(() => null))?.incidents ?? [];
+  const lines = [
+    `the adoption was interrupted: ${thrown.message}`,
+    ...incidents.filter(({ severity }) => severity !== 'info').map(({ text }) => text),
+    'Nothing is lost. Repeat the command to continue.',
+  ];
+  return new AgentError(thrown.code, lines.join('\n'), { cause: thrown });
+}
 
 export function addAdoptCommand(program: Command, act: Act): void {
   program

@@ -26,11 +26,11 @@ import {
   writeFileWhole,
   writeFolderWhole,
 } from '../local-tree.ts';
-import { keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
+import { keyValue, repeated, wholeNumber } from '../option-values.ts';
 import { withPinResolved } from '../pin-name.ts';
+import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { createProgress } from '../progress.ts';
 import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
-import { ruleFieldsOf, withRuleOptions } from '../rule-options.ts';
 import { watchHead } from '../secrets.ts';
 import { clean, sizeOf } from '../table.ts';
 import { columns, widthOf, wrapped } from '../terminal.ts';
@@ -312,11 +312,7 @@ export function addContentCommands(program: Command, act: Act): void {
       'copies to make (default: replication.max, or unchanged for an existing pin)',
       wholeNumber,
     )
-    .option(
-      '--wait [duration]',
-      'wait until the minimum of copies is verified (default: at most 1h)',
-      waitMs,
-    )
+    .addOption(waitOption())
     .addOption(
       new Option('--car', 'the paths are CAR files, or parts of one: store their DAGs').conflicts(
         'profile',

@@ -3,22 +3,27 @@
  * first master of a new cluster, `join` by a token. `join` then runs the agent, in the foreground
  * or as a service.
  */
+
+import { once } from 'node:events';
 import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
-import { AgentError } from '../../base/error.ts';
+import { AgentError, errorText, systemCode } from '../../base/error.ts';
+import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberFlags } from '../../node/config/remembered-flags.ts';
+import { readStored } from '../../system/stored-file.ts';
 import { decodeJoinToken } from '../../wire/join-token.ts';
+import { parseNetworkKey } from '../../wire/network-key.ts';
 import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
-import { exitCodes } from '../exit-code.ts';
+import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
 import { checkServiceFlags, installService, type ServiceFlags } from '../service-unit.ts';
 import { giveFolder } from '../service-user.ts';
 import { runAgent, withAgentOptions } from './agent.ts';
-import { checkListeners, checkNetworkKeyFile } from './join-checks.ts';
 
 interface FolderOptions {
   readonly data?: string;
@@ -63,6 +68,46 @@ interface Start {
   readonly config: Config;
   /** The node's name, if its folder is certified in the token's cluster already. */
   readonly joined: string | null;
+}
+
+const unused = 'Nothing was done, and no token used';
+
+const causes: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'the port is in use',
+  EACCES: 'this user may not use the port',
+  EADDRNOTAVAIL: 'this machine has no such address',
+  ENOTFOUND: 'the name is unknown',
+};
+
+async function checkListener(name: 'http' | 'mesh', host: string, port: number): Promise<void> {
+  const server = createServer().listen({ host, port, exclusive: true });
+  try {
+    await once(server, 'listening');
+  } catch (cause) {
+    const code = systemCode(cause);
+    throw new ExitError(
+      code === 'EADDRINUSE' ? 'failure' : 'usage',
+      `${name}Host ${host}, ${name}Port ${port}: ${causes[code] ?? errorText(cause)}. ${unused}`,
+      { cause },
+    );
+  }
+  server.close();
+}
+
+/** Checks what would stop the agent's start, before `join` spends its single-use token. */
+async function checkListeners(config: Config): Promise<void> {
+  await loadTls(config.http.tls);
+  await checkListener('http', config.httpHost, config.httpPort);
+  if (!config.dialOutOnly) await checkListener('mesh', config.meshHost, config.meshPort);
+}
+
+/** A configured key file replaces the key that the token brings. */
+function checkNetworkKeyFile({ networkKeyFile: file }: Config, tokenKey: string): void {
+  if (file === null) return;
+  const text = readStored(file);
+  if (text !== null && parseNetworkKey(text) === parseNetworkKey(tokenKey)) return;
+  const why = text === null ? 'is missing' : 'holds another key than the join token';
+  throw new ExitError('usage', `networkKeyFile: ${file} ${why}; remove the setting. ${unused}`);
 }
 
 /**

@@ -12,6 +12,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { bytesOf } from '../local-tree.ts';
 import { wholeNumber } from '../option-values.ts';
+import { keepOption } from '../pin-options.ts';
 import { isConfirmed } from '../prompt.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { warnIfStale } from '../staleness.ts';
@@ -211,11 +212,7 @@ export function addNameCommands(program: Command, act: Act): void {
       '[cid]',
       'CID, @NAME[/path], /ipfs/CID, ipfs://CID or gateway URL (default: its current one)',
     )
-    .option(
-      '--keep <count>',
-      'versions that stay pinned, up to 50 (default for a new name: 10)',
-      wholeNumber,
-    )
+    .addOption(keepOption())
     .option('--public', 'let the public gateway serve its current version')
     .option('--no-public', 'make it private again')
     .option('--domain <domain>', 'a host name of its own at the public gateway')

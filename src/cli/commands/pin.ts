@@ -9,11 +9,11 @@ import { everywhereMax } from '../../wire/pin-rule.ts';
 import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
-import { durationMsOrNever, keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
+import { durationMsOrNever, keyValue, repeated, wholeNumber } from '../option-values.ts';
 import { withPinResolved } from '../pin-name.ts';
+import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { progressColumns } from '../progress.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
-import { ruleFieldsOf, withRuleOptions } from '../rule-options.ts';
 import { warnIfStale } from '../staleness.ts';
 import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
 import { shortened, wrapped } from '../terminal.ts';
@@ -231,11 +231,7 @@ export function addPinCommands(program: Command, act: Act): void {
       'expire after this time, such as 30d, or never',
       durationMsOrNever,
     )
-    .option(
-      '--wait [duration]',
-      'wait until the minimum of copies is verified (default: at most 1h)',
-      waitMs,
-    )
+    .addOption(waitOption())
     .option('--confirm-many', 'confirm a short expiry after many recent removals')
     .action(
       act(async (context) => {

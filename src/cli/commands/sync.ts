@@ -1,4 +1,5 @@
 /** The `sync` command: makes a folder the next version of a name. */
+
 import type { Command } from 'commander';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
@@ -7,7 +8,8 @@ import { reportError } from '../connection.ts';
 import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import { type TreeFilter, treeOf } from '../local-tree.ts';
-import { repeated, waitMs, wholeNumber } from '../option-values.ts';
+import { repeated, wholeNumber } from '../option-values.ts';
+import { keepOption, waitOption } from '../pin-options.ts';
 import { withSecretOption } from '../publish-guard.ts';
 import type { Listing } from '../sync/local-dag.ts';
 import { clean } from '../table.ts';
@@ -67,18 +69,10 @@ export function addSyncCommand(program: Command, act: Act): void {
     .argument('<path>', 'the folder')
     .argument('<name>', 'lower-case letters, digits and hyphens')
     .option('--watch', 'sync again after each change, until Ctrl-C')
-    .option(
-      '--wait [duration]',
-      'wait until the minimum of copies is verified (default: at most 1h)',
-      waitMs,
-    )
+    .addOption(waitOption())
     .option('--public', 'let the public gateway serve the name from now on')
     .option('--domain <domain>', 'a host name of its own at the public gateway')
-    .option(
-      '--keep <count>',
-      'versions that stay pinned, up to 50 (default for a new name: 10)',
-      wholeNumber,
-    )
+    .addOption(keepOption())
     .option('--min <copies>', 'copies that are enough (default: as the last version)', wholeNumber)
     .option('--max <copies>', 'copies to make (default: as the last version)', wholeNumber)
     .option('--hidden', 'include names that start with a dot (default: only /.well-known)')

@@ -1,4 +1,5 @@
 /** The `demo` command. It runs five agents on this machine, until Ctrl-C or through a script. */
+
 import type { Command } from 'commander';
 import { findBinary, shippedFile } from '../../daemons/binaries.ts';
 import { type EngineName, engines } from '../../wire/enums.ts';
@@ -6,16 +7,7 @@ import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-
-export interface DemoOptions {
-  readonly files: string;
-  /** Folder that keeps the data for the next start; null: a new one, removed at the end. */
-  readonly keep: string | null;
-  readonly json: boolean;
-  /** Real kubo and ipfs-cluster on every node. */
-  readonly daemons: boolean;
-  readonly engine: EngineName;
-}
+import type { DemoOptions } from './harness.ts';
 
 function engineOf(given: Readonly<Record<string, unknown>>): EngineName {
   const engine = engines.find((name) => name === (given.engine ?? 'embedded'));

@@ -8,9 +8,9 @@ import type { AgentEvent, Daemon } from '../../client/index.ts';
 import type { DaemonType } from '../../wire/enums.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import type { DemoOptions } from './command.ts';
 import { addParts, partsOf, waitForPins } from './content.ts';
 import { createForeign, type Foreign, foreignPort } from './external-cluster.ts';
+import type { DemoOptions } from './harness.ts';
 import { onStage, type Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';
 import { asked, until } from './wait.ts';
@@ -35,22 +35,31 @@ async function daemonOf(node: LocalNode, type: DaemonType): Promise<Daemon | nul
 const works = ({ state, finding }: Daemon): boolean =>
   state === 'running' && finding?.ready === true;
 
-/** Waits until every daemon of the node works; answers them. */
+/** Waits until every daemon of the node works, and returns them. */
 export const allWork = (node: LocalNode): Promise<Daemon[]> =>
   until(`every daemon of ${node.name} works`, healthyMsMax, async () => {
     const daemons = await daemonsOf(node);
     return daemons !== null && daemons.length > 0 && daemons.every(works) ? daemons : null;
   });
 
-const working = (node: LocalNode, type: DaemonType, isIt: (view: Daemon) => boolean) =>
-  until(
+/** Waits until the daemon is as `isIt` wants it, and returns it. */
+function untilDaemon(
+  what: string,
+  { node, type }: { readonly node: LocalNode; readonly type: DaemonType },
+  isIt: (daemon: Daemon) => boolean,
+): Promise<Daemon> {
+  async function probe(): Promise<Daemon | null> {
+    const daemon = await daemonOf(node, type);
+    return daemon !== null && isIt(daemon) ? daemon : null;
+  }
+  return until(what, healMsMax, probe, probeEveryMs);
+}
+
+const working = (node: LocalNode, type: DaemonType, isIt: (daemon: Daemon) => boolean) =>
+  untilDaemon(
     `${type} of ${node.name} works again`,
-    healMsMax,
-    async () => {
-      const daemon = await daemonOf(node, type);
-      return daemon !== null && works(daemon) && isIt(daemon) ? daemon : null;
-    },
-    probeEveryMs,
+    { node, type },
+    (now) => works(now) && isIt(now),
   );
 
 const pidOf = ({ pid, type }: Daemon): number => {
@@ -63,14 +72,10 @@ async function killOne(node: LocalNode, type: DaemonType) {
   const before = await working(node, type, () => true);
   const atMs = performance.now();
   process.kill(pidOf(before), 'SIGKILL');
-  const noticed = await until(
+  const noticed = await untilDaemon(
     `the end of ${type} is noticed`,
-    healMsMax,
-    async () => {
-      const now = await daemonOf(node, type);
-      return now !== null && now.pid !== before.pid ? now : null;
-    },
-    probeEveryMs,
+    { node, type },
+    ({ pid }) => pid !== before.pid,
   );
   const noticedMs = rounded(performance.now() - atMs);
   const after = await working(node, type, ({ pid }) => pid !== before.pid);
@@ -86,14 +91,10 @@ async function killAgain(node: LocalNode, type: DaemonType) {
   const before = await working(node, type, () => true);
   process.kill(pidOf(before), 'SIGKILL');
   const atMs = performance.now();
-  const cooling = await until(
+  const cooling = await untilDaemon(
     'the second kill waits',
-    healMsMax,
-    async () => {
-      const now = await daemonOf(node, type);
-      return now?.state === 'cooling-down' ? now : null;
-    },
-    probeEveryMs,
+    { node, type },
+    ({ state }) => state === 'cooling-down',
   );
   await working(node, type, ({ pid }) => pid !== before.pid);
   return {
@@ -107,14 +108,10 @@ async function freeze(node: LocalNode, type: DaemonType) {
   const before = await working(node, type, () => true);
   const atMs = performance.now();
   process.kill(pidOf(before), 'SIGSTOP');
-  await until(
+  await untilDaemon(
     `${type} is seen to be unresponsive`,
-    healMsMax,
-    async () => {
-      const now = await daemonOf(node, type);
-      return now !== null && (now.state === 'unresponsive' || now.pid !== before.pid) ? now : null;
-    },
-    probeEveryMs,
+    { node, type },
+    ({ state, pid }) => state === 'unresponsive' || pid !== before.pid,
   );
   const unresponsiveMs = rounded(performance.now() - atMs);
   const after = await working(node, type, ({ pid }) => pid !== before.pid);

@@ -9,23 +9,55 @@ import { plural } from '../../base/words.ts';
 import type { Daemon, Pin } from '../../client/index.ts';
 import { findBinary, shippedFile } from '../../daemons/binaries.ts';
 import { copiesText, holdersText } from '../commands/pin.ts';
+import { hitsText } from '../commands/search.ts';
 import { signInLink } from '../commands/ui.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
 import { sizeOf, tableOf } from '../table.ts';
-import type { DemoOptions } from './command.ts';
+import type { Part } from './content.ts';
 import { addParts, partsOf, waitForPins } from './content.ts';
 import { allWork } from './daemons-script.ts';
+import type { DemoOptions } from './harness.ts';
 import { nodeRows, onStage, type Stage } from './harness.ts';
-import type { LocalNode } from './local-cluster.ts';
-import { demoWords, searchText } from './search.ts';
+import type { LocalCluster, LocalNode } from './local-cluster.ts';
 import { publishFiles } from './site.ts';
-import { actingLeader, votersOf } from './wait.ts';
+import { actingLeader, until, votersOf } from './wait.ts';
 import { demoTiming, lockDemo, viewerName } from './workspace.ts';
 
 const copies = { min: 2, max: 3 };
 const replicatedMsMax = 120_000;
+
+/** Embeddings may take longer. The demo goes on without them. */
+const indexedMsMax = 30_000;
+
+/** A question for the manual. For other files, the words in the name of the first one. */
+function demoWords(parts: readonly Part[], isManual: boolean): string {
+  if (isManual) return 'what happens when the leader dies';
+  const [first] = parts;
+  const file = first?.tree.items.find(({ type }) => type === 'file')?.path || first?.name || '';
+  const words = file.replace(/\.\w+$/, '').match(/[\p{L}\p{N}]+/gu);
+  return words?.slice(-4).join(' ') ?? 'file';
+}
+
+/** Asks the leecher about the files that were added. */
+async function searchText(cluster: LocalCluster, words: string): Promise<string> {
+  const node = cluster.node('leecher-1');
+  const indexing = async (asked = node) => (await asked.client().getStatus()).indexing;
+  const isSettled = async (): Promise<true | null> => {
+    const { pending, indexed } = await indexing();
+    const all = await Promise.all(cluster.living().map((each) => indexing(each)));
+    // Without a model, the embeddings stay pending.
+    const lacksModel = all.some(({ embedder }) => embedder.state === 'unavailable');
+    return indexed > 0 && (pending === 0 || lacksModel) ? true : null;
+  };
+  await until('the index', indexedMsMax, isSettled, 250).catch(() => undefined);
+  const { hits, notice } = await node.client().searchFiles({ q: words, limit: 3 });
+  const { pending } = await indexing();
+  const notes = [notice, pending > 0 && `still indexing ${plural(pending, 'pin')}`].filter(Boolean);
+  const note = notes.length === 0 ? '' : `(${notes.join('; ')})\n`;
+  return `Search for "${words}", answered by ${node.name}:\n\n${hitsText(hits)}${note}`;
+}
 
 function nodesText(stage: Stage, leader: string): string {
   return tableOf(

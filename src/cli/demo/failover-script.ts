@@ -9,7 +9,6 @@ import type { Client } from '../../client/index.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { sizeOf } from '../table.ts';
-import type { DemoOptions } from './command.ts';
 import { addParts, type PinnedPart, partsOf, sameBack, waitForPins } from './content.ts';
 import { allWork } from './daemons-script.ts';
 import {
@@ -20,6 +19,7 @@ import {
   type Scene,
   takeBack,
 } from './failover-steps.ts';
+import type { DemoOptions } from './harness.ts';
 import { nodeRows, onStage, type Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';
 import { asked, pageOf, until } from './wait.ts';

@@ -18,6 +18,16 @@ const leaderMsMax = 30_000;
 const membersMsMax = 30_000;
 const founderPollMs = 20;
 
+export interface DemoOptions {
+  readonly files: string;
+  /** Folder that keeps the data for the next start; null: a new one, removed at the end. */
+  readonly keep: string | null;
+  readonly json: boolean;
+  /** Real kubo and ipfs-cluster on every node. */
+  readonly daemons: boolean;
+  readonly engine: EngineName;
+}
+
 export interface Stage {
   readonly cluster: LocalCluster;
   readonly folder: string;
@@ -26,6 +36,16 @@ export interface Stage {
   readonly leader: Leader;
   /** Waits for a stop signal, which from here on is not a failure. */
   readonly untilInterrupted: () => Promise<string>;
+}
+
+export interface DemoOptions {
+  readonly files: string;
+  /** Folder that keeps the data for the next start; null: a new one, removed at the end. */
+  readonly keep: string | null;
+  readonly json: boolean;
+  /** Real kubo and ipfs-cluster on every node. */
+  readonly daemons: boolean;
+  readonly engine: EngineName;
 }
 
 export interface StageOptions {

@@ -1,6 +1,5 @@
 /** Proposes the storage engine that fits the daemons which this machine already has. */
-import type { EngineName } from '../../wire/enums.ts';
-import type { Install } from './adopt.ts';
+import type { DaemonType, EngineName } from '../../wire/enums.ts';
 import type { Finding } from './machine.ts';
 
 export interface EngineAdvice {
@@ -8,8 +7,8 @@ export interface EngineAdvice {
   readonly why: string;
 }
 
-export function engineFor(installs: readonly Pick<Install, 'type'>[]): EngineAdvice {
-  const has = (type: Install['type']): boolean => installs.some((one) => one.type === type);
+export function engineFor(installs: readonly { readonly type: DaemonType }[]): EngineAdvice {
+  const has = (type: DaemonType): boolean => installs.some((one) => one.type === type);
   if (!has('ipfs')) return { engine: 'embedded', why: 'this machine has no kubo' };
   const open = 'content in a kubo on the public network is public';
   return has('ipfs_cluster_service')

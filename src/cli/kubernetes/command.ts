@@ -1,9 +1,12 @@
-/** The `kubernetes` commands, which the pods of config/kubernetes run. They load on demand. */
+/** The `kubernetes` commands, which the pods of config/kubernetes run. */
+
+import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { loadConfig } from '../../node/config/config.ts';
-import type { Act, Run } from '../command.ts';
+import { askUntil } from '../client/poll.ts';
+import type { Act, Context, Run } from '../command.ts';
 import { reportError, withConnection } from '../connection.ts';
-import { exitCodes } from '../exit-code.ts';
+import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { durationMs } from '../option-values.ts';
 
@@ -12,6 +15,7 @@ interface PrepareOptions {
   readonly config?: string;
 }
 
+/** Its code is loaded on demand. */
 async function prepare({ role, config: file }: PrepareOptions, io: Io): Promise<number> {
   const { createApiServer, ownPod } = await import('./api-server.ts');
   const { preparePod } = await import('./prepare.ts');
@@ -19,6 +23,27 @@ async function prepare({ role, config: file }: PrepareOptions, io: Io): Promise<
   const config = loadConfig({ file: file ?? null, env: io.env, flags: { role, nodeId: pod.name } });
   await preparePod({ api: createApiServer(io.env), pod, config }, io);
   return exitCodes.ok;
+}
+
+/** Time for the pod to stop and come back. The reservation ends as soon as it is back. */
+const reservationMs = 180_000;
+/** The pod keeps serving while the Services drop its address. */
+const lingerMs = 3000;
+
+/**
+ * The preStop hook: waits for the stop reservation, then transfers leadership. Kubernetes stops the
+ * pod whatever the result, so the transfer is tried even without the reservation.
+ */
+async function preStop({ client, options, print }: Context): Promise<void> {
+  const ask = () => client.reserveStop({ body: { forMs: reservationMs } });
+  const limitMs = options.wait as number;
+  const verdict = await askUntil(await ask(), { ask, done: ({ safe }) => safe, limitMs });
+  const { acting } = await client.getLeader();
+  if (acting) await client.transferLeadership({ body: {} });
+  await wait(lingerMs);
+  if (!verdict.safe)
+    throw new ExitError('not now', verdict.reasons.map(({ detail }) => detail).join('\n'));
+  print(verdict, () => 'this pod may stop\n');
 }
 
 export function addKubernetesCommands(program: Command, io: Io, exit: Run, act: Act): void {
@@ -36,10 +61,10 @@ export function addKubernetesCommands(program: Command, io: Io, exit: Run, act: 
       // Library sockets may linger after a join.
       setImmediate(() => process.exit(code));
     });
-  const preStop = group
+  const hook = group
     .command('pre-stop')
     .description('wait until this pod may stop, then transfer leadership if it leads')
     .requiredOption('--wait <duration>', 'the longest wait for its turn', durationMs)
-    .action(act(async (context) => (await import('./pre-stop.ts')).preStop(context)));
-  withConnection(preStop);
+    .action(act(preStop));
+  withConnection(hook);
 }

@@ -1,7 +1,7 @@
-/** The options of `add` and `pin add` that choose a pin's nodes. */
+/** The options that the commands which make pins share. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { listOf } from '../node/config/as-typed.ts';
-import { repeated } from './option-values.ts';
+import { repeated, waitMs, wholeNumber } from './option-values.ts';
 
 /** An empty term, as from an unset shell variable, would remove the rule. */
 function ruleTerms(text: string, earlier?: string[]): string[] {
@@ -20,6 +20,18 @@ export const withRuleOptions = (command: Command): Command =>
     .addOption(
       new Option('--everywhere', 'a copy on every node that may hold it').conflicts('max'),
     );
+
+export const waitOption = (): Option =>
+  new Option(
+    '--wait [duration]',
+    'wait until the minimum of copies is verified (default: at most 1h)',
+  ).argParser(waitMs);
+
+export const keepOption = (): Option =>
+  new Option(
+    '--keep <count>',
+    'versions that stay pinned, up to 50 (default for a new name: 10)',
+  ).argParser(wholeNumber);
 
 export interface RuleFields {
   readonly on?: string[];
