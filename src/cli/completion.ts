@@ -75,7 +75,7 @@ const members: Source = async (client) =>
 const names = async (client: Client): Promise<string[]> =>
   (await client.listNames({ limit: offeredMax })).names.map(({ name }) => name);
 
-/** The names of pins, or after an `@` those with versions. */
+/** Completes the names of pins or, after an `@`, versioned names. */
 const pins: Source = async (client, begun) => {
   if (begun.startsWith('@')) return (await names(client)).map((name) => `@${name}`);
   const page = await client.listFiles({ contains: begun, limit: offeredMax });
@@ -131,7 +131,7 @@ export function addCompletionCommand(program: Command, io: Io): void {
     if (place !== null && /(file|folder|path)>$/.test(place.value)) return io.out(withFiles);
     const source = place && sourceOf(place);
     if (source === null) return library.parse(words);
-    // The shell expands what it is offered, so only plain names are.
+    // Only plain names are offered, because the shell expands special characters.
     const offered = [...new Set(await namesFrom(source, words, io))].filter(
       (name) => /^@?[\w.-]+$/.test(name) && name.startsWith(words.at(-1) ?? ''),
     );

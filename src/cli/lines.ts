@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 
 export interface Line {
-  /** From 1. */
+  /** The line number, counted from 1. */
   readonly number: number;
   readonly text: string;
   /** Why the line cannot be read, or null. */
@@ -43,16 +43,16 @@ export async function* linesOf(
   bytesMax: number,
 ): AsyncIterable<Line> {
   let number = 0;
-  let rest = '';
+  let unfinished = '';
   let endsInCr = false;
   for await (const chunk of asUtf8(source)) {
     const parts = (endsInCr ? chunk.replace(/^\n/, '') : chunk).split(/\r\n|\n|\r/);
     endsInCr = chunk.endsWith('\r');
     for (const part of parts.slice(0, -1)) {
-      const line = lineOf(++number, rest + part, bytesMax);
-      rest = '';
+      const line = lineOf(++number, unfinished + part, bytesMax);
+      unfinished = '';
       if (line.text !== '' || line.error !== null) yield line;
     }
-    if (rest.length <= bytesMax) rest += parts.at(-1);
+    if (unfinished.length <= bytesMax) unfinished += parts.at(-1);
   }
 }

@@ -170,7 +170,7 @@ export async function* bytesOf(
   }
 }
 
-/** Opens each file at its turn, so that its size and its bytes belong to the same version. */
+/** Opens each file when it is sent, so that its size and its bytes belong to the same version. */
 async function* opened(top: string, { items }: Tree) {
   for (const item of items) {
     const file = item.type === 'file' ? await openStable(join(top, item.path), false) : null;
@@ -182,7 +182,7 @@ async function* opened(top: string, { items }: Tree) {
   }
 }
 
-/** The folder as an archive, each file as it is when its turn comes. */
+/** The folder as an archive, each file as it is when it is sent. */
 export function tarOf(path: string, tree: Tree, onBytes: (count: number) => void): Readable {
   return writeTar(opened(path, tree), ({ file, bytes }) =>
     present(file, 'the open file').read(onBytes, bytes),

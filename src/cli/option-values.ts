@@ -16,7 +16,7 @@ export function waitMs(text: string): number {
   throw new InvalidArgumentError(takesDuration);
 }
 
-/** The same, but longer than 0. */
+/** A duration that is longer than 0. */
 export function durationMs(text: string): number {
   const ms = waitMs(text);
   if (ms > 0) return ms;

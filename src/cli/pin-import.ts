@@ -12,7 +12,7 @@ import { pinItems } from './pin-lists/items.ts';
 import { clean } from './table.ts';
 
 const batchPinsMax = 1000;
-/** Half of what a request and a log entry can hold. */
+/** Half of the largest request body and log entry. */
 const batchBytesMax = 512 * 1024;
 const badKeptMax = 1000;
 /** After this many bad lines without a good one, the input is taken for something else. */

@@ -19,7 +19,7 @@ import { unreadable } from './stable-file.ts';
 import { clean } from './table.ts';
 
 const suspectsShownMax = 20;
-/** Of stored content, this many small files are read. Each costs a request. */
+/** At most this many small files of stored content are read. Each costs a request. */
 const storedReadsMax = 2000;
 const readsAtOnce = 8;
 
@@ -33,7 +33,7 @@ export const withSecretOption = (command: Command): Command =>
 const allowedIn = ({ options }: Context): readonly string[] =>
   (options.allowSecret as string[] | undefined) ?? [];
 
-/** A stop at files that look secret. */
+/** The command was refused because some files seem to contain secrets. */
 export class SecretsError extends ExitError {}
 
 function refuseSecrets(entries: Examined[], allowed: readonly string[], remedy: string): void {

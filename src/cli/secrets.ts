@@ -25,7 +25,7 @@ const secretContents: readonly (readonly [why: string, content: RegExp])[] = [
   // The armour alone occurs in manuals and libraries, so a line of the key must follow.
   ['a private key', /-----BEGIN [A-Z ]{0,20}PRIVATE KEY( BLOCK)?-----[^"'`]{0,200}?[\w+/]{60}/],
   ['a private key', /^PuTTY-User-Key-File-\d|AGE-SECRET-KEY-1[0-9A-Z]{58}/],
-  // In the configuration of kubo or ipfs-cluster, and then in a JSON Web Key.
+  // Private keys in the configuration of kubo or ipfs-cluster, and in a JSON Web Key.
   ['a private key', /"(PrivKey|private_key)": ?"CA[\w+/]{40}/],
   [
     'a private key',
@@ -77,7 +77,7 @@ export interface Examined {
 }
 
 export interface Suspect {
-  /** That of a folder ends with a slash. */
+  /** A folder's path ends with a slash. */
   readonly path: string;
   readonly why: string;
 }

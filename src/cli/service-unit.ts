@@ -99,8 +99,8 @@ export function unitText(
   program: readonly string[],
   units = systemFolders.units,
 ): string {
-  const [binary = '', ...rest] = [...program, ...agentArguments(service)];
-  const command = [unitArgument(binary), ...rest.map(commandArgument)].join(' ');
+  const [binary = '', ...args] = [...program, ...agentArguments(service)];
+  const command = [unitArgument(binary), ...args.map(commandArgument)].join(' ');
   const variables = Object.entries(service.env)
     .filter(([name, value]) => name.startsWith('BELLWETHER_') && value && !notPassedOn.has(name))
     .map(([name, value]) => `Environment=${unitArgument(`${name}=${textOf(name, value)}`)}\n`);

@@ -49,7 +49,7 @@ export async function watch(
       () => exitCodes.ok,
       (thrown: unknown) => reportError(thrown, kept, json),
     );
-    // Waiting cures neither of these.
+    // Repeating the command does not help after a usage error or a refusal.
     const isFinal = exit === exitCodes.usage || exit === exitCodes.refused;
     if (redraws && !isFinal)
       io.out(frameOf(`${new Date().toTimeString().slice(0, 8)}  q ends\n\n${text}`));

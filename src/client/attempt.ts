@@ -58,7 +58,7 @@ function downloadOf(url: string, message: IncomingMessage, signal: AbortSignal):
   };
 }
 
-/** What is not an agent may send an endless error page. */
+/** Reads only the start of the body, because another server may send an endless error page. */
 async function startOf({ body }: Download): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;

@@ -10,10 +10,10 @@ const reopenMs = 200;
 /** The fields of each frame. An agent ends lines with LF, and sends `data` in one line. */
 async function* framesOf(body: AsyncIterable<Uint8Array>) {
   const decoder = new TextDecoder();
-  let rest = '';
+  let unfinished = '';
   for await (const chunk of body) {
-    const frames = (rest + decoder.decode(chunk, { stream: true })).split('\n\n');
-    rest = frames.pop() ?? '';
+    const frames = (unfinished + decoder.decode(chunk, { stream: true })).split('\n\n');
+    unfinished = frames.pop() ?? '';
     for (const frame of frames) {
       const field = (name: string): string | undefined =>
         frame

@@ -86,7 +86,7 @@ export function createFailover(
     if (failure !== null) return { ok: false, failure, sent: false };
     const watching = {
       ...(settings.liveness ?? (isAlone || isOnce ? patient : hasty)),
-      // Much is lost with a long stream, so it tolerates one silent probe.
+      // Aborting a long stream is expensive, so it tolerates one unanswered probe.
       silentMax: isStreamed(request) ? 2 : 1,
       others: isOnce ? [] : others,
     };

@@ -19,7 +19,7 @@ const notHere: readonly ErrorCode[] = ['forbidden', 'unauthorized', 'disk-full']
 /** Whether the same address may succeed later. */
 export function mayPass({ reason, code, status }: ClientError): boolean {
   if (reason === 'refused') return notNow.includes(code) || interrupted.includes(code);
-  // A proxy says so while no agent is behind it.
+  // A proxy answers with 5xx while no agent is behind it.
   if (reason === 'not-an-agent') return status !== null && status >= 500;
   return ['unreachable', 'hung', 'cut-off', 'broken'].includes(reason);
 }
@@ -54,7 +54,7 @@ export function asUnknown(failure: ClientError, idempotencyKey: string | null): 
   return new ClientError('outcome-unknown', `${failure.message}${more}`, details);
 }
 
-/** One error for the last failures of all addresses. An agent's answer says most. */
+/** One error for the last failures of all addresses. Prefers an agent's own answer. */
 export function summaryOf(failures: readonly ClientError[]): ClientError {
   const last = present(failures.at(-1), 'a failure');
   if (failures.length < 2) return last;

@@ -28,7 +28,7 @@ const isAnyReady = (addresses: readonly Address[], probeMs: number): Promise<boo
     void Promise.all(asked).then(() => resolve(false));
   });
 
-/** A refused connection is no finding: the request itself reports a dead agent. */
+/** A refused connection is not reported here, because the request itself fails with it. */
 export async function probe(
   address: Address,
   { probeMs, others }: Watching,

@@ -5,14 +5,16 @@
  * each node keeps and sends its own. Alertmanager resolves what is not repeated, so without a
  * leader each node also repeats the committed alerts to it.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { LogIndex, Ms, Term } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { AlertsConfig, ReceiverConfig } from '../node/config/monitoring-schema.ts';
+import { timeText } from '../system/time-text.ts';
 import { severities } from '../wire/alert-rules.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { StoredAlert, StoredDelivery } from '../wire/monitoring-rows.ts';
-import { type Alert, type AlertReport, timeOf } from './api.ts';
+import type { Alert, AlertReport } from './api.ts';
 import type { Notification } from './notify/message.ts';
 import { createNotifier } from './notify/notifier.ts';
 import type { Refusal } from './notify/refusal.ts';
@@ -100,8 +102,8 @@ export function createAlerting(deps: AlertingDeps): Alerting {
       state,
       severity,
       node,
-      since: timeOf(sinceMs),
-      resolvedAt: resolvedMs === null ? null : timeOf(resolvedMs),
+      since: timeText(sinceMs),
+      resolvedAt: resolvedMs === null ? null : timeText(resolvedMs),
       detail: current ?? alert.detail,
       silenced: silenced(alert),
     };
@@ -200,7 +202,7 @@ export function createAlerting(deps: AlertingDeps): Alerting {
       const all = [...rows.now().alerts.deliveries, ...notifier.deliveries()];
       const deliveries = newest(all, clock.wallMs()).map(
         ({ receiver, type, ok, atMs, detail, node }) => {
-          return { receiver, type, ok, at: timeOf(atMs), detail, node };
+          return { receiver, type, ok, at: timeText(atMs), detail, node };
         },
       );
       return { alerts: listed(), deliveries, receivers: notifier.receivers };

@@ -6,8 +6,6 @@ import type { Setting } from '../node/config/setting-list.ts';
 import type { RuleName } from '../wire/alert-rules.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 
-export const timeOf = (wallMs: Ms): string => new Date(wallMs).toISOString();
-
 export type Alert = Answer<'Alert'>;
 export type Silence = Answer<'Silence'>;
 export type AlertReport = Answer<'AlertReport'>;

@@ -4,7 +4,7 @@ import type { Point } from './api.ts';
 
 /** A shorter history says nothing about growth. */
 const spanMsMin: Ms = 600_000;
-/** A later date is no forecast. */
+/** No forecast is given beyond this horizon. */
 const horizonMs: Ms = 10 * 365 * 86_400_000;
 /** One add or one collection shows in at most two of this many parts of the history. */
 const parts = 5;

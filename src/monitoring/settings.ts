@@ -1,4 +1,5 @@
 /** Reads this node's settings, and changes the cluster-wide ones through the log. */
+
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import {
@@ -8,8 +9,9 @@ import {
 } from '../node/config/cluster-settings.ts';
 import type { Config } from '../node/config/config.ts';
 import { type Setting, settingsOf } from '../node/config/setting-list.ts';
+import { timeText } from '../system/time-text.ts';
 import type { MonitoringRows, SettingValue } from '../wire/monitoring-rows.ts';
-import { type Settings, timeOf } from './api.ts';
+import type { Settings } from './api.ts';
 import type { SharedRows } from './shared-rows.ts';
 
 const changesMax = 200;
@@ -44,7 +46,7 @@ export function createSettings(config: Config, rows: SharedRows, wallMs: () => M
       await rows.refresh();
       const { changes } = rows.now().settings;
       return changes.map(({ key, value, previous, atMs, node }) => {
-        return { key, value, previous, at: timeOf(atMs), node };
+        return { key, value, previous, at: timeText(atMs), node };
       });
     },
   };

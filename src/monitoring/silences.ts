@@ -1,10 +1,12 @@
 /** Adds and removes silences through the log. Expired ones are dropped with the next change. */
+
 import { randomBytes } from 'node:crypto';
 import { assert } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { timeText } from '../system/time-text.ts';
 import type { StoredSilence } from '../wire/monitoring-rows.ts';
-import { type Alerts, type Silence, timeOf } from './api.ts';
+import type { Alerts, Silence } from './api.ts';
 import { keyOf } from './rules/alert-state.ts';
 import type { SharedRows } from './shared-rows.ts';
 
@@ -18,7 +20,7 @@ const shown = ({ id, rule, node, untilMs, reason }: StoredSilence): Silence => (
   id,
   rule,
   node,
-  until: timeOf(untilMs),
+  until: timeText(untilMs),
   reason,
 });
 

@@ -27,7 +27,7 @@ export interface NetworkKeyOperations {
   show(): Promise<NetworkKeysState>;
   /** Adds a new random key. */
   rotate(owner: string): Promise<NetworkKeysState>;
-  /** Everybody dials with the added key from here on. */
+  /** Makes all members dial with the added key. */
   switchOver(how: { owner: string; force: boolean }): Promise<NetworkKeysState>;
   /** Drops every key but the one that is sent. */
   retire(how: { owner: string; force: boolean }): Promise<NetworkKeysState>;

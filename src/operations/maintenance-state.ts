@@ -35,7 +35,7 @@ export interface MaintenanceState {
   isDraining(peer: PeerId): boolean;
   /** The pause in force now, or null. */
   pause(): Pause | null;
-  /** Whether a member has the turn to stop. */
+  /** Whether a member holds the stop reservation. */
   isStopReserved(): boolean;
 }
 

@@ -71,7 +71,7 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
       deps.suspend(next.paused ? 'paused' : next.draining ? 'draining' : null);
     },
     onOwnReservation: () => {
-      if (!updates.holdsTurn()) operations.handBack();
+      if (!updates.holdsTurn()) operations.releaseUnusedReservation();
     },
     onRound: () => {
       networkKeys.round();

@@ -6,12 +6,13 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import type { Ms, PeerId } from '../base/brand.ts';
+import type { PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { NetworkKeyRecord } from '../catalog/query-identity.ts';
 import type { MemberHealth } from '../health/api.ts';
 import type { KeyRing } from '../node/trust/network-key-ring.ts';
 import type { CatalogQuery } from '../store/api.ts';
+import { timeText } from '../system/time-text.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
@@ -41,7 +42,6 @@ export interface NetworkKeys extends NetworkKeyOperations {
 
 type Reported = NonNullable<HealthGossip['networkKeys']>;
 
-const iso = (ms: Ms): string => new Date(ms).toISOString();
 const list = (parts: readonly string[]): string => parts.join('; ');
 const runs = ({ state }: NetworkKeyFollower): boolean => state === 'alive' || state === 'suspect';
 
@@ -72,7 +72,7 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
     return known.map(({ fingerprint, state, sinceMs, owner }) => ({
       fingerprint,
       state,
-      since: iso(sinceMs),
+      since: timeText(sinceMs),
       by: owner === '' ? null : owner,
     }));
   }

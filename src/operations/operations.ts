@@ -15,6 +15,7 @@ import type { Node } from '../node/node.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { Replication } from '../replication/api.ts';
+import { timeText } from '../system/time-text.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.ts';
@@ -67,18 +68,16 @@ export interface OperationsDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-const iso = (ms: Ms): string => new Date(ms).toISOString();
-
 const pauseState = ({ owner, reason, sinceMs, expiresAtMs }: Pause): PauseState => ({
   by: owner,
   reason,
-  since: iso(sinceMs),
-  until: expiresAtMs === null ? null : iso(expiresAtMs),
+  since: timeText(sinceMs),
+  until: expiresAtMs === null ? null : timeText(expiresAtMs),
 });
 
 export function createOperations(
   deps: OperationsDeps,
-): Omit<Operations, 'networkKeys' | 'updates'> & { handBack(): void } {
+): Omit<Operations, 'networkKeys' | 'updates'> & { releaseUnusedReservation(): void } {
   const { node, clock, maintenanceState } = deps;
   const { directory, leadership, replica, self } = node;
   const switchover = createSwitchover(node);
@@ -136,7 +135,7 @@ export function createOperations(
       drained: drain !== null && reported && !leads && pinsAtRisk === 0 && !isRehashing,
       owner: drain?.owner ?? null,
       reason: drain?.reason ?? null,
-      since: drain === null ? null : iso(drain.sinceMs),
+      since: drain === null ? null : timeText(drain.sinceMs),
     };
   }
 
@@ -191,7 +190,7 @@ export function createOperations(
     onFailure: (error) => deps.onFailure('the stop reservation', error),
   });
 
-  /** By this node's own copy of the catalog. */
+  /** The number of pins allocated to this node, according to its own catalog. */
   async function allocatedHere(): Promise<number> {
     const { value } = await node.stores.catalog.query('allocations.count', { peer: self });
     return value.count;
@@ -218,7 +217,7 @@ export function createOperations(
   return {
     ...accounts,
     stay: ownReservation.giveBack,
-    handBack: ownReservation.seen,
+    releaseUnusedReservation: ownReservation.seen,
     safeToStop,
     drainState,
     paused: pausedNow,

@@ -82,8 +82,8 @@ export function createSafety(deps: SafetyDeps): Safety {
     peer: PeerId,
   ): SafetyAnswer['reasons'][number] | null {
     if (reservation === null || reservation.peer === peer) return null;
-    const holder = directory.nameOf(reservation.peer);
-    const detail = `${holder} holds the stop reservation and is not back yet`;
+    const name = directory.nameOf(reservation.peer);
+    const detail = `${name} holds the stop reservation and is not back yet`;
     return { code: 'reserved', detail };
   }
 

@@ -1,8 +1,8 @@
 /**
- * The stop reservation as its holder sees it. A caller that got a "safe" answer may be about to
+ * The stop reservation as its owner sees it. A caller that got a "safe" answer may be about to
  * stop this node, so no later question cancels the reservation. Only `giveBack`, its expiry or a
- * restart of this node does. A release names one reservation by its log entry, so a release with an
- * unknown outcome can't cancel the next reservation.
+ * restart of this node does. A `stop.release` names one reservation by its log entry, so one with
+ * an unknown outcome can't cancel the next reservation.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
@@ -36,8 +36,8 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
   const { self, nowMs } = deps;
   let asking = 0;
   let keptUntilMs: Ms = Number.NEGATIVE_INFINITY;
-  let handingBack = false;
-  /** The version of a release that was sent and may still take effect. */
+  let isGivingBack = false;
+  /** The version in a `stop.release` that was sent and may still take effect. */
   let unsure: number | null = null;
 
   async function release(version: number): Promise<void> {
@@ -54,10 +54,10 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
     await release(reservation.version);
   }
 
-  /** Releases are serialized, because each depends on the `unsure` that the last one left. */
+  /** One `stop.release` at a time, because each depends on the `unsure` that the last one left. */
   const exclusive = createMutex();
 
-  /** Finishes a release whose outcome is unknown. Returns a reason not to stop if that fails. */
+  /** Repeats a `stop.release` of unknown outcome. Returns a reason not to stop if that fails. */
   async function settle(): Promise<readonly Reason[]> {
     try {
       await exclusive(async () => {
@@ -85,14 +85,14 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
     },
     giveBack: () => exclusive(releaseOwn),
     seen: () => {
-      if (asking > 0 || handingBack || nowMs() < keptUntilMs) return;
-      handingBack = true;
+      if (asking > 0 || isGivingBack || nowMs() < keptUntilMs) return;
+      isGivingBack = true;
       exclusive(releaseOwn)
         .catch((error: unknown) => {
           if (asAgentError(error).code !== 'not-found') deps.onFailure(error);
         })
         .finally(() => {
-          handingBack = false;
+          isGivingBack = false;
         });
     },
   };

@@ -12,7 +12,7 @@ import { matches } from '../wire/pin-rule.ts';
 export type Arrival = Answer<'ArrivalOutcome'>;
 
 export interface Newcomer extends Pick<Site, 'zone' | 'tags'> {
-  /** Its capacity. */
+  /** The capacity of its store. */
   readonly bytes: number;
 }
 

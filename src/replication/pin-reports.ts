@@ -5,15 +5,14 @@
  */
 
 import { present } from '../base/assert.ts';
-import type { CidText, Ms, PeerId } from '../base/brand.ts';
+import type { CidText, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
 import type { ContentEngine } from '../content/api.ts';
 import type { CatalogQuery } from '../store/api.ts';
+import { timeText } from '../system/time-text.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { CopiesAnswer } from '../wire/node-message.ts';
-
-const timeText = (wallMs: Ms): string => new Date(wallMs).toISOString();
 
 export interface PinReportsDeps {
   readonly self: PeerId;

@@ -24,6 +24,7 @@ import type { Verifier } from '../node/trust/verifier.ts';
 import type { FederationPage } from '../operations/daemons/daemon-services.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import { ownRelease } from '../system/release.ts';
+import { timeText } from '../system/time-text.ts';
 import { version } from '../system/version.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { EngineName } from '../wire/enums.ts';
@@ -222,9 +223,9 @@ function trustPart(input: StatusInput): Answer<'Trust'> {
   const { jti, gen, exp } = trust.own().claims;
   const { total, last } = trust.refusals();
   const clash = clashes.own();
-  const shown = last && { ...last, at: new Date(last.atMs).toISOString(), atMs: undefined };
+  const shown = last && { ...last, at: timeText(last.atMs), atMs: undefined };
   return {
-    certificate: { serial: jti, generation: gen, expiresAt: new Date(exp * 1000).toISOString() },
+    certificate: { serial: jti, generation: gen, expiresAt: timeText(exp * 1000) },
     refused: { total, last: shown },
     connectionsRefused: refusalLog.report(),
     // Voting stops when the consensus core learns of the clash, one tick after the proof.
@@ -244,14 +245,14 @@ function departedRows(directory: Directory): Answer<'DepartedMember'>[] {
     role,
     state: how,
     by: by === '' ? null : by,
-    since: atMs > 0 ? new Date(atMs).toISOString() : null,
+    since: atMs > 0 ? timeText(atMs) : null,
   }));
 }
 
 function pausedPart(pause: Pause | null) {
   if (pause === null) return null;
   const { owner, reason, expiresAtMs } = pause;
-  const until = expiresAtMs === null ? null : new Date(expiresAtMs).toISOString();
+  const until = expiresAtMs === null ? null : timeText(expiresAtMs);
   return { by: owner, reason, until };
 }
 
@@ -271,7 +272,7 @@ export function statusPage(input: StatusInput): Mode & Omit<StatusPage, 'inciden
     role: certificate.role,
     zone: certificate.zone,
     version,
-    startedAt: new Date(input.startedAtMs).toISOString(),
+    startedAt: timeText(input.startedAtMs),
     canLead: consensus.cannotLeadReason === null,
     cannotLeadReason: consensus.cannotLeadReason,
   };

@@ -5,7 +5,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { NetworkInterfaceInfo } from 'node:os';
-import { isLoopback } from '../../system/loopback.ts';
+import { bareHostOf, isLoopback } from '../../system/loopback.ts';
 
 type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>;
 
@@ -42,7 +42,7 @@ export function certifiedUrlOf(
   names: readonly string[],
 ): string {
   const named = new URL(url);
-  const host = named.hostname.replace(/^\[|\]$/g, '');
+  const host = bareHostOf(named);
   const own = [...(leaf.subjectAltName ?? '').matchAll(/(?:^|, )DNS:([\w.-]+)(?=,|$)/g)];
   const found = [host, ...names, ...own.map(([, name = '']) => name)].find(
     (name) =>

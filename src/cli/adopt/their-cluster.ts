@@ -15,16 +15,16 @@ import { ExitError } from '../exit-code.ts';
 
 const silentMsMax = 120_000;
 const addressesMax = 16;
-/** Half of what a request holds. */
+/** Half of the largest request body. */
 export const pageBytesMax = 512 * 1024;
 
 export interface TheirCluster {
   readonly peers: TheirPeer[];
-  /** Their entries by the CID of our pin. */
+  /** The ipfs-cluster's entries, by the CID of the pin that each becomes here. */
   readonly pins: Map<string, TheirPin[]>;
-  /** The entries that cannot move. */
+  /** The entries that cannot be adopted. */
   readonly refused: { readonly cid: string; readonly reason: string }[];
-  /** Our CIDs for some of those, which must not count as removed. */
+  /** The CIDs of entries that were refused as too large. They must not count as removed. */
   readonly unread: Set<string>;
 }
 
@@ -45,7 +45,7 @@ function authorizationOf({ username, password }: URL, file: string | undefined):
     : `Bearer ${secret}`;
 }
 
-/** Only the fields that move, with one copy of each peer id. */
+/** Saves memory: keeps only the fields that are adopted, and one string for each peer id. */
 function compactor(): (pin: TheirPin) => TheirPin {
   const ids = new Map<string, string>();
   const shared = (id: string): string => ids.get(id) ?? ids.set(id, id).get(id) ?? id;
@@ -111,7 +111,7 @@ export async function readCluster(address: string, authFile?: string): Promise<T
     const listed = await withDeadline(silentMsMax, 'its peers', (signal) =>
       listPeers(client, signal),
     );
-    // Its pinset may be our own, and its peers name no kubo.
+    // A Bellwether cluster is refused: its pinset may be our own, and its peers name no kubo.
     if (listed.some(({ version }) => version.includes('+bellwether.')))
       throw new ExitError(
         'usage',

@@ -38,10 +38,10 @@ export function explained(thrown: unknown): unknown {
   return new AgentError(code in problemKinds ? code : 'internal', message, { cause: thrown });
 }
 
-/** A `not-found`, with how far the node is that found nothing. */
+/** A `not-found`, with the applied index of the node that answered. */
 export type Missing = Problem & { readonly appliedIndex: number };
 
-/** For `catch`: makes a `not-found` an answer. */
+/** For `catch`: returns a `not-found` problem, and rethrows any other error. */
 export function asMissing(thrown: unknown): Missing {
   const problem = thrown instanceof ClientError ? thrown.problem : null;
   if (problem?.code !== 'not-found' || problem.appliedIndex === undefined) throw thrown;

@@ -30,7 +30,7 @@ async function list({ client, print }: Context): Promise<void> {
 }
 
 async function revoke({ client, args: [id = ''], print }: Context): Promise<void> {
-  // Whoever finds a leaked token has its text, and not its id.
+  // The token's text is accepted too, because the id of a leaked token may be unknown.
   const revoked = await client.revokeApiToken({ id: idInToken(id) ?? id });
   print(revoked, () => `API token ${revoked.id} is revoked\n`);
 }

@@ -113,7 +113,7 @@ async function keysLost(earlier: string, { ipnsKeys }: BackupInfo): Promise<stri
   return lost.length === 0 ? null : `it lacks ${keysOf(lost)}; give --key-file or --ask-passphrase`;
 }
 
-/** Whoever gives a passphrase expects the keys. */
+/** Reports missing IPNS keys only if a passphrase was given, which shows that they are expected. */
 const keysAbsent = ({ ipnsKeys }: BackupInfo, passphrase?: Uint8Array): string | null =>
   passphrase === undefined || ipnsKeys.leftOut.length === 0
     ? null

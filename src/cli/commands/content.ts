@@ -51,7 +51,7 @@ const hiddenShownMax = 20;
 /** How long the answering node may take to apply the pin of an add. */
 const appliedMsMax = 10_000;
 
-/** Whether the profile is one that is to give the CID that kubo gives. */
+/** Whether the profile is meant to produce the same CID as kubo. */
 const isLikeKubo = ({ profile }: UploadOptions): boolean =>
   profile !== undefined && profile !== importProfileDefault;
 
@@ -127,10 +127,10 @@ async function addCars(context: Context, files: readonly [string, Tree][]): Prom
       // The other files may have the blocks that this one lacks.
       if ((thrown as { code?: unknown }).code !== 'bad-request') throw thrown;
     }
-  const rest = done === 0 ? {} : { root: headers.slice(done).flat() };
+  const roots = done === 0 ? {} : { root: headers.slice(done).flat() };
   const bytes = files.reduce((sum, [, tree]) => sum + tree.bytes, 0);
   const ordered = [...paths.slice(done), ...paths.slice(0, done)];
-  const send: Send = (how) => uploadCars(client, ordered, { ...how, ...rest });
+  const send: Send = (how) => uploadCars(client, ordered, { ...how, ...roots });
   await store(context, plural(paths.length, 'file'), { bytes, hidden: [] }, send);
 }
 

@@ -22,7 +22,7 @@ const batchBytesMax = 400_000;
 const batchLinesMax = 1000;
 const batchesAtOnce = 3;
 const errorsShownMax = 100;
-/** An election or a burst is waited out for this long. */
+/** Enough retries to outlast an election or a burst of writes. */
 const retriesMax = 60;
 const retryMs = 500;
 
@@ -121,7 +121,7 @@ async function importRows({ client, io, args, print }: Context) {
     const overlaps = () => sending.some(({ keys }) => batch.some(({ key }) => keys.has(key)));
     while (sending.length >= batchesAtOnce || overlaps()) await sending.shift()?.done;
     const done = send(batch);
-    // The failure is thrown when its turn comes.
+    // The failure is thrown when this batch is awaited.
     done.catch(() => undefined);
     sending.push({ keys: new Set(batch.map(({ key }) => key)), done });
     [batch, bytes] = [[], 0];

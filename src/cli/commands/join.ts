@@ -191,8 +191,8 @@ export async function joinAndStart(
   options: JoinOptions & AgentOptions,
   io: Io,
 ): Promise<number> {
-  const { start, service, user, json = false, name: wanted, ...rest } = options;
-  const { config, joined } = await startFor(token, wanted, rest, io);
+  const { start, service, user, json = false, name: wanted, ...flags } = options;
+  const { config, joined } = await startFor(token, wanted, flags, io);
   const { data } = config;
   const owner = await checkServiceFlags('join', options, config);
   if (joined === null) {
@@ -202,14 +202,14 @@ export async function joinAndStart(
   if (joined !== null) reportJoined(joined, token, config, json, io);
   // From here on the certificate's name overrides the environment and the config file.
   const nodeId = joined ?? (await joinBy(token, config, json, io));
-  const agent = { ...rest, data, nodeId };
+  const agent = { ...flags, data, nodeId };
   if (service === true) {
     if (owner !== null) await giveFolder(owner, data);
     await installService({ name: nodeId, user, options: agent, env: io.env }, io);
     return exitCodes.ok;
   }
   if (start) return runAgent(agent, io);
-  rememberFlags(data, rest);
+  rememberFlags(data, flags);
   if (!json) io.out(howToStart(data));
   return exitCodes.ok;
 }

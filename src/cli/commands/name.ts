@@ -19,7 +19,7 @@ import { warnIfStale } from '../staleness.ts';
 import { clean, tableOf } from '../table.ts';
 import { publicText } from './public.ts';
 
-/** No key is as long, so the agent refuses what is cut here. */
+/** Longer than any key, so the agent refuses a file that was truncated to this size. */
 const keyBytesMax = 8 * 1024;
 
 interface Options {

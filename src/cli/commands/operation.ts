@@ -87,7 +87,7 @@ function drainText(state: Drain): string {
   return `${name} is draining: ${lead}${relying}${placed}${rules}\n`;
 }
 
-/** Whether only pins are left that no waiting can move. */
+/** Whether all remaining pins have rules that allow no other node. */
 const isBlockedByRules = ({ pinsAtRisk, pinsBound = 0 }: Drain): boolean =>
   pinsBound > 0 && pinsAtRisk === pinsBound;
 

@@ -52,7 +52,7 @@ export const wantedText = ({ min, max }: Pick<Pin, 'min' | 'max'>): string =>
 export const copiesText = (pin: Pin): string =>
   `${pin.verified ?? (pin.checking ? 'checking' : '?')} (${wantedText(pin)} wanted)`;
 
-/** Who has a verified copy. */
+/** The names of the nodes that have a verified copy. */
 export function holdersText({ verified, copies }: Pin): string {
   if (verified === null) return '?';
   const holders = copies.filter((copy) => copy.verified);

@@ -22,7 +22,7 @@ export function hitsText(hits: readonly FileHit[]): string {
     // Joiners are ordinary in Persian, Hindi and emoji, and would be printed as question marks.
     const snippet = hit.snippet.replace(/\p{Join_Control}/gu, '');
     const below = snippet === '' ? '' : labelled('   ', 3, clean(snippet));
-    // The place stays on one line, to be copied.
+    // The CID and path stay on one line, so that they can be copied.
     return `${labelled('', 0, clean(title))}   ${clean(placeOf(hit))}\n${below}`;
   });
   return lines.join('\n') || 'no hits\n';

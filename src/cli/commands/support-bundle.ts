@@ -38,7 +38,7 @@ const secrets: readonly RegExp[] = [
 ];
 
 export const withoutSecrets = (text: string): string =>
-  secrets.reduce((rest, pattern) => rest.replace(pattern, 'REMOVED'), text);
+  secrets.reduce((cleaned, pattern) => cleaned.replace(pattern, 'REMOVED'), text);
 
 async function collect({ client, options, print }: Context): Promise<void> {
   const stamp = new Date().toISOString().replace(/[-:]|\..*/g, '');

@@ -25,7 +25,7 @@ interface NodeResult {
   readonly detail?: string | undefined;
 }
 
-/** Prints a row for each node, and fails if any node has. */
+/** Prints a row for each node, and throws if any node has failed. */
 function printResults<Result extends NodeResult>(
   { print, exit }: Context,
   answer: { readonly nodes: readonly Result[] },

@@ -90,7 +90,7 @@ async function hashOf(source: AsyncIterable<Uint8Array>): Promise<string> {
   return hash.digest('hex');
 }
 
-/** Whether what a node gives for a pin equals the files it was made of. */
+/** Whether a pin, as downloaded from a node, equals the files that were added. */
 export async function sameBack(client: Client, { cid, path, tree }: PinnedPart): Promise<boolean> {
   const { body } = await client.getContent({ cid });
   if (!tree.isFolder)

@@ -50,7 +50,7 @@ export interface LocalCluster {
 
 export interface LocalClusterOptions {
   readonly folder: string;
-  /** The program to start agents with; this one. */
+  /** The path of this program, which the agents run too. */
   readonly program: string;
   readonly plans: readonly NodePlan[];
   /** Called when an agent exits unexpectedly. */

@@ -21,7 +21,7 @@ export interface Install {
   /** Its folder, where there is one. */
   readonly folder: string | null;
   readonly processes: readonly { readonly pid: number; readonly command: string }[];
-  /** Units of the system's manager that start it. */
+  /** The systemd system units that start it. */
   readonly units: readonly string[];
   /** Its API address according to its files or environment, or null. */
   readonly url: string | null;
@@ -41,7 +41,7 @@ interface Kind {
   readonly variable: string;
   readonly flags: readonly string[];
   readonly name: string;
-  /** The file that shows that a folder is what its name says. */
+  /** A file that every folder of this daemon contains. */
   readonly mark: string;
   /** The subcommand that makes its process a daemon. */
   readonly word: string;

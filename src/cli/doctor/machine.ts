@@ -37,7 +37,7 @@ type UsualPort = readonly [
   protocol?: Protocol,
 ];
 
-/** Usual ports, by who uses them. */
+/** The default ports of the agent and the daemons. */
 export const usualPorts: readonly UsualPort[] = [
   [9099, 'agent', 'httpPort'],
   [4101, 'agent', 'meshPort'],
@@ -95,21 +95,21 @@ async function portFinding(
 ): Promise<Finding> {
   const what = `port ${port}${protocol === 'udp' ? '/udp' : ''} (${user})`;
   if (!listening[protocol].has(port)) return { state: 'ok', what, detail: 'free', remedy: null };
-  const holder = await holderOf(port, protocol);
+  const listener = await holderOf(port, protocol);
   // A service may run as root, whose processes this user cannot inspect.
-  if (holder === null && user === 'agent') {
+  if (listener === null && user === 'agent') {
     const detail = 'taken by a process of another user: the agent, if it runs as a service';
     const remedy = `if no agent runs here, choose another port: ${setting}`;
     return { state: 'ok', what, detail, remedy };
   }
-  if (holder === null)
+  if (listener === null)
     return {
       state: 'problem',
       what,
       detail: 'taken by a process of another user',
       remedy: `find the process as root, or choose another port: ${setting}`,
     };
-  const { pid, argv } = holder;
+  const { pid, argv } = listener;
   const command = argv.join(' ').slice(0, 120);
   const name = basename(argv[0] ?? '');
   const daemon = user !== 'agent' && programs[user].includes(name);
@@ -146,7 +146,7 @@ export async function checkMachine(options: {
 }): Promise<Finding[]> {
   const { env, folder, listening } = options;
   const node = process.versions.node;
-  // Other remedies refer to its pages.
+  // The manual is located because other remedies refer to its pages.
   const manual = shippedFile('docs');
   return Promise.all([
     { state: 'ok', what: 'Node', detail: node, remedy: null } as const,

@@ -158,11 +158,11 @@ const ctlLine =
   /^(\S+) \| (.*) \| ([A-Z-]+) \| Repl\. Factor: (-1|\d+--\d+) \| Allocations: [^|]*\| (\w+)(.*)/s;
 
 /** A line of `ipfs-cluster-ctl pin ls`. It omits the metadata, and the time zone of an expiry. */
-function readCtlLine([, cid, name, type = '', factors = '', mode, rest = '']: string[]): PinLine {
+function readCtlLine([, cid, name, type = '', factors = '', mode, tail = '']: string[]): PinLine {
   const [min, max = min] = factors.split('--').map(Number);
   const pin = { cid, name, min, max, type: type.toLowerCase(), mode: mode?.toLowerCase() };
   if (shardingTypes.includes(pin.type)) return 'skipped';
-  const lost = /Metadata: yes/.test(rest) ? 'metadata' : /Exp: \d/.test(rest) && 'exact expiry';
+  const lost = /Metadata: yes/.test(tail) ? 'metadata' : /Exp: \d/.test(tail) && 'exact expiry';
   if (lost)
     throw refuse(`this text lacks the pin's ${lost}; use ipfs-cluster-ctl --enc=json pin ls`);
   return readPinValue(pin, 0);

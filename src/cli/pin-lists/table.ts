@@ -26,7 +26,7 @@ function fieldOf(title: string): string | undefined {
 }
 
 export interface Header {
-  /** From 1. */
+  /** The line number, counted from 1. */
   readonly line: number;
   readonly delimiter: string;
 }

@@ -24,7 +24,7 @@ export interface HashedFile extends TreeNode {
   readonly secret: string | null;
 }
 
-/** By `stampOf`. */
+/** The hashed files, by their `stampOf`. */
 export type FileCache = ReadonlyMap<string, HashedFile>;
 
 /** Changes whenever the file's content does. */

@@ -35,7 +35,7 @@ export interface LocalDag {
   /** What the files hold whose content looks secret, by their paths in the folder. */
   readonly secrets: ReadonlyMap<string, string>;
   readonly filesRead: number;
-  /** For the next sync. */
+  /** The hashes that the next sync can reuse. */
   readonly cache: FileCache;
 }
 

@@ -88,7 +88,7 @@ const workFolder = (data: string): string => join(updateFolder(data), 'work');
 export async function prune(data: string, kept: readonly (string | undefined)[]): Promise<void> {
   const [work, releases] = [workFolder(data), releasesFolder(data)];
   for (const folder of [work, releases]) await mkdir(folder, { recursive: true, mode: 0o700 });
-  // Moved first, so that a kill leaves no half of a release.
+  // Moved away first, so that a kill leaves no partly deleted release.
   for (const id of await readdir(releases))
     if (!kept.includes(id)) await rename(join(releases, id), await mkdtemp(join(work, 'old-')));
   await rm(work, { recursive: true, force: true, maxRetries: 3 });

@@ -14,7 +14,7 @@ const pollMs: Ms = 500;
 /** How long a supervisor may take to start an agent that was killed. */
 const goneMsMax: Ms = 15_000;
 
-/** The reasons that waiting does not end, with their remedies. */
+/** The reasons against an update that do not pass with time, with their remedies. */
 const lasting: Readonly<Record<string, readonly [ExitName, string]>> = {
   rejected: ['conflict', '--retry on a voting member tries it again'],
   paused: ['not now', 'resume it, or pass --force'],
@@ -31,7 +31,7 @@ export function refuseIfLasting(reasons: readonly Reason[]): void {
   }
 }
 
-/** The reasons against an update now. An agent that can't tell is one too. */
+/** The reasons against an update now. A failure to ask the agent is one of them. */
 export const reasonsAgainst = (data: string, request: UpdateRequest): Promise<readonly Reason[]> =>
   beginUpdate(data, request).catch((thrown: unknown) => {
     if (!passes(thrown)) throw thrown;

@@ -1,6 +1,8 @@
 /** Formats a notification for each type of receiver. */
+
 import type { Ms } from '../../base/brand.ts';
-import { type Alert, timeOf } from '../api.ts';
+import { timeText } from '../../system/time-text.ts';
+import type { Alert } from '../api.ts';
 
 /** The body of a webhook's POST. */
 export interface Notification {
@@ -41,5 +43,5 @@ export const alertmanagerBodyOf = ({ alerts, cluster }: Notification, wallMs: Ms
     labels: { alertname: rule, severity, cluster, ...(node === null ? {} : { node }) },
     annotations: { summary: detail },
     startsAt: since,
-    endsAt: resolvedAt ?? timeOf(wallMs + 5 * repeatMs),
+    endsAt: resolvedAt ?? timeText(wallMs + 5 * repeatMs),
   }));

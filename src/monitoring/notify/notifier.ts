@@ -44,7 +44,7 @@ export interface Notifier {
   offer(alerts: readonly StoredAlert[], onlyRepeated?: readonly StoredAlert[]): void;
   /** The alerts with the marks of this node's deliveries, which may not be committed yet. */
   marked(alerts: readonly StoredAlert[]): StoredAlert[];
-  /** Forgets the marks of all other alerts. */
+  /** Forgets the delivery state of every alert but these. */
   retain(alerts: readonly StoredAlert[]): void;
   /** The last attempt for each receiver. */
   deliveries(): StoredDelivery[];
@@ -69,7 +69,7 @@ interface Receiver {
 }
 
 interface Attempt {
-  /** Another attempt would reach nobody else. */
+  /** No recipient is left that a retry could reach. */
   readonly isDone: boolean;
   /** null if every recipient got the notification. */
   readonly problem: string | null;

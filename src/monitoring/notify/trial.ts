@@ -1,9 +1,11 @@
 /** Sends a notification that stands for no alert, to show whether a receiver works. */
+
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText, systemCode } from '../../base/error.ts';
 import type { ReceiverConfig } from '../../node/config/monitoring-schema.ts';
 import { withDeadline } from '../../system/deadline.ts';
-import { type Alert, type Trials, timeOf } from '../api.ts';
+import { timeText } from '../../system/time-text.ts';
+import type { Alert, Trials } from '../api.ts';
 import { refusalText } from './refusal.ts';
 import { send } from './send.ts';
 
@@ -28,7 +30,7 @@ export async function tryReceivers(
     state: 'firing',
     severity: 'info',
     node: sender,
-    since: timeOf(wallMs),
+    since: timeText(wallMs),
     resolvedAt: null,
     detail: `a test of this receiver from ${sender}; nothing is wrong`,
     silenced: false,

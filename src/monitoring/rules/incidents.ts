@@ -255,10 +255,10 @@ function copySentences(situation: Situation, down: Members): Sentences {
   if (short + unreadable === 0) {
     // An allocated copy may be incomplete. Only the leader's count rules that out.
     const isSure = replication !== null && replication.underReplicated <= outlook.tooFewNodes;
-    const rest = isSure ? ', but none is below its minimum' : '';
+    const assurance = isSure ? ', but none is below its minimum' : '';
     const which = refillable < affected ? `for ${refillable} of them, ` : '';
     const refill = refillable > 0 ? `; ${which}${repair}` : '';
-    return [`${pinsHave(affected)} fewer copies${rest}${refill}.`];
+    return [`${pinsHave(affected)} fewer copies${assurance}${refill}.`];
   }
   const lack = copies ? `${copies.left} of ${plural(copies.min, 'copy', 'copies')}` : null;
   const noNode = `too few other nodes can take a copy${withinRules(outlook)}`;

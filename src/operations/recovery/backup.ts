@@ -14,6 +14,7 @@ import type { Node } from '../../node/node.ts';
 import type { Replication } from '../../replication/api.ts';
 import { type BackupHeader, encodeBackup } from '../../store/backup-file.ts';
 import { pagesOf } from '../../system/pages.ts';
+import { timeText } from '../../system/time-text.ts';
 import { version } from '../../system/version.ts';
 
 const readTimeoutMs: Ms = 3000;
@@ -21,7 +22,7 @@ const readTimeoutMs: Ms = 3000;
 const triesMax = 3;
 
 export interface BackupDeps {
-  /** The content side, once it is there. */
+  /** Throws `unavailable` until replication has started. */
   readonly blocks: () => Pick<Replication, 'blocks'>;
   readonly node: () => Pick<Node, 'replica' | 'stores' | 'member' | 'certificate'>;
   readonly clock: Clock;
@@ -82,7 +83,7 @@ export async function openBackup(
   const header: BackupHeader = {
     format: 'bellwether-backup',
     version: 1,
-    createdAt: new Date(deps.clock.wallMs()).toISOString(),
+    createdAt: timeText(deps.clock.wallMs()),
     software: version,
     clusterId: node.member.clusterId,
     epoch: node.member.epoch,

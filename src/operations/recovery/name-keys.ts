@@ -16,7 +16,7 @@ import type { AuthorityPair } from '../../wire/enrolment.ts';
 export type Secrets = ReadonlyMap<string, Uint8Array>;
 
 const scheme = 'scrypt-17-8-1/aes-256-gcm';
-/** It takes 128 MiB. */
+/** The costs of scrypt. Deriving a key takes 128 MiB of memory. */
 const costs = { N: 2 ** 17, r: 8, p: 1, maxmem: 256 * 1024 * 1024 };
 
 const keyOf = (passphrase: Uint8Array, salt: Uint8Array): Promise<Buffer> =>

@@ -4,12 +4,14 @@
  * mesh at that moment, and counts only if it answers as a member of this epoch and reports nothing
  * that keeps it from voting.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
 import { spareVoters } from '../../health/failure-tolerance.ts';
 import type { Node } from '../../node/node.ts';
+import { timeText } from '../../system/time-text.ts';
 import type { ForcedEpoch, Recovery, RecoveryPlan } from './api.ts';
 import { type BackupDeps, openBackup, pinsOf } from './backup.ts';
 
@@ -77,7 +79,7 @@ async function pauseWarnings({ node, clock }: RecoveryDeps): Promise<string[]> {
   if (pause === null || isOver(pause.expiresAtMs, clock.wallMs())) return [];
   const { owner, reason, expiresAtMs } = pause;
   const why = reason === '' ? '' : ` (${reason})`;
-  const until = expiresAtMs === null ? '' : ` until ${new Date(expiresAtMs).toISOString()}`;
+  const until = expiresAtMs === null ? '' : ` until ${timeText(expiresAtMs)}`;
   return [
     `${owner} paused the cluster${why}${until}, and the pause continues in the new ` +
       'epoch: while it lasts, a node that rejoins gets neither a vote nor copies. ' +

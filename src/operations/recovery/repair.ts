@@ -47,7 +47,7 @@ export interface Repaired {
 /** Returns the message of a `damaged` error, and rethrows any other. */
 function damageOf(thrown: unknown): string {
   const error = asAgentError(thrown);
-  // What the disk can't read is as lost as what it has changed.
+  // A read error counts as damage too.
   if (error.code !== 'damaged' && systemCode(error.cause) !== 'EIO') throw thrown;
   return error.message;
 }

@@ -120,7 +120,7 @@ export interface ReadBackup {
   readonly facts: BackupInfo;
   /** Pins whose blocks are all in the backup. */
   readonly whole: readonly string[];
-  /** All the others; null: made without blocks. */
+  /** Pins whose blocks are not all in the backup; null: made without blocks. */
   readonly missing: readonly string[] | null;
 }
 

@@ -12,6 +12,7 @@ import type { CatalogStore } from '../../store/api.ts';
 import { openCatalogStore } from '../../store/catalog-store.ts';
 import { openLogStore } from '../../store/log-store.ts';
 import { pagesOf } from '../../system/pages.ts';
+import { timeText } from '../../system/time-text.ts';
 import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 
@@ -66,7 +67,7 @@ export async function fixUpCatalog(
   const endsAtMsMin = wallMs + pinsStayMs;
   const count = await catalog.revive({ endsAtMsMin, ...how });
   await catalog.checkpoint();
-  return { count, until: new Date(endsAtMsMin).toISOString() };
+  return { count, until: timeText(endsAtMsMin) };
 }
 
 /** What a catalog folder holds, read back whole. */

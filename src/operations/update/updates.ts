@@ -3,11 +3,13 @@
  * agent that then runs, new or old, reports the outcome and only then gives up the turn. None of
  * this depends on the command that asked for the update.
  */
+
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Node } from '../../node/node.ts';
 import { createMutex } from '../../system/mutex.ts';
 import { ownProgram, ownRelease } from '../../system/release.ts';
+import { timeText } from '../../system/time-text.ts';
 import { version } from '../../system/version.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import type { Reason } from '../api.ts';
@@ -184,7 +186,7 @@ export function createUpdates(deps: UpdatesDeps): RunningUpdates {
         release: ownRelease,
         updating: record.turn?.node ?? null,
         releases: record.releases.map(({ id, version, state, node, atMs, detail }) => {
-          return { id, version, state, node, at: new Date(atMs).toISOString(), detail };
+          return { id, version, state, node, at: timeText(atMs), detail };
         }),
         last: last && { ...last.release, result: last.result, detail: last.detail },
       };
