@@ -2,14 +2,12 @@
  * Applies commands for the federation's secret and its members' daemons. The secret is set once, by
  * the first such command in the log. A member's rows are removed with the member.
  */
-import type { CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { CommandOf, CommandResult } from '../wire/command.ts';
 import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
-
-type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 
 export function applyFederation(
   context: ApplyContext,
-  { secret }: Of<'federation.found'>,
+  { secret }: CommandOf<'federation.found'>,
 ): CommandResult {
   const { tables, index } = context;
   const known = tables.federation.get(1);
@@ -20,7 +18,7 @@ export function applyFederation(
 
 export function applyFederationPeer(
   context: ApplyContext,
-  { node, kind, peerId, addresses }: Of<'federation-peer.put'>,
+  { node, kind, peerId, addresses }: CommandOf<'federation-peer.put'>,
 ): CommandResult {
   const { tables, index } = context;
   if (tables.members.get(node) === null)

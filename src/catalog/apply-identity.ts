@@ -4,14 +4,15 @@
  * has expired. A revocation floor never decreases.
  */
 import { present } from '../base/assert.ts';
-import type { CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { CommandOf, CommandResult } from '../wire/command.ts';
 import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
 import { tokenRefusal } from './query-identity.ts';
 import type { CertificateRow, TokenRow } from './schema.ts';
 
-type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
-
-export function applyTokenPut(context: ApplyContext, command: Of<'token.put'>): CommandResult {
+export function applyTokenPut(
+  context: ApplyContext,
+  command: CommandOf<'token.put'>,
+): CommandResult {
   const { tables, limits, index } = context;
   const { id, hash, grant, expiresAtMs } = command;
   const known = tables.tokens.get(id);
@@ -29,7 +30,10 @@ export function applyTokenPut(context: ApplyContext, command: Of<'token.put'>): 
   return done(context, index);
 }
 
-export function applyTokenUse(context: ApplyContext, command: Of<'token.use'>): CommandResult {
+export function applyTokenUse(
+  context: ApplyContext,
+  command: CommandOf<'token.use'>,
+): CommandResult {
   const { tables, atMs, index } = context;
   const { id, hash, peer } = command;
   const token = tables.tokens.get(id);
@@ -63,12 +67,12 @@ function keepStatement(
 
 export const applyAuthority = (
   context: ApplyContext,
-  command: Of<'authority.put'>,
+  command: CommandOf<'authority.put'>,
 ): CommandResult => keepStatement(context, command.kind, command.statement);
 
 export function applyRevocation(
   context: ApplyContext,
-  command: Of<'certificate.revoke'>,
+  command: CommandOf<'certificate.revoke'>,
 ): CommandResult {
   const { tables, limits, index, atMs } = context;
   const { peer, name, floor, reason, statement } = command;
@@ -94,7 +98,7 @@ export function applyRevocation(
  */
 export function applyCertificate(
   context: ApplyContext,
-  command: Of<'certificate.put'>,
+  command: CommandOf<'certificate.put'>,
 ): CommandResult {
   const { tables, limits, index } = context;
   const { peer, generation, certificate } = command;

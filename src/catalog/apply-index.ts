@@ -3,14 +3,12 @@
  * index of the entry that last changed it. `replication_state` is derived and can't be written.
  */
 import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';
-import type { CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { CommandOf, CommandResult } from '../wire/command.ts';
 import type { IndexWrite } from '../wire/index-write.ts';
 import { isReserved, kindOf } from '../wire/reserved-keys.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
 import { rowsInPack } from './packs.ts';
 import type { IndexRow } from './schema.ts';
-
-type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 
 const derived = (context: ApplyContext): CommandResult =>
   refused(context, 'bad-request', 'replication_state is derived from the pins; it is not written');
@@ -19,11 +17,17 @@ const derived = (context: ApplyContext): CommandResult =>
 type Put = IndexWrite & { readonly value: Uint8Array };
 type Remove = Omit<IndexWrite, 'value'>;
 
-export function applyIndexPut(context: ApplyContext, command: Of<'index.put'>): CommandResult {
+export function applyIndexPut(
+  context: ApplyContext,
+  command: CommandOf<'index.put'>,
+): CommandResult {
   return put(context, { ...command, value: encodeCbor(command.value) });
 }
 
-export function applyIndexRemove(context: ApplyContext, command: Of<'index.rm'>): CommandResult {
+export function applyIndexRemove(
+  context: ApplyContext,
+  command: CommandOf<'index.rm'>,
+): CommandResult {
   return remove(context, command);
 }
 

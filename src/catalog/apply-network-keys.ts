@@ -3,19 +3,17 @@
  * is `sending`, and members accept every key in the table. Each change stamps the deciding row with
  * the index of its entry, so the highest index in the table shows which of two states is newer.
  */
-import type { CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { CommandOf, CommandResult } from '../wire/command.ts';
 import { networkKeyFingerprint, networkKeysMax } from '../wire/network-key.ts';
 import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
 import type { NetworkKeyRow } from './schema.ts';
-
-type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 
 /** Returns a copy, because callers change rows while they iterate. */
 const rowsOf = ({ tables }: ApplyContext): NetworkKeyRow[] => [...tables.networkKeys.rows()];
 
 export function applyNetworkKeyAdd(
   context: ApplyContext,
-  command: Of<'network-key.add'>,
+  command: CommandOf<'network-key.add'>,
 ): CommandResult {
   const { tables, index, atMs } = context;
   const { cluster, current, key, owner } = command;
@@ -49,7 +47,7 @@ export function applyNetworkKeyAdd(
 
 export function applyNetworkKeySend(
   context: ApplyContext,
-  command: Of<'network-key.send'>,
+  command: CommandOf<'network-key.send'>,
 ): CommandResult {
   const { tables, index, atMs } = context;
   const { fingerprint, owner } = command;
@@ -68,7 +66,7 @@ export function applyNetworkKeySend(
 
 export function applyNetworkKeyRetire(
   context: ApplyContext,
-  command: Of<'network-key.retire'>,
+  command: CommandOf<'network-key.retire'>,
 ): CommandResult {
   const { tables, index } = context;
   const kept = tables.networkKeys.get(command.keep);

@@ -3,11 +3,9 @@
  * in the entry. No automatic command that follows the pause in the log can get past it, whatever
  * its proposer knew.
  */
-import type { CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { CommandOf, CommandResult } from '../wire/command.ts';
 import { type ApplyContext, done, refused } from './apply-context.ts';
 import type { PauseRow } from './schema.ts';
-
-type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 
 /** The scope of the cluster-wide pause. */
 export const clusterScope = 'cluster';
@@ -24,7 +22,7 @@ export function whyPaused({ tables, atMs }: ApplyContext): string | null {
   return `automatic actions are paused by ${row.owner}: ${row.reason || 'no reason given'}`;
 }
 
-export function applyDrain(context: ApplyContext, command: Of<'drain.set'>): CommandResult {
+export function applyDrain(context: ApplyContext, command: CommandOf<'drain.set'>): CommandResult {
   const { tables, index, atMs } = context;
   const { peer, owner, reason } = command;
   if (tables.members.get(peer) === null)
@@ -37,14 +35,17 @@ export function applyDrain(context: ApplyContext, command: Of<'drain.set'>): Com
   return done(context, index);
 }
 
-export function applyUndrain(context: ApplyContext, command: Of<'drain.clear'>): CommandResult {
+export function applyUndrain(
+  context: ApplyContext,
+  command: CommandOf<'drain.clear'>,
+): CommandResult {
   const old = context.tables.drains.get(command.peer);
   if (old === null) return refused(context, 'not-found', `${command.peer} is not draining`);
   context.tables.drains.remove(old);
   return done(context, null);
 }
 
-export function applyPause(context: ApplyContext, command: Of<'pause.set'>): CommandResult {
+export function applyPause(context: ApplyContext, command: CommandOf<'pause.set'>): CommandResult {
   const { tables, index, atMs } = context;
   const { owner, reason, expiresAtMs } = command;
   if (isOver(expiresAtMs, atMs))
@@ -73,7 +74,7 @@ export function applyResume(context: ApplyContext): CommandResult {
 
 export function applyStopReserve(
   context: ApplyContext,
-  command: Of<'stop.reserve'>,
+  command: CommandOf<'stop.reserve'>,
 ): CommandResult {
   const { tables, index, atMs } = context;
   const { peer, forMs, expectedVersion } = command;
@@ -89,7 +90,7 @@ export function applyStopReserve(
 
 export function applyStopRelease(
   context: ApplyContext,
-  command: Of<'stop.release'>,
+  command: CommandOf<'stop.release'>,
 ): CommandResult {
   const old = context.tables.pauses.get(stopScope);
   if (old === null || old.owner !== command.peer)

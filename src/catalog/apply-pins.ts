@@ -9,7 +9,7 @@
  *   added content holds the only copy and is not allocated yet.
  * - A removed pin leaves a tombstone, because absence alone does not prove that a node may delete.
  */
-import type { CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { CommandOf, CommandResult } from '../wire/command.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
 import { dropAddedMetadata } from './apply-index.ts';
@@ -18,8 +18,6 @@ import { labelsText, parseLabels, replacesLabel } from './pin-labels.ts';
 import { type PinPolicy, type PinPut, withKept } from './pin-request.ts';
 import type { PinRow, TombstoneRow } from './schema.ts';
 import { peersOf } from './tables.ts';
-
-type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 
 export function applyPinPut(context: ApplyContext, asked: PinPut): CommandResult {
   const { tables, index } = context;
@@ -73,7 +71,7 @@ function policyOf(row: PinRow): PinPolicy {
   };
 }
 
-export function applyPinRemove(context: ApplyContext, command: Of<'pin.rm'>): CommandResult {
+export function applyPinRemove(context: ApplyContext, command: CommandOf<'pin.rm'>): CommandResult {
   const { tables, index } = context;
   const old = tables.pins.get(command.cid);
   if (!expected(command.expectedVersion, old?.version ?? 0))
@@ -94,7 +92,7 @@ export function applyPinRemove(context: ApplyContext, command: Of<'pin.rm'>): Co
 
 export function applyAllocation(
   context: ApplyContext,
-  command: Of<'allocation.set'>,
+  command: CommandOf<'allocation.set'>,
 ): CommandResult {
   const { tables, index } = context;
   const old = tables.pins.get(command.cid);

@@ -1,15 +1,20 @@
 /**
- * Records ballots and take-overs, the cluster's election history. Both tables are bounded and keep
- * the newest rows. Each term has one ballot; a second one is a conflict, whoever proposes it.
+ * Records the members, and the election history: ballots and take-overs. The history's tables are
+ * bounded and keep the newest rows. Each term has one ballot; a second one is a conflict, whoever
+ * proposes it.
  */
 import { encode as encodeCbor } from '../wire/cbor.ts';
-import type { CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { CommandOf, CommandResult } from '../wire/command.ts';
+import type { Configuration } from '../wire/configuration.ts';
 import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
-import type { BallotRow, TakeoverRow } from './schema.ts';
+import { stopScope } from './apply-operations.ts';
+import type { BallotRow, MemberRow, TakeoverRow } from './schema.ts';
+import type { Tables } from './tables.ts';
 
-type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
-
-export function applyBallot(context: ApplyContext, command: Of<'ballot.put'>): CommandResult {
+export function applyBallot(
+  context: ApplyContext,
+  command: CommandOf<'ballot.put'>,
+): CommandResult {
   const { tables, limits, index, atMs } = context;
   const term: unknown = command.ballot.term;
   if (!Number.isSafeInteger(term) || Number(term) < 0)
@@ -26,7 +31,10 @@ export function applyBallot(context: ApplyContext, command: Of<'ballot.put'>): C
   return done(context, index);
 }
 
-export function applyTakeover(context: ApplyContext, command: Of<'takeover.put'>): CommandResult {
+export function applyTakeover(
+  context: ApplyContext,
+  command: CommandOf<'takeover.put'>,
+): CommandResult {
   const { tables, limits, index, atMs } = context;
   const { type: _, ...record } = command;
   const old = tables.takeovers.get(index); // a batch may hold several; the last one stays
@@ -38,4 +46,39 @@ export function applyTakeover(context: ApplyContext, command: Of<'takeover.put'>
     tables.counters.add('takeovers', -1);
   }
   return done(context, index);
+}
+
+/**
+ * Copies the members of the committed configuration into the catalog, for queries and for the rule
+ * that a leecher holds no copies. Consensus keeps its own configuration and does not use this copy,
+ * which travels with the rest of the catalog.
+ */
+export function applyConfiguration(tables: Tables, configuration: Configuration): void {
+  const wanted = new Map<string, MemberRow>();
+  for (const certificate of configuration.members) {
+    wanted.set(certificate.peerId, {
+      peer: certificate.peerId,
+      certificate: encodeCbor(certificate),
+      voter: configuration.voters.includes(certificate.peerId) ? 1 : 0,
+      outgoing: configuration.outgoing?.includes(certificate.peerId) ? 1 : 0,
+    });
+  }
+  const before = [...tables.members.rows()];
+  for (const row of before) {
+    if (wanted.has(row.peer)) continue;
+    tables.members.remove(row);
+    const drain = tables.drains.get(row.peer);
+    if (drain !== null) tables.drains.remove(drain);
+    const reservation = tables.pauses.get(stopScope);
+    if (reservation?.owner === row.peer) tables.pauses.remove(reservation);
+    const daemon = tables.federationPeers.get(row.peer);
+    if (daemon !== null) tables.federationPeers.remove(daemon);
+    const certificate = tables.certificates.get(row.peer);
+    if (certificate !== null)
+      tables.certificates.put({ ...certificate, certificate: '' }, certificate);
+  }
+  const known = new Map(before.map((row) => [row.peer, row]));
+  for (const row of wanted.values()) tables.members.put(row, known.get(row.peer) ?? null);
+  tables.roles.reset();
+  tables.counters.add('members', wanted.size - before.length);
 }

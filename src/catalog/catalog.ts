@@ -25,8 +25,9 @@ import { type IndexWrites, readIndexWrites } from '../wire/index-write.ts';
 import type { AppliedResult, Catalog } from './api.ts';
 import { createApplyCommand } from './apply-command.ts';
 import { type ApplyContext, done, refused } from './apply-context.ts';
-import { applyConfiguration } from './apply-members.ts';
+import { applyConfiguration } from './apply-records.ts';
 import { emptyDigest } from './digest.ts';
+import type { Meta } from './dump.ts';
 import { dumpState, restoreState } from './dump.ts';
 import { createIdempotency } from './idempotency.ts';
 import { type CatalogLimits, catalogLimits } from './limits.ts';
@@ -135,17 +136,6 @@ export function openCatalog(
       });
     },
   };
-}
-
-export interface Meta {
-  applied(): LogIndex;
-  /**
-   * The applied index when the counters were last saved. Earlier releases keep fewer of them, so
-   * its key changes whenever a counter is added.
-   */
-  counted(): LogIndex;
-  digest(): string;
-  set(applied: LogIndex, digest: string): void;
 }
 
 function createMeta(db: DatabaseSync): Meta {

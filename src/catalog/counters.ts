@@ -5,7 +5,7 @@
  * it commits.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import { indexTypes } from '../wire/command.ts';
+import { indexTypes } from '../wire/fields.ts';
 import { indexingKinds, prefixOf, reservedPrefix } from '../wire/reserved-keys.ts';
 import { isPackPinSql, rowsInPack } from './packs.ts';
 import { statement } from './query.ts';

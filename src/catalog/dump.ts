@@ -12,10 +12,20 @@ import type { LogIndex } from '../base/brand.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';
 import { createFrameDecoder, type FrameDecoder } from '../wire/frame.ts';
-import type { Meta } from './catalog.ts';
 import { createSetDigest, type SqlValue } from './digest.ts';
 import type { Row, Table } from './table.ts';
 import type { Tables } from './tables.ts';
+
+export interface Meta {
+  applied(): LogIndex;
+  /**
+   * The applied index when the counters were last saved. Earlier releases keep fewer of them, so
+   * its key changes whenever a counter is added.
+   */
+  counted(): LogIndex;
+  digest(): string;
+  set(applied: LogIndex, digest: string): void;
+}
 
 export const chunkBytesMax = 64 * 1024;
 /** A row holds at most one entry (1 MiB), which can grow through escaping or invalid UTF-8. */

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
-import { indexTypes } from '../wire/command.ts';
+import { indexTypes } from '../wire/fields.ts';
 import {
   type IndexingKind,
   indexingKinds,

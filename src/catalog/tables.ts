@@ -3,11 +3,13 @@
  * every state table; the order of `state` is the order of dumps.
  */
 import type { DatabaseSync } from 'node:sqlite';
+import type { PeerId } from '../base/brand.ts';
+import { decode as decodeCbor } from '../wire/cbor.ts';
+import type { Certificate, Role } from '../wire/member.ts';
 import { type Counters, createCounters } from './counters.ts';
 import { type DeferredPuts, withDeferredPuts } from './deferred-puts.ts';
 import { createSetDigest, emptyDigest, type SetDigest } from './digest.ts';
 import { createIndexChanges, type IndexChanges } from './index-changes.ts';
-import { createMemberRoles, type MemberRoles } from './member-roles.ts';
 import { createPlacementCounts, type PlacementCounts } from './placement-counts.ts';
 import type {
   BallotRow,
@@ -66,6 +68,26 @@ export interface Tables {
 }
 
 export const peersOf = (row: PinRow): string[] => JSON.parse(row.peers) as string[];
+
+interface MemberRoles {
+  /** null if the peer is not a member. */
+  of(peer: PeerId): Role | null;
+  /** Must be called whenever the members may have changed. */
+  reset(): void;
+}
+
+/** The members' roles, kept in memory because every allocation checks them. */
+function createMemberRoles(members: Table<MemberRow>): MemberRoles {
+  const roles = new Map<PeerId, Role>();
+  return {
+    of: (peer) => {
+      const row = roles.has(peer) ? null : members.get(peer);
+      if (row !== null) roles.set(peer, (decodeCbor(row.certificate) as Certificate).role);
+      return roles.get(peer) ?? null;
+    },
+    reset: () => roles.clear(),
+  };
+}
 
 export function createTables(db: DatabaseSync): Tables {
   const digest = createSetDigest();

@@ -1,65 +1,17 @@
-/** The replication module's interface and its dependencies. */
+/** The replication module's interface. */
 
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
-import type { Clock } from '../base/clock.ts';
 import type { BlockPlace, ContentEngine, ListedFile, Provider, Span } from '../content/api.ts';
-import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
-import type { ReportedEvent } from '../content/thread/embedded-engine.ts';
-import type { Daemons } from '../daemons/local-daemons.ts';
-import type { HealthWatch } from '../health/api.ts';
-import type { Config } from '../node/config/config.ts';
-import type { DataFolder } from '../node/datadir/data-folder.ts';
-import type { Node } from '../node/node.ts';
-import type { AgentMetrics } from '../node/telemetry/metrics.ts';
-import type { EmitEvent } from '../wire/event.ts';
 import type { GapsAnswer, Rebalance } from '../wire/node-message.ts';
 import type { Adding } from './add.ts';
 import type { WaitForCopies } from './copy-waits.ts';
+import type { ScrubProgress } from './drivers/holder-driver.ts';
 import type { StopImpact } from './leader/api.ts';
 import type { PinReport } from './pin-reports.ts';
 import type { Rules } from './rules.ts';
 import type { StoreConditions } from './store-conditions.ts';
 import type { Task } from './tasks.ts';
 import type { Upkeep } from './upkeep.ts';
-
-export interface ReplicationDeps {
-  readonly node: Pick<
-    Node,
-    | 'self'
-    | 'mesh'
-    | 'replica'
-    | 'directory'
-    | 'leadership'
-    | 'stores'
-    | 'peers'
-    | 'trust'
-    | 'networkKeys'
-    | 'member'
-    | 'certificate'
-  >;
-  readonly config: Config;
-  readonly daemons: Pick<Daemons, 'one'>;
-  readonly clock: Clock;
-  readonly metrics: AgentMetrics;
-  readonly folder: Pick<DataFolder, 'contentDir' | 'catalogDir'>;
-  /** Of this process. */
-  readonly incarnation: number;
-  readonly health: Pick<HealthWatch, 'of' | 'flaps'>;
-  /** Whether no member runs a release before 0.3, or can be rolled back to one. */
-  readonly mayWriteNewFormats: () => Promise<boolean>;
-  /** No automatic action may be carried out now. */
-  readonly paused: () => boolean;
-  readonly isDraining: (peer: PeerId) => boolean;
-  /** Whether some member has the turn to stop. */
-  readonly isStopReserved: () => boolean;
-  readonly event: EmitEvent;
-  readonly onEngine: (event: ReportedEvent) => void;
-  /** Writes a log line at `debug`. */
-  readonly trace: (type: string, data: Record<string, unknown>) => void;
-  readonly onKubo: (link: KuboLink) => void;
-  readonly onProvider: (provider: Provider) => void;
-  readonly onFailure: (text: string, error: unknown) => void;
-}
 
 export interface Replication {
   start(): Promise<void>;
@@ -102,18 +54,6 @@ export interface Replication {
   holding(peer: PeerId, waitMs: Ms): Promise<StopImpact>;
   /** A page of the allocated copies that do not count; null if no leader answers. */
   gaps(after: CidText | null): Promise<GapsAnswer | null>;
-}
-
-export interface ScrubProgress {
-  readonly periodMs: Ms;
-  /** Whether this pass runs at full speed, because damage was found. */
-  readonly urgent: boolean;
-  /** The copies that this pass has read, of about `total`. */
-  readonly checked: number;
-  readonly total: number;
-  readonly damaged: number;
-  /** When the last whole pass ended, in RFC 3339; null before the first. */
-  readonly finishedAt: string | null;
 }
 
 /** A storing member whose copies are all unknown. */

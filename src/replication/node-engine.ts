@@ -9,7 +9,7 @@ import { contentWarnings } from '../node/config/warnings.ts';
 import { listenOf } from '../node/membership/membership.ts';
 import { databaseRoom } from '../node/replica/snapshot-transfer.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
-import type { ReplicationDeps } from './api.ts';
+import type { ReplicationDeps } from './deps.ts';
 import { createPeerRecovery } from './federation/peer-recovery.ts';
 import { createKuboWatch, kuboStarting } from './kubo-watch.ts';
 

@@ -7,7 +7,7 @@ import type { CatalogQuery } from '../store/api.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
-import type { ReplicationDeps } from './api.ts';
+import type { ReplicationDeps } from './deps.ts';
 import { isStoring } from './plan/observed.ts';
 import {
   policyOf,

@@ -11,7 +11,7 @@ import {
   upkeepAnswerSchemas,
   upkeepRequestSchema,
 } from '../wire/upkeep-message.ts';
-import type { ReplicationDeps } from './api.ts';
+import type { ReplicationDeps } from './deps.ts';
 import type { HolderDriver } from './drivers/holder-driver.ts';
 import { rehashMsMax } from './leader/api.ts';
 

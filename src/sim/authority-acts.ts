@@ -14,7 +14,7 @@ import { type CertifiedNodes, firstKey } from './certified-nodes.ts';
 import { sign } from './node-credentials.ts';
 import type { Operator } from './operator.ts';
 import { createProposer } from './proposer.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
 export interface AuthorityActs {

@@ -3,17 +3,10 @@
  * read, or its current state if there is no leader.
  */
 
-import { requestMs } from './client-checks.ts';
 import type { Committed, Past } from './log-checks.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import { type Snapshot, snapshotOf } from './snapshots.ts';
-import type { World } from './world.ts';
-
-export interface Backup {
-  readonly snapshot: Snapshot;
-  /** What a cluster that begins with it must hold: this, and nothing that came later. */
-  readonly past: Past;
-}
+import type { Backup, World } from './world.ts';
 
 function pastOf(world: World, { meta }: Snapshot): Past {
   const history: readonly Committed[] = world.log.history().slice(0, meta.index);
@@ -26,17 +19,9 @@ export function takeBackup(
   node: SimNode,
   done: (backup: Backup | null) => void,
 ): void {
-  const floor = world.log.acknowledged();
-  const ref = world.clients.open({
-    kind: 'read',
-    node,
-    sentMs: world.queue.nowMs(),
-    floor,
-    row: null,
-    done: () => {
-      const snapshot = node.core() === null ? null : snapshotOf(node);
-      done(snapshot && { snapshot, past: pastOf(world, snapshot) });
-    },
-  });
-  node.post({ type: 'read', ref, deadlineMs: node.now().monoMs + requestMs });
+  const onAnswer = (): void => {
+    const snapshot = node.core() === null ? null : snapshotOf(node);
+    done(snapshot && { snapshot, past: pastOf(world, snapshot) });
+  };
+  world.clients.send(node, { type: 'read' }, { floor: world.log.acknowledged(), done: onAnswer });
 }

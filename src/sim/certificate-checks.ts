@@ -8,7 +8,7 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import type { Statement } from '../node/trust/rules/authority-log.ts';
 import { type Claims, clockToleranceMs, memberOf } from '../wire/certificate.ts';
 import type { Certificate } from '../wire/member.ts';
-import type { Fail } from './log-checks.ts';
+import type { Fail } from './failure.ts';
 import type { CertificatesAt } from './logged-certificates.ts';
 import { read } from './node-credentials.ts';
 

@@ -16,7 +16,7 @@ import {
   statementOf,
 } from './certificate-checks.ts';
 import { createNodeCredentials, type NodeCredentials, sign } from './node-credentials.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
 export interface CertifiedNodes {

@@ -7,18 +7,24 @@
  * - A replica does not claim to be newer than the first acknowledged write that it lacks.
  */
 import type { LogIndex, Ms } from '../base/brand.ts';
-import type { Outcome, ReadOutcome } from '../consensus/api.ts';
+import type { Event, Outcome, ReadOutcome } from '../consensus/api.ts';
 import { decodeResult } from '../wire/command.ts';
 import type { ProposeReply } from '../wire/consensus-message.ts';
 import type { EventQueue } from './event-queue.ts';
-import type { Fail, LogChecks } from './log-checks.ts';
+import type { Fail } from './failure.ts';
+import type { LogChecks } from './log-checks.ts';
 import { keyOf } from './oracle.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 
 export type Answered = Outcome | ReadOutcome | { readonly type: 'lost' };
 
-export interface Request {
-  readonly kind: 'propose' | 'read' | 'reconfigure' | 'transfer';
+/** An event that asks a node for something, without the fields that `send` fills in. */
+type Asked<Each = Event> = Each extends { type: 'propose' | 'read' | 'reconfigure' | 'transfer' }
+  ? Omit<Each, 'ref' | 'deadlineMs'>
+  : never;
+
+interface Request {
+  readonly kind: Asked['type'];
   readonly node: SimNode;
   /** When this attempt was given to the node. */
   readonly sentMs: Ms;
@@ -29,9 +35,11 @@ export interface Request {
   readonly done: (answer: Answered) => void;
 }
 
+type SendOptions = Partial<Pick<Request, 'floor' | 'row' | 'done'>> & { readonly timeoutMs?: Ms };
+
 export interface ClientChecks {
-  /** Registers a request; its number is the `ref` of the event. */
-  open(request: Request): number;
+  /** Gives a request to a node, and checks how it ends. */
+  send(node: SimNode, asked: Asked, options?: SendOptions): void;
   /** A leader answers requests that were forwarded to it. */
   onReply(node: SimNode, reply: ProposeReply): void;
   onOutcome(node: SimNode, ref: number, outcome: Outcome): void;
@@ -133,18 +141,19 @@ export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
 
   return {
     afterStep: checkStaleness,
-    open: (request) => {
+    send: (node, asked, options = {}) => {
+      const { floor = 0, row = null, done = () => undefined, timeoutMs = requestMs } = options;
+      const request: Request = { kind: asked.type, node, sentMs: queue.nowMs(), floor, row, done };
       refs += 1;
       const ref = refs;
       requests.set(ref, request);
       if (request.kind === 'propose') proposals += 1;
-      const { node } = request;
       queue.in(outcomeMsMax, () => {
         const waiting = requests.get(ref) === request && node.state() === 'running';
         if (waiting && node.awakeSinceMs() <= request.sentMs)
           fail('no-outcome', `${node.id} left request ${ref} (${request.kind}) without an end`);
       });
-      return ref;
+      node.post({ ...asked, ref, deadlineMs: node.now().monoMs + timeoutMs });
     },
     onReply: (node, reply) => {
       for (const { status, index, term, result } of reply.answers) {

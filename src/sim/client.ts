@@ -5,7 +5,6 @@
  */
 import type { Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { requestMs } from './client-checks.ts';
 import { createProposer, type ProposerDeps } from './proposer.ts';
 
 export interface ClientDeps extends ProposerDeps {
@@ -107,8 +106,7 @@ export function createClient(deps: ClientDeps): Client {
       if (answer.type === 'ready') versions.set(key, node.catalog.versionOf(row.type, key));
       think();
     });
-    const ref = checks.open({ kind: 'read', node, sentMs: queue.nowMs(), floor, row, done });
-    node.post({ type: 'read', ref, deadlineMs: node.now().monoMs + requestMs });
+    checks.send(node, { type: 'read' }, { floor, row, done });
   }
 
   return {

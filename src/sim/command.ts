@@ -12,7 +12,8 @@ import { type FaultKind, faultKinds } from './faults.ts';
 import { runReplicationSeed } from './replication/run-replication.ts';
 import { replicationScenarios } from './replication/scenarios.ts';
 import { runSeed, type SeedReport } from './run-seed.ts';
-import { runScenarios, type Scenario, scenarios } from './scenarios/scenarios.ts';
+import { runScenarios, scenarios } from './scenarios/scenarios.ts';
+import type { Scenario } from './scenarios/setup.ts';
 
 export interface SimulatorDeps {
   readonly print: (line: string) => void;

@@ -7,8 +7,8 @@
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Configuration, PersistJob } from '../consensus/api.ts';
 import { readConfiguration } from './entry-contents.ts';
-import type { Fail } from './log-checks.ts';
-import type { SimNode } from './sim-node.ts';
+import type { Fail } from './failure.ts';
+import type { SimNode } from './sim-node-api.ts';
 
 export interface ConfigurationChecks {
   onStart(node: SimNode): void;

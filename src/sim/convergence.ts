@@ -4,7 +4,7 @@
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Status } from '../consensus/api.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
 interface Running {

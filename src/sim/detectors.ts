@@ -11,7 +11,7 @@ import {
   type FailureDetector,
 } from '../health/rules/failure-detector.ts';
 import type { ProbeResult } from '../health/rules/probes.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
 export interface Blame {

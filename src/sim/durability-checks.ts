@@ -6,8 +6,8 @@
 import type { PeerId, Term } from '../base/brand.ts';
 import type { HardState, PersistJob } from '../consensus/api.ts';
 import type { Message } from '../wire/consensus-message.ts';
-import type { Fail } from './log-checks.ts';
-import type { SimNode } from './sim-node.ts';
+import type { Fail } from './failure.ts';
+import type { SimNode } from './sim-node-api.ts';
 
 export interface DurabilityChecks {
   onDurable(node: SimNode, job: PersistJob): void;

@@ -8,9 +8,10 @@ import { type ClientChecks, createClientChecks } from './client-checks.ts';
 import { type ConfigurationChecks, createConfigurationChecks } from './configuration-checks.ts';
 import { createDurabilityChecks, type DurabilityChecks } from './durability-checks.ts';
 import type { EventQueue } from './event-queue.ts';
+import type { Fail } from './failure.ts';
 import { createLeadershipChecks, type LeadershipChecks } from './leadership-checks.ts';
-import { createLogChecks, type Fail, type LogChecks, type Past } from './log-checks.ts';
-import type { SimNode } from './sim-node.ts';
+import { createLogChecks, type LogChecks, type Past } from './log-checks.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { Trace } from './trace.ts';
 import {
   createWorldObserver,

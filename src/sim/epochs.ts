@@ -8,8 +8,7 @@ import type { Prng } from '../base/prng.ts';
 import { beginLog, type Legacy, legacyOfBackup, legacyOfLog } from '../consensus/new-log.ts';
 import { type Message, protocolVersion } from '../wire/consensus-message.ts';
 import { foreignTerm } from './leadership-checks.ts';
-import type { NodeObserver } from './observer.ts';
-import type { SimNode } from './sim-node.ts';
+import type { NodeObserver, SimNode } from './sim-node-api.ts';
 import type { Snapshot } from './snapshots.ts';
 
 export const firstCluster = 'c'.repeat(32);

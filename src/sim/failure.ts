@@ -14,6 +14,8 @@ export const exitCodes = {
 } as const;
 export type FailureKind = 'crash' | 'liveness' | 'correctness';
 
+export type Fail = (check: string, detail: string) => void;
+
 export class SimFailure extends Error {
   override readonly name = 'SimFailure';
   readonly kind: FailureKind;

@@ -10,7 +10,7 @@ import type { LocalConditions } from '../consensus/api.ts';
 import { goodConditions } from '../consensus/state.ts';
 import type { NetworkWeather } from './network.ts';
 import { clockRateErrorMax } from './node-clock.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
 export const calmWeather: NetworkWeather = {

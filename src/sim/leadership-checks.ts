@@ -11,9 +11,9 @@ import type { PersistJob } from '../consensus/api.ts';
 import type { Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { EventQueue } from './event-queue.ts';
-import type { Fail } from './log-checks.ts';
+import type { Fail } from './failure.ts';
 import { clockRateErrorMax } from './node-clock.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 
 export interface LeadershipChecks {
   onSend(node: SimNode, to: PeerId, message: Message): void;

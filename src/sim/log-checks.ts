@@ -10,11 +10,10 @@ import type { AppliedResult } from '../catalog/api.ts';
 import type { PersistJob } from '../consensus/api.ts';
 import { decodeResult } from '../wire/command.ts';
 import type { Entry } from '../wire/entry.ts';
+import type { Fail } from './failure.ts';
 import { createOracle, type Oracle } from './oracle.ts';
 import { createRealCatalogs, type RealCatalogs } from './real-catalogs.ts';
-import type { SimNode } from './sim-node.ts';
-
-export type Fail = (check: string, detail: string) => void;
+import type { SimNode } from './sim-node-api.ts';
 
 export interface LogChecks {
   readonly oracle: Oracle;

@@ -4,15 +4,14 @@
  */
 import type { LogIndex, PeerId } from '../base/brand.ts';
 import type { CertificateRecord, LoggedStatement } from '../catalog/query-identity.ts';
-import type { Command, CommandResult } from '../wire/command.ts';
+import type { CommandOf, CommandResult } from '../wire/command.ts';
 
 export interface CertificatesAt {
   readonly statements: readonly LoggedStatement[];
   readonly certificates: readonly CertificateRecord[];
 }
 
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
-type CertificateCommand = Of<'certificate.put' | 'certificate.revoke' | 'authority.put'>;
+type CertificateCommand = CommandOf<'certificate.put' | 'certificate.revoke' | 'authority.put'>;
 
 export interface LoggedCertificates {
   /** What the catalog must answer. */

@@ -8,7 +8,7 @@ import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { LastAct } from './final-phase.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import { epochOf, letStray, writeAstray } from './strays.ts';
 import type { World } from './world.ts';
 

@@ -8,7 +8,7 @@ import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { Undertaking } from './final-phase.ts';
 import { createProposer, epochStartMs, type Proposer } from './proposer.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
 export interface Maintenance extends Undertaking {

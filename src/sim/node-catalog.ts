@@ -9,26 +9,8 @@ import type { LogIndex, PeerId } from '../base/brand.ts';
 import type { AppliedResult } from '../catalog/api.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { LogChecks } from './log-checks.ts';
-import { keyOf, type Maintenance } from './oracle.ts';
-import type { Dump } from './real-catalogs.ts';
-
-export interface NodeCatalog {
-  appliedIndex(): LogIndex;
-  /** What a loss of power goes back to. */
-  checkpointIndex(): LogIndex;
-  apply(entries: readonly Entry[]): AppliedResult[];
-  dump(): Dump;
-  checkpoint(): void;
-  install(dump: Dump): void;
-  losePower(): void;
-  /** Whether entry `index`, which is applied, is about members, drains or pauses. */
-  maintains(index: LogIndex): boolean;
-  maintenance(): Maintenance;
-  /** The version of a pin's allocation here, null when there is no such pin. */
-  allocationOf(cid: string): LogIndex | null;
-  /** The version of an index row here, 0 when there is none. */
-  versionOf(type: string, key: string): number;
-}
+import { keyOf } from './oracle.ts';
+import type { NodeCatalog } from './sim-node-api.ts';
 
 export function createNodeCatalog(id: PeerId, log: LogChecks): NodeCatalog {
   const { oracle, catalogs } = log;

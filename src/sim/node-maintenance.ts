@@ -9,14 +9,7 @@ import type { LocalConditions } from '../consensus/api.ts';
 import { goodConditions } from '../consensus/state.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { EventQueue } from './event-queue.ts';
-import type { NodeCatalog } from './node-catalog.ts';
-
-export interface MaintenanceFlags {
-  readonly draining: boolean;
-  readonly paused: boolean;
-  /** When it was last draining; a leadership transfer may still be in progress a little later. */
-  readonly drainedMs: Ms;
-}
+import type { MaintenanceFlags, NodeCatalog } from './sim-node-api.ts';
 
 export interface NodeMaintenance {
   view(): MaintenanceFlags;

@@ -7,7 +7,7 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { ConfigurationChange } from '../consensus/api.ts';
 import { type Answered, requestMs } from './client-checks.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
 export interface Operator {
@@ -75,12 +75,9 @@ export function createOperator(world: World, prng: Prng): Operator {
       if (answer.type === 'applied') done(true);
       else again();
     };
-    const floor = log.acknowledged();
-    const sentMs = queue.nowMs();
-    const ref = checks.open({ kind: 'reconfigure', node, sentMs, floor, row: null, done: end });
     queue.in(requestMs + 700, () => end({ type: 'lost' }));
-    const deadlineMs = node.now().monoMs + requestMs;
-    node.post({ type: 'reconfigure', ref, change: wanted, deadlineMs });
+    const floor = log.acknowledged();
+    checks.send(node, { type: 'reconfigure', change: wanted }, { floor, done: end });
   }
 
   return {
@@ -89,11 +86,7 @@ export function createOperator(world: World, prng: Prng): Operator {
       const node = pick();
       if (node === null) return;
       leadership.excuseHandOver(requestMs * 2);
-      const sentMs = queue.nowMs();
-      const done = (): void => undefined;
-      const floor = log.acknowledged();
-      const ref = checks.open({ kind: 'transfer', node, sentMs, floor, row: null, done });
-      node.post({ type: 'transfer', ref, to, deadlineMs: node.now().monoMs + requestMs });
+      checks.send(node, { type: 'transfer', to }, { floor: log.acknowledged() });
     },
     busy: () => busy,
   };

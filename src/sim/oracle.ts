@@ -5,6 +5,7 @@
  * the result. A real catalog is needed only for the text of some refusals.
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
+import type { CommandOf } from '../wire/command.ts';
 import { type Command, type CommandResult, decodeResult, encodeResult } from '../wire/command.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { Role } from '../wire/member.ts';
@@ -61,7 +62,6 @@ function note<T>(histories: Map<string, Since<T>[]>, key: string, since: Since<T
 
 /** `refused` matches every refusal, whatever its text, and `unjudged` every result. */
 type Opinion = CommandResult | 'refused' | 'unjudged';
-type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
 interface Pin {
   /** Copies wanted at least. */
@@ -108,7 +108,7 @@ export function createOracle(): Oracle {
   const pinOf = (cid: string): Pin | null => pins.get(cid)?.at(-1)?.value ?? null;
   const inForce = (): Maintenance => maintenance.at(-1)?.value ?? undisturbed;
 
-  function put(index: LogIndex, command: Of<'index.put'>): CommandResult {
+  function put(index: LogIndex, command: CommandOf<'index.put'>): CommandResult {
     const { index: type, key, expectedVersion } = command;
     const version = versionOf(keyOf(type, key));
     if (expectedVersion !== null && expectedVersion !== version)
@@ -118,7 +118,7 @@ export function createOracle(): Oracle {
   }
 
   /** As the planner here wants it: it relies on no copy. */
-  function allocate(index: LogIndex, command: Of<'allocation.set'>): CommandResult {
+  function allocate(index: LogIndex, command: CommandOf<'allocation.set'>): CommandResult {
     const { cid, peers, expectedVersion } = command;
     const pin = pinOf(cid);
     if (pin === null) return conflict(index, `pin ${cid}`, 0);

@@ -8,7 +8,7 @@ import { type Command, type CommandResult, decodeResult } from '../wire/command.
 import { type Answered, type ClientChecks, requestMs } from './client-checks.ts';
 import { writeEnvelope } from './entry-contents.ts';
 import type { EventQueue } from './event-queue.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 
 export interface ProposerDeps {
   readonly queue: EventQueue;
@@ -85,10 +85,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
       if (answer.type === 'applied') pending.done(decodeResult(answer.result));
       else later(() => attempt(pending, tries - 1));
     });
-    const sentMs = queue.nowMs();
-    const { data, floor } = pending;
-    const ref = checks.open({ kind: 'propose', node, sentMs, floor, row: null, done });
-    node.post({ type: 'propose', ref, data, deadlineMs: node.now().monoMs + requestMs });
+    checks.send(node, { type: 'propose', data: pending.data }, { floor: pending.floor, done });
   }
 
   function propose(

@@ -14,7 +14,7 @@ import { emptyDigest } from '../catalog/digest.ts';
 import { statement } from '../catalog/query.ts';
 import { type OperationRecords, operations } from '../catalog/query-operations.ts';
 import type { Entry } from '../wire/entry.ts';
-import type { Fail } from './log-checks.ts';
+import type { Fail } from './failure.ts';
 import type { Oracle } from './oracle.ts';
 
 export interface Dump {

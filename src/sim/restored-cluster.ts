@@ -6,13 +6,13 @@
  */
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
-import { type Backup, takeBackup } from './backup.ts';
+import { takeBackup } from './backup.ts';
 import type { LastAct } from './final-phase.ts';
 import { createOperator, type Operator } from './operator.ts';
 import { certificate } from './roster.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import { epochOf, letStray } from './strays.ts';
-import type { World } from './world.ts';
+import type { Backup, World } from './world.ts';
 
 const burnMs: Ms = 5000;
 const strikesMax = 4;

@@ -7,7 +7,7 @@ import type { PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import { type Certificate, type Role, rankOf, rightsOf } from '../wire/member.ts';
 import type { Operator } from './operator.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
 export interface Roster {

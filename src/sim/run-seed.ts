@@ -137,44 +137,26 @@ function burn(world: World, plan: SeedPlan, burning: Burning): number {
   const { roster, faults, clients, maintenance } = burning;
   let over = false;
   let strikes = 0;
-  const ended = (): boolean => over;
+  const every = (nextMs: () => Ms, run: () => void): void => repeat(world, nextMs, () => over, run);
+  const between = (min: Ms, max: Ms) => (): Ms => prng.range(min, max);
   const meanMs = plan.chaosMs / plan.episodes;
-  repeat(
-    world,
+  every(
     () => prng.range(0.2, 1.6) * meanMs,
-    ended,
     () => {
       strikes += 1;
       faults.strike();
     },
   );
-  repeat(
-    world,
-    () => prng.range(1500, 9000),
-    ended,
-    () => roster.change(),
-  );
-  repeat(
-    world,
-    () => prng.range(20, 120),
-    ended,
-    () => world.giveOrder(prng.int(world.nodes.length)),
-  );
-  repeat(
-    world,
-    () => prng.range(500, 5000),
-    ended,
-    () => world.disturb(prng.int(world.nodes.length)),
-  );
-  repeat(
-    world,
+  every(between(1500, 9000), () => roster.change());
+  every(between(20, 120), () => world.giveOrder(prng.int(world.nodes.length)));
+  every(between(500, 5000), () => world.disturb(prng.int(world.nodes.length)));
+  every(
     () => plan.checkpointMs * prng.range(0.5, 1.5),
-    ended,
     () => prng.pick(world.nodes).checkpoint(plan.keepEntries),
   );
   if (plan.maintained) {
-    repeat(world, () => prng.range(1000, 8000), ended, maintenance.act);
-    repeat(world, () => prng.range(150, 900), ended, maintenance.allocate);
+    every(between(1000, 8000), maintenance.act);
+    every(between(150, 900), maintenance.allocate);
   }
   for (const client of clients) client.start();
   const startMs = queue.nowMs();

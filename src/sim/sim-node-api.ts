@@ -2,20 +2,57 @@
  * The interface and dependencies of a simulated machine. Faults and operators change its mutable
  * fields between events, never during a step.
  */
-import type { ClusterId, EpochId, Ms, PeerId, Term } from '../base/brand.ts';
+import type { ClusterId, EpochId, LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
 import type { Prng } from '../base/prng.ts';
-import type { Consensus, ConsensusOptions, Event, Ready, Timing } from '../consensus/api.ts';
+import type { AppliedResult } from '../catalog/api.ts';
+import type {
+  Consensus,
+  ConsensusEvent,
+  ConsensusOptions,
+  Event,
+  Outcome,
+  PersistJob,
+  ReadOutcome,
+  Ready,
+  Timing,
+} from '../consensus/api.ts';
 import type { Message } from '../wire/consensus-message.ts';
+import type { Entry } from '../wire/entry.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { EventQueue } from './event-queue.ts';
-import type { NodeCatalog } from './node-catalog.ts';
 import type { NodeClock } from './node-clock.ts';
 import type { NodeDisk } from './node-disk.ts';
-import type { MaintenanceFlags } from './node-maintenance.ts';
-import type { NodeObserver } from './observer.ts';
+import type { Maintenance } from './oracle.ts';
+import type { Dump } from './real-catalogs.ts';
 
 export type ProcessState = 'running' | 'stopped' | 'absent';
+
+/** A machine's catalog (node-catalog.ts). */
+export interface NodeCatalog {
+  appliedIndex(): LogIndex;
+  /** What a loss of power goes back to. */
+  checkpointIndex(): LogIndex;
+  apply(entries: readonly Entry[]): AppliedResult[];
+  dump(): Dump;
+  checkpoint(): void;
+  install(dump: Dump): void;
+  losePower(): void;
+  /** Whether entry `index`, which is applied, is about members, drains or pauses. */
+  maintains(index: LogIndex): boolean;
+  maintenance(): Maintenance;
+  /** The version of a pin's allocation here, null when there is no such pin. */
+  allocationOf(cid: string): LogIndex | null;
+  /** The version of an index row here, 0 when there is none. */
+  versionOf(type: string, key: string): number;
+}
+
+export interface MaintenanceFlags {
+  readonly draining: boolean;
+  readonly paused: boolean;
+  /** When it was last draining; a leadership transfer may still be in progress a little later. */
+  readonly drainedMs: Ms;
+}
 
 export interface SimNodeDeps {
   readonly queue: EventQueue;
@@ -87,4 +124,25 @@ export interface SimNode {
   receive(from: PeerId, message: Message): void;
   /** Makes the catalog's state durable and lets the log be cut up to `keep` entries before it. */
   checkpoint(keep: number): void;
+}
+
+/**
+ * The callbacks through which a simulated node reports to the checks. Calls follow the order of
+ * events: `onStep` before an event is stepped, then everything that it caused, then `afterStep`.
+ */
+export interface NodeObserver {
+  onStart(node: SimNode): void;
+  onEnd(node: SimNode, how: string): void;
+  onDamage(node: SimNode, what: string): void;
+  onStep(node: SimNode, event: Event): void;
+  afterStep(node: SimNode): void;
+  onSend(node: SimNode, to: PeerId, message: Message): void;
+  onPersist(node: SimNode, job: PersistJob): void;
+  onDurable(node: SimNode, job: PersistJob): void;
+  onInstalled(node: SimNode, index: LogIndex): void;
+  onApplied(node: SimNode, entries: readonly Entry[]): void;
+  onConsensusEvent(node: SimNode, fact: ConsensusEvent): void;
+  onOutcome(node: SimNode, ref: number, outcome: Outcome): void;
+  onRead(node: SimNode, ref: number, outcome: ReadOutcome): void;
+  onOrder(node: SimNode, answer: Ready['orders'][number]): void;
 }

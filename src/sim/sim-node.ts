@@ -13,8 +13,6 @@ import type { Entry } from '../wire/entry.ts';
 import { createNodeMaintenance } from './node-maintenance.ts';
 import type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-api.ts';
 
-export type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-api.ts';
-
 /**
  * One message in this many is encoded and decoded; the others are passed by reference. The number
  * is prime, so that periodic traffic is sampled evenly.

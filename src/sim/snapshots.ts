@@ -5,7 +5,7 @@ import type { Ready, SnapshotMeta } from '../consensus/api.ts';
 import type { EventQueue } from './event-queue.ts';
 import type { Network } from './network.ts';
 import type { Dump } from './real-catalogs.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 
 /** A catalog state and its position in the log. */
 export interface Snapshot {

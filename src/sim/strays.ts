@@ -8,7 +8,7 @@ import type { Prng } from '../base/prng.ts';
 import { encodeEnvelope } from '../wire/command.ts';
 import type { ClientChecks } from './client-checks.ts';
 import { epochStartMs } from './proposer.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
 /** The epoch that is left, with the checks of its clients. */
@@ -35,15 +35,7 @@ export function writeAstray(world: World, prng: Prng, node: SimNode, clients: Cl
     idempotency: null,
     command,
   });
-  const ref = clients.open({
-    kind: 'propose',
-    node,
-    sentMs: queue.nowMs(),
-    floor: 0,
-    row: null,
-    done: () => undefined,
-  });
-  node.post({ type: 'propose', ref, data, deadlineMs: node.now().monoMs + 2000 });
+  clients.send(node, { type: 'propose', data });
 }
 
 /** Keeps the nodes of the old epoch writing until `untilMs`. */

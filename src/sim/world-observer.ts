@@ -10,10 +10,10 @@ import type { ClientChecks } from './client-checks.ts';
 import type { ConfigurationChecks } from './configuration-checks.ts';
 import type { DurabilityChecks } from './durability-checks.ts';
 import type { EventQueue } from './event-queue.ts';
+import type { Fail } from './failure.ts';
 import type { LeadershipChecks } from './leadership-checks.ts';
-import type { Fail, LogChecks } from './log-checks.ts';
-import type { NodeObserver } from './observer.ts';
-import type { SimNode } from './sim-node.ts';
+import type { LogChecks } from './log-checks.ts';
+import type { NodeObserver, SimNode } from './sim-node-api.ts';
 import type { Trace } from './trace.ts';
 import {
   describeConsensusEvent,

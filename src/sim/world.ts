@@ -9,20 +9,22 @@ import { createPrng, type Prng } from '../base/prng.ts';
 import type { ActingRight, ConsensusOptions, Timing } from '../consensus/api.ts';
 import type { Message } from '../wire/consensus-message.ts';
 import type { Certificate } from '../wire/member.ts';
-import type { Backup } from './backup.ts';
 import type { ClientChecks } from './client-checks.ts';
 import type { ConfigurationChecks } from './configuration-checks.ts';
 import { createEpochChecks, type EpochChecks } from './epoch-checks.ts';
 import { beginFrom, firstCluster, firstEpoch, foreignMessage, goOnFrom } from './epochs.ts';
 import { createEventQueue, type EventQueue } from './event-queue.ts';
+import type { Fail } from './failure.ts';
 import { SimFailure } from './failure.ts';
 import type { LeadershipChecks } from './leadership-checks.ts';
-import type { Fail, LogChecks } from './log-checks.ts';
+import type { LogChecks, Past } from './log-checks.ts';
 import { createNetwork, type Network } from './network.ts';
 import { createNodeCatalog } from './node-catalog.ts';
 import { clockRateErrorMax, createNodeClock } from './node-clock.ts';
 import { createNodeDisk } from './node-disk.ts';
-import { createSimNode, type SimNode } from './sim-node.ts';
+import { createSimNode } from './sim-node.ts';
+import type { SimNode } from './sim-node-api.ts';
+import type { Snapshot } from './snapshots.ts';
 import { createSnapshots } from './snapshots.ts';
 import { createTrace, type Trace } from './trace.ts';
 import type { Tally, WorldObserver } from './world-observer.ts';
@@ -58,6 +60,12 @@ export interface WorldOptions {
 
 /** The certificate that `to` currently accepts for `from`; null if it drops the messages. */
 export type CertificateChecker = (to: SimNode, from: PeerId) => Certificate | null;
+
+export interface Backup {
+  readonly snapshot: Snapshot;
+  /** What a cluster that begins with it must hold: this, and nothing that came later. */
+  readonly past: Past;
+}
 
 export interface World {
   readonly options: WorldOptions;

@@ -6,24 +6,14 @@
 import { z } from 'zod';
 import { AgentError, type ErrorCode } from '../base/error.ts';
 import { encode as encodeCbor } from './cbor.ts';
-import { nestingOf } from './cbor-nesting.ts';
+import { nestingOf } from './cbor-items.ts';
 import { briefly, checked, firstIssues, fromCbor } from './decode-checked.ts';
 import { entryBytesMax } from './entry.ts';
-import { federationCommands } from './federation-command.ts';
-import { cid, hex32, peerId } from './fields.ts';
+import { cid, fingerprintSchema, hex32, indexTypes, networkKeyHex, peerId } from './fields.ts';
 import { identityCommands } from './identity-command.ts';
-import { networkKeyCommands } from './network-key-command.ts';
 import { operationCommands } from './operation-command.ts';
 import { ruleSchema } from './pin-rule.ts';
 import { readPlainResult } from './plain-result.ts';
-
-export const indexTypes = [
-  'embeddings',
-  'peer_lists',
-  'knowledge_graph',
-  'content_metadata',
-  'replication_state',
-] as const;
 
 const key = z.string().min(1).max(512);
 /** null: whatever is there; 0: must not exist; n: must be at version n. */
@@ -109,6 +99,63 @@ const takeoverPut = z.looseObject({
   cooldownMs: z.number().min(0).max(3_600_000),
 });
 
+/** Makes the federation; a second one is a conflict. */
+const federationFound = z.looseObject({
+  type: z.literal('federation.found'),
+  secret: z.string().regex(/^[0-9a-f]{64}$/),
+});
+
+/** This member's ipfs-cluster daemon; replaces what was known of it. */
+const federationPeerPut = z.looseObject({
+  type: z.literal('federation-peer.put'),
+  node: peerId,
+  kind: z.enum(['ipfs_cluster_service', 'ipfs_cluster_follow']),
+  peerId,
+  /** Multiaddrs without the peer id. */
+  addresses: z.array(z.string().regex(/^\/[^\s,]{1,255}$/)).max(16),
+});
+
+/**
+ * Log commands for the federation, the ipfs-cluster that the agents run: its secret, created once,
+ * and each node's daemon with its addresses.
+ */
+const federationCommands = [federationFound, federationPeerPut] as const;
+
+const owner = z.string().min(1).max(128);
+
+const networkKeyAdd = z.looseObject({
+  type: z.literal('network-key.add'),
+  /** Keys of another cluster, as after a restore, are discarded. */
+  cluster: z.string().min(1).max(64),
+  /** The key that is sent now: the log may not know it yet. */
+  current: networkKeyHex,
+  key: networkKeyHex,
+  owner,
+});
+
+const networkKeySend = z.looseObject({
+  type: z.literal('network-key.send'),
+  fingerprint: fingerprintSchema,
+  owner,
+  /** The leader's own decision, not a person's. */
+  automatic: z.boolean(),
+});
+
+/** Drops every key but the one that is sent. */
+const networkKeyRetire = z.looseObject({
+  type: z.literal('network-key.retire'),
+  /** The key that stays. */
+  keep: fingerprintSchema,
+  owner,
+});
+
+/**
+ * Log commands that rotate the network key without downtime: a key is added and accepted, then used
+ * for dialling, and finally the older keys are dropped. The entry contains the key, since every
+ * member needs it; no API returns it.
+ */
+const networkKeyCommands = [networkKeyAdd, networkKeySend, networkKeyRetire] as const;
+
 export const simpleCommandSchema = z.discriminatedUnion('type', [
   sessionOpen,
   pinPut,
@@ -133,6 +180,7 @@ const batch = z.looseObject({
 
 export const commandSchema = z.discriminatedUnion('type', [...simpleCommandSchema.options, batch]);
 export type Command = z.infer<typeof commandSchema>;
+export type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
 
 export const envelopeSchema = z.looseObject({
   v: z.literal(1),

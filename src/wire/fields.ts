@@ -7,3 +7,13 @@ export const cid = z.string().min(10).max(128);
 export const hex32 = z.string().regex(/^[0-9a-f]{32}$/);
 export const networkKeyHex = z.string().regex(/^[0-9a-f]{64}$/);
 export const fingerprintSchema = z.string().regex(/^[0-9a-f]{8}$/);
+
+export const indexTypes = [
+  'embeddings',
+  'peer_lists',
+  'knowledge_graph',
+  'content_metadata',
+  'replication_state',
+] as const;
+
+export type IndexType = (typeof indexTypes)[number];

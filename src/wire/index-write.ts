@@ -6,9 +6,8 @@
  */
 import type { SessionId } from '../base/brand.ts';
 import { argumentEnd, isAscii, readArgument, skipCanonical } from './canonical-scan.ts';
-import { indexTypes } from './command.ts';
-
-export type IndexType = (typeof indexTypes)[number];
+import type { IndexType } from './fields.ts';
+import { indexTypes } from './fields.ts';
 
 export interface IndexWrite {
   readonly index: IndexType;

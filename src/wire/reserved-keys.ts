@@ -3,7 +3,7 @@
  * ordinary rows to the log, so every release replicates and backs them up. Users cannot write
  * them, and listings leave them out unless asked. Some kinds are shown only to the scope `admin`.
  */
-import type { IndexType } from './index-write.ts';
+import type { IndexType } from './fields.ts';
 
 export const reservedPrefix = '$bw/';
 

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import type { LogIndex } from '../base/brand.ts';
 import type { SimpleCommand } from './command.ts';
-import type { IndexType } from './index-write.ts';
+import type { IndexType } from './fields.ts';
 
 /** A row as the catalog's queries return it. */
 interface Entry {

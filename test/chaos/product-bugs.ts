@@ -3,7 +3,7 @@
  * exist only in a bundle of their own (docs/decisions/0003). Each names the faults that bring it to
  * light, so that a round of a few of them is enough, and what the judge must say.
  */
-import type { PlantedBug } from '../../src/sim/bugs/bugs.ts';
+import type { PlantedBug } from '../../src/sim/bugs/planted-bug.ts';
 import type { Directed } from './faults.ts';
 
 export interface ProductBug extends PlantedBug, Directed {

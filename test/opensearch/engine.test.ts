@@ -2,11 +2,11 @@
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { indexSchema } from '../../src/node/config/search-schema.ts';
-import { createBacklog } from '../../src/search/opensearch/backlog.ts';
 import { createClient } from '../../src/search/opensearch/client.ts';
 import type { Document } from '../../src/search/opensearch/documents.ts';
 import { createEngine } from '../../src/search/opensearch/engine.ts';
 import { createIndexApi, indexNameOf } from '../../src/search/opensearch/index-api.ts';
+import { createBacklog } from '../../src/search/opensearch/remote-index.ts';
 import { putRow, removeRow } from '../../src/search/plan/rows.ts';
 import type { SimpleCommand } from '../../src/wire/command.ts';
 import {

@@ -7,7 +7,7 @@ import { AgentError, errorText } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import { type Client, type IndexEntry, type IndexType, jsonText } from '../../client/index.ts';
 import { vectorIn } from '../../search/plan/vectors.ts';
-import { indexTypes } from '../../wire/command.ts';
+import { indexTypes } from '../../wire/fields.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';

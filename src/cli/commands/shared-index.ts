@@ -14,7 +14,7 @@ import {
 } from '../../client/index.ts';
 import { expandHome } from '../../system/home.ts';
 import { savedText } from '../../system/saved-text.ts';
-import { indexTypes } from '../../wire/command.ts';
+import { indexTypes } from '../../wire/fields.ts';
 import { asMissing, type Missing } from '../client/failure.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';

@@ -5,7 +5,8 @@
 import { z } from 'zod';
 import { ProblemError, wrongField } from '../../base/problem-error.ts';
 import { appliedOf } from '../../node/replica/commit.ts';
-import { type Command, indexTypes, type SimpleCommand } from '../../wire/command.ts';
+import type { Command, SimpleCommand } from '../../wire/command.ts';
+import { indexTypes } from '../../wire/fields.ts';
 import { isPrivate, isReserved, kindOf, reservedPrefix } from '../../wire/reserved-keys.ts';
 import type { Agent } from '../agent.ts';
 import { hasScope } from '../server/access.ts';

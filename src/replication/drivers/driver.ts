@@ -6,7 +6,7 @@
 import type { Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
-import type { ReplicationDeps } from '../api.ts';
+import type { ReplicationDeps } from '../deps.ts';
 import type {
   ArgsOf,
   Input,

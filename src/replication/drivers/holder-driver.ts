@@ -11,7 +11,7 @@ import type { CatalogQuery } from '../../store/api.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
 import type { Report } from '../../wire/node-message.ts';
-import type { ReplicationDeps, ScrubProgress } from '../api.ts';
+import type { ReplicationDeps } from '../deps.ts';
 import {
   type HolderCalls,
   type HolderEvent,
@@ -30,6 +30,18 @@ export interface HolderPorts {
   readonly engine: ContentEngine;
   readonly query: CatalogQuery;
   readonly report: Handlers<HolderCalls>['report'];
+}
+
+export interface ScrubProgress {
+  readonly periodMs: Ms;
+  /** Whether this pass runs at full speed, because damage was found. */
+  readonly urgent: boolean;
+  /** The copies that this pass has read, of about `total`. */
+  readonly checked: number;
+  readonly total: number;
+  readonly damaged: number;
+  /** When the last whole pass ended, in RFC 3339; null before the first. */
+  readonly finishedAt: string | null;
 }
 
 export interface HolderDriver {

@@ -9,7 +9,7 @@ import { AgentError } from '../../base/error.ts';
 import { createPrng } from '../../base/prng.ts';
 import { createClusterClock } from '../../node/replica/cluster-clock.ts';
 import type { CatalogQuery } from '../../store/api.ts';
-import type { ReplicationDeps } from '../api.ts';
+import type { ReplicationDeps } from '../deps.ts';
 import type { Leader, LeaderCalls, LeaderEvent, LeaderServices } from '../leader/api.ts';
 import { createLeader } from '../leader/leader.ts';
 import { limits } from '../machine/limits.ts';

@@ -24,7 +24,7 @@ import {
   type TakersAnswer,
   takersAnswerSchema,
 } from '../../wire/node-message.ts';
-import type { ReplicationDeps } from '../api.ts';
+import type { ReplicationDeps } from '../deps.ts';
 import type { Orders } from '../orders.ts';
 import type { LeaderDriver, LeaderPorts } from './leader-driver.ts';
 

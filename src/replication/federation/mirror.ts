@@ -20,13 +20,13 @@ import { createImportQueue } from './import-queue.ts';
 import { createMirrorCapacity, type MirrorCapacityDeps } from './mirror-capacity.ts';
 import {
   createMirrorChanges,
+  createReimports,
   type MirrorChangesDeps,
   type MirrorNode,
   type Target,
 } from './mirror-changes.ts';
 import { createMirrorScope, windowPins } from './mirror-scope.ts';
 import { matches, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
-import { createReimports } from './reimport.ts';
 import { readServicePinset, type ServicePinset } from './service-pinset.ts';
 import { createSharedPinset, type SharedPinsetDeps } from './shared-pinset.ts';
 

@@ -1,10 +1,12 @@
 /** The leader of one term, as a step machine. This file wires its parts and answers reports. */
 import type { CidText, Ms } from '../../base/brand.ts';
-import type { Summary } from '../../wire/node-message.ts';
+import type { Summary, TakersAnswer } from '../../wire/node-message.ts';
 import { queryOf } from '../machine/catalog-calls.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { createRuntime, immediately, type Procedure } from '../machine/runtime.ts';
+import { isStoring, type NodeView } from '../plan/observed.ts';
 import { clusterOf } from '../plan/pin-copies.ts';
+import { takesCopies } from '../plan/placement.ts';
 import { createRepairBudget } from '../plan/repair-budget.ts';
 import type {
   Leader,
@@ -25,7 +27,6 @@ import { createReconciler } from './reconciler.ts';
 import { takeReport } from './report-intake.ts';
 import { sampleCopies } from './samples.ts';
 import { stopImpactOf } from './stop-impact.ts';
-import { listTakers } from './takers.ts';
 
 const periodMs: Ms = 5000;
 /** In a burst, a round rests as after this much work, so that its groups grow. */
@@ -139,5 +140,33 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
       const all = summary();
       return all && { ...all, checking: reconciler.counts()?.checking ?? 0 };
     },
+  };
+}
+
+/** Until it has reported, it may be the best place for a copy, or hold one already. */
+const isAwaited = ({ role, claim }: NodeView): boolean =>
+  isStoring(role) && claim.type === 'none' && claim.cause === 'not-reported';
+
+/**
+ * Tells adding nodes where the first copies of new content may go (plan/first-allocation.ts). Names
+ * no node if the pins should wait for the planner, as they do while holders are behind.
+ */
+function listTakers(context: LeaderContext): TakersAnswer {
+  const { term, observed, limits } = context;
+  const cluster = context.cluster();
+  const nodes = [...cluster.nodes.values()];
+  const takers = nodes.filter((node) => takesCopies(node, cluster));
+  const isBehind = ({ peer }: NodeView): boolean =>
+    (observed.node(peer)?.totals.fetching ?? 0) >= limits.window;
+  if (!context.mayAct() || context.paused() || nodes.some(isAwaited) || takers.some(isBehind))
+    return { term, takers: [] };
+  return {
+    term,
+    takers: takers.map(({ peer, zone, health, bytesFree, bytesQueued }) => ({
+      peer,
+      zone,
+      health,
+      bytesFree: Math.max(0, (bytesFree ?? 0) - bytesQueued),
+    })),
   };
 }

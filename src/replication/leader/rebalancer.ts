@@ -9,6 +9,12 @@
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Level } from '../../catalog/query-movable.ts';
 import type { CidPage } from '../../catalog/query-placements.ts';
+import {
+  adoptionProgress,
+  adoptionState,
+  progressRow,
+  stateRow,
+} from '../../wire/adoption-rows.ts';
 import type { CopySize, Rebalance } from '../../wire/node-message.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
@@ -20,7 +26,6 @@ import type { RepairBudget } from '../plan/repair-budget.ts';
 import { challengeMsMax, type LeaderContext } from './api.ts';
 import type { CopiesUnderWay } from './copies-under-way.ts';
 import { type Change, commitChanges } from './plan-changes.ts';
-import { hasUnfinishedAdoption } from './unfinished-adoption.ts';
 
 const periodMs: Ms = 5000;
 const pollMs: Ms = 100;
@@ -76,6 +81,26 @@ interface Finding {
   readonly nodes: string;
   readonly bytesLeft: number;
   readonly obstacle: Obstacle | null;
+}
+
+/**
+ * Until an adoption is finished, the pins of ipfs-cluster's peers keep every old copy. A move would
+ * then take space on one node and free none on the other. Only `nodes` are waited for, because a
+ * lost node never ends its hand-over.
+ */
+function* hasUnfinishedAdoption(
+  query: LeaderContext['query'],
+  nodes: readonly PeerId[],
+): Procedure<boolean> {
+  const state = adoptionState.read(yield* query('index.get', stateRow));
+  if (state === null) return false;
+  if (!state.value.isFinishing) return true;
+  for (const { node } of state.value.peers) {
+    if (node === null || !nodes.includes(node)) continue;
+    const progress = adoptionProgress.read(yield* query('index.get', progressRow(node)))?.value;
+    if (progress?.stateVersion !== state.version || progress.isDone !== true) return true;
+  }
+  return false;
 }
 
 export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): Rebalancer {

@@ -26,15 +26,13 @@ import {
 import type { RepairBudget } from '../plan/repair-budget.ts';
 import { createPlanRound, type Plan } from '../plan/replication.ts';
 import type { LeaderContext } from './api.ts';
-import { createAwaitedPins } from './awaited-pins.ts';
 import type { CopiesUnderWay } from './copies-under-way.ts';
-import { recordFirstAllocations } from './first-allocation-events.ts';
 import { createPacing } from './pacing.ts';
 import { type Change, commitChanges, takersOf } from './plan-changes.ts';
 import { createPlanScope } from './plan-scope.ts';
-import { peersToProve } from './proof-needs.ts';
 import type { Proofs } from './proofs.ts';
-import { createShortfallEvents } from './shortfall-events.ts';
+import { peersToProve } from './proofs.ts';
+import { createShortfallEvents, recordFirstAllocations } from './round-events.ts';
 import { createStoredSizes } from './stored-sizes.ts';
 import { createSurplus } from './surplus.ts';
 import { createDeviations } from './under-replicated.ts';
@@ -93,6 +91,32 @@ function unknownNodesOf(cluster: Cluster): Summary['unknown'] {
     })
     .sort((a, b) => b.forMs - a.forMs)
     .slice(0, unknownNodesMax);
+}
+
+/** A node repeats its question at least this often, even if the answers are slow. */
+const lastsMs: Ms = 5000;
+
+interface AwaitedPins {
+  note(cids: readonly CidText[], nowMs: Ms): void;
+  at(nowMs: Ms): ReadonlySet<CidText>;
+}
+
+/**
+ * The pins whose copies a client has been waiting for. The grace time spares a node's restart the
+ * copying of all its pins. A few pins that hold up a client are worth copying sooner. Keeps at most
+ * `most` pins. The others are noted once those have their copies.
+ */
+function createAwaitedPins(most: number): AwaitedPins {
+  const askedMs = new Map<CidText, Ms>();
+  return {
+    note: (cids, nowMs) => {
+      for (const cid of cids) if (askedMs.size < most || askedMs.has(cid)) askedMs.set(cid, nowMs);
+    },
+    at: (nowMs) => {
+      for (const [cid, atMs] of askedMs) if (nowMs - atMs >= lastsMs) askedMs.delete(cid);
+      return new Set(askedMs.keys());
+    },
+  };
 }
 
 export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): Reconciler {

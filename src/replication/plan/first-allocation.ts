@@ -1,6 +1,6 @@
 /**
  * The first allocation of added content, which the adding node commits in one entry with the pin.
- * The leader says which nodes take copies (leader/takers.ts), and the adding node chooses among
+ * The leader says which nodes take copies (leader/leader.ts), and the adding node chooses among
  * them by the planner's rule. The leader then plans the pin like any other, and so corrects a
  * choice that has become wrong. A first allocation only adds copies, so a stale one loses nothing.
  */

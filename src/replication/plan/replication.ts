@@ -23,7 +23,6 @@ import {
   placeCopies,
   requestOf,
 } from './placement.ts';
-import { createSample } from './sample.ts';
 import { storedBytesOf } from './stored-size.ts';
 import { planRelease, planTrim } from './trim.ts';
 
@@ -257,4 +256,30 @@ function countPin(totals: PlanTotals, states: PinCopies): void {
   if (state !== 'short') totals[state]++;
   if (counted.length < pin.min) totals.belowMin++;
   if (pin.allocation.peers.length === 0) totals.unallocated++;
+}
+
+interface Sample<T> {
+  offer(item: T): void;
+  items(): readonly T[];
+}
+
+/**
+ * A bounded uniform sample of a stream of unknown length (reservoir sampling). It picks the
+ * hints of a round when there are too many; a fixed order would let copies that never answer
+ * starve the others.
+ */
+export function createSample<T>(max: number, prng: Prng): Sample<T> {
+  const kept: T[] = [];
+  let offered = 0;
+  return {
+    offer: (item) => {
+      offered++;
+      if (kept.length < max) kept.push(item);
+      else {
+        const at = prng.int(offered);
+        if (at < max) kept[at] = item;
+      }
+    },
+    items: () => kept,
+  };
 }

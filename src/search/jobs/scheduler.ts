@@ -10,7 +10,6 @@ import { isPackPin } from '../../wire/reserved-keys.ts';
 import { createOutdatedPins, type OutdatedPins, queuedMax } from '../legacy/outdated-pins.ts';
 import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
 import { cidIn, indexerVersion, type Row, requestIndexing, type Stage } from '../plan/rows.ts';
-import { createRemovedPins, type RemovedPins } from './removed-pins.ts';
 import type { RowReader } from './row-reader.ts';
 
 export interface SchedulerDeps {
@@ -36,6 +35,44 @@ const groupsPerBatch = 200;
 
 const isCurrent = ({ indexer = 1 }: IndexerAnswer): boolean => indexer >= indexerVersion;
 const packs = (answer: IndexerAnswer): boolean => answer.packs === true;
+
+interface RemovedPins {
+  /** Passes the next ones to `handle`, again if it throws. Returns whether there may be more. */
+  next(handle: (cids: CidText[]) => Promise<void>): Promise<boolean>;
+}
+
+const removedPerPage = 400;
+
+/**
+ * Finds removed pins that still have derived rows. A leader follows the tombstones from the start
+ * of its term. For earlier removals it walks the indexed pins once, a page in each round.
+ */
+function createRemovedPins(reader: RowReader, above: LogIndex): RemovedPins {
+  let walk: { after: string | null } | null = { after: null };
+  let after: string | null = null;
+
+  async function walkOn(from: string | null) {
+    const { keys, next } = await reader.keys('pin', { after: from, limit: removedPerPage });
+    const pins = await reader.pins(keys.map(cidIn));
+    const cids = keys.map(cidIn).filter((_, at) => pins[at] === null);
+    return { cids, walk: next === null ? null : { after: next } };
+  }
+
+  return {
+    next: async (handle) => {
+      const args = { above, after, limit: removedPerPage };
+      const { tombstones } = await reader.query('tombstones.list', args);
+      const removed = tombstones.map(({ cid }) => cid);
+      const markers = await reader.rows('pin', removed);
+      const walked = walk === null ? { cids: [], walk: null } : await walkOn(walk.after);
+      await handle([...removed.filter((_, at) => markers[at] !== null), ...walked.cids]);
+      const last = tombstones.at(-1);
+      if (last !== undefined) after = `${last.removedIndex} ${last.cid}`;
+      walk = walked.walk;
+      return walk !== null || tombstones.length === removedPerPage;
+    },
+  };
+}
 
 /** Returns the round. It resolves with true if another one should follow soon. */
 export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {

@@ -9,7 +9,6 @@ import { type ResultKind, type Row, resultKinds, type Values } from '../plan/row
 import { vectorIn } from '../plan/vectors.ts';
 import { indexedTermsOf } from '../plan/words.ts';
 import type { StoredResults } from '../stored-results.ts';
-import { vectorFieldOf } from './index-api.ts';
 
 export interface Document {
   /** `CID/KIND/NUMBERS`, so that ids sort by pin. */
@@ -50,6 +49,8 @@ export const labelTermOf = (label: readonly string[]): string => JSON.stringify(
 
 export const spaceOf = (collection: string, dimensions: number): string =>
   JSON.stringify([collection, dimensions]);
+
+export const vectorFieldOf = (dimensions: number): string => `vector_${dimensions}`;
 
 const documentIdOf = (kind: ResultKind, id: string): string => id.replace('/', `/${kind}/`);
 

@@ -1,14 +1,15 @@
 /** What the OpenSearch process does. Each call names the catalog's file, which may be replaced. */
 import type { CidText } from '../../base/brand.ts';
 import type { CallContext } from '../../system/call-server.ts';
-import type { FileQuery, VectorQuery } from '../api.ts';
+import type { FileQuery, TextPart, TextQuery, VectorQuery } from '../api.ts';
 import { findFiles, type Meaning } from '../find-files.ts';
+import { textPartOf } from '../plan/text-part.ts';
 import { openStoredResults, type StoredResults } from '../stored-results.ts';
 import type { Client } from './client.ts';
+import { fileOf } from './documents.ts';
 import { createFileLists } from './file-lists.ts';
 import { createIndexApi, type IndexApi, type IndexSettings } from './index-api.ts';
 import { audit, compare, sync } from './sync.ts';
-import { readText } from './text-query.ts';
 import { collectionsIn, findVectors } from './vector-query.ts';
 
 type Work<Args extends unknown[], T> = (
@@ -24,6 +25,27 @@ const withUnread =
     value: await work(index, results, ...args),
     unread: [...results.unread],
   });
+
+/** Reads a part of the text that was extracted from a file. */
+async function readText(
+  index: IndexApi,
+  results: Pick<StoredResults, 'pin'>,
+  query: TextQuery,
+): Promise<TextPart> {
+  const filter = [
+    { term: { file: fileOf(query.cid, query.path) } },
+    { terms: { kind: ['file', 'text'] } },
+  ];
+  const hits = index.scan(['kind', 'body', 'mediaType', 'isPlain'], { bool: { filter } });
+  const sections: string[] = [];
+  let file: Parameters<typeof textPartOf>[1];
+  if (results.pin(query.cid) !== null)
+    for await (const { _source } of hits) {
+      if (_source.kind === 'text') sections.push(_source.body ?? '');
+      else file = { mediaType: _source.mediaType ?? '', isPlain: _source.isPlain };
+    }
+  return textPartOf(query, file, sections);
+}
 
 export function createEngine(
   client: Client,

@@ -17,8 +17,8 @@ import { onePerFile, sumScores } from '../plan/ranking.ts';
 import { vectorIn } from '../plan/vectors.ts';
 import type { StoredResults } from '../stored-results.ts';
 import { clausesIn, filtersOf, type TermField, termFields } from './clauses.ts';
-import { sectionIdOf, spaceOf } from './documents.ts';
-import { type IndexApi, type SearchHit, vectorFieldOf } from './index-api.ts';
+import { sectionIdOf, spaceOf, vectorFieldOf } from './documents.ts';
+import type { IndexApi, SearchHit } from './index-api.ts';
 import { conditionOf, type FileCondition } from './operators.ts';
 
 const fields = ['cid', 'path', 'file', 'mediaType'] as const;

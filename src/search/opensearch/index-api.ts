@@ -60,8 +60,6 @@ const mappings = {
   },
 };
 
-export const vectorFieldOf = (dimensions: number): string => `vector_${dimensions}`;
-
 export const indexNameOf = ({ prefix, epoch }: IndexSettings): string =>
   `${prefix}-${epoch}-v${format}`;
 

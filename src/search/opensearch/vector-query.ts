@@ -3,8 +3,8 @@ import type { IndexTotals, VectorHit, VectorQuery } from '../api.ts';
 import { keyOf } from '../plan/rows.ts';
 import { checkVectorQuery, queryVectorOf } from '../plan/vector-query.ts';
 import { dot, vectorIn } from '../plan/vectors.ts';
-import { hashOf, resultIdOf, spaceOf } from './documents.ts';
-import { type Dsl, type IndexApi, vectorFieldOf } from './index-api.ts';
+import { hashOf, resultIdOf, spaceOf, vectorFieldOf } from './documents.ts';
+import type { Dsl, IndexApi } from './index-api.ts';
 
 interface Spaces {
   readonly spaces: { readonly buckets: readonly { key: string; doc_count: number }[] };

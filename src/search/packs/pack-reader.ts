@@ -4,7 +4,7 @@ import { LRUCache } from 'lru-cache';
 import type { CidText } from '../../base/brand.ts';
 import type { IndexRecord } from '../../catalog/query-index.ts';
 import { pagesOf } from '../../system/pages.ts';
-import type { IndexType } from '../../wire/index-write.ts';
+import type { IndexType } from '../../wire/fields.ts';
 import { indexingKinds, type PackedKind, packedKinds, prefixOf } from '../../wire/reserved-keys.ts';
 import type { RowReader } from '../jobs/row-reader.ts';
 import { byKey, charactersOf, keysIn, type PackedRow, packIn } from '../plan/packs.ts';

@@ -8,25 +8,8 @@ import { atomicityBugs } from './durability.ts';
 import { identityBugs } from './identity.ts';
 import { leadershipBugs } from './leadership.ts';
 import { operationBugs } from './operations.ts';
+import type { PlantedBug } from './planted-bug.ts';
 import { replicationBugs } from './replication.ts';
-
-export interface Edit {
-  /** Below `src/`. */
-  readonly file: string;
-  readonly find: string;
-  readonly replace: string;
-}
-
-export interface PlantedBug {
-  readonly name: string;
-  /** The rule that it breaks. */
-  readonly what: string;
-  readonly edits: readonly Edit[];
-  /** Scenario that catches it where chance is too rare. */
-  readonly directed?: string;
-  /** Its scenario and seeds are those of replication. */
-  readonly isReplication?: boolean;
-}
 
 export const plantedBugs: readonly PlantedBug[] = [
   ...leadershipBugs,

@@ -1,5 +1,5 @@
 /** Planted bugs of the log, of durability, of reads and answers, of orders and snapshots. */
-import type { PlantedBug } from './bugs.ts';
+import type { PlantedBug } from './planted-bug.ts';
 
 export const atomicityBugs: readonly PlantedBug[] = [
   {

@@ -1,5 +1,5 @@
 /** Planted bugs of certificates and the CA, of backups, and of stalled machines. */
-import type { PlantedBug } from './bugs.ts';
+import type { PlantedBug } from './planted-bug.ts';
 
 export const identityBugs: readonly PlantedBug[] = [
   {

@@ -1,5 +1,5 @@
 /** Planted bugs of elections, leases, transfers and take-overs. */
-import type { PlantedBug } from './bugs.ts';
+import type { PlantedBug } from './planted-bug.ts';
 
 export const leadershipBugs: readonly PlantedBug[] = [
   {

@@ -1,5 +1,5 @@
 /** Planted bugs of refilling, rebalancing and rules. */
-import type { PlantedBug } from './bugs.ts';
+import type { PlantedBug } from './planted-bug.ts';
 
 export const moveBugs: readonly PlantedBug[] = [
   {

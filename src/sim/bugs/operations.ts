@@ -1,5 +1,5 @@
 /** Planted bugs of maintenance: pauses, drains, departures, changes of voters, forced epochs. */
-import type { PlantedBug } from './bugs.ts';
+import type { PlantedBug } from './planted-bug.ts';
 
 export const operationBugs: readonly PlantedBug[] = [
   {
@@ -194,7 +194,7 @@ export const operationBugs: readonly PlantedBug[] = [
     what: 'who was forgotten while it was drained is drained when it comes back',
     edits: [
       {
-        file: 'catalog/apply-members.ts',
+        file: 'catalog/apply-records.ts',
         find: 'if (drain !== null) tables.drains.remove(drain);',
         replace: 'if (drain === undefined) tables.drains.remove(drain);',
       },

@@ -1,6 +1,7 @@
 /** Planted bugs of replication: one for each rule on deleting copies and on vouching for them. */
-import type { PlantedBug } from './bugs.ts';
+
 import { moveBugs } from './moves.ts';
+import type { PlantedBug } from './planted-bug.ts';
 
 const deletionBugs: readonly PlantedBug[] = [
   {

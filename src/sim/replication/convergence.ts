@@ -7,7 +7,7 @@ import type { CidText } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import { matches } from '../../wire/pin-rule.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { Fleet } from './fleet.ts';
 
 /** The storing members that run and whose store is up. */

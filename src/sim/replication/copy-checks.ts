@@ -13,17 +13,22 @@
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
-import type { StopImpact } from '../../replication/leader/api.ts';
+import type {
+  Leader,
+  LeaderEvent,
+  LeaderServices,
+  StopImpact,
+} from '../../replication/leader/api.ts';
 import type { Limits } from '../../replication/machine/limits.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import { atRisk } from '../../replication/plan/safety.ts';
 import type { CopiesAnswer, Report } from '../../wire/node-message.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import type { CommittedPins } from './committed-pins.ts';
 import type { BlocksOf, ModelDisk } from './model-disk.ts';
-import type { Leading } from './replica-process.ts';
 import { graceMs, speedUp } from './settings.ts';
+import type { SimDriver } from './sim-driver.ts';
 
 /** A proof and the release that relies on it, without the time of the re-hash. */
 const proofMs: Ms = 7500;
@@ -34,6 +39,14 @@ const heardMs: Ms = 600;
 const newsMs: Ms = 8000;
 /** The leader's counts are this old at most. */
 const countedMs: Ms = 3000;
+
+export interface Leading {
+  readonly term: number;
+  readonly sinceMs: Ms;
+  readonly machine: Leader;
+  readonly driver: SimDriver<LeaderServices, LeaderEvent>;
+  readonly mayAct: () => boolean;
+}
 
 export interface CopyChecksDeps {
   readonly world: World;

@@ -5,14 +5,13 @@ import type { Prng } from '../../base/prng.ts';
 import type { HolderCalls } from '../../replication/holder/api.ts';
 import type { Limits } from '../../replication/machine/limits.ts';
 import type { Tags } from '../../wire/pin-rule.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import { openCatalogView } from './catalog-view.ts';
 import { type CommittedPins, followCommittedPins } from './committed-pins.ts';
-import { type CopyChecks, createCopyChecks } from './copy-checks.ts';
+import { type CopyChecks, createCopyChecks, type Leading } from './copy-checks.ts';
 import { createModelDisk, type ModelDisk } from './model-disk.ts';
 import {
-  type Leading,
   type ReplicaProcess,
   type ReplicaProcessDeps,
   startReplicaProcess,

@@ -3,7 +3,7 @@ import { present } from '../../base/assert.ts';
 import type { CidText } from '../../base/brand.ts';
 import { moveOf } from '../../replication/plan/moves.ts';
 import { broken } from '../scenarios/setup.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import { tagCommand } from './rule-changes.ts';
 import type { Stage } from './stage.ts';
 

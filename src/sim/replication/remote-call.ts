@@ -5,7 +5,7 @@
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Outcome } from '../../replication/machine/api.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import { speedUp } from './settings.ts';
 import type { Done } from './sim-driver.ts';

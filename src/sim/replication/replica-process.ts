@@ -13,23 +13,17 @@ import { isVoteless } from '../../consensus/voter-liveness.ts';
 import type { HolderCalls, HolderEvent, HolderServices } from '../../replication/holder/api.ts';
 import { createHolder } from '../../replication/holder/holder.ts';
 import { suspectMs } from '../../replication/holder/scrub.ts';
-import type {
-  Leader,
-  LeaderCalls,
-  LeaderEvent,
-  LeaderServices,
-} from '../../replication/leader/api.ts';
+import type { LeaderCalls } from '../../replication/leader/api.ts';
 import { createLeader } from '../../replication/leader/leader.ts';
 import type { Limits } from '../../replication/machine/limits.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { OrderResult, Report, ReportAnswer, TakersAnswer } from '../../wire/node-message.ts';
-import { requestMs } from '../client-checks.ts';
 import { createProposer, epochStartMs } from '../proposer.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import type { CatalogView } from './catalog-view.ts';
-import type { CopyChecks } from './copy-checks.ts';
+import type { CopyChecks, Leading } from './copy-checks.ts';
 import type { BlocksOf, ModelDisk } from './model-disk.ts';
 import { createModelStore, type ModelStore } from './model-store.ts';
 import { remoteCall } from './remote-call.ts';
@@ -53,14 +47,6 @@ export interface ReplicaProcessDeps {
   readonly processOf: (peer: PeerId) => ReplicaProcess | null;
   /** Begins a call of the holder, now or later. */
   readonly onCall: (name: keyof HolderCalls, begin: () => void) => void;
-}
-
-export interface Leading {
-  readonly term: number;
-  readonly sinceMs: Ms;
-  readonly machine: Leader;
-  readonly driver: SimDriver<LeaderServices, LeaderEvent>;
-  readonly mayAct: () => boolean;
 }
 
 export interface ReplicaProcess {
@@ -169,9 +155,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       const ended = proposer.once(({ type }) => {
         done(type === 'ready' ? { ok: true, value: null } : failure('no-quorum'));
       });
-      const read = { kind: 'read', node, sentMs: queue.nowMs(), row: null, done: ended } as const;
-      const ref = world.clients.open({ ...read, floor: world.log.acknowledged() });
-      node.post({ type: 'read', ref, deadlineMs: node.now().monoMs + requestMs });
+      world.clients.send(node, { type: 'read' }, { floor: world.log.acknowledged(), done: ended });
     },
     report: ({ leader, report }, done) => {
       const { state } = report;

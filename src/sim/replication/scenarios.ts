@@ -1,9 +1,9 @@
 /** Directed scenarios of replication, for the races that random seeds meet too rarely. */
 import { present } from '../../base/assert.ts';
 import type { CidText } from '../../base/brand.ts';
-import type { Scenario } from '../scenarios/scenarios.ts';
+import type { Scenario } from '../scenarios/setup.ts';
 import { broken, cutBothWays } from '../scenarios/setup.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import { settledMs } from './copy-checks.ts';
 import { moveStories } from './move-scenarios.ts';
 import { type Stage, staged, stageLimits } from './stage.ts';

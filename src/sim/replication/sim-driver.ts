@@ -12,7 +12,7 @@ import type {
   Outcome,
   ResultOf,
 } from '../../replication/machine/api.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import { speedUp } from './settings.ts';
 

@@ -12,7 +12,7 @@ import type { Command } from '../../wire/command.ts';
 import { SimFailure } from '../failure.ts';
 import { contentPrefix } from '../oracle.ts';
 import { masters, run, until, withLeader } from '../scenarios/setup.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import { stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
 import { type Fleet, startFleet } from './fleet.ts';

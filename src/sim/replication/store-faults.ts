@@ -1,7 +1,7 @@
 /** Injects faults into the model stores, as episodes that end by themselves. */
 import type { Ms } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { Fleet } from './fleet.ts';
 import { type ModelDisk, usualCallMs } from './model-disk.ts';
 

@@ -1,8 +1,8 @@
 /** Questions every node that believes that it leads, again and again, and checks the answers. */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { Leading } from './copy-checks.ts';
 import type { Fleet } from './fleet.ts';
-import type { Leading } from './replica-process.ts';
 
 export function askAboutStop({ checks }: Fleet, leader: Leading, peer: PeerId): void {
   const ended = checks.onStopAsked(leader, peer);

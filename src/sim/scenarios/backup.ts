@@ -1,11 +1,11 @@
 /** A directed scenario of a cluster that is restored from a backup. */
 import { present } from '../../base/assert.ts';
-import { type Backup, takeBackup } from '../backup.ts';
+import { takeBackup } from '../backup.ts';
 import { type Client, createClient } from '../client.ts';
 import { certificate } from '../roster.ts';
-import type { SimNode } from '../sim-node.ts';
-import type { World } from '../world.ts';
-import type { Scenario } from './scenarios.ts';
+import type { SimNode } from '../sim-node-api.ts';
+import type { Backup, World } from '../world.ts';
+import type { Scenario } from './setup.ts';
 import { broken, masters, run, until, withLeader } from './setup.ts';
 
 function writeFor(world: World, ms: number, nodes: () => readonly SimNode[]): void {

@@ -1,11 +1,11 @@
 /** Directed scenarios of ballots that stay open while the voters change. */
 import type { Timing } from '../../consensus/api.ts';
 import { goodConditions } from '../../consensus/state.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import { stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
-import type { Scenario } from './scenarios.ts';
-import { cutBothWays, masters, nodeAt, until, withStage } from './setup.ts';
+import type { Scenario } from './setup.ts';
+import { cutBothWays, masters, nodeAt, reconfigure, until, withStage } from './setup.ts';
 
 const statusOf = (node: SimNode) => node.core()?.status(node.now()) ?? null;
 
@@ -18,16 +18,7 @@ function startWith(world: World, number: number, electionMsMin: number): void {
 }
 
 function makeVoters(world: World, leader: SimNode, voters: readonly string[]): void {
-  const ref = world.clients.open({
-    kind: 'reconfigure',
-    node: leader,
-    sentMs: world.queue.nowMs(),
-    floor: 0,
-    row: null,
-    done: () => undefined,
-  });
-  const change = { type: 'voters' as const, voters };
-  leader.post({ type: 'reconfigure', ref, change, deadlineMs: leader.now().monoMs + 1000 });
+  reconfigure(world, leader, { type: 'voters', voters }, 1000);
 }
 
 /**

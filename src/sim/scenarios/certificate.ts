@@ -7,9 +7,9 @@ import { type CertifiedNodes, createCertifiedNodes, firstKey, lifeMs } from '../
 import { sign } from '../node-credentials.ts';
 import { createOperator } from '../operator.ts';
 import { certificate } from '../roster.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
-import type { Scenario } from './scenarios.ts';
+import type { Scenario } from './setup.ts';
 import { broken, masters, run, statusOf, until, withLeader } from './setup.ts';
 
 interface Certified {

@@ -7,10 +7,10 @@ import { quorumWithout } from '../../consensus/voter-liveness.ts';
 import { whyUnsafe } from '../../replication/plan/safety.ts';
 import { createDetectors } from '../detectors.ts';
 import { certificate } from '../roster.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import { type Cast, stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
-import type { Scenario } from './scenarios.ts';
+import type { Scenario } from './setup.ts';
 import { acting, broken, masters, run, statusOf, until, withLeader, withStage } from './setup.ts';
 
 const quick = { timing: { ...stageTiming, holdMs: 1000, voterGraceMs: 1000 } };

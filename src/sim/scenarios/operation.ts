@@ -7,13 +7,24 @@ import type { PeerId } from '../../base/brand.ts';
 import type { ConfigurationChange, LocalConditions, Timing } from '../../consensus/api.ts';
 import { goodConditions } from '../../consensus/state.ts';
 import { decodeResult, encodeEnvelope, type SimpleCommand } from '../../wire/command.ts';
+import type { Answered } from '../client-checks.ts';
 import { SimFailure } from '../failure.ts';
 import { certificate } from '../roster.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import { type Cast, stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
-import type { Scenario } from './scenarios.ts';
-import { acting, broken, cutBothWays, masters, nodeAt, run, until, withLeader } from './setup.ts';
+import type { Scenario } from './setup.ts';
+import {
+  acting,
+  broken,
+  cutBothWays,
+  masters,
+  nodeAt,
+  reconfigure,
+  run,
+  until,
+  withLeader,
+} from './setup.ts';
 
 const quickTiming: Timing = {
   ...stageTiming,
@@ -36,7 +47,7 @@ const votersOf = (world: World, node: SimNode): readonly PeerId[] =>
   present(node.core(), `${node.id} in ${world.options.seed}`).status(node.now()).configuration
     .voters;
 
-/** One master above workers; with `standbys` that have no vote yet. */
+/** One master, which outranks this many workers. */
 function ranked(workers: number): Cast[] {
   const master = { certificate: certificate('n0', 'master', 0), terms: [1] };
   return [
@@ -50,20 +61,9 @@ function ranked(workers: number): Cast[] {
 
 /** Runs a configuration change to its end, and returns the outcome as a code. */
 function ask(world: World, node: SimNode, change: ConfigurationChange): string {
-  let ended = 'open';
-  const ref = world.clients.open({
-    kind: 'reconfigure',
-    node,
-    sentMs: world.queue.nowMs(),
-    floor: 0,
-    row: null,
-    done: (answer) => {
-      ended = answer.type;
-    },
-  });
-  node.post({ type: 'reconfigure', ref, change, deadlineMs: node.now().monoMs + 3000 });
-  until(world, 4000, () => ended !== 'open');
-  return ended;
+  const outcome = reconfigure(world, node, change);
+  until(world, 4000, () => outcome() !== 'open');
+  return outcome();
 }
 
 /** The higher rank is back and steady, a voter is dead past the grace: nothing moves. */
@@ -99,7 +99,7 @@ function pausedVoters(seed: number): boolean {
     (world, leader) => {
       const [victim, other] = world.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
       const voters = [leader.id, other.id];
-      // By hand two vote; the rule would have three, and the third is ready.
+      // An operator leaves two voters. Without the pause, the leader would add the third.
       setAllConditions(world, { paused: true });
       if (ask(world, leader, { type: 'voters', voters }) !== 'applied') return false;
       run(world, 4000);
@@ -207,24 +207,12 @@ function silentVoters(seed: number): boolean {
   return withLeader(seed, masters(3), (world, first) => {
     const [heir, silent] = world.nodes.filter((node) => node !== first) as [SimNode, SimNode];
     cutBothWays(world, heir.number, silent.number, true);
-    let asked = false;
     world.end(first.number, 'kill');
     world.start(first.number);
     const voters = [heir.id, silent.id];
     if (!until(world, 4000, () => heir.leads())) return false;
-    const ref = world.clients.open({
-      kind: 'reconfigure',
-      node: heir,
-      sentMs: world.queue.nowMs(),
-      floor: 0,
-      row: null,
-      done: () => {
-        asked = true;
-      },
-    });
-    const change = { type: 'voters' as const, voters };
-    heir.post({ type: 'reconfigure', ref, change, deadlineMs: heir.now().monoMs + 300 });
-    until(world, 400, () => asked);
+    const outcome = reconfigure(world, heir, { type: 'voters', voters }, 300);
+    until(world, 400, () => outcome() !== 'open');
     const { outgoing } = present(heir.core(), heir.id).status(heir.now()).configuration;
     if (outgoing !== null)
       broken(world, 'joint-on-silence', `${heir.id} began a change with ${silent.id} unheard`);
@@ -254,21 +242,13 @@ function pauseInTheLog(seed: number): boolean {
       },
     ];
     const codes: string[] = [];
+    const done = (answer: Answered): void => {
+      if (answer.type !== 'applied') codes.push(answer.type);
+      else codes.push(decodeResult(answer.result).ok ? 'ok' : 'refused');
+    };
     commands.forEach((command, seq) => {
       const envelope = { v: 1 as const, session, seq, atMs: 5, idempotency: null, command };
-      const ref = world.clients.open({
-        kind: 'propose',
-        node,
-        sentMs: world.queue.nowMs(),
-        floor: 0,
-        row: null,
-        done: (answer) => {
-          if (answer.type !== 'applied') codes.push(answer.type);
-          else codes.push(decodeResult(answer.result).ok ? 'ok' : 'refused');
-        },
-      });
-      const data = encodeEnvelope(envelope);
-      node.post({ type: 'propose', ref, data, deadlineMs: node.now().monoMs + 2000 });
+      world.clients.send(node, { type: 'propose', data: encodeEnvelope(envelope) }, { done });
       run(world, 300);
     });
     if (codes.join() !== 'ok,ok,ok,refused')

@@ -1,30 +1,13 @@
 /** Directed scenarios of role changes: which rights a node loses, and when. */
 import { present } from '../../base/assert.ts';
-import type { ConfigurationChange } from '../../consensus/api.ts';
 import { certificate } from '../roster.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
-import type { Scenario } from './scenarios.ts';
-import { broken, cutBothWays, masters, statusOf, until, withLeader } from './setup.ts';
+import type { Scenario } from './setup.ts';
+import { broken, cutBothWays, masters, reconfigure, statusOf, until, withLeader } from './setup.ts';
 
-/** Requests the role without waiting. The returned function gives the outcome, or `open`. */
-function askRole(world: World, node: SimNode, peer: string): () => string {
-  let ended = 'open';
-  const ref = world.clients.open({
-    kind: 'reconfigure',
-    node,
-    sentMs: world.queue.nowMs(),
-    floor: 0,
-    row: null,
-    done: (answer) => {
-      ended = answer.type;
-    },
-  });
-  const member = certificate(peer, 'leecher', 0);
-  const change: ConfigurationChange = { type: 'role', member };
-  node.post({ type: 'reconfigure', ref, change, deadlineMs: node.now().monoMs + 3000 });
-  return () => ended;
-}
+const askRole = (world: World, node: SimNode, peer: string): (() => string) =>
+  reconfigure(world, node, { type: 'role', member: certificate(peer, 'leecher', 0) });
 
 /** A new leecher is no voter once the change is answered, and its old certificate never leads. */
 function leecherInPlace(seed: number): boolean {

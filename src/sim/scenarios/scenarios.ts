@@ -8,7 +8,7 @@ import type { Ms } from '../../base/brand.ts';
 import { createClient } from '../client.ts';
 import { asSimFailure, SimFailure } from '../failure.ts';
 import { certificate } from '../roster.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import { backupScenarios } from './backup.ts';
 import { ballotScenarios } from './ballot.ts';
@@ -16,13 +16,8 @@ import { certificateScenarios } from './certificate.ts';
 import { lessonScenarios } from './lesson.ts';
 import { operationScenarios } from './operation.ts';
 import { roleScenarios } from './role.ts';
+import type { Scenario } from './setup.ts';
 import { acting, cutBothWays, masters, nodeAt, until, withLeader, withStage } from './setup.ts';
-
-export interface Scenario {
-  readonly name: string;
-  /** Returns true if the scenario played out as intended. */
-  readonly play: (seed: number) => boolean;
-}
 
 export interface ScenarioResult {
   readonly name: string;
@@ -164,17 +159,7 @@ function quickTransfer(seed: number): boolean {
 }
 
 function askTransfer(world: World, from: SimNode, to: SimNode): void {
-  const sentMs = world.queue.nowMs();
-  const done = (): void => undefined;
-  const ref = world.clients.open({
-    kind: 'transfer',
-    node: from,
-    sentMs,
-    floor: 0,
-    row: null,
-    done,
-  });
-  from.post({ type: 'transfer', ref, to: to.id, deadlineMs: from.now().monoMs + 2000 });
+  world.clients.send(from, { type: 'transfer', to: to.id });
 }
 
 /** Wall time was once set ahead; the machine sleeps, and wakes when it is set right again. */
@@ -223,15 +208,10 @@ function readBeforeInstall(seed: number): boolean {
     network.healAll();
     queue.runUntil(queue.nowMs() + 150);
     let answered = false;
-    const ref = world.clients.open({
-      kind: 'read',
-      node: late,
-      sentMs: queue.nowMs(),
-      row: null,
-      floor: world.log.acknowledged(),
-      done: () => (answered = true),
-    });
-    late.post({ type: 'read', ref, deadlineMs: late.now().monoMs + 2000 });
+    const done = (): void => {
+      answered = true;
+    };
+    world.clients.send(late, { type: 'read' }, { floor: world.log.acknowledged(), done });
     queue.runUntil(queue.nowMs() + 1000);
     late.disk.setStuck(false);
     until(world, 2000, () => answered);

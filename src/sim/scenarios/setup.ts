@@ -1,12 +1,19 @@
 /** Helpers for the directed scenarios: setting up a staged cluster and waiting for conditions. */
 import { present } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
-import type { Status } from '../../consensus/api.ts';
+import type { ConfigurationChange, Status } from '../../consensus/api.ts';
+import type { Answered } from '../client-checks.ts';
 import { SimFailure } from '../failure.ts';
 import { certificate } from '../roster.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../sim-node-api.ts';
 import { type Cast, createStage, type StageOptions, stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
+
+export interface Scenario {
+  readonly name: string;
+  /** Returns true if the scenario played out as intended. */
+  readonly play: (seed: number) => boolean;
+}
 
 export const nodeAt = (world: World, number: number): SimNode =>
   present(world.nodes[number], 'a node');
@@ -37,6 +44,21 @@ export function broken(world: World, check: string, detail: string): never {
 export function cutBothWays(world: World, a: number, b: number, cut: boolean): void {
   world.network.setCut(a, b, cut);
   world.network.setCut(b, a, cut);
+}
+
+/** Requests a change without waiting. The returned function gives the outcome, or `open`. */
+export function reconfigure(
+  world: World,
+  node: SimNode,
+  change: ConfigurationChange,
+  timeoutMs: Ms = 3000,
+): () => string {
+  let outcome = 'open';
+  const done = (answer: Answered): void => {
+    outcome = answer.type;
+  };
+  world.clients.send(node, { type: 'reconfigure', change }, { timeoutMs, done });
+  return () => outcome;
 }
 
 export function withStage(

@@ -75,7 +75,6 @@ const fuzzed: Readonly<Record<string, string>> = {
 /** The others, and whose bytes they read. */
 const own: Readonly<Record<string, string>> = {
   'catalog/apply-index.ts': 'rows of this catalog',
-  'catalog/member-roles.ts': 'rows of this catalog',
   'catalog/pin-labels.ts': 'rows of this catalog',
   'catalog/pin-sizes.ts': 'rows of this catalog',
   'catalog/query-fleet.ts': 'rows of this catalog',

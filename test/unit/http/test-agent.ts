@@ -14,7 +14,7 @@ import type { LeaderAnswer } from '../../../src/node/replica/leadership.ts';
 import { createUnpinGuard } from '../../../src/node/replica/unpin-guard.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
 import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
-import type { ReplicationDeps } from '../../../src/replication/api.ts';
+import type { ReplicationDeps } from '../../../src/replication/deps.ts';
 import { createPinReports } from '../../../src/replication/pin-reports.ts';
 import { createRules, type Rules } from '../../../src/replication/rules.ts';
 import { createTasks } from '../../../src/replication/tasks.ts';

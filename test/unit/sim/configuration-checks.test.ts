@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { Configuration, PersistJob } from '../../../src/consensus/api.ts';
 import { createConfigurationChecks } from '../../../src/sim/configuration-checks.ts';
 import { certificate } from '../../../src/sim/roster.ts';
-import type { SimNode } from '../../../src/sim/sim-node.ts';
+import type { SimNode } from '../../../src/sim/sim-node-api.ts';
 import { encodeConfiguration } from '../../../src/wire/configuration.ts';
 import { chainStart, type Entry, makeEntry } from '../../../src/wire/entry.ts';
 

@@ -4,7 +4,7 @@ import type { PersistJob } from '../../../src/consensus/api.ts';
 import { createEventQueue } from '../../../src/sim/event-queue.ts';
 import { createLeadershipChecks } from '../../../src/sim/leadership-checks.ts';
 import { certificate } from '../../../src/sim/roster.ts';
-import type { SimNode } from '../../../src/sim/sim-node.ts';
+import type { SimNode } from '../../../src/sim/sim-node-api.ts';
 import { stageTiming } from '../../../src/sim/staged-world.ts';
 import type { Message } from '../../../src/wire/consensus-message.ts';
 import type { Entry } from '../../../src/wire/entry.ts';

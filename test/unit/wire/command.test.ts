@@ -1,7 +1,7 @@
 import { encode as encodeCbor } from 'cborg';
 import { describe, expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/prng.ts';
-import { nestingOf } from '../../../src/wire/cbor-nesting.ts';
+import { nestingOf } from '../../../src/wire/cbor-items.ts';
 import {
   type Command,
   type CommandResult,

@@ -1,5 +1,7 @@
-/** Emits `copies-short` when the pins that find no node, or the reasons for that, change. */
-import type { Ms } from '../../base/brand.ts';
+/** The events of a round of planning that belong to none of its actions. */
+import type { LogIndex, Ms } from '../../base/brand.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import { summarized } from '../machine/event-groups.ts';
 import type { Scheduler } from '../machine/runtime.ts';
 import type { Shortfall } from '../plan/action.ts';
 
@@ -8,6 +10,7 @@ const listedMax = 20;
 /** Rounds that see only some of the pins emit at most one event in this time. */
 const partialApartMs: Ms = 60_000;
 
+/** Emits `copies-short` when the pins that find no node, or the reasons for that, change. */
 export function createShortfallEvents(deps: Pick<Scheduler, 'event' | 'nowMs'>) {
   let reported = '';
   let reportedMs: Ms = -Infinity;
@@ -26,4 +29,23 @@ export function createShortfallEvents(deps: Pick<Scheduler, 'event' | 'nowMs'>) 
     reportedMs = deps.nowMs();
     deps.event('copies-short', { pins: shortfalls.length, first });
   };
+}
+
+/**
+ * Records the allocations that adding nodes have committed, as if this leader had planned them.
+ * Changes up to `seenIndex` were seen in earlier rounds.
+ */
+export function recordFirstAllocations(
+  scheduler: Scheduler,
+  changed: readonly PinRecord[],
+  seenIndex: LogIndex,
+): void {
+  const pins = changed.filter(
+    ({ version, allocation }) => version > seenIndex && allocation.version === version,
+  );
+  for (const _ of pins) scheduler.count('plan_actions');
+  for (const [{ cid, max, allocation }, count] of summarized(pins, () => 'new-pin')) {
+    const reason = { code: 'new-pin', wanted: max } as const;
+    scheduler.event('plan-allocate', { cid, peers: allocation.peers, reason, ok: true, ...count });
+  }
 }
