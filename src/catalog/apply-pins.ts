@@ -79,7 +79,7 @@ export function applyPinRemove(context: ApplyContext, command: CommandOf<'pin.rm
   if (old === null) return refused(context, 'not-found', `no pin ${command.cid}`);
   count(context, old, -1);
   tables.pins.remove(old);
-  for (const peer of peersOf(old)) tables.release(peer, old.cid);
+  for (const peer of peersOf(old)) tables.deallocate(peer, old.cid);
   dropAddedMetadata(context, old.cid);
   tables.tombstones.put(
     { cid: old.cid, removed_index: index, removed_at_ms: context.atMs },
@@ -103,7 +103,7 @@ export function applyAllocation(
   const problem = allocationProblem(context, old, peers, command.reliesOn);
   if (problem !== null) return refused(context, 'bad-request', problem);
   const before = peersOf(old);
-  for (const peer of before) if (!peers.includes(peer)) tables.release(peer, old.cid);
+  for (const peer of before) if (!peers.includes(peer)) tables.deallocate(peer, old.cid);
   for (const peer of peers) if (!before.includes(peer)) tables.allocate(peer, old.cid);
   const row: PinRow = {
     ...old,

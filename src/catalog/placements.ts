@@ -21,48 +21,53 @@ export const taggedSchema = z.object({
 });
 
 /** What a member's state means for all copies that are allocated to it. */
-export const holderSchema = taggedSchema.extend({
+export const nodeStateSchema = taggedSchema.extend({
   zone: z.string(),
   /** `away` copies count until the repair grace period ends, and `lost` ones no longer do. */
   copies: z.enum(['verified', 'checking', 'away', 'lost']),
   takesCopies: z.boolean(),
 });
-export type Holder = z.infer<typeof holderSchema>;
-export type Holders = ReadonlyMap<PeerId, Holder>;
+export type NodeState = z.infer<typeof nodeStateSchema>;
+export type NodeStates = ReadonlyMap<PeerId, NodeState>;
 
-export const holdersOf = (list: readonly Holder[]): Holders =>
-  new Map(list.map((holder) => [holder.peer, holder]));
+export const statesByPeer = (list: readonly NodeState[]): NodeStates =>
+  new Map(list.map((node) => [node.peer, node]));
 
 /** `checking`: short, unless the copies that are still being checked pass. */
 export type ReplicationState = 'placed' | 'checking' | 'short';
 
-const countOf = ({ peers }: Placement, holders: Holders, copies: Holder['copies']): number =>
-  peers.filter((peer) => (holders.get(peer)?.copies ?? 'lost') === copies).length;
+const countOf = (
+  { peers }: Placement,
+  nodeStates: NodeStates,
+  copies: NodeState['copies'],
+): number => peers.filter((peer) => (nodeStates.get(peer)?.copies ?? 'lost') === copies).length;
 
 /** The state of a pin with this placement, unless a holder reports an exception for it. */
-export function expectedStateOf(placement: Placement, holders: Holders): ReplicationState {
-  const verified = countOf(placement, holders, 'verified');
+export function expectedStateOf(placement: Placement, nodeStates: NodeStates): ReplicationState {
+  const verified = countOf(placement, nodeStates, 'verified');
   if (verified >= placement.min) return 'placed';
-  return verified + countOf(placement, holders, 'checking') >= placement.min ? 'checking' : 'short';
+  return verified + countOf(placement, nodeStates, 'checking') >= placement.min
+    ? 'checking'
+    : 'short';
 }
 
 /** The allocated copies that are not lost. */
-export const standingOf = (placement: Placement, holders: Holders): number =>
-  placement.peers.length - countOf(placement, holders, 'lost');
+export const standingOf = (placement: Placement, nodeStates: NodeStates): number =>
+  placement.peers.length - countOf(placement, nodeStates, 'lost');
 
 /** Whether the planner may want to change this placement, and some node could take part. */
-export function isUnsettled(placement: Placement, holders: Holders): boolean {
+export function isUnsettled(placement: Placement, nodeStates: NodeStates): boolean {
   const { peers, max, on } = placement;
-  const own = peers.flatMap((peer) => holders.get(peer) ?? []);
-  if (peers.length > max || !own.every((holder) => matches(on, holder))) return true;
-  const lacksCopies = standingOf(placement, holders) < max;
+  const own = peers.flatMap((peer) => nodeStates.get(peer) ?? []);
+  if (peers.length > max || !own.every((node) => matches(on, node))) return true;
+  const lacksCopies = standingOf(placement, nodeStates) < max;
   const zones = new Set(own.map(({ zone }) => zone));
   if (!lacksCopies && zones.size === peers.length && !on?.length) return false;
-  const hasUnnamed = own.some((holder) => fitOf(on, holder) !== fits.named);
-  for (const holder of holders.values()) {
-    if (!holder.takesCopies || peers.includes(holder.peer)) continue;
-    const fit = fitOf(on, holder);
-    const spreads = zones.size < peers.length && !zones.has(holder.zone);
+  const hasUnnamed = own.some((node) => fitOf(on, node) !== fits.named);
+  for (const node of nodeStates.values()) {
+    if (!node.takesCopies || peers.includes(node.peer)) continue;
+    const fit = fitOf(on, node);
+    const spreads = zones.size < peers.length && !zones.has(node.zone);
     if (fit !== fits.outside && (lacksCopies || spreads)) return true;
     if (fit === fits.named && hasUnnamed) return true;
   }
@@ -70,11 +75,11 @@ export function isUnsettled(placement: Placement, holders: Holders): boolean {
 }
 
 /** Whether a copy is outside the pin's rule, and too few nodes match the rule for it to go. */
-export function isStuckOutside({ peers, min, on }: Placement, holders: Holders): boolean {
+export function isStuckOutside({ peers, min, on }: Placement, nodeStates: NodeStates): boolean {
   if (on === undefined) return false;
-  const standing = [...holders.values()].filter(({ copies }) => copies !== 'lost');
-  const isOutside = standing.some((holder) => peers.includes(holder.peer) && !matches(on, holder));
-  return isOutside && standing.filter((holder) => matches(on, holder)).length < min;
+  const standing = [...nodeStates.values()].filter(({ copies }) => copies !== 'lost');
+  const isOutside = standing.some((node) => peers.includes(node.peer) && !matches(on, node));
+  return isOutside && standing.filter((node) => matches(on, node)).length < min;
 }
 
 export interface Site extends Tagged {

@@ -36,7 +36,7 @@ export const monitoringChanged = defineQuery(
 
 /** Pins with the same allocation and policy. They fare alike when nodes fail. */
 export interface PinGroup {
-  /** One of them. */
+  /** The CID of one pin of the group. */
   readonly cid: CidText;
   readonly peers: readonly PeerId[];
   readonly min: number;

@@ -6,12 +6,12 @@ import { absentNodesOf, matches, type Rule, type Tagged } from '../wire/pin-rule
 import { ruleSql } from './pin-labels.ts';
 import {
   expectedStateOf,
-  holderSchema,
-  holdersOf,
   isStuckOutside,
   isUnsettled,
+  nodeStateSchema,
   type Placement,
   standingOf,
+  statesByPeer,
   taggedSchema,
 } from './placements.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
@@ -36,7 +36,7 @@ export function* placementsOf(
 }
 
 /**
- * Numbers of pins, as their placements and the holders' states let one expect. The first five are
+ * Numbers of pins, as their placements and the nodes' states let one expect. The first five are
  * shown to users, and leave out the pins of packs.
  */
 export interface Survey {
@@ -51,22 +51,22 @@ export interface Survey {
 }
 
 export const placementsSurvey = defineQuery(
-  z.object({ holders: z.array(holderSchema) }),
+  z.object({ nodeStates: z.array(nodeStateSchema) }),
   (db, args): Survey => {
-    const holders = holdersOf(args.holders);
+    const nodeStates = statesByPeer(args.nodeStates);
     const counts = { pins: 0, short: 0, checking: 0, aboveMax: 0, outsideRule: 0, unsettled: 0 };
     let leastStanding: number | null = null;
     for (const placement of placementsOf(db)) {
       const { peers, min, max } = placement;
       const pins = placement.pins - placement.packs;
-      const state = expectedStateOf(placement, holders);
+      const state = expectedStateOf(placement, nodeStates);
       counts.pins += pins;
       if (state !== 'placed') counts[state] += pins;
       if (peers.length > max) counts.aboveMax += pins;
-      if (!isUnsettled(placement, holders)) continue;
-      if (isStuckOutside(placement, holders)) counts.outsideRule += pins;
+      if (!isUnsettled(placement, nodeStates)) continue;
+      if (isStuckOutside(placement, nodeStates)) counts.outsideRule += pins;
       counts.unsettled += placement.pins;
-      const standing = standingOf(placement, holders);
+      const standing = standingOf(placement, nodeStates);
       if (standing < min) leastStanding = Math.min(standing, leastStanding ?? standing);
     }
     return { ...counts, leastStanding };
@@ -104,20 +104,20 @@ export function pinsWhere(
   return { cids, next: null };
 }
 
-/** Unsettled pins, or all pins without `holders`. */
+/** Unsettled pins, or all pins without `nodeStates`. */
 export const placementsUnsettled = defineQuery(
   z.object({
     ...pageArgs,
-    holders: z.array(holderSchema).nullable(),
+    nodeStates: z.array(nodeStateSchema).nullable(),
     /** Only pins with at most this many standing copies. */
     standingMax: z.int().nullable().default(null),
   }),
   (db, args): CidPage => {
-    const holders = holdersOf(args.holders ?? []);
+    const nodeStates = statesByPeer(args.nodeStates ?? []);
     return pinsWhere(db, args, (placement) => {
-      if (args.holders === null) return true;
-      const isUrgent = standingOf(placement, holders) <= (args.standingMax ?? Infinity);
-      return isUrgent && isUnsettled(placement, holders);
+      if (args.nodeStates === null) return true;
+      const isUrgent = standingOf(placement, nodeStates) <= (args.standingMax ?? Infinity);
+      return isUrgent && isUnsettled(placement, nodeStates);
     });
   },
 );

@@ -61,7 +61,7 @@ export interface Tables {
   readonly changes: IndexChanges;
   /** Maintains `allocated`, the derived index from a peer to its pins. */
   allocate(peer: string, cid: string): void;
-  release(peer: string, cid: string): void;
+  deallocate(peer: string, cid: string): void;
   clear(): void;
   /** Fills the derived tables again from the rows. */
   rebuildDerived(): void;
@@ -133,7 +133,7 @@ export function createTables(db: DatabaseSync): Tables {
     digest,
     changes: createIndexChanges(),
     allocate,
-    release: (peer, cid) => {
+    deallocate: (peer, cid) => {
       removeAllocated.run(peer, cid);
     },
     clear: () => {

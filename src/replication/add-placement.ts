@@ -24,7 +24,7 @@ export interface AddPlacementDeps {
   readonly self: PeerId;
   /** Gives null if no leader answers. One of an older release never does. */
   readonly askLeader: () => Promise<TakersAnswer | null>;
-  /** By the local catalog, which may be newer than the list. */
+  /** Reads the local catalog, which may be newer than the leader's list. */
   readonly isDraining: (peer: PeerId) => boolean;
   readonly members: () => Promise<readonly (Tagged & { readonly peerId: PeerId })[]>;
   /** The pin that a new one of this name replaces, or null. */

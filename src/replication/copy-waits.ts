@@ -12,9 +12,9 @@ const waitsMax = 10_000;
 const askedMax = 1000;
 const apartMsMin: Ms = 5;
 const apartMsMax: Ms = 1000;
-/** Questions are followed by a rest this many times as long, so that they leave time to copy. */
-const restShare = 2;
-const restMsMax: Ms = 100;
+/** After asking, the loop is idle this many times as long, which leaves time to copy. */
+const idlePerWork = 2;
+const idleMsMax: Ms = 100;
 /** The pause between two questions about a pin is this share of the time waited. */
 const apartShare = 1 / 20;
 /** From then on the leader is told of the wait, and soon replaces a holder that has failed. */
@@ -83,14 +83,14 @@ export function createCopyWaits(
 
   async function run(): Promise<void> {
     isRunning = true;
-    for (let restMs = 0; waits.size > 0; ) {
-      await sleep(Math.max(apartMsMin, restMs), undefined, { ref: false });
+    for (let idleMs = 0; waits.size > 0; ) {
+      await sleep(Math.max(apartMsMin, idleMs), undefined, { ref: false });
       const nowMs = performance.now();
       const due = [...waits].filter(({ dueMs }) => dueMs <= nowMs);
       for (const [isLong, group] of Map.groupBy(due, ({ begunMs }) => nowMs - begunMs >= longMs))
         for (let at = 0; at < group.length; at += askedMax)
           await ask(group.slice(at, at + askedMax), isLong);
-      restMs = Math.min(restMsMax, restShare * (performance.now() - nowMs));
+      idleMs = Math.min(idleMsMax, idlePerWork * (performance.now() - nowMs));
     }
     isRunning = false;
   }

@@ -32,7 +32,7 @@ export interface ReplicationDeps {
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly folder: Pick<DataFolder, 'contentDir' | 'catalogDir'>;
-  /** Of this process. */
+  /** Identifies this process among the node's starts. */
   readonly incarnation: number;
   readonly health: Pick<HealthWatch, 'of' | 'flaps'>;
   /** Whether no member runs a release before 0.3, or can be rolled back to one. */

@@ -14,7 +14,7 @@ const periodMs: Ms = 1000;
 const limit = 500;
 const timeoutMs: Ms = 5000;
 /** The pause after a pass is this multiple of its work, so that many pins cost little. */
-const restShare = 20;
+const idlePerWork = 20;
 /** Pins that stay without a copy are asked for ever more rarely, up to this interval. */
 const retryMsMax: Ms = 60_000;
 
@@ -47,10 +47,10 @@ export function createSizeRecorder(deps: SizeRecorderDeps): ReconcileLoop {
   /** Asks the first holder of each pin, then the second for those that are left, and so on. */
   async function measure(pins: readonly UnsizedPin[]): Promise<Map<CidText, number>> {
     const sizes = new Map<CidText, number>();
-    for (let turn = 0; ; turn++) {
-      const left = pins.filter(({ cid, peers }) => !sizes.has(cid) && turn < peers.length);
+    for (let nth = 0; ; nth++) {
+      const left = pins.filter(({ cid, peers }) => !sizes.has(cid) && nth < peers.length);
       if (left.length === 0) return sizes;
-      const asked = [...Map.groupBy(left, ({ peers }) => peers[turn] ?? '')]
+      const asked = [...Map.groupBy(left, ({ peers }) => peers[nth] ?? '')]
         .filter(([to]) => deps.isAlive(to))
         .map(([to, own]) => deps.holdings({ to, cids: own.map(({ cid }) => cid), timeoutMs }));
       // A holder that does not answer is asked again in the next pass.
@@ -83,12 +83,12 @@ export function createSizeRecorder(deps: SizeRecorderDeps): ReconcileLoop {
   }
 
   async function isDue({ begunIndex, isComplete, workedMs }: Pass): Promise<boolean> {
-    const restedMs = performance.now() - endedMs;
-    if (restedMs < restShare * workedMs) return false;
+    const idleMs = performance.now() - endedMs;
+    if (idleMs < idlePerWork * workedMs) return false;
     const hasChanged =
       deps.appliedIndex() > begunIndex &&
       (await deps.query('pins.changed', { above: begunIndex, limit: 1 })).changes.length > 0;
-    if (!hasChanged && (isComplete || restedMs < retryMs)) return false;
+    if (!hasChanged && (isComplete || idleMs < retryMs)) return false;
     retryMs = hasChanged ? periodMs : Math.min(retryMsMax, 2 * retryMs);
     return true;
   }

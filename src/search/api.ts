@@ -65,7 +65,7 @@ export interface TextPart {
   readonly mediaType: string;
   /** The file itself is UTF-8 text. */
   readonly isPlain: boolean;
-  /** Of the whole text. */
+  /** The length of the whole text, of which `text` may be a part. */
   readonly characters: number;
   readonly text: string;
   readonly nextOffset: number | null;

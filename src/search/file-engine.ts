@@ -19,7 +19,7 @@ export interface EngineAnswer<T> {
 }
 
 export interface Engine<Queries> {
-  /** For messages. */
+  /** Names the engine in error messages. */
   readonly name: string;
   /** Waits at most `waitMs` for the index to have all that is applied here, then asks it. */
   ask<T>(

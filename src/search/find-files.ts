@@ -22,7 +22,7 @@ export interface Meaning {
 
 /** A hit whose snippet has yet to be made. */
 export interface Found<Id> extends Omit<Hit, 'snippet' | 'marks'> {
-  /** Of the section, name or vector that was found. */
+  /** Identifies the section, name or vector that was found. */
   readonly id: Id;
 }
 

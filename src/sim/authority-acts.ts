@@ -45,7 +45,7 @@ export function createAuthorityActs(
     nodes: () => world.nodes.filter((node) => node.admitted),
   });
   let underWay: string | null = null;
-  /** By what was acknowledged; who signs asks for that first. */
+  /** The newest CA key that was acknowledged. A master reads that before it signs. */
   let newest = firstKey;
   let keys = 1;
 
@@ -62,7 +62,7 @@ export function createAuthorityActs(
   const signers = (): SimNode[] =>
     nodes.signers().filter((node) => nodes.credentialsOf(node).signer() === newest);
 
-  /** As soon as a master runs that can sign. */
+  /** Calls `run` as soon as a master that can sign is running. */
   function withSigner(run: (by: SimNode) => void): void {
     const [by] = signers();
     if (by === undefined) queue.in(againMs, () => withSigner(run));

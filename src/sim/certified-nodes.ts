@@ -22,7 +22,7 @@ import type { World } from './world.ts';
 export interface CertifiedNodes {
   readonly checks: CertificateChecks;
   credentialsOf(node: SimNode): NodeCredentials;
-  /** By this node's clock, in days that fly. */
+  /** This node's wall time, sped up so that certificates expire during a run. */
   wallMs(node: SimNode): Ms;
   /** The running nodes that hold the newest CA secret key. */
   signers(): SimNode[];
@@ -40,7 +40,7 @@ const scanMsMax: Ms = 300;
 const greetAgainMs: Ms = 500;
 const requestBytes = 1000;
 
-interface Holder {
+interface CertifiedNode {
   readonly credentials: NodeCredentials;
   readonly greeted: Map<PeerId, Ms>;
   startedMs: Ms;
@@ -58,12 +58,12 @@ export function createCertifiedNodes(
   const { queue, network, log } = world;
   const sinceMs = queue.nowMs();
   const checks = createCertificateChecks(world.fail);
-  const holders = new Map<SimNode, Holder>();
+  const byNode = new Map<SimNode, CertifiedNode>();
 
   const wallMs = (node: SimNode): Ms =>
     node.clock.wallMs(queue.nowMs()) + (queue.nowMs() - sinceMs) * haste;
 
-  function make(node: SimNode): Holder {
+  function make(node: SimNode): CertifiedNode {
     const { id: self, clusterId } = node;
     const member = members.find(({ peerId }) => peerId === self) ?? node.certificate;
     checks.onGiven(member);
@@ -82,27 +82,27 @@ export function createCertifiedNodes(
     return { credentials, greeted: new Map(), startedMs: node.startedMs(), scannedTo: 0, logged };
   }
 
-  /** What it knows of the others is of this process. */
-  function holderOf(node: SimNode): Holder {
-    const holder = holders.get(node) ?? make(node);
-    holders.set(node, holder);
-    if (holder.startedMs === node.startedMs()) return holder;
-    holder.startedMs = node.startedMs();
-    holder.credentials.restart();
-    holder.greeted.clear();
+  /** After a restart, the node has forgotten the certificates of the others. */
+  function certifiedOf(node: SimNode): CertifiedNode {
+    const own = byNode.get(node) ?? make(node);
+    byNode.set(node, own);
+    if (own.startedMs === node.startedMs()) return own;
+    own.startedMs = node.startedMs();
+    own.credentials.restart();
+    own.greeted.clear();
     // Not 0: a power cut may leave an empty catalog, which invalidates the earlier scan.
-    holder.scannedTo = -1;
-    follow(node, holder);
-    return holder;
+    own.scannedTo = -1;
+    follow(node, own);
+    return own;
   }
 
-  function follow(node: SimNode, holder: Holder): void {
+  function follow(node: SimNode, own: CertifiedNode): void {
     const index = node.catalog.appliedIndex();
-    if (index === holder.scannedTo) return;
+    if (index === own.scannedTo) return;
     const payload = log.oracle.credentials.at(index);
-    holder.scannedTo = index;
-    holder.logged = statementOf(payload);
-    if (holder.credentials.follow(payload)) certified(node, holder.credentials);
+    own.scannedTo = index;
+    own.logged = statementOf(payload);
+    if (own.credentials.follow(payload)) certified(node, own.credentials);
   }
 
   /** The node adopts a new certificate and presents it to its linked peers. */
@@ -133,14 +133,16 @@ export function createCertifiedNodes(
 
   function greet(from: SimNode, to: SimNode): void {
     ask(from, to, () => {
-      const [a, b] = [holderOf(from).credentials, holderOf(to).credentials];
+      const [a, b] = [certifiedOf(from).credentials, certifiedOf(to).credentials];
       orRefused(() => b.meet(from.id, a.hello()));
       a.meet(to.id, b.hello());
     });
   }
 
   const signers = (): SimNode[] =>
-    world.nodes.filter((node) => node.state() === 'running' && holderOf(node).credentials.signer());
+    world.nodes.filter(
+      (node) => node.state() === 'running' && certifiedOf(node).credentials.signer(),
+    );
 
   /**
    * The node that signs the next certificate. A master signs its own, unless it missed a CA
@@ -154,11 +156,11 @@ export function createCertifiedNodes(
   }
 
   /** A master gets the secret as well. */
-  function renew(node: SimNode, { credentials }: Holder): void {
+  function renew(node: SimNode, { credentials }: CertifiedNode): void {
     const master = certifierOf(node, credentials);
     if (master === null) return;
     const answer = (): void => {
-      const { credentials: theirs } = holderOf(master);
+      const { credentials: theirs } = certifiedOf(master);
       const record = recordOf(master, node.id);
       if (record === null || theirs.signer() === null) return;
       const certificate = theirs.certify(node.id, credentials.own().text, record);
@@ -182,19 +184,19 @@ export function createCertifiedNodes(
     queue.in(prng.range(scanMsMin, scanMsMax), () => scan(slot));
     const node = present(world.nodes[slot], 'a node');
     if (node.state() !== 'running') return;
-    const holder = holderOf(node);
-    follow(node, holder);
-    const { credentials } = holder;
+    const own = certifiedOf(node);
+    follow(node, own);
+    const { credentials } = own;
     const lacksSecret = node.certificate.role === 'master' && credentials.signer() === null;
-    if (credentials.isDue() || lacksSecret) renew(node, holder);
+    if (credentials.isDue() || lacksSecret) renew(node, own);
   }
 
   for (const node of world.nodes) {
-    certified(node, holderOf(node).credentials);
+    certified(node, certifiedOf(node).credentials);
     scan(node.number);
   }
   world.checkCertificatesBy((to, from) => {
-    const { credentials, greeted, logged } = holderOf(to);
+    const { credentials, greeted, logged } = certifiedOf(to);
     const { certificate } = credentials.judge(from);
     const nowMs = queue.nowMs();
     if (certificate !== null)
@@ -207,7 +209,7 @@ export function createCertifiedNodes(
   }, greet);
 
   function complaint(by: SimNode, about: SimNode, record: Certificate): string | null {
-    const { certificate, refusal } = holderOf(by).credentials.judge(about.id);
+    const { certificate, refusal } = certifiedOf(by).credentials.judge(about.id);
     if (certificate === null) return `${by.id} refuses ${about.id}: ${refusal.code}`;
     if (certificate.role === record.role) return null;
     return `${about.id} is a ${record.role} and certified as ${certificate.role}`;
@@ -217,7 +219,7 @@ export function createCertifiedNodes(
     checks,
     wallMs,
     signers,
-    credentialsOf: (node) => holderOf(node).credentials,
+    credentialsOf: (node) => certifiedOf(node).credentials,
     unrest: () => {
       const leader = world.nodes.find((node) => node.leads());
       if (leader === undefined) return 'nobody leads';

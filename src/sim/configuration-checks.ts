@@ -46,7 +46,7 @@ export function createConfigurationChecks(deps: ConfigurationCheckDeps): Configu
   let excusedUntilMs: Ms = -1;
   let changes = 0;
 
-  /** What a leader writes after `before`. */
+  /** Checks the configuration that a leader writes after `before`. */
   function checkWritten(node: SimNode, before: Known, next: Configuration): void {
     const { outgoing, departed = [] } = before.configuration;
     if (outgoing !== null && next.outgoing === null) checkLeft(node, before);

@@ -21,7 +21,7 @@ import {
 
 /** A resignation because of a stall may come this long after the stall has ended. */
 const freshlyFreedMs = 500;
-/** What a drained leader began may still be under way. */
+/** A transfer that a drained leader began may go on for this long after the drain. */
 const wornOffMs = 1500;
 
 export interface EpochIdentity {
@@ -42,7 +42,7 @@ export interface EpochCheckDeps extends Pick<WorldObserverDeps, 'orders' | 'tall
   readonly queue: EventQueue;
   readonly trace: Trace;
   readonly fail: Fail;
-  /** Of all epochs. */
+  /** The nodes of all epochs. */
   readonly nodes: () => readonly SimNode[];
   /** Real catalogs behind each history. */
   readonly replicas: number;

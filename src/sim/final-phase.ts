@@ -12,7 +12,7 @@ export interface Undertaking {
 export interface LastAct extends Undertaking {
   /** false: this cluster can't play it. */
   begin(): boolean;
-  /** It burns for a while. */
+  /** Injects faults for a while. */
   burn(faults: Faults): void;
   /** Slots that take part, whatever their epoch. */
   slots(): readonly number[];

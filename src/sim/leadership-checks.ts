@@ -102,7 +102,7 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
   }
 
   function checkActing(): void {
-    let holder: SimNode | null = null;
+    let actingNode: SimNode | null = null;
     let claims = 0;
     for (const node of nodes()) {
       const core = node.core();
@@ -110,9 +110,9 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
       const right = core.mayAct(node.now());
       if (right === null) continue;
       claims += 1;
-      if (holder !== null)
-        fail('two-acting', `${holder.id} and ${node.id} (term ${right.term}) may both act`);
-      holder = node;
+      if (actingNode !== null)
+        fail('two-acting', `${actingNode.id} and ${node.id} (term ${right.term}) may both act`);
+      actingNode = node;
     }
     if (claims > 0 && !probing) probeLater();
   }

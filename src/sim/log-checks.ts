@@ -42,7 +42,7 @@ export interface Committed {
   readonly by: PeerId;
 }
 
-/** What a history goes on from. */
+/** The earlier history that a new epoch continues. */
 export type Past = Pick<LogChecks, 'history' | 'acknowledged'>;
 
 /** The log of a node as it has it in memory, synced or not. */

@@ -70,7 +70,7 @@ export interface CredentialsDeps {
   readonly self: PeerId;
   readonly clusterId: ClusterId;
   readonly wallMs: () => Ms;
-  /** By this node's log. */
+  /** Whether this node's log lists the peer as a member. */
   readonly isMember: (peer: PeerId) => boolean;
   /** The cluster's first CA key. */
   readonly root: string;

@@ -22,7 +22,7 @@ const retryMs: Ms = 150;
 /** A change may wait in the leader's queue, and its message may be delayed. */
 const changeMsMax: Ms = 15_000;
 
-/** For the newest epoch. */
+/** The operator acts on the newest epoch. */
 export function createOperator(world: World, prng: Prng): Operator {
   const { queue, clients: checks, log, leadership, configurations } = world;
   const epoch = world.epoch();

@@ -117,7 +117,7 @@ export function createOracle(): Oracle {
     return done(index, index);
   }
 
-  /** As the planner here wants it: it relies on no copy. */
+  /** Applies an allocation of the simulated planner, which never relies on a copy. */
   function allocate(index: LogIndex, command: CommandOf<'allocation.set'>): CommandResult {
     const { cid, peers, expectedVersion } = command;
     const pin = pinOf(cid);

@@ -14,7 +14,7 @@ export interface ProposerDeps {
   readonly queue: EventQueue;
   readonly prng: Prng;
   readonly checks: ClientChecks;
-  /** Whom it may ask now. */
+  /** The nodes that it may ask now. */
   readonly nodes: () => readonly SimNode[];
   readonly acknowledged: () => LogIndex;
 }
@@ -23,7 +23,7 @@ export interface Proposer {
   readonly session: string;
   /** The next sequence. */
   seq(): number;
-  /** Somebody who is up, or null. */
+  /** A running node, or null. */
   pick(): SimNode | null;
   later(run: () => void): void;
   /** The first answer, or none in time. */

@@ -48,14 +48,14 @@ export interface SeedOptions {
   /** Only these kinds of trouble. */
   readonly faults?: readonly FaultKind[];
   /** How long the cluster may take to come to rest. */
-  readonly restMs?: Ms;
+  readonly settleMs?: Ms;
 }
 
 const formationMsMax: Ms = 60_000;
 const chaosMsMax: Ms = 150_000;
 const proposalsMin = 200;
 /** The doubled cool-down of take-overs may last ten minutes. */
-const restMsMax: Ms = 700_000;
+const settleMsMax: Ms = 700_000;
 const stepMs: Ms = 100;
 
 export function runWhile(world: World, limitMs: Ms, going: () => boolean): boolean {
@@ -175,7 +175,7 @@ interface Ending {
   readonly people: Undertaking;
 }
 
-function rest(world: World, { faults, clients, people }: Ending, limitMs: Ms): void {
+function settle(world: World, { faults, clients, people }: Ending, limitMs: Ms): void {
   faults.stopAll();
   for (const client of clients) client.finish();
   people.finish();
@@ -225,7 +225,7 @@ function playLastAct(
     slots: act.slots,
   });
   act.burn(faults);
-  rest(world, { faults, clients, people: act }, limitMs);
+  settle(world, { faults, clients, people: act }, limitMs);
 }
 
 /** `checks` are those of the first epoch. A new epoch replaces them in the world. */
@@ -285,9 +285,9 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
     world.network.setWeather(plan.weather);
     const makeAct = prepareLastAct(world, plan, planned);
     episodes = burn(world, plan, burning);
-    const restMs = options.restMs ?? restMsMax;
-    rest(world, { faults, clients, people: maintenance }, restMs);
-    if (makeAct !== null) playLastAct(world, plan, makeAct, { operator, limitMs: restMs });
+    const settleMs = options.settleMs ?? settleMsMax;
+    settle(world, { faults, clients, people: maintenance }, settleMs);
+    if (makeAct !== null) playLastAct(world, plan, makeAct, { operator, limitMs: settleMs });
     world.settle();
   } catch (thrown) {
     failure = asSimFailure(thrown, queue.nowMs());

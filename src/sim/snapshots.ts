@@ -15,7 +15,7 @@ export interface Snapshot {
 
 export interface Snapshots {
   send(node: SimNode, want: Ready['sendSnapshots'][number]): void;
-  /** One that has arrived. */
+  /** Returns a snapshot that has arrived. */
   received(ref: string): Snapshot;
 }
 

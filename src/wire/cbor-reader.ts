@@ -21,7 +21,7 @@ export class CborReader {
   readonly #buffer: Buffer;
   readonly #nestingMax: number;
   #at = 0;
-  /** It met something outside the subset. */
+  /** Set once the reader meets a value that it does not support. */
   #stopped = false;
 
   constructor(bytes: Uint8Array, nestingMax: number) {

@@ -78,7 +78,7 @@ export function claimsOf(iss: ClusterId, member: Certificate, gen: number): Clai
   return { v: 1, iss, sub, ...undated, gen, name, role, rank, zone, leads };
 }
 
-/** The same claims from now on. */
+/** The same claims, with a validity that begins now. */
 export function datedFrom(claims: Claims, wallMs: Ms): Claims {
   const nowS = Math.floor(wallMs / 1000);
   // A machine without a clock of its own begins in 1970, before which there are no dates.

@@ -141,7 +141,7 @@ export function compareAge(
   return a.incarnation - b.incarnation || a.seq - b.seq;
 }
 
-/** One line of a digest: what the sender of it has of whom. */
+/** Each line of a digest names a statement that its sender has. */
 export const digestSchema = z
   .array(z.tuple([z.string().max(32), peerId, z.int().min(0), z.int().min(0)]))
   .max(4096);
@@ -180,7 +180,7 @@ const differenceSchema = z.looseObject({
         .max(summaryBuckets - 1),
     )
     .max(summaryBuckets),
-  /** What the answerer has in them. */
+  /** The statements that the answering node has in those buckets. */
   digest: digestSchema,
 });
 export type Difference = z.infer<typeof differenceSchema>;

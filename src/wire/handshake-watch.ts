@@ -4,7 +4,7 @@
  * a TCP probe, is ignored.
  */
 
-/** What is used of a connection. */
+/** The fields of a libp2p connection that this file uses. */
 interface Incoming {
   readonly direction: string;
   readonly remoteAddr: { toString(): string };

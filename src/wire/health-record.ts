@@ -37,7 +37,7 @@ export const resourcesSchema = z.looseObject({
   load: z.array(z.number()).length(3),
   /** null where no driver tells. */
   gpu: gpuSchema.nullable(),
-  /** What the machine has. Release 0.1.0 leaves it out. */
+  /** The machine's cores and memory. Release 0.1.0 leaves it out. */
   capacity: z.object({ cores: z.int().min(0), memoryBytes: bytes }).optional(),
 });
 export type Resources = z.infer<typeof resourcesSchema>;
@@ -97,7 +97,7 @@ export const healthGossipSchema = z.looseObject({
   figures: z.record(short, z.number()).optional(),
   /** Set in the last record of a node that stops on purpose. */
   leaving: z.boolean().default(false),
-  /** Whom it cannot reach, up to which of their own records. */
+  /** The members that it cannot reach, each with the newest of their records that this covers. */
   accused: z
     .array(
       z.looseObject({

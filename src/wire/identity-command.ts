@@ -19,7 +19,7 @@ const tokenPut = z.looseObject({
   expiresAtMs: z.number(),
 });
 
-/** Its one use; for the same key again it is the same use. */
+/** Spends a join token. Repeating it for the same key counts as the same use. */
 const tokenUse = z.looseObject({
   type: z.literal('token.use'),
   id: tokenId,

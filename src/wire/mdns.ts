@@ -23,7 +23,7 @@ export type MdnsMessage = Readonly<Omit<z.infer<typeof wordSchema>, 'v'>>;
 export const mdnsSaltBytes = 16;
 const cipher = 'aes-256-gcm';
 const [keyBytes, nonceBytes, tagBytes] = [32, 12, 16];
-/** Of one string of a TXT record. */
+/** The limit of one string in a TXT record. */
 const stringBytesMax = 255;
 /** An answer with authority and one record in it, up to the length of its name's first label. */
 const header = Buffer.from('00008400000000010000000010', 'hex');

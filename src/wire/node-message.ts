@@ -124,7 +124,7 @@ export type Unvouched = Exclude<HolderState, { type: 'vouching' }>;
 /** Observed state for the leader: everything (`full`) or what changed since the last report. */
 export const reportSchema = z.looseObject({
   epoch: hex32,
-  /** Of this process; a restart begins with a full report. */
+  /** Identifies the node's process. After a restart it sends a full report. */
   incarnation: z.int().min(0),
   seq: z.int().min(0),
   /** First part of a full report: what the leader has of this node is forgotten before it. */

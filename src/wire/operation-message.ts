@@ -10,7 +10,7 @@ import { stopTurnMsMax } from './operation-command.ts';
 
 const text = z.string().max(512);
 
-/** Of the node that is asked, at this moment. */
+/** Whether the node that is asked could lead now. */
 export const electableSchema = z.looseObject({
   /** Why it can't lead now, or null. */
   reason: text.nullable(),

@@ -83,7 +83,7 @@ export function startDriver<Calls, Services, Event>(
     feed({ type: 'tick' });
   }
 
-  /** An input that arrives while outputs are carried out waits for its turn. */
+  /** An input that arrives while outputs are carried out waits until they are done. */
   function feed(input: Input<Services, Event>): void {
     if (stopped !== null || inputs.push(input) > 1) return;
     try {

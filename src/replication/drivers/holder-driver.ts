@@ -19,7 +19,7 @@ import {
   type ScrubState,
   scrubStateSchema,
 } from '../holder/api.ts';
-import { createHolder } from '../holder/holder.ts';
+import { createHolderMachine } from '../holder/holder.ts';
 import { limits } from '../machine/limits.ts';
 import { isStoring } from '../plan/observed.ts';
 import { type Driver, type Handlers, noticesTo, startDriver } from './driver.ts';
@@ -84,7 +84,7 @@ export function createHolderDriver(deps: ReplicationDeps, ports: HolderPorts): H
     }
   }
 
-  const holder = createHolder(
+  const holder = createHolderMachine(
     {
       self: node.self,
       incarnation: deps.incarnation,

@@ -38,9 +38,9 @@ export interface PeerRequests {
   readonly holdings: LeaderPorts['holdings'];
   /** Asks the leader; null if none answers. */
   copies(cids: readonly CidText[], awaited?: boolean): Promise<CopiesAnswer | null>;
-  /** Likewise. A leader of an older release does not know this request. */
+  /** null if no leader answers. A leader of an older release does not know this request. */
   gaps(after: CidText | null): Promise<GapsAnswer | null>;
-  /** Likewise. */
+  /** null if no leader answers. */
   takers(): Promise<TakersAnswer | null>;
 }
 

@@ -51,7 +51,7 @@ export interface MirrorState {
   readonly code: 'no-trusted-service' | 'service-unreachable' | 'paused' | 'no-room' | null;
   readonly detail: string | null;
   readonly pins: number;
-  /** Of these, not yet in ipfs-cluster as the catalog wants them. */
+  /** How many of the pins ipfs-cluster does not yet have as the catalog wants them. */
   readonly queued: number;
   /** With one pinset: pins that ipfs-cluster no longer lists, and whose removal is not followed. */
   readonly removalsHeld?: number;

@@ -14,7 +14,7 @@ const askMsMax: Ms = 10_000;
 const waitingMax = 1000;
 
 export function createPeerRecovery(daemons: Pick<Daemons, 'one'>) {
-  const inTurn = createMutex();
+  const oneAtATime = createMutex();
   let waiting = 0;
 
   async function ask(cid: CidText): Promise<void> {
@@ -29,7 +29,7 @@ export function createPeerRecovery(daemons: Pick<Daemons, 'one'>) {
   return async (cid: CidText): Promise<void> => {
     if (waiting >= waitingMax) return;
     waiting += 1;
-    await inTurn(() => ask(cid)).finally(() => {
+    await oneAtATime(() => ask(cid)).finally(() => {
       waiting -= 1;
     });
   };

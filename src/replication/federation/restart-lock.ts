@@ -1,7 +1,7 @@
 /**
  * The lock by which the leader lets one machine at a time restart its daemons. Trust and the
  * network key change on all machines at once, but their daemons must not all go down together. The
- * lock is kept in memory, and its holder renews it in every round. So a new leader waits for
+ * lock is kept in memory, and its owner renews it in every round. So a new leader waits for
  * renewals before it grants the lock, and a silent machine loses it.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';

@@ -38,7 +38,7 @@ const rowsPerRound = 100;
 const proposeMsMax: Ms = 30_000;
 /** The pause after the guard has refused removals. */
 const refusedMs: Ms = 60_000;
-/** One log entry holds them, so the guard takes all or none. */
+/** A round's removals share one log entry, so the unpin guard accepts all or none. */
 const removalsMax = 400;
 const heldMax = 100_000;
 

@@ -95,7 +95,7 @@ export type HolderEvent =
 /** What the holder reads from its node. The functions do no I/O and change nothing. */
 export interface HolderView {
   readonly self: PeerId;
-  /** Of this process. */
+  /** Identifies this process among the node's starts. */
   readonly incarnation: number;
   readonly epoch: () => EpochId;
   readonly appliedIndex: () => LogIndex;
@@ -123,7 +123,7 @@ export interface HolderContext extends HolderView, HolderOptions {
   readonly query: Query;
 }
 
-export interface Holder extends Machine<HolderCalls, HolderServices, HolderEvent> {
+export interface HolderMachine extends Machine<HolderCalls, HolderServices, HolderEvent> {
   /** The store's last known usage. */
   usage(): Report['usage'] | null;
   scrub(): Readonly<ScrubState> & { readonly total: number };

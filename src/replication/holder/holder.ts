@@ -9,10 +9,10 @@ import type { HolderState, Unvouched } from '../../wire/node-message.ts';
 import { queryOf } from '../machine/catalog-calls.ts';
 import { createRuntime, immediately } from '../machine/runtime.ts';
 import type {
-  Holder,
   HolderCalls,
   HolderContext,
   HolderEvent,
+  HolderMachine,
   HolderOptions,
   HolderServices,
   HolderView,
@@ -27,7 +27,7 @@ import { createScrub } from './scrub.ts';
 import { createStoreWatch } from './store-watch.ts';
 import { createAddedCopies } from './uncommitted-adds.ts';
 
-export function createHolder(view: HolderView, options: HolderOptions): Holder {
+export function createHolderMachine(view: HolderView, options: HolderOptions): HolderMachine {
   const { runtime, machineOf } = createRuntime<HolderCalls>();
   const context: HolderContext = { ...view, ...options, runtime, query: queryOf(runtime) };
   /** When the node last stopped vouching; null while it vouches. */

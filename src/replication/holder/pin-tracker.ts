@@ -26,7 +26,7 @@ const periodMs: Ms = 5000;
 const slowScanApartMs: Ms = 100;
 /** A round with this many copies is part of a burst. */
 const burstCopies = 10;
-/** In a burst, a round rests as after this much work, so that its groups grow. */
+/** In a burst, a round is followed by the idle time of this much work, so that its groups grow. */
 const burstWorkMs: Ms = 60;
 
 export interface PinTrackerDeps {

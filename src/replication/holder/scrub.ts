@@ -12,7 +12,7 @@ import type { ErrorCode } from '../../base/error.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
 import type { UpkeepAnswers } from '../../wire/upkeep-message.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
-import type { Holder, HolderContext, ScrubState } from './api.ts';
+import type { HolderContext, HolderMachine, ScrubState } from './api.ts';
 import type { StoreWatch } from './store-watch.ts';
 
 const tickMs: Ms = 5000;
@@ -33,7 +33,7 @@ export interface Scrub {
   readUpTo(): CidText | null;
   /** Begins a pass that is due at once, if asked to, and tells how that is going. */
   demand(begins: boolean): UpkeepAnswers['scrub'];
-  readonly progress: Holder['scrub'];
+  readonly progress: HolderMachine['scrub'];
 }
 
 export interface ScrubDeps {

@@ -68,7 +68,7 @@ export interface LeaderServices {
 
 export type LeaderEvent = { readonly type: 'applied' };
 
-/** What of a member's health bears on its copies. */
+/** The part of a member's health that affects its copies. */
 export interface MemberCondition {
   readonly health: NodeView['health'];
   readonly flapsForMs: Ms;

@@ -9,10 +9,10 @@ import type { Procedure } from '../machine/runtime.ts';
 import {
   causeOf,
   copyStateOf,
+  defaultStateOf,
   isChecking,
-  isSound,
+  isCredible,
   isVerified,
-  restingStateOf,
 } from '../plan/copy-state.ts';
 import { explainCopies } from '../plan/explain-copies.ts';
 import type { ListedCopy, NodeView } from '../plan/observed.ts';
@@ -47,7 +47,7 @@ function withAnswer(node: NodeView, answer: readonly CopyStatus[], nowMs: Ms): N
     const isRunning = status.state !== 'pinned' && reported?.status.state === 'fetching';
     listed.set(status.cid, (isRunning && reported) || { status, sinceMs: nowMs });
   }
-  return { ...node, listed, claim: isSound(node.claim) ? { type: 'listing' } : node.claim };
+  return { ...node, listed, claim: isCredible(node.claim) ? { type: 'listing' } : node.claim };
 }
 
 /** A node whose list is newer than the pins that were read may have dropped one of them since. */
@@ -120,7 +120,7 @@ export function* knownGaps(context: LeaderContext, after: CidText | null): Proce
   const cluster = context.cluster();
   const isGap = (pin: PinRecord, peer: PeerId): boolean => {
     const node = cluster.nodes.get(peer);
-    if (node === undefined || !isVerified(restingStateOf(node.claim, cluster))) return false;
+    if (node === undefined || !isVerified(defaultStateOf(node.claim, cluster))) return false;
     return !isVerified(copyStateOf(pin, node, cluster));
   };
   return {

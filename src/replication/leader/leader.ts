@@ -29,7 +29,7 @@ import { sampleCopies } from './samples.ts';
 import { stopImpactOf } from './stop-impact.ts';
 
 const periodMs: Ms = 5000;
-/** In a burst, a round rests as after this much work, so that its groups grow. */
+/** In a burst, a round is followed by the idle time of this much work, so that its groups grow. */
 const burstWorkMs: Ms = 50;
 const repairBurstSeconds = 10;
 

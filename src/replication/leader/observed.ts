@@ -9,7 +9,7 @@ import { assert } from '../../base/assert.ts';
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { CopyStatus, Report } from '../../wire/node-message.ts';
 import { createSharedErrors } from '../machine/shared-errors.ts';
-import { isSound } from '../plan/copy-state.ts';
+import { isCredible } from '../plan/copy-state.ts';
 import type { Check, Claim, ListedCopy } from '../plan/observed.ts';
 
 interface Failure {
@@ -169,7 +169,7 @@ function forgetProofs({ checks, rehashing }: KeptNode, untilMs: Ms): void {
   if (untilMs === Infinity) rehashing.clear();
 }
 
-/** A node that was unsound could not settle its doubts, so each gets a whole grace time. */
+/** A node that was not credible could not settle its doubts, so each gets a whole grace time. */
 function restartDoubts({ checks }: KeptNode, nowMs: Ms): void {
   for (const [cid, { type }] of checks)
     if (type === 'doubted') checks.set(cid, { type, sinceMs: nowMs });
@@ -220,11 +220,11 @@ export function createObserved(): Observed {
       node.isComplete = true;
       // A store that was opened again may have lost anything.
       const isReopened = isStarting(claim) && !isStarting(node.claim);
-      if (isSound(claim) && !isSound(node.claim)) restartDoubts(node, nowMs);
+      if (isCredible(claim) && !isCredible(node.claim)) restartDoubts(node, nowMs);
       node.claim = claim;
       const { state, through } = report;
       node.listedAtIndex = state?.type === 'vouching' ? state.appliedIndex : (through ?? 0);
-      if (isReopened || !isSound(claim)) forgetProofs(node, Infinity);
+      if (isReopened || !isCredible(claim)) forgetProofs(node, Infinity);
       return [...changed];
     },
     node: (peer) => nodes.get(peer) ?? null,

@@ -75,7 +75,7 @@ export function createPlanScope(
   }
 
   /** Looks for what the nodes' reports have changed, beyond single copies. */
-  function followNodes({ holders, failed, needsAll, paused }: Situation): void {
+  function followNodes({ nodeStates, failed, needsAll, paused }: Situation): void {
     const before = vouching;
     vouching = new Map();
     for (const { peerId, claim } of observed.nodes()) {
@@ -89,7 +89,7 @@ export function createPlanScope(
       awaited.delete(cid);
       touched.add(cid);
     }
-    const text = JSON.stringify([holders, failed, needsAll, paused]);
+    const text = JSON.stringify([nodeStates, failed, needsAll, paused]);
     if (text !== seenHolders) sweep.restart();
     if (text !== seenHolders) review(touched);
     else if (nowMs() >= reviewAtMs) review(reviewed);

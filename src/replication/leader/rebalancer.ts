@@ -20,7 +20,7 @@ import { isPackPin } from '../../wire/reserved-keys.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type Aim, type Balance, createBalance } from '../plan/balance.ts';
 import { isStoring, type NodeView } from '../plan/observed.ts';
-import { holderOf, type PinCopies, pinCopiesOf } from '../plan/pin-copies.ts';
+import { nodeStateOf, type PinCopies, pinCopiesOf } from '../plan/pin-copies.ts';
 import { takesCopies } from '../plan/placement.ts';
 import type { RepairBudget } from '../plan/repair-budget.ts';
 import { challengeMsMax, type LeaderContext } from './api.ts';
@@ -76,7 +76,7 @@ interface Pass {
   bytes: number;
 }
 
-/** What a look has found. `nodes` are those whose usage it has read. */
+/** The result of a check of the balance. `nodes` are those whose usage was read. */
 interface Finding {
   readonly nodes: string;
   readonly bytesLeft: number;
@@ -109,7 +109,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   let pass: Pass | null = null;
   let found: Finding | null = null;
   /** After a pass without a move, the same nodes are left alone until this time. */
-  let rest = { nodes: '', untilMs: -Infinity };
+  let idle = { nodes: '', untilMs: -Infinity };
   let isAdopting = false;
   let noted: readonly NodeView[] = [];
 
@@ -117,7 +117,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   function participants(): NodeView[] {
     const cluster = context.cluster();
     return [...cluster.nodes.values()].filter(
-      (node) => isStoring(node.role) && holderOf(node, cluster).copies !== 'lost',
+      (node) => isStoring(node.role) && nodeStateOf(node, cluster).copies !== 'lost',
     );
   }
 
@@ -164,7 +164,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   }
 
   /** Waits until half of the window is free. Returns false if the pass has ended meanwhile. */
-  function* turn(current: Pass): Procedure<boolean> {
+  function* waitForWindow(current: Pass): Procedure<boolean> {
     while (isValid(current)) {
       if (underWay.moves().count <= limits.moves / 2 && bytesAllowed() > 0) return true;
       yield* runtime.sleep(pollMs);
@@ -236,7 +236,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   function* search(current: Pass, aim: Aim, bytesMin: number): Procedure {
     const limit = Math.ceil(limits.moves / 2);
     let page: CidPage = { cids: [], next: '' };
-    while ((page.cids.length > 0 || page.next !== null) && (yield* turn(current))) {
+    while ((page.cids.length > 0 || page.next !== null) && (yield* waitForWindow(current))) {
       if (page.cids.length === 0) {
         const levels = current.balance.levels(aim);
         page = yield* query('placements.movable', { levels, bytesMin, after: page.next, limit });
@@ -256,8 +256,8 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
       yield* search(current, 'uneven', 0);
       const isWhole = isValid(current);
       while (underWay.moves().count > 0 && isValid(current)) yield* runtime.sleep(pollMs);
-      const restMs = Math.max(passMsMax, (runtime.nowMs() - current.begunMs) / idleShare);
-      if (isWhole && current.bytes === 0) rest = { nodes, untilMs: runtime.nowMs() + restMs };
+      const idleMs = Math.max(passMsMax, (runtime.nowMs() - current.begunMs) / idleShare);
+      if (isWhole && current.bytes === 0) idle = { nodes, untilMs: runtime.nowMs() + idleMs };
       if (isWhole) found = { nodes, bytesLeft: 0, obstacle: null };
     } finally {
       pass = null;
@@ -288,9 +288,9 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     const text = textOf(nodes);
     const waits = deps.hasSwept() ? null : 'repairs';
     const obstacle = obstacleOf(nodes) ?? waits ?? (isCollected(nodes) ? null : 'collection');
-    const isResting = text === rest.nodes && runtime.nowMs() < rest.untilMs;
+    const isIdle = text === idle.nodes && runtime.nowMs() < idle.untilMs;
     if (obstacle === 'off') found = { nodes: '', bytesLeft: 0, obstacle: null };
-    else if (isResting) found = { nodes: text, bytesLeft: 0, obstacle };
+    else if (isIdle) found = { nodes: text, bytesLeft: 0, obstacle };
     // Until the old copies are collected, the nodes look more uneven than they are.
     else if (found !== null && !isCollected(nodes)) found = { ...found, obstacle };
     else {
@@ -302,12 +302,12 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   }
 
   function* loop(): Procedure {
-    for (let restMs = periodMs; ; ) {
-      yield* runtime.sleep(restMs);
+    for (let idleMs = periodMs; ; ) {
+      yield* runtime.sleep(idleMs);
       const begunMs = runtime.nowMs();
       const outcome = yield* attempt(look());
       if (!outcome.ok) runtime.failure(failureText, outcome.error);
-      restMs = Math.min(60_000, Math.max(periodMs, runtime.nowMs() - begunMs));
+      idleMs = Math.min(60_000, Math.max(periodMs, runtime.nowMs() - begunMs));
     }
   }
 
@@ -319,7 +319,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     return textOf(noted) === last.nodes ? null : (last.obstacle ?? 'nodes');
   }
 
-  /** By the pace so far. That includes the budget's burst, which the rest does not get. */
+  /** Estimates from the pace so far. That includes the budget's burst, which comes only once. */
   function etaMsOf({ balance, begunMs, bytes }: Pass, flyingBytes: number): Ms {
     const bytesPerMs = context.repairBytesPerSecond() / 1000;
     const doneBytes = bytes - flyingBytes;

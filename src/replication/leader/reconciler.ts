@@ -5,7 +5,7 @@
  */
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { expectedStateOf, type Holders, holdersOf } from '../../catalog/placements.ts';
+import { expectedStateOf, type NodeStates, statesByPeer } from '../../catalog/placements.ts';
 import type { Predecessor } from '../../catalog/query-fleet.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Survey } from '../../catalog/query-placements.ts';
@@ -13,12 +13,12 @@ import { type Summary, unknownNodesMax } from '../../wire/node-message.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
-import { causeOf, restingStateOf } from '../plan/copy-state.ts';
+import { causeOf, defaultStateOf } from '../plan/copy-state.ts';
 import { moveOf } from '../plan/moves.ts';
 import { isStoring } from '../plan/observed.ts';
 import {
   type Cluster,
-  holderOf,
+  nodeStateOf,
   type PinCopies,
   provedPeersOf,
   replicationStateOf,
@@ -74,7 +74,7 @@ export interface ReconcilerDeps {
 
 interface Round {
   readonly cluster: Cluster;
-  readonly holders: Holders;
+  readonly nodeStates: NodeStates;
   readonly wallMs: Ms;
   readonly paused: boolean;
 }
@@ -86,7 +86,7 @@ function unknownNodesOf(cluster: Cluster): Summary['unknown'] {
   return [...cluster.nodes.values()]
     .flatMap(({ peer, role, claim }) => {
       if (claim.type !== 'none' || !isStoring(role)) return [];
-      const overdue = restingStateOf(claim, cluster).type === 'absent';
+      const overdue = defaultStateOf(claim, cluster).type === 'absent';
       return { peerId: peer, cause: claim.cause, forMs: cluster.nowMs - claim.sinceMs, overdue };
     })
     .sort((a, b) => b.forMs - a.forMs)
@@ -133,7 +133,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
 
   function note(copies: PinCopies, round: Round): void {
     const { cid, allocation, min, max } = copies.pin;
-    const expected = expectedStateOf({ peers: allocation.peers, min, max }, round.holders);
+    const expected = expectedStateOf({ peers: allocation.peers, min, max }, round.nodeStates);
     const isCounted = !isPackPin(copies.pin);
     deviations.note(cid, { expected, found: replicationStateOf(copies), isCounted });
     const behind = copies.copies.find(({ state }) => causeOf(state) === 'behind');
@@ -263,14 +263,14 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const cluster = context.cluster();
     observed.forgetProofs(cluster.nowMs);
     const nodes = [...cluster.nodes.values()];
-    const list = nodes.map((node) => holderOf(node, cluster));
+    const list = nodes.map((node) => nodeStateOf(node, cluster));
     const paused = context.paused();
-    const current = { cluster, holders: holdersOf(list), paused, wallMs: context.wallMs() };
+    const current = { cluster, nodeStates: statesByPeer(list), paused, wallMs: context.wallMs() };
     // The survey comes first, so that every pin which it counts as placed has been examined.
-    const survey = yield* query('placements.survey', { holders: list });
+    const survey = yield* query('placements.survey', { nodeStates: list });
     const needsAll = nodes.some(({ role, claim }) => isStoring(role) && claim.type === 'listing');
     const failed = nodes.filter(({ state }) => state === 'failed').map(({ peer }) => peer);
-    const situation = { holders: list, failed, survey, needsAll, paused };
+    const situation = { nodeStates: list, failed, survey, needsAll, paused };
     const cids = yield* scope.next(situation, current.wallMs);
     pacing.begin();
     const packs = new Set<CidText>();

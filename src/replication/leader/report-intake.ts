@@ -78,7 +78,7 @@ export function* takeReport(
   return false;
 }
 
-/** What of a claim the plan depends on, apart from the time. */
+/** The part of a claim that the plan depends on, apart from the time. */
 function keyOf(claim: Claim | null): string | number | undefined {
   if (claim?.type === 'vouching') return claim.through;
   return claim?.type === 'none' ? `${claim.cause} ${claim.rehashed?.upTo}` : claim?.type;

@@ -210,8 +210,8 @@ export function* stopImpactOf(
     const begunMs = runtime.nowMs();
     const { isPending, ...impact } = yield* assess(context, question, proofs);
     const tookMs = runtime.nowMs() - begunMs;
-    const restMs = Math.max(pollMs, tookMs);
-    if (!isPending || runtime.nowMs() + restMs + tookMs > endMs) return impact;
-    yield* runtime.sleep(restMs);
+    const idleMs = Math.max(pollMs, tookMs);
+    if (!isPending || runtime.nowMs() + idleMs + tookMs > endMs) return impact;
+    yield* runtime.sleep(idleMs);
   }
 }

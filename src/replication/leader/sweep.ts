@@ -5,7 +5,7 @@
  * ones, and it takes those with the fewest copies first.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { Holder } from '../../catalog/placements.ts';
+import type { NodeState } from '../../catalog/placements.ts';
 import type { CidPage, Survey } from '../../catalog/query-placements.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';
@@ -15,7 +15,7 @@ const everyMs: Ms = 60_000;
 const shareMax = 1 / 20;
 
 export interface Situation {
-  readonly holders: readonly Holder[];
+  readonly nodeStates: readonly NodeState[];
   /** The members that are down. A move to one of them is undone. */
   readonly failed: readonly PeerId[];
   readonly survey: Survey;
@@ -52,12 +52,12 @@ export function createSweep({ query, runtime, limits }: LeaderContext): Sweep {
   let owed = true;
   let hasEnded = false;
 
-  function* read(at: Pass, { holders, survey, needsAll }: Situation): Procedure<CidPage> {
+  function* read(at: Pass, { nodeStates, survey, needsAll }: Situation): Procedure<CidPage> {
     const isFiltered = at.kind === 'urgent' || (at.kind === 'rest' && !needsAll);
     return yield* query('placements.unsettled', {
       after: at.after,
       limit: at.kind === 'first' ? limits.firstPins : limits.page,
-      holders: isFiltered ? holders : null,
+      nodeStates: isFiltered ? nodeStates : null,
       standingMax: at.kind === 'urgent' ? survey.leastStanding : null,
     });
   }

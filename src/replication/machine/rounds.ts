@@ -11,14 +11,14 @@ const gatherMs: Ms = 20;
 /** The minimum time between the starts of two rounds. */
 const apartMs: Ms = 100;
 /** Short rounds take at most a tenth of the time, long ones at most a half. */
-const restShare = 9;
-const restMsMax: Ms = 1500;
+const idlePerWork = 9;
+const idleMsMax: Ms = 1500;
 
 export interface Rounds {
   start(): void;
   /** Something may have changed. */
   trigger(): void;
-  /** The same, and someone may be waiting: the next round rests only as long as the last took. */
+  /** Like `trigger`, but someone may be waiting: it idles only as long as the last round took. */
   hurry(): void;
 }
 
@@ -42,12 +42,12 @@ export function createRounds(scheduler: Scheduler, options: RoundsOptions): Roun
       const outcome = yield* attempt(options.run());
       if (!outcome.ok) scheduler.failure(options.failureText, outcome.error);
       const workedMs = outcome.ok ? outcome.value : 0;
-      const restMs = Math.max(Math.min(workedMs * restShare, restMsMax), workedMs);
-      const earliestMs = begunMs + Math.max(apartMs, workedMs + restMs);
+      const idleMs = Math.max(Math.min(workedMs * idlePerWork, idleMsMax), workedMs);
+      const earliestMs = begunMs + Math.max(apartMs, workedMs + idleMs);
       const hurriedMs = begunMs + 2 * (scheduler.nowMs() - begunMs);
       yield* triggered.wait(options.periodMs);
       if (yield* hurried.wait(Math.max(gatherMs, earliestMs - scheduler.nowMs())))
-        yield* scheduler.sleep(Math.min(hurriedMs - scheduler.nowMs(), restMsMax));
+        yield* scheduler.sleep(Math.min(hurriedMs - scheduler.nowMs(), idleMsMax));
     }
   }
 

@@ -31,8 +31,8 @@ const absent: CopyState = { type: 'absent', cause: null };
 /** Whether the copy counts towards the pin's minimum. */
 export const isVerified = ({ type }: CopyState): boolean => type === 'proved' || type === 'vouched';
 
-/** Whether the node's store is sound, so that its list and its re-hashes can be believed. */
-export const isSound = (claim: Claim): boolean =>
+/** Whether the node's store works, so that its list and its re-hashes can be believed. */
+export const isCredible = (claim: Claim): boolean =>
   claim.type !== 'none' || claim.cause === 'starting' || claim.cause === 'overflow';
 
 /** Whether the node is reporting. */
@@ -51,7 +51,7 @@ function proves(check: Check, { allocation }: Pin, node: NodeEvidence, nowMs: Ms
 }
 
 /** The state of a copy that was allocated long ago, and that its node has nothing to say about. */
-export function restingStateOf(claim: Claim, moment: Moment): CopyState {
+export function defaultStateOf(claim: Claim, moment: Moment): CopyState {
   if (claim.type !== 'none') return vouched;
   return unknown(claim.cause, Math.max(claim.sinceMs, claim.advancedMs ?? -Infinity), moment);
 }
@@ -68,21 +68,22 @@ export function copyStateOf(pin: Pin, node: NodeEvidence, moment: Moment): CopyS
   const claim = claimOn(pin, node.claim);
   const listed = node.listed.get(pin.cid);
   if (listed === undefined && !pin.allocation.peers.includes(node.peer)) return absent;
-  const resting = restingStateOf(claim, moment);
-  if (!isHeard(claim) || (!isSound(claim) && resting.type === 'absent')) return resting;
+  const byDefault = defaultStateOf(claim, moment);
+  if (!isHeard(claim) || (!isCredible(claim) && byDefault.type === 'absent')) return byDefault;
   if (listed !== undefined && listed.status.state !== 'pinned')
     return { type: 'incomplete', status: listed.status, sinceMs: listed.sinceMs };
-  if (!isSound(claim)) return resting;
+  if (!isCredible(claim)) return byDefault;
   if (listed === undefined && claim.type === 'listing') return absent;
   const check = node.checks.get(pin.cid);
-  // Only a sound node is asked for the re-hash that settles a doubt.
-  if (check?.type === 'doubted' && !isSound(node.claim)) return restingStateOf(node.claim, moment);
+  // Only a credible node is asked for the re-hash that settles a doubt.
+  if (check?.type === 'doubted' && !isCredible(node.claim))
+    return defaultStateOf(node.claim, moment);
   if (check?.type === 'doubted') return unknown('doubted', check.sinceMs, moment);
   if (check !== undefined && proves(check, pin, node, moment.nowMs)) return { type: 'proved' };
   if (listed !== undefined) return vouched;
   if (claim.type === 'vouching' && claim.through < pin.allocation.version)
     return unknown('behind', claim.behindSinceMs ?? moment.nowMs, moment);
-  return resting;
+  return byDefault;
 }
 
 /** A copy with one of these causes will probably count again without a repair. */

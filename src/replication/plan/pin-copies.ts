@@ -7,16 +7,16 @@
  *   node that returns finds its copies still wanted.
  */
 import type { PeerId } from '../../base/brand.ts';
-import type { Holder, ReplicationState } from '../../catalog/placements.ts';
+import type { NodeState, ReplicationState } from '../../catalog/placements.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { type Fit, fitOf, fits } from '../../wire/pin-rule.ts';
 import type { LostCode, LostCopy } from './action.ts';
 import {
   type CopyState,
   copyStateOf,
+  defaultStateOf,
   isChecking,
   isVerified,
-  restingStateOf,
   type UnknownCause,
 } from './copy-state.ts';
 import { isStoring, type Moment, type NodeView } from './observed.ts';
@@ -141,8 +141,8 @@ export function pinCopiesOf(pin: PinRecord, cluster: Cluster): PinCopies {
 }
 
 /** What a node's state means for its resting copies, so that the catalog can count them. */
-export function holderOf(node: NodeView, moment: Moment): Holder {
-  const state = restingStateOf(node.claim, moment);
+export function nodeStateOf(node: NodeView, moment: Moment): NodeState {
+  const state = defaultStateOf(node.claim, moment);
   const lost = nodeLostCode(node, state);
   const unverified = isChecking(state, '') ? 'checking' : 'away';
   const copies = isVerified(state) ? 'verified' : unverified;

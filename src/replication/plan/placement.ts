@@ -9,7 +9,7 @@ import type { CidText, PeerId } from '../../base/brand.ts';
 import type { Predecessor } from '../../catalog/query-fleet.ts';
 import { fitOf, fits, matches, type Rule, type Tagged } from '../../wire/pin-rule.ts';
 import type { Exclusion } from './action.ts';
-import { causeOf, restingStateOf } from './copy-state.ts';
+import { causeOf, defaultStateOf } from './copy-state.ts';
 import { isNearlyFull, isStoring, type Moment, type NodeView } from './observed.ts';
 import { type Cluster, isFailing, type PinCopies } from './pin-copies.ts';
 
@@ -105,7 +105,7 @@ function exclusionOf(request: Eligibility, node: NodeView): Exclusion | null {
       return { peer, code: 'no-room', bytesFree, bytesNeeded };
   }
   // Checked last: a node that is excluded only for one of these may be the last resort.
-  const isOverdue = restingStateOf(node.claim, request.moment).type === 'absent';
+  const isOverdue = defaultStateOf(node.claim, request.moment).type === 'absent';
   // Allocating a stray copy ends an exception, which may be what keeps its node from vouching.
   if ((isOverdue && !request.strays.has(peer)) || isStoreDown(node))
     return { peer, code: 'not-vouching' };

@@ -2,7 +2,7 @@
  * The entry point of the process that runs the embedding model. It embeds one text at a time:
  * batches are no faster, and with int8 weights a vector would depend on its neighbours.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { Tokenizer } from '@huggingface/tokenizers';
 import { AgentError } from '../../base/error.ts';
 import { parentInput, serveParent } from '../../system/child-server.ts';
@@ -74,7 +74,7 @@ const functions = {
     for (const text of texts) {
       vectors.push(await embed(text));
       // Lets a query in between two chunks.
-      await nextTurn();
+      await yieldToEvents();
     }
     return vectors;
   },

@@ -72,7 +72,7 @@ export function wideCharsetOf(bytes: Uint8Array): string | null {
   return share(0, 6) > 0.6 && share(1, 0) < 0.05 ? 'utf-16be' : null;
 }
 
-/** By HTML, XML, CSS, and the comment that Python and editors read. */
+/** How HTML, XML, CSS and the comment that Python and editors read declare an encoding. */
 const declarations = [
   /^\s*<\?xml\b[^>]{0,200}encoding\s*=\s*["']([\w:.-]+)/i,
   /<meta\b[^>]{0,500}charset\s*=\s*["']?\s*([\w:.-]+)/i,

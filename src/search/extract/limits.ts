@@ -7,7 +7,7 @@ export const textCharactersMax = 16 * 1024 * 1024;
 export const linksMax = 1000;
 export const extractMsMax: Ms = 60_000;
 export const extractMegabytesMax = 768;
-/** Of all parts that are read from one zipped document. */
+/** Limits the sum of the parts that are read from one zipped document. */
 export const unpackedBytesMax = 256 * 1024 * 1024;
 export const zipEntriesMax = 50_000;
 /** Attachments of attachments are read to this depth. */

@@ -4,7 +4,7 @@
  * the index stopped, it compares the version of every row instead.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import type { LogIndex } from '../../base/brand.ts';
 import type { RowName } from '../../catalog/index-changes.ts';
 import { allPages, statement } from '../../catalog/query.ts';
@@ -94,7 +94,7 @@ export async function catchUp(
           while (done < page.length && performance.now() < endMs)
             derive.follow(...(page[done++] as Source));
         });
-        await nextTurn();
+        await yieldToEvents();
       } while (done < page.length);
     }
   inTransaction(db, derive.settle);

@@ -4,7 +4,7 @@
  * from the stored float32 numbers.
  */
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { statement } from '../../catalog/query.ts';
 import { bytesOf, dot, floatsOf } from '../plan/vectors.ts';
 import { openVectorGraph, type Space, type VectorGraph } from './vector-graph.ts';
@@ -122,7 +122,7 @@ export function createVectorSpaces(db: DatabaseSync, usearch: Usearch, dir: stri
     buildGraphs: async () => {
       for (const space of list()) {
         const graph = graphOf(space);
-        while (graph?.grow(growStep) === false) await nextTurn();
+        while (graph?.grow(growStep) === false) await yieldToEvents();
         graph?.save(space.size / 10);
       }
     },

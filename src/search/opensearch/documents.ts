@@ -44,7 +44,7 @@ export const hashOf = (text: string): string => hash('sha256', text, 'base64url'
 
 export const fileOf = (cid: CidText, path: string): string => hashOf(`${cid}/${path}`);
 
-/** Of `[KEY]` or `[KEY, VALUE]`. */
+/** The term for a label, which is given as `[KEY]` or `[KEY, VALUE]`. */
 export const labelTermOf = (label: readonly string[]): string => JSON.stringify(label);
 
 export const spaceOf = (collection: string, dimensions: number): string =>

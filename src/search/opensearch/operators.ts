@@ -31,7 +31,7 @@ const queryOf = (requirement: Requirement, filter: readonly Dsl[]): Dsl => ({
 });
 
 /** All files that hold it, or null if it is common. */
-async function allHolders(index: IndexApi, requirement: Requirement, filters: readonly Dsl[]) {
+async function allFilesWith(index: IndexApi, requirement: Requirement, filters: readonly Dsl[]) {
   const query = queryOf(requirement, filters);
   const beyond = await index.search([], { query, from: rareMax, size: 1 });
   if (beyond.hits.hits.length > 0) return null;
@@ -43,7 +43,7 @@ async function allHolders(index: IndexApi, requirement: Requirement, filters: re
   return [...new Set(held.map(({ _source }) => _source.file))];
 }
 
-async function holdersAmong(index: IndexApi, requirement: Requirement, files: readonly string[]) {
+async function filesWith(index: IndexApi, requirement: Requirement, files: readonly string[]) {
   const open = new Set(files);
   for (let after: string | undefined = ''; after !== undefined && open.size > 0; ) {
     const query = queryOf(requirement, [{ terms: { file: [...open] } }]);
@@ -65,20 +65,20 @@ export async function conditionOf(
     [...required, ...excluded].map(async (requirement, at) => ({
       requirement,
       isWanted: at < required.length,
-      holders: await allHolders(index, requirement, filters),
+      found: await allFilesWith(index, requirement, filters),
     })),
   );
   const listed = (wanted: boolean): Dsl[] =>
-    tests.flatMap(({ isWanted, holders }) =>
-      isWanted === wanted && holders !== null ? [{ terms: { file: holders } }] : [],
+    tests.flatMap(({ isWanted, found }) =>
+      isWanted === wanted && found !== null ? [{ terms: { file: found } }] : [],
     );
   return {
     filter: { bool: { filter: [...filters, ...listed(true)], must_not: listed(false) } },
     passing: async (files) => {
       let rest = files;
-      for (const { requirement, isWanted } of tests.filter(({ holders }) => holders === null)) {
-        const holders = await holdersAmong(index, requirement, rest);
-        rest = rest.filter((file) => holders.has(file) === isWanted);
+      for (const { requirement, isWanted } of tests.filter(({ found }) => found === null)) {
+        const found = await filesWith(index, requirement, rest);
+        rest = rest.filter((file) => found.has(file) === isWanted);
       }
       return new Set(rest);
     },

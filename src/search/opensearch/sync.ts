@@ -3,7 +3,7 @@
  * they should be, and writes only the difference, so work that is repeated writes nothing. Each
  * write has the leader's log index as its version, so a former leader cannot undo a later one's.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import type { CidText, LogIndex } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { packIn } from '../plan/packs.ts';
@@ -117,7 +117,7 @@ export async function sync(
   for (const pages of sources)
     for (const page of pages) {
       for (const cid of page) if (batch.add(cid).size === pinsMax) await flush();
-      await nextTurn();
+      await yieldToEvents();
     }
   await flush();
   await index.setProgress(toIndex);

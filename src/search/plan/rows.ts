@@ -57,9 +57,9 @@ export interface Values {
     readonly isPacked?: boolean;
   };
   pack: { readonly [Kind in PackedKind]?: PackedRange } & {
-    /** Of the pin itself, if that is a file whose row is in this pack. */
+    /** The pin's own media type, if it is a file whose row is in this pack. */
     readonly mediaType?: string;
-    /** Of its vectors. */
+    /** The collection of the pack's vectors. */
     readonly collection?: string;
   };
   /** Release 0.2.0 wrote neither `indexer` nor `isPlain`, which marks UTF-8 text. */

@@ -11,7 +11,7 @@ import type { QueryRequest } from '../../catalog/queries.ts';
 import type { Status } from '../../consensus/api.ts';
 import { isVoteless } from '../../consensus/voter-liveness.ts';
 import type { HolderCalls, HolderEvent, HolderServices } from '../../replication/holder/api.ts';
-import { createHolder } from '../../replication/holder/holder.ts';
+import { createHolderMachine } from '../../replication/holder/holder.ts';
 import { suspectMs } from '../../replication/holder/scrub.ts';
 import type { LeaderCalls } from '../../replication/leader/api.ts';
 import { createLeader } from '../../replication/leader/leader.ts';
@@ -172,7 +172,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       );
     },
   };
-  const holderMachine = createHolder(
+  const holderMachine = createHolderMachine(
     {
       ...shared,
       self: node.id,

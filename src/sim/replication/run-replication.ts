@@ -33,8 +33,8 @@ const votingCounts = [2, 3, 3, 3, 4, 4, 5];
 const chaosMs: readonly Ms[] = [10_000, 15_000, 15_000, 30_000];
 /** Unequal disks make copies move all the time. All content fits on each. */
 const capacities = [1e6, 3e6, 2e7];
-const consensusRestMsMax: Ms = 700_000;
-const copiesRestMsMax: Ms = 90_000;
+const consensusSettleMsMax: Ms = 700_000;
+const copiesSettleMsMax: Ms = 90_000;
 
 interface Run {
   readonly fleet: Fleet;
@@ -82,11 +82,11 @@ function burn({ fleet, plan, roster, users, prng }: Run, options: SeedOptions): 
   storeFaults.stopAll();
   maintenance.finish();
   const why = (): string | null => maintenance.unrest() ?? explainUnrest(world, null);
-  if (!runWhile(world, consensusRestMsMax, () => why() !== null)) throw unrest(world, `${why()}`);
+  if (!runWhile(world, consensusSettleMsMax, () => why() !== null)) throw unrest(world, `${why()}`);
   return episodes;
 }
 
-function rest({ fleet, users, prng }: Run): void {
+function settle({ fleet, users, prng }: Run): void {
   const { world } = fleet;
   const working = workingNodes(fleet);
   if (working.length > 1 && prng.chance(0.4)) {
@@ -108,7 +108,7 @@ function rest({ fleet, users, prng }: Run): void {
   const why = (): string | null => explainCopies(fleet, users.unsettled);
   // A cluster that the faults have left without a possible leader repairs nothing.
   if (fleet.acting() === null) return;
-  if (!runWhile(world, copiesRestMsMax, () => why() !== null)) throw unrest(world, `${why()}`);
+  if (!runWhile(world, copiesSettleMsMax, () => why() !== null)) throw unrest(world, `${why()}`);
 }
 
 export function runReplicationSeed(seed: number, options: SeedOptions = {}): SeedReport {
@@ -131,7 +131,7 @@ export function runReplicationSeed(seed: number, options: SeedOptions = {}): See
     form(world, plan, roster);
     watchLeaders(fleet, prng.fork(), 200);
     episodes = burn(run, options);
-    rest(run);
+    settle(run);
     world.settle();
   } catch (thrown) {
     failure = asSimFailure(thrown, world.queue.nowMs());

@@ -16,7 +16,7 @@ interface Certified {
   readonly world: World;
   readonly nodes: CertifiedNodes;
   readonly acts: AuthorityActs;
-  /** Somebody of this role who does not lead. */
+  /** A node of this role that does not lead. */
   readonly other: (role: 'master' | 'worker') => SimNode;
 }
 

@@ -54,7 +54,7 @@ function gatedRestarts(seed: number): boolean {
   );
 }
 
-/** Nobody asks: the quorum is gone for a while, and no voter with it. */
+/** Restarts that do not ask first lose the quorum for a while, but no node loses its vote. */
 function hastyRestarts(seed: number): boolean {
   return withLeader(
     seed,

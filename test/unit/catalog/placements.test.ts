@@ -3,7 +3,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
 import { pinPut } from '../../../src/catalog/pin-request.ts';
-import type { Holder } from '../../../src/catalog/placements.ts';
+import type { NodeState } from '../../../src/catalog/placements.ts';
 import { queries } from '../../../src/catalog/queries.ts';
 import { ask } from './ask.ts';
 import { allocate, cidOf, createBench, pin } from './log-writer.ts';
@@ -52,11 +52,11 @@ test('they follow changes, a refused batch, a restore, and the opening of an old
 
 test('the survey counts the pins of a lost node, and a sweep finds the emptiest first', () => {
   const { db } = fivePins();
-  const holder = (peer: string, copies: Holder['copies']): Holder => {
+  const stateOf = (peer: string, copies: NodeState['copies']): NodeState => {
     return { ...tagged(peer), zone: 'z', copies, takesCopies: copies !== 'lost' };
   };
-  const holders = [holder('p1', 'lost'), holder('p2', 'verified'), holder('p3', 'checking')];
-  expect(ask(db, 'placements.survey', { holders })).toEqual({
+  const nodeStates = [stateOf('p1', 'lost'), stateOf('p2', 'verified'), stateOf('p3', 'checking')];
+  expect(ask(db, 'placements.survey', { nodeStates })).toEqual({
     pins: 5,
     short: 4,
     checking: 1,
@@ -66,7 +66,7 @@ test('the survey counts the pins of a lost node, and a sweep finds the emptiest 
     leastStanding: 0,
   });
   const found = (standingMax: number | null) =>
-    ask(db, 'placements.unsettled', { holders, standingMax });
+    ask(db, 'placements.unsettled', { nodeStates, standingMax });
   expect(found(0)).toEqual({ cids: [cidOf(0)], next: null });
   expect(found(null)).toEqual({ cids: [0, 1, 2, 3].map(cidOf), next: null });
 });

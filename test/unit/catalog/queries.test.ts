@@ -218,9 +218,9 @@ test('no page reads a whole table', () => {
     'pins.byLabel': [],
     // It sorts the eight newest pins of a name.
     'pins.predecessors': [],
-    'placements.survey': [{ holders: [] }],
+    'placements.survey': [{ nodeStates: [] }],
     'placements.outlook': [{ down: [], running: [], holders: [], takers: [] }],
-    'placements.unsettled': [{ holders: [] }],
+    'placements.unsettled': [{ nodeStates: [] }],
     'placements.atRisk': [{ peer: 'p', others: [], vouching: [], except: [] }],
     'placements.absent': [{ members: [] }],
     'placements.bound': [{ peer: 'p', others: [] }],

@@ -3,7 +3,7 @@ import { AgentError } from '../../../../src/base/error.ts';
 import { createPrng } from '../../../../src/base/prng.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
 import type { HolderCalls, ScrubState } from '../../../../src/replication/holder/api.ts';
-import { createHolder } from '../../../../src/replication/holder/holder.ts';
+import { createHolderMachine } from '../../../../src/replication/holder/holder.ts';
 import { type Limits, limits } from '../../../../src/replication/machine/limits.ts';
 import type { CopyStatus, Report } from '../../../../src/wire/node-message.ts';
 import { pinStatus } from '../fake-engine.ts';
@@ -73,7 +73,7 @@ export function startHolder(setting: Setting = {}) {
       return { leads: true, resend: false, released, summary: null, flapsForMs: 0, byException };
     },
   };
-  const machine = createHolder(
+  const machine = createHolderMachine(
     {
       self: 'me',
       incarnation: 1,

@@ -169,13 +169,13 @@ test('results go into packs, which no count of pins includes, and go with their 
   await settle();
   await expectWhole();
   expect(await inLog()).toBe(0);
-  const holders = ['a', 'b'].map(
+  const nodeStates = ['a', 'b'].map(
     (peer) =>
       ({ peer, name: peer, tags: {}, zone: '', copies: 'verified', takesCopies: true }) as const,
   );
   const { pack } = await reader.counts();
   expect(pack).toBeGreaterThan(4);
-  expect(await reader.query('placements.survey', { holders })).toMatchObject({
+  expect(await reader.query('placements.survey', { nodeStates })).toMatchObject({
     pins: 1,
     short: 1,
     unsettled: 1 + pack,
