@@ -30,7 +30,7 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
     if (old === null) return;
     tables.pins.remove(old);
     tables.placements.add(old, -1);
-    for (const peer of peersOf(old)) tables.release(peer, cid);
+    for (const peer of peersOf(old)) tables.deallocate(peer, cid);
   }
 
   function put({ allocation, ...pin }: PinRecord): void {
