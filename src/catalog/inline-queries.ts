@@ -5,7 +5,6 @@
 import type { QueryName } from './queries.ts';
 
 export const inlineQueries: ReadonlySet<QueryName> = new Set([
-  'members.list',
   'nodes.tags',
   'pins.get',
   'tombstones.get',

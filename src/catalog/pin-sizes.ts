@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import type { CidText, PeerId } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { reservedPrefix } from '../wire/reserved-keys.ts';
+import { above, reservedPrefix } from '../wire/reserved-keys.ts';
 import { defineRow } from '../wire/row.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 
@@ -55,7 +55,7 @@ export const sizesUnused = defineQuery(z.object(pageArgs), (db, { after, limit }
     FROM index_rows WHERE type = ? AND key > ? AND key < ? ORDER BY key`;
   const keys: string[] = [];
   let scanned = 0;
-  for (const row of statement(db, sql).iterate(index, after ?? prefix, `${prefix}\u{10ffff}`)) {
+  for (const row of statement(db, sql).iterate(index, after ?? prefix, above(prefix))) {
     const key = String(row.key);
     if (row.used === 0) keys.push(key);
     scanned += 1;

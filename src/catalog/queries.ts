@@ -63,10 +63,9 @@ import {
   placementsSurvey,
   placementsUnsettled,
 } from './query-placements.ts';
-import { ballotsGet, ballotsList, membersList, stats, takeoversList } from './query-records.ts';
+import { ballotsGet, stats } from './query-records.ts';
 
 const table = {
-  'members.list': membersList,
   'nodes.tags': nodesTags,
   'pins.list': pinsList,
   'pins.packs': pinsPacks,
@@ -114,9 +113,7 @@ const table = {
   'public.among': publicAmong,
   'public.list': publicList,
   'monitoring.changed': monitoringChanged,
-  'ballots.list': ballotsList,
   'ballots.get': ballotsGet,
-  'takeovers.list': takeoversList,
   operations,
   'tokens.list': tokensList,
   'tokens.refusal': tokensRefusal,

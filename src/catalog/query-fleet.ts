@@ -4,7 +4,7 @@ import type { CidText, PeerId } from '../base/brand.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { type Tags, tagsSchema } from '../wire/pin-rule.ts';
-import { reservedPrefix } from '../wire/reserved-keys.ts';
+import { above, reservedPrefix } from '../wire/reserved-keys.ts';
 import { defineRow } from '../wire/row.ts';
 import { givenLabel } from './given-cid.ts';
 import { isPackPinSql } from './packs.ts';
@@ -21,7 +21,7 @@ export const tagsPut = (peer: PeerId, tags: Tags): SimpleCommand => tagRows.put(
 export const nodesTags = defineQuery(z.object({}), (db): Readonly<Record<PeerId, Tags>> => {
   const { index, prefix } = tagRows.range;
   const sql = 'SELECT key, value FROM index_rows WHERE type = ? AND key > ? AND key < ?';
-  const rows = statement(db, sql).all(index, prefix, `${prefix}\u{10ffff}`);
+  const rows = statement(db, sql).all(index, prefix, above(prefix));
   return Object.fromEntries(
     rows.map(({ key, value }) => [
       tagRows.idOf(String(key)),

@@ -6,6 +6,7 @@ import { AgentError } from '../base/error.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
 import { indexTypes } from '../wire/fields.ts';
 import {
+  above,
   type IndexingKind,
   indexingKinds,
   isReserved,
@@ -63,8 +64,6 @@ const listArgs = z.object({
   hidePrivate: z.boolean().default(false),
   ...pageArgs,
 });
-
-const above = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 /**
  * Selects a page as the ranges of the key around the skipped prefixes, so that skipping millions of

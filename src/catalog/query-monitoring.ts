@@ -1,15 +1,15 @@
 /** The queries behind settings, alerts and what-if. */
 import { z } from 'zod';
-import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
+import type { CidText, LogIndex } from '../base/brand.ts';
 import {
   type MonitoringRowName,
   monitoringRowNames,
   monitoringRowOf,
 } from '../wire/monitoring-rows.ts';
-import type { Rule } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
 import { parseLabels, ruleTextOf } from './pin-labels.ts';
 import { pinSizeSql } from './pin-sizes.ts';
+import type { Placement } from './placements.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 import { type IndexRecord, indexGet } from './query-index.ts';
 import type { PinRow } from './schema.ts';
@@ -35,13 +35,9 @@ export const monitoringChanged = defineQuery(
 );
 
 /** Pins with the same allocation and policy. They fare alike when nodes fail. */
-export interface PinGroup {
+export interface PinGroup extends Placement {
   /** The CID of one pin of the group. */
   readonly cid: CidText;
-  readonly peers: readonly PeerId[];
-  readonly min: number;
-  readonly max: number;
-  readonly on?: Rule | undefined;
   /** Without those of packs, whose bytes count all the same. */
   readonly pins: number;
   /** The sum of the known sizes. */

@@ -2,6 +2,7 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
+import { above } from '../wire/reserved-keys.ts';
 import { isPackPinSql } from './packs.ts';
 import { parseLabels, type StoredLabels } from './pin-labels.ts';
 import { pinSizeSql } from './pin-sizes.ts';
@@ -50,8 +51,6 @@ export function mayDrop(pin: PinRecord, peer: PeerId): boolean {
 
 const columns = `*, ${pinSizeSql} AS size`;
 const cid = z.string().min(1).max(128);
-/** A string that sorts after every CID with this prefix. */
-const above = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 function pinRecord(raw: Record<string, unknown>): PinRecord {
   const row = raw as PinRow & { size: number | null };

@@ -7,12 +7,12 @@ import { allPages, statement } from '../catalog/query.ts';
 import { indexGet } from '../catalog/query-index.ts';
 import { type PinRecord, pinsChanged, pinsGet, pinsList } from '../catalog/query-pins.ts';
 import { pagesOf } from '../system/pages.ts';
-import { type IndexingKind, indexingKinds, isPackPin } from '../wire/reserved-keys.ts';
+import { above, type IndexingKind, indexingKinds, isPackPin } from '../wire/reserved-keys.ts';
 import { packsOf } from './jobs/pin-packs.ts';
 import { createRowReader } from './jobs/row-reader.ts';
 import { createPackLoader, createPackReader, listDerived } from './packs/pack-reader.ts';
 import type { ReadPack } from './packs/pack-store.ts';
-import { above, cidIn, idOf, keyOf, type ResultKind, type Row } from './plan/rows.ts';
+import { cidIn, idOf, keyOf, type ResultKind, type Row } from './plan/rows.ts';
 
 export type ResultRow<Kind extends ResultKind> = Row<Kind> & {
   /** The pack that holds it, if it is not in the catalog. */

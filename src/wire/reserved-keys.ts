@@ -44,6 +44,9 @@ export type PackedKind = (typeof packedKinds)[number];
 
 export const isReserved = (key: string): boolean => key.startsWith(reservedPrefix);
 
+/** Sorts after every key with this prefix. */
+export const above = (prefix: string): string => `${prefix}\u{10ffff}`;
+
 export const prefixOf = (kind: IndexingKind): string => `${reservedPrefix}${kind}/`;
 
 /** The pin of a pack is replicated like any other, but users neither see nor count it. */

@@ -8,18 +8,11 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { Listing, Span } from '../../content/api.ts';
 import { pagesOf } from '../../system/pages.ts';
 import type { Semaphore } from '../../system/semaphore.ts';
+import { above } from '../../wire/reserved-keys.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
 import { versionUpTo } from '../legacy/outdated-pins.ts';
 import { linkTarget, nodeOf } from '../plan/links.ts';
-import {
-  above,
-  idOf,
-  indexerVersion,
-  keyOf,
-  putRow,
-  removeRow,
-  type Values,
-} from '../plan/rows.ts';
+import { idOf, indexerVersion, keyOf, putRow, removeRow, type Values } from '../plan/rows.ts';
 import { writeEntry } from './file-rows.ts';
 import type { JobLog } from './job-log.ts';
 import { createPackingLog, type WritePack } from './packing-log.ts';

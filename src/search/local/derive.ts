@@ -2,10 +2,10 @@
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
 import { statement } from '../../catalog/query.ts';
 import { decode as decodeCbor } from '../../wire/cbor.ts';
-import { indexingKinds, isPackPin, kindOf } from '../../wire/reserved-keys.ts';
+import { above, indexingKinds, isPackPin, kindOf } from '../../wire/reserved-keys.ts';
 import { pinWordsOf } from '../pin-words.ts';
 import { type PackedRow, packedKindOf } from '../plan/packs.ts';
-import { above, cidIn, keyOf } from '../plan/rows.ts';
+import { cidIn, keyOf } from '../plan/rows.ts';
 import { defaultCollection, dot, floatsOf, vectorIn } from '../plan/vectors.ts';
 import { indexedTermsOf } from '../plan/words.ts';
 import type { VectorSpaces } from './vector-spaces.ts';

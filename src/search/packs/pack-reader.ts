@@ -5,10 +5,16 @@ import type { CidText } from '../../base/brand.ts';
 import type { IndexRecord } from '../../catalog/query-index.ts';
 import { pagesOf } from '../../system/pages.ts';
 import type { IndexType } from '../../wire/fields.ts';
-import { indexingKinds, type PackedKind, packedKinds, prefixOf } from '../../wire/reserved-keys.ts';
+import {
+  above,
+  indexingKinds,
+  type PackedKind,
+  packedKinds,
+  prefixOf,
+} from '../../wire/reserved-keys.ts';
 import type { RowReader } from '../jobs/row-reader.ts';
 import { byKey, charactersOf, keysIn, type PackedRow, packIn } from '../plan/packs.ts';
-import { above, cidIn, keyOf, type Row } from '../plan/rows.ts';
+import { cidIn, keyOf, type Row } from '../plan/rows.ts';
 import { decodePack } from './format.ts';
 import type { ReadPack } from './pack-store.ts';
 

@@ -6,6 +6,7 @@
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import {
+  above,
   type IndexingKind,
   indexingKinds,
   type PackedKind,
@@ -85,9 +86,6 @@ export interface Row<Kind extends IndexingKind> {
 
 /** The keys of one index that are above `after` and up to `last`. */
 type KeyRange = readonly [type: string, after: string, last: string];
-
-/** Sorts after every key with this prefix. */
-export const above = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 /** The kinds of rows from which an engine finds files. */
 export const resultKinds = ['file', 'text', 'vector'] as const;

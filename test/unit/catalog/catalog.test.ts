@@ -6,6 +6,7 @@ import { encode as encodeCbor } from 'cborg';
 import { afterEach, describe, expect, test } from 'vitest';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
 import { schemaVersion } from '../../../src/catalog/schema.ts';
+import { decode as decodeCbor } from '../../../src/wire/cbor.ts';
 import { nestingMax } from '../../../src/wire/command.ts';
 import { ask } from './ask.ts';
 import { cidOf, createBench, createLogWriter, pin, put, sessionA } from './log-writer.ts';
@@ -206,11 +207,11 @@ describe('ballots and take-overs', () => {
     expect(run(ballot('two'))).toMatchObject({ code: 'bad-request' });
     run(ballot(2));
     run(ballot(3));
-    expect(ask(db, 'ballots.list', { limit: 1 })).toMatchObject({
-      ballots: [{ term: 3, ballot: { won: true } }],
-      next: '3',
-    });
-    expect(ask(db, 'ballots.list', { after: '3' })).toMatchObject({ ballots: [{ term: 2 }] });
+    expect([1, 2, 3].map((term) => ask(db, 'ballots.get', { term }))).toEqual([
+      null,
+      { term: 2, won: true },
+      { term: 3, won: true },
+    ]);
     expect(catalog.recomputedDigest()).toBe(catalog.digest());
   });
 
@@ -219,9 +220,10 @@ describe('ballots and take-overs', () => {
     const takeover = { type: 'takeover.put', from: 'a', to: 'b', term: 4, result: 'held' } as const;
     run({ ...takeover, cooldownMs: 30_000 });
     run({ ...takeover, cooldownMs: 60_000 });
-    expect(ask(db, 'takeovers.list')).toMatchObject({
-      takeovers: [{ index: 3, record: { from: 'a', to: 'b', cooldownMs: 60_000 } }],
-    });
+    const rows = db.prepare('SELECT at_index, record FROM takeovers').all();
+    expect(rows.map((row) => [row.at_index, decodeCbor(row.record as Uint8Array)])).toMatchObject([
+      [3, { from: 'a', to: 'b', cooldownMs: 60_000 }],
+    ]);
     expect(catalog.recomputedDigest()).toBe(catalog.digest());
   });
 });

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { pinPut } from '../../../src/catalog/pin-request.ts';
 import { mayDrop, type PinRecord } from '../../../src/catalog/query-pins.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
+import { decode as decodeCbor } from '../../../src/wire/cbor.ts';
 import type { SimpleCommand } from '../../../src/wire/command.ts';
 import type { Certificate } from '../../../src/wire/member.ts';
 import { ask } from './ask.ts';
@@ -245,12 +246,13 @@ test('members follow the configuration', () => {
       outgoing: ['b', 'c'],
     }),
   );
-  expect(ask(db, 'members.list')).toMatchObject({
-    members: [
-      { certificate: { peerId: 'b', zone: 'y' }, voter: true, outgoing: true },
-      { certificate: { peerId: 'c' }, voter: false, outgoing: true },
-    ],
-  });
+  const rows = db.prepare('SELECT * FROM members ORDER BY peer').all();
+  expect(
+    rows.map((row) => ({ ...row, certificate: decodeCbor(row.certificate as Uint8Array) })),
+  ).toMatchObject([
+    { certificate: { peerId: 'b', zone: 'y' }, voter: 1, outgoing: 1 },
+    { certificate: { peerId: 'c' }, voter: 0, outgoing: 1 },
+  ]);
   expect(catalog.recomputedDigest()).toBe(catalog.digest());
   expect(ask(db, 'stats')).toMatchObject({ counts: { members: 2 } });
 });
