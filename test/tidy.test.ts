@@ -21,13 +21,24 @@ const pureLayers: Record<string, readonly string[]> = {
   'replication/machine': ['base', 'wire', 'catalog'],
   'replication/holder': ['base', 'wire', 'catalog', 'replication/machine'],
   'replication/leader': ['base', 'wire', 'catalog', 'replication/machine', 'replication/plan'],
-  'daemons/supervise': ['base'],
+  'daemons/supervise': ['base', 'wire'],
   'search/plan': ['base', 'wire', 'search'],
   'monitoring/rules': ['base', 'wire'],
 };
 const pure = Object.keys(pureLayers);
 const belowNode = ['base', 'wire', 'system', 'consensus', 'catalog', 'store', 'mesh', 'content'];
 const features = ['daemons', 'node', 'health', 'replication', 'operations', 'search', 'monitoring'];
+const belowDoors = [
+  'base',
+  'wire',
+  'system',
+  'catalog',
+  'mesh',
+  'content',
+  ...features,
+  'status',
+  'pinset',
+];
 
 /** A layer may import from itself and from the layers named here, with their subfolders. */
 const layers: Record<string, readonly string[]> = {
@@ -45,26 +56,19 @@ const layers: Record<string, readonly string[]> = {
   search: [...belowNode, 'node', 'health'],
   monitoring: [...belowNode, 'daemons', 'node', 'health', 'replication'],
   client: ['base'],
-  mcp: ['base', 'system', 'daemons', 'search', 'client'],
-  agent: [...belowNode, ...features],
-  http: [
-    'base',
-    'wire',
-    'system',
-    'catalog',
-    'mesh',
-    'content',
-    ...features,
-    'agent',
-    'mcp',
-    'client',
-  ],
+  mcp: ['base', 'wire', 'system', 'daemons', 'search', 'client'],
+  status: [...belowNode, ...features],
+  pinset: [...belowNode, ...features, 'status'],
+  http: [...belowDoors, 'mcp', 'client'],
+  agent: [...belowDoors, 'store', 'consensus', 'http', 'client'],
   cli: [
     'base',
     'wire',
     'system',
     'content/formats',
     ...features,
+    'status',
+    'pinset',
     'agent',
     'http',
     'mcp',
@@ -162,6 +166,64 @@ test('imports go down only', () => {
   expect(wrong).toEqual([]);
 });
 
+/** The source files that a file imports, with their paths from the root. */
+const targetsOf = ({ path, text }: Source): string[] =>
+  importsOf(text)
+    .filter((target) => target.startsWith('.'))
+    .map((target) => join(dirname(path), target));
+
+test('no files import each other in a circle, outside consensus/', () => {
+  const waiting = new Map(
+    sources
+      .filter(({ layer }) => layer !== 'consensus')
+      .map((source) => [source.path, targetsOf(source)]),
+  );
+  // Files that import nothing that is left, or that nothing imports, are in no circle.
+  for (let size = 0; size !== waiting.size; ) {
+    size = waiting.size;
+    const imported = new Set([...waiting.values()].flat());
+    for (const [path, targets] of waiting)
+      if (!imported.has(path) || !targets.some((target) => waiting.has(target)))
+        waiting.delete(path);
+  }
+  expect([...waiting.keys()]).toEqual([]);
+});
+
+/** What a door may not do. The timers that it has end with their response. */
+const doorBans: readonly (readonly [RegExp, string])[] = [
+  [/\bpropose\b|\bproposerOf\b|\bcommit\(/, 'proposes'],
+  [/\bcreateReconcileLoop\b|\bcreatePinset\b|\.loops\b/, 'runs a loop'],
+  [/\bDatabaseSync\b|\bopenDatabase\b|\bcreatePublicContent\b/, 'has a database'],
+  [/(?<!each)\.handle\(/, "calls a route's handler"],
+];
+const responseTimers = ['src/http/server/access.ts', 'src/http/v1/event.ts'];
+
+test('http/ only translates', () => {
+  const doors = sources.filter(({ layer }) => layer === 'http');
+  const wrong = doors.flatMap(({ path, text }) =>
+    doorBans.flatMap(([pattern, what]) => (pattern.test(code(text)) ? `${path} ${what}` : [])),
+  );
+  expect(wrong).toEqual([]);
+  const timers = doors.filter(({ text }) => /\bsetInterval\b/.test(code(text)));
+  expect(timers.map(({ path }) => path).sort()).toEqual(responseTimers);
+});
+
+test('no door imports the routes of another', () => {
+  const doorOf = (path: string) => /^src\/http\/(v1|gateway|compat\/\w+)\//.exec(path)?.[1];
+  const hasRoutes = new Set(
+    sources.flatMap(({ path, text }) => (/\bRoute\b/.test(code(text)) ? path : [])),
+  );
+  const wrong = sources
+    .filter(({ path }) => isBelow(path, 'http') && path !== 'src/http/server/routes.ts')
+    .flatMap((source) =>
+      targetsOf(source)
+        .filter((target) => ![undefined, doorOf(source.path)].includes(doorOf(target)))
+        .filter((target) => hasRoutes.has(target))
+        .map((target) => `${source.path} imports ${target}`),
+    );
+  expect(wrong).toEqual([]);
+});
+
 test('the folders of content/ import only from those below them', () => {
   const order = ['formats', 'stores', 'transfer', 'pins', 'top level', 'thread'];
   const rankOf = (path: string) =>
@@ -191,6 +253,15 @@ test('pure code has no I/O, clock or randomness', () => {
     }
   }
   expect(wrong).toEqual([]);
+});
+
+test('the rules of pinset/ wait for nothing, and read no clock', () => {
+  const rules = sources.filter(({ path }) =>
+    /^src\/pinset\/\w+\/(rules|placement)\.ts$/.test(path),
+  );
+  const impure = /\b(async|await|Promise|deps|performance|random)\b|Date\.now|Date\(\)/;
+  expect(rules.length).toBeGreaterThan(0);
+  expect(rules.filter(({ text }) => impure.test(code(text))).map(({ path }) => path)).toEqual([]);
 });
 
 test('comments and strings, which the formatter leaves alone, fit its line width', () => {

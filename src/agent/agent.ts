@@ -9,6 +9,7 @@ import type { Config } from '../node/config/config.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { startCatalogChecks } from '../node/replica/catalog-check.ts';
 import { startTracing } from '../node/telemetry/tracing.ts';
+import { createPinset } from '../pinset/pinset.ts';
 import { openEventStore } from '../store/event-store.ts';
 import { version } from '../system/version.ts';
 import type { AgentControls, AgentOptions, RunningAgent } from './api.ts';
@@ -20,7 +21,7 @@ import { createServices, type Services } from './services.ts';
 
 const transferTimeoutMs: Ms = 1500;
 
-function partsOf(context: Context, services: Services, agent: RunningAgent): Part[] {
+function partsOf(context: Context, services: Services, agent: RunningAgent, loops: Part): Part[] {
   const { config, options, onFailure } = context;
   const { ports, tls = null } = options;
   return [
@@ -46,8 +47,9 @@ function partsOf(context: Context, services: Services, agent: RunningAgent): Par
       services.replication,
       contentEngine(context, services),
       maintenanceRounds(services),
-      // Jobs of search and monitoring may wait for content or a commit, and end when those stop.
+      // The work of these parts may wait for content or a commit, and ends when those stop.
       { ...services.search, stopsInBackground: true },
+      { ...loops, stopsInBackground: true },
       services.whatIf,
       lastHealthRecord(context, services),
       leadershipTransfer(context, services),
@@ -176,8 +178,11 @@ export function createAgent(config: Config, options: AgentOptions = {}): Running
       state.mcp = mcp;
     },
   };
+  const facade = createFacade(context, services);
+  const { gateways } = config.content;
+  const { loops, ...pinset } = createPinset(facade, { gateways, onBug: context.onFailure });
   // A spread would evaluate the facade's getters.
-  const agent: RunningAgent = Object.assign(createFacade(context, services), controls);
-  const parts = inOrder(partsOf(context, services, agent));
+  const agent: RunningAgent = Object.assign(facade, controls, { pinset });
+  const parts = inOrder(partsOf(context, services, agent, loops));
   return agent;
 }

@@ -1,9 +1,11 @@
 /** The agent as the program that runs it sees it. The doors get only `Agent`. */
+
 import type { Agent } from '../http/agent.ts';
 import type { TlsCredentials } from '../node/access/tls-files.ts';
 import type { DiskRecovery } from '../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../operations/recovery/recovery.ts';
 import type { UpdateHooks } from '../operations/update/api.ts';
+import type { PinsetDeps } from '../pinset/api.ts';
 import type { StatusPage } from '../status/status-document.ts';
 
 export interface AgentControls {
@@ -17,7 +19,10 @@ export interface AgentControls {
   setMcp(state: StatusPage['mcp']): void;
 }
 
-export type RunningAgent = Agent & AgentControls;
+/** What the services offer: to the doors, and to the operations on content. */
+export type Facade = Omit<Agent, 'pinset'> & PinsetDeps;
+
+export type RunningAgent = Agent & Facade & AgentControls;
 
 export interface PortOptions {
   /** Prints one line for the operator. */

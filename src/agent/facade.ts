@@ -1,10 +1,9 @@
-/** The interface that the doors get. It passes each call to the service that owns it. */
-import type { Agent } from '../http/agent.ts';
+/** Passes each call of a door or an operation to the service that owns it. */
 import { createRecovery } from '../operations/recovery/recovery.ts';
 import type { Replication } from '../replication/api.ts';
 import type { Readiness } from '../status/mode.ts';
 import type { NodeView } from '../status/node-view.ts';
-import type { AgentControls } from './api.ts';
+import type { Facade } from './api.ts';
 import type { Context } from './context.ts';
 import { ownProposalTimeoutMs, type Services } from './services.ts';
 
@@ -15,10 +14,7 @@ const notJoined: Readiness = {
   degradedReason: 'not-joined',
 };
 
-export function createFacade(
-  context: Context,
-  services: Services,
-): Omit<Agent, keyof AgentControls> {
+export function createFacade(context: Context, services: Services): Facade {
   const { config, events } = context;
   const { joined, node, view, health, replication, daemons, access } = services;
   const content = (): Replication => joined(replication);
@@ -30,8 +26,8 @@ export function createFacade(
     stores: content,
     copiesDefault: config.replication,
     mayWriteNewFormats: async () => joined(services.mayWriteNewFormats)(),
-    add: async (entries, how) => content().add(entries, how),
-    addCar: async (car, how) => content().addCar(car, how),
+    add: async (entries, how, plan) => content().add(entries, how, plan),
+    addCar: async (car, how, plan) => content().addCar(car, how, plan),
     waitForCopies: async (wanted) => content().waitForCopies(wanted),
     block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),

@@ -1,10 +1,11 @@
 /**
  * Adds content. The blocks are first stored and fsynced here, and sent to the other holders as they
- * are cut. Then one log entry creates the pin, its metadata and its allocation. Success means that
- * the blocks are here and the entry is committed. If the outcome of the entry is unknown, the
- * caller gets an error and the blocks stay, because nothing permits their deletion. They may be
- * deleted if only this add needed them, and either its refusal was committed or its entry certainly
- * never reached a log.
+ * are cut. Then one log entry, which the caller plans, creates the pin with its metadata and its
+ * allocation. Success means that the blocks are here and the entry is committed.
+ *
+ * If the outcome of the entry is unknown, the caller gets an error and the blocks stay, because
+ * nothing permits their deletion. They may be deleted if only this add needed them, and either its
+ * refusal was committed or its entry certainly never reached a log.
  */
 
 import { hash } from 'node:crypto';
@@ -12,17 +13,11 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { present } from '../base/assert.ts';
 import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../base/error.ts';
-import { withGiven } from '../catalog/given-cid.ts';
-import {
-  type Copies,
-  copiesDefault,
-  copiesOf,
-  pinPut,
-  unlessPinned,
-} from '../catalog/pin-request.ts';
+import { type Copies, copiesDefault, copiesOf } from '../catalog/pin-request.ts';
 import type { AddEntry, AddedItem, CarSource, ContentEngine, StoredItem } from '../content/api.ts';
 import { cidV0Text } from '../content/formats/cid-text.ts';
 import type { ImportProfile } from '../content/formats/import-profile.ts';
+import { commit, idempotencyOf, type Plan } from '../node/replica/commit.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
@@ -42,35 +37,33 @@ const headBytesMax = 32 * 1024;
 
 /** With these errors no leader accepted the proposal. After any other it may be committed. */
 const neverTaken = new Set<ErrorCode>(['not-leader', 'no-quorum', 'overloaded']);
-const refusalsOfCommit = new Set<ErrorCode>(['conflict', 'too-large', 'bad-request']);
+/** The caller's token and the guard against removals are checked before an entry is appended. */
+const neverAppended = new Set<ErrorCode>([...neverTaken, 'unauthorized', 'needs-confirmation']);
 
 export interface AddOptions {
-  /** If omitted, an existing pin keeps its name, as it does its labels. */
+  /** The pin's name. If omitted, a metadata row of an earlier add stays. */
   readonly name?: string | undefined;
-  readonly labels?: Readonly<Record<string, string>> | undefined;
-  readonly expiresAtMs?: number | null | undefined;
-  /** An existing pin stays as it is, whatever the other options say. */
-  readonly keepsExisting?: boolean | undefined;
+  /** A metadata row of an earlier add stays, whatever the name. */
+  readonly keepsMetadata?: boolean | undefined;
   readonly bytesTotal: number | null;
-  /** If omitted, the existing pin's value or the default applies. */
+  /** These three choose the nodes that get the blocks while they are cut. */
   readonly min?: number | undefined;
   readonly max?: number | undefined;
   readonly on?: Rule | undefined;
-  /** With a key, the pin is created once and a retry gets the first result. */
+  /** With a key, the entry is committed once and a retry gets the first result. */
   readonly idempotencyKey: string | null;
   readonly profile?: ImportProfile | undefined;
-  /** One more command to commit with each root's pin. */
-  readonly alongside?: ((cid: CidText) => SimpleCommand) | undefined;
   /** The pin that this one succeeds. A CAR may leave out its blocks. */
   readonly replaces?: CidText | undefined;
-  /**
-   * Commits an entry of its own in place of the add's `commands`. It may call `propose` again after
-   * a refusal, and may refuse by throwing `conflict`, `too-large` or `bad-request`.
-   */
-  readonly commit?: (commands: SimpleCommand[], propose: ProposeBatch) => Promise<CommandResult>;
 }
 
-export type ProposeBatch = (commands: SimpleCommand[]) => Promise<CommandResult>;
+export interface StoredRoot extends AddedItem {
+  /** Its metadata and its first allocation. They follow the command that pins it. */
+  readonly commands: readonly SimpleCommand[];
+}
+
+/** Plans the entry that pins the roots. Only a CAR can have several. See `commit`. */
+export type PlanAdd<T> = (roots: readonly [StoredRoot, ...StoredRoot[]]) => Promise<Plan<T>>;
 
 export interface AddingDeps {
   readonly engine: ContentEngine;
@@ -98,19 +91,20 @@ export const metadataFrom =
     return row?.value ?? null;
   };
 
-export interface AddResult {
+export interface AddResult<T> {
   readonly task: string;
   /** The first root. */
   readonly item: AddedItem;
-  /** Every root that was pinned. Only a CAR can have several. */
-  readonly roots: readonly CidText[];
-  readonly result: CommandResult;
+  readonly result: T;
 }
 
 export interface Adding {
-  add(entries: AsyncIterable<AddEntry>, options: AddOptions): Promise<AddResult>;
-  /** Pins all roots of the CAR in one log entry. */
-  addCar(car: CarSource, options: AddOptions): Promise<AddResult>;
+  add<T>(
+    entries: AsyncIterable<AddEntry>,
+    options: AddOptions,
+    plan: PlanAdd<T>,
+  ): Promise<AddResult<T>>;
+  addCar<T>(car: CarSource, options: AddOptions, plan: PlanAdd<T>): Promise<AddResult<T>>;
 }
 
 type Idempotency = ProposeOptions['idempotency'];
@@ -126,16 +120,13 @@ export function createAdding(deps: AddingDeps): Adding {
   const { engine, tasks } = deps;
   let active = 0;
 
-  async function commandsOf(
-    item: StoredItem,
+  async function rootOf(
+    stored: StoredItem,
     { options, seen, placement }: Add,
-  ): Promise<SimpleCommand[]> {
-    const { name, min, max, on, labels, expiresAtMs = null } = options;
+  ): Promise<StoredRoot> {
+    const { isNew, ...item } = stored;
+    const { name, keepsMetadata } = options;
     const { bytes, blocks } = item;
-    // Clear any expiry of an earlier pin, which must not apply to content that is added now.
-    const policy = { name, min, max, on, labels, expiresAtMs };
-    const put = pinPut(item.cid, policy, { bytes, blocks }, deps.copiesDefault);
-    const pin = withGiven(options.keepsExisting ? unlessPinned(put) : put, item.given);
     const metadata = metadataCommand({
       cid: item.cid,
       name: name ?? '',
@@ -152,58 +143,67 @@ export function createAdding(deps: AddingDeps): Adding {
     const there = await deps.metadataOf(item.cid);
     // A row that a user wrote lacks this field, and is kept.
     const isTheirs = there !== null && !Object.hasOwn(there, 'addedAtMs');
-    const keepsRow = isTheirs || (there !== null && (options.keepsExisting || name === undefined));
-    const commands: SimpleCommand[] = keepsRow ? [pin] : [pin, metadata];
-    if (options.alongside !== undefined) commands.push(options.alongside(item.cid));
+    const keepsRow = isTheirs || (there !== null && (keepsMetadata || name === undefined));
+    const commands: SimpleCommand[] = keepsRow ? [] : [metadata];
     // Known content probably has an allocation, or copies that the leader would rather keep.
-    if (there !== null || !item.isNew) return commands;
-    const { peers, term } = await placement.settle(item);
-    return peers.length === 0 ? commands : [...commands, firstAllocation(item.cid, peers, term)];
+    if (there !== null || !isNew) return { ...item, commands };
+    const { peers, term } = await placement.settle(stored);
+    if (peers.length > 0) commands.push(firstAllocation(item.cid, peers, term));
+    return { ...item, commands };
   }
 
-  /** Proposes the entry, and again without its allocations if only those were refused. */
-  async function proposeAll(items: readonly StoredItem[], add: Add, tookMs: number) {
-    const commands = (await Promise.all(items.map((item) => commandsOf(item, add)))).flat();
-    const idempotency = idempotencyOf(items, add.options);
-    const propose = (batch: SimpleCommand[], key: Idempotency): Promise<CommandResult> => {
+  /** Proposes a batch, and again without its allocations if only those were refused. */
+  async function proposeBatch(command: Command, idempotency: Idempotency, tookMs: number) {
+    const propose = (commands: SimpleCommand[], key: Idempotency): Promise<CommandResult> => {
       const how = { idempotency: key, timeoutMs: proposeTimeoutMs };
-      return proposeLong(() => deps.propose({ type: 'batch', commands: batch }, how), tookMs);
+      return proposeLong(() => deps.propose({ type: 'batch', commands }, how), tookMs);
     };
-    const proposeBatch: ProposeBatch = async (batch) => {
-      const result = await propose(batch, idempotency);
-      if (!isAllocationRefused(result)) return result;
-      const plain = batch.filter(({ type }) => type !== 'allocation.set');
-      return propose(plain, idempotency && secondOf(idempotency));
-    };
-    return add.options.commit?.(commands, proposeBatch) ?? proposeBatch(commands);
+    const commands = command.type === 'batch' ? command.commands : [command];
+    const result = await propose(commands, idempotency);
+    if (!isAllocationRefused(result)) return result;
+    const plain = commands.filter(({ type }) => type !== 'allocation.set');
+    return propose(plain, idempotency && secondOf(idempotency));
   }
 
   /** Commits the pins of roots that are stored here. `tookMs` is how long the storing took. */
-  async function commit(items: readonly StoredItem[], add: Add, tookMs: number) {
+  async function pinRoots<T>(items: StoredItem[], add: Add, plan: PlanAdd<T>, tookMs: number) {
     const above = deps.appliedIndex();
-    const roots = items.map(({ cid }) => cid);
+    const cids = items.map(({ cid }) => cid);
+    const { idempotencyKey, name, min, max, on } = add.options;
+    // The request and not the command, whose metadata contains the time of the add.
+    const request = { add: cids.join(), name, min, max, on };
+    let end: AddEnd = { type: 'refused', index: 0 };
+    let entryIndex: LogIndex | null = null;
+
+    async function propose(command: Command, attempt: number): Promise<CommandResult> {
+      const idempotency = idempotencyOf(idempotencyKey, request, attempt);
+      const result = await proposeBatch(command, idempotency, tookMs).catch((thrown: unknown) => {
+        if (!neverAppended.has(asAgentError(thrown).code)) end = { type: 'unknown' };
+        throw thrown;
+      });
+      if (result.ok) entryIndex = result.index;
+      else end = { type: 'refused', index: result.index };
+      return result;
+    }
+
     deps.onAdd({ type: 'add-stored', roots: items });
-    engine.releaseAdded(roots);
-    const ended = (end: AddEnd): void => deps.onAdd({ type: 'add-ended', cids: roots, end });
-    const result = await proposeAll(items, add, tookMs).catch((thrown: unknown) => {
-      const { code } = asAgentError(thrown);
-      // The caller's token is checked before the proposal is sent.
-      const isRefused =
-        neverTaken.has(code) ||
-        code === 'unauthorized' ||
-        (add.options.commit !== undefined && refusalsOfCommit.has(code));
-      ended(isRefused ? { type: 'refused', index: 0 } : { type: 'unknown' });
-      throw thrown;
-    });
-    ended({ type: result.ok ? 'committed' : 'refused', index: result.index });
+    engine.releaseAdded(cids);
+    let result: T;
+    try {
+      const [first, ...others] = await Promise.all(items.map((item) => rootOf(item, add)));
+      result = await commit(propose, () => plan([present(first, 'a root'), ...others]));
+      end = { type: 'committed', index: entryIndex ?? deps.appliedIndex() };
+    } finally {
+      deps.onAdd({ type: 'add-ended', cids, end });
+    }
     // A reused key gets its old result, although the pin may have been removed since.
-    for (const cid of roots)
-      if (result.ok && result.index <= above && !(await deps.isPinned(cid)))
+    for (const cid of cids)
+      if (entryIndex !== null && entryIndex <= above && !(await deps.isPinned(cid)))
         throw new AgentError(
           'conflict',
           'the pin that was made under this Idempotency-Key has been removed: use another key',
         );
-    return { roots, result };
+    return result;
   }
 
   /** The client may have several addresses, or a load balancer's. */
@@ -215,14 +215,15 @@ export function createAdding(deps: AddingDeps): Adding {
     });
   }
 
-  async function run(
+  async function run<T>(
     options: AddOptions,
+    plan: PlanAdd<T>,
     store: (
       seen: Seen,
       onProgress: (bytes: number) => void,
       copyTo: readonly string[],
     ) => Promise<StoredItem[]>,
-  ): Promise<AddResult> {
+  ): Promise<AddResult<T>> {
     if (active >= addsMax)
       throw new AgentError(
         'overloaded',
@@ -247,11 +248,9 @@ export function createAdding(deps: AddingDeps): Adding {
           const copyTo = deps.hostsOf(placement.others);
           const items = await store(seen, task.progress, copyTo).catch(nameFullNode);
           const { isNew: _, ...item } = present(items[0], 'the root of an add');
-          return {
-            task: task.id,
-            item,
-            ...(await commit(items, { options, seen, placement }, performance.now() - begunMs)),
-          };
+          const tookMs = performance.now() - begunMs;
+          const result = await pinRoots(items, { options, seen, placement }, plan, tookMs);
+          return { task: task.id, item, result };
         },
       );
     } finally {
@@ -260,15 +259,15 @@ export function createAdding(deps: AddingDeps): Adding {
   }
 
   return {
-    add: (entries, options) =>
-      run(options, async (seen, onProgress, copyTo) => {
+    add: (entries, options, plan) =>
+      run(options, plan, async (seen, onProgress, copyTo) => {
         const item = await engine.add(watch(entries, seen), onProgress, options.profile, copyTo);
         return [
           options.profile === 'unixfs-v0-2015' ? { ...item, given: cidV0Text(item.cid) } : item,
         ];
       }),
-    addCar: (car, options) =>
-      run(options, (_seen, onProgress, copyTo) =>
+    addCar: (car, options, plan) =>
+      run(options, plan, (_seen, onProgress, copyTo) =>
         engine.addCar(car, onProgress, copyTo, options.replaces),
       ),
   };
@@ -287,14 +286,6 @@ async function proposeLong(propose: () => Promise<CommandResult>, tookMs: number
       if (!neverTaken.has(asAgentError(thrown).code) || performance.now() >= endMs) throw thrown;
       await wait(againMs);
     }
-}
-
-/** Hashes the request and not the command, whose metadata contains the time of the add. */
-function idempotencyOf(items: readonly AddedItem[], options: AddOptions): Idempotency {
-  const { idempotencyKey: key, name, min, max, on } = options;
-  if (key === null) return null;
-  const asked = JSON.stringify({ add: items.map(({ cid }) => cid).join(), name, min, max, on });
-  return { key, requestHash: hash('sha256', asked, 'hex') };
 }
 
 /**

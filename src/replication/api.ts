@@ -21,7 +21,6 @@ export interface Replication {
   readonly add: Adding['add'];
   readonly addCar: Adding['addCar'];
   readonly waitForCopies: WaitForCopies;
-  readonly placeRule: Rules['place'];
   readonly taggedMembers: Rules['members'];
   readonly upkeep: Upkeep['ask'];
   block(where: BlockPlace): Promise<Uint8Array>;

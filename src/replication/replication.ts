@@ -266,13 +266,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
       holder.post({ type: 'applied' });
       leader.onApplied();
     },
-    add: async (entries, options) => {
-      await started();
-      return adding.add(entries, options);
-    },
-    addCar: (car, options) => started().then(() => adding.addCar(car, options)),
+    add: (entries, options, plan) => started().then(() => adding.add(entries, options, plan)),
+    addCar: (car, options, plan) => started().then(() => adding.addCar(car, options, plan)),
     waitForCopies: createCopyWaits(requests.copies, deps.paused),
-    placeRule: rules.place,
     taggedMembers: rules.members,
     upkeep: upkeep.ask,
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),

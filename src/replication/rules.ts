@@ -1,7 +1,6 @@
-/** Publishes this node's tags in the catalog, and checks users' rules against all members' tags. */
+/** Publishes this node's tags in the catalog, and reads those of all members. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Ms } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
 import { tagsPut } from '../catalog/query-fleet.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
@@ -9,12 +8,6 @@ import type { Certificate } from '../wire/member.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
 import type { ReplicationDeps } from './deps.ts';
 import { isStoring } from './plan/observed.ts';
-import {
-  policyOf,
-  type RuleContext,
-  type RulePolicy,
-  type RuleRequest,
-} from './plan/rule-request.ts';
 
 const timeoutMs: Ms = 5000;
 const publishEveryMs: Ms = 5000;
@@ -24,8 +17,6 @@ export interface Rules {
   stop(): Promise<void>;
   /** The members with their tags, by the local catalog. */
   members(): Promise<(Certificate & Tagged)[]>;
-  /** `current` is the pin as it is, if there is one. Throws if no nodes can meet the request. */
-  place(request: RuleRequest, current: RuleContext['current'] | null): Promise<RulePolicy>;
 }
 
 export function createRules(deps: ReplicationDeps, query: CatalogQuery): Rules {
@@ -55,18 +46,5 @@ export function createRules(deps: ReplicationDeps, query: CatalogQuery): Rules {
     onFailure: (error) => deps.onFailure("this node's tags were not published", error),
   });
 
-  async function place(request: RuleRequest, pin: RuleContext['current'] | null) {
-    const current = pin ?? config.replication;
-    if (request.on !== undefined && !(await deps.mayWriteNewFormats()))
-      throw new AgentError(
-        'conflict',
-        'a rule can be set once every member has been updated to release 0.3 or later',
-      );
-    const judge = async (): Promise<RulePolicy> =>
-      policyOf(request, { members: await members(), current });
-    // A node or tag may be newer than the local catalog.
-    return judge().catch(() => replica.read(timeoutMs).then(judge));
-  }
-
-  return { start: publishing.start, stop: publishing.stop, members, place };
+  return { start: publishing.start, stop: publishing.stop, members };
 }

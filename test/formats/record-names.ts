@@ -2,15 +2,16 @@
  * Records the catalog commands of names, their holds and keys, and a public pin, as this checkout
  * writes them: `node test/formats/record-names.ts test/fixtures/formats/names-N`.
  */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { present } from '../../src/base/assert.ts';
 import { pinPut } from '../../src/catalog/pin-request.ts';
 import { markPublic } from '../../src/catalog/public.ts';
 import { queries } from '../../src/catalog/queries.ts';
-import type { Agent } from '../../src/http/agent.ts';
 import { createVault, vaultRow } from '../../src/node/trust/ca/vault.ts';
 import { generateAuthority } from '../../src/node/trust/signatures.ts';
+import type { PinsetDeps } from '../../src/pinset/api.ts';
 import { type Move, moveName } from '../../src/pinset/names/changes.ts';
 import { renewRecord } from '../../src/pinset/names/ipns-keys.ts';
 import type { Command } from '../../src/wire/command.ts';
@@ -34,7 +35,7 @@ const vault = createVault({
   read: async () => queries['index.get'](bench.db, vaultRow),
   propose,
 });
-const query: Agent['query'] = async (name, args) => ({
+const query: PinsetDeps['query'] = async (name, args) => ({
   value: queries[name](bench.db, args),
   appliedIndex: bench.log.index(),
   staleMs: 0,
@@ -47,11 +48,11 @@ const agent = {
   mayWriteNewFormats: async () => true,
   search: () => ({ isEnabled: false }),
   identity: () => ({ vault }),
-} as unknown as Agent;
+} as unknown as PinsetDeps;
 
 const changeOf = (name: string) => ({ name, expectedVersion: null, timeoutMs: 1000 });
 const move = (name: string, cid: string, more: Partial<Move> = {}) =>
-  moveName(agent, { ...changeOf(name), request: null, target: () => cid, ...more });
+  moveName(agent, { ...changeOf(name), ...more }, { cid });
 const { first, second, own } = recordedCids;
 await propose(pinPut(own, { name: 'own' }));
 await propose(markPublic(present(queries['pins.get'](bench.db, { cid: own }), 'the pin')));

@@ -2,7 +2,10 @@
  * The agent's ports as parts: the public gateway, the HTTP API, the ports for the clients of
  * ipfs-cluster and kubo, and MCP. The code of a port is only loaded if the port is opened.
  */
+
 import { networkInterfaces } from 'node:os';
+import type { Agent } from '../../http/agent.ts';
+import type { Dialect } from '../../http/server/dialect.ts';
 import type { HttpServer, HttpServerOptions } from '../../http/server/server.ts';
 import type { TlsCredentials } from '../../node/access/tls-files.ts';
 import type { Config } from '../../node/config/config.ts';
@@ -17,6 +20,8 @@ interface OpenPort {
   readonly port: number;
   readonly close: HttpServer['close'];
 }
+
+type LoadDialect = () => Promise<{ createDialect(agent: Agent, version: string): Dialect }>;
 
 const close = (open: Pick<OpenPort, 'close'> | null): unknown => open?.close();
 
@@ -33,9 +38,9 @@ export function createPorts(
   const gateway = createService(() => serveGateway(agent, config.gateway, print, onBug), close);
 
   /** Throws `port-in-use`. */
-  async function listen(port: number, dialect?: 'restDialect' | 'rpcDialect'): Promise<OpenPort> {
+  async function listen(port: number, dialect?: LoadDialect): Promise<OpenPort> {
     const { createHttpServer } = await import('../../http/server/server.ts');
-    const dialectOf = dialect && (await import('../../http/compat/dialects.ts'))[dialect];
+    const dialectOf = dialect && (await dialect()).createDialect;
     const options: HttpServerOptions = {
       host: config.httpHost,
       port,
@@ -43,14 +48,13 @@ export function createPorts(
       openProbes: dialect === undefined && config.openProbes,
       version,
       gateway: gateway.current()?.address,
-      gateways: config.content.gateways,
       onBug,
     };
     const server = createHttpServer(agent, options, dialectOf?.(agent, version));
     return { ...(await server.listen()), close: server.close };
   }
 
-  const compatible = (port: number | null, dialect: 'restDialect' | 'rpcDialect'): Part =>
+  const compatible = (port: number | null, dialect: LoadDialect): Part =>
     port === null ? {} : createService(() => listen(port, dialect), close);
 
   const api = createService(() => listen(config.httpPort), close);
@@ -66,8 +70,8 @@ export function createPorts(
   return [
     gateway,
     api,
-    compatible(config.clusterApi.port, 'restDialect'),
-    compatible(config.clusterApi.proxyPort, 'rpcDialect'),
+    compatible(config.clusterApi.port, () => import('../../http/compat/cluster/dialect.ts')),
+    compatible(config.clusterApi.proxyPort, () => import('../../http/compat/kubo/dialect.ts')),
     apiUrl,
     createService(() => serveMcp(agent, config, started(apiUrl), print), close),
   ];

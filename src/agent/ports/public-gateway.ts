@@ -25,6 +25,7 @@ export async function serveGateway(
   const { port, host, domain } = config;
   if (port === null) return null;
   const { createPublicServer } = await import('../../http/gateway/public/server.ts');
+  const { createPublicContent } = await import('../../pinset/public/content.ts');
   const paths = gatewayTlsOf(config);
   const first = await loadTls(paths);
   const certificate =
@@ -38,12 +39,16 @@ export async function serveGateway(
       event: (type, details) => print(`gateway: ${type} ${JSON.stringify(details)}`),
       onFailure: (text, error) => print(`gateway: ${text}: ${errorText(error)}`),
     });
-  const server = createPublicServer(agent, { ...config, port, certificate, onBug });
+  const content = createPublicContent(agent);
+  const server = createPublicServer(content, { ...config, port, certificate, onBug });
   const scheme = certificate ? 'https' : 'http';
   const url = statusUrlOf(host, await server.listen(), networkInterfaces(), scheme);
   print(`the public gateway answers on ${url}`);
   return {
     address: { url, domain },
-    close: async () => void (await Promise.all([certificate?.stop(), server.close()])),
+    close: async () => {
+      await Promise.all([certificate?.stop(), server.close()]);
+      content.close();
+    },
   };
 }

@@ -1,4 +1,5 @@
 /** Stores the uploads of both compatible ports with our own add, and lists what they made. */
+
 import { Readable } from 'node:stream';
 import type { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
@@ -9,24 +10,17 @@ import { writtenLinksOf } from '../../content/formats/dag.ts';
 import { childrenOf, sourceOf } from '../../content/formats/folder-entries.ts';
 import type { ImportProfile } from '../../content/formats/import-profile.ts';
 import { loadEntry } from '../../content/formats/resolve-path.ts';
-import { appliedOf } from '../../node/replica/commit.ts';
-import { commitSparingNames } from '../../pinset/pins/held-pins.ts';
-import { blockLoader } from '../../pinset/pins/path.ts';
-import type { AddOptions } from '../../replication/add.ts';
-import { requestIndexing } from '../../search/plan/rows.ts';
+import type { Upload } from '../../pinset/pins/adds.ts';
+import { blockLoader } from '../../pinset/references.ts';
+import type { PinFields } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
 import { noteSubjects } from '../server/audit-trail.ts';
 import { reading } from '../server/request-body.ts';
 import type { Exchange } from '../server/route.ts';
 import { filesOf, multipartType } from './multipart.ts';
 import { type OptionRules, type Options, off, unsupported } from './options.ts';
-import { temporaryPin } from './pinset.ts';
 
-/** The fields of the pins that an upload makes. */
-export type UploadPolicy = Pick<
-  AddOptions,
-  'name' | 'min' | 'max' | 'on' | 'labels' | 'expiresAtMs' | 'keepsExisting'
->;
+type Deps = Pick<Agent, 'block' | 'pinset'>;
 
 /** The options of `add` that kubo and ipfs-cluster share. */
 export const addRules: OptionRules = {
@@ -58,17 +52,12 @@ export function withFiles<T>(
   });
 }
 
-/** Without a policy the content is not to be pinned, and gets a temporary pin. */
-export function addOptionsOf(agent: Agent, policy: UploadPolicy | null): AddOptions {
-  const isIndexed = policy !== null && agent.search().isEnabled;
-  return {
-    ...(policy ?? temporaryPin(agent)),
-    ...(policy?.expiresAtMs != null && { commit: commitSparingNames(agent) }),
-    bytesTotal: null,
-    idempotencyKey: null,
-    alongside: isIndexed ? requestIndexing : undefined,
-  };
-}
+/** Without fields the content is not to be pinned. */
+export const uploadOf = (fields: PinFields | null): Upload => ({
+  fields,
+  place: 'pin',
+  index: true,
+});
 
 export interface Added {
   readonly name: string;
@@ -91,12 +80,12 @@ const topOf = (path: string): string => path.split('/', 1).join();
 
 /** Each top-level entry becomes a pin, unless the options wrap them in one folder. */
 export function addFiles(
-  agent: Agent,
+  agent: Deps,
   exchange: Exchange,
   options: Options,
-  policy: UploadPolicy | null,
+  fields: PinFields | null,
 ): Promise<AddedRoot[]> {
-  const how = { ...addOptionsOf(agent, policy), profile: profileOf(options) };
+  const how = { ...uploadOf(fields), profile: profileOf(options) };
   const wraps = options.flag('wrap-with-directory');
   return withFiles(exchange, async (files) => {
     const roots: AddedRoot[] = [];
@@ -132,8 +121,8 @@ export function addFiles(
         throw new AgentError('too-large', `over ${rootsMax} top-level entries; wrap them`);
       const folders = new Set(wraps ? [''] : []);
       const positions = new Map<string, number>();
-      const { item, result } = await agent.add(entriesOf(name, folders, positions), how);
-      appliedOf(result);
+      const entries = entriesOf(name, folders, positions);
+      const { item } = await agent.pinset.pins.add({ entries }, how);
       const cid = parseCid(item.cid, 'cid');
       roots.push({ name, cid: item.given === undefined ? cid : cid.toV0(), folders, positions });
       noteSubjects(exchange.request, [item.cid]);
@@ -143,7 +132,7 @@ export function addFiles(
 }
 
 /** Lists an upload as kubo does: the files as they came, then the folders by name, inner first. */
-export async function* addedIn(agent: Agent, root: AddedRoot): AsyncGenerator<Added> {
+export async function* addedIn(agent: Deps, root: AddedRoot): AsyncGenerator<Added> {
   const load = blockLoader(agent, root.cid);
   const positionOf = ({ name }: Added): number => root.positions.get(name) ?? 0;
 
@@ -175,9 +164,9 @@ export async function* addedIn(agent: Agent, root: AddedRoot): AsyncGenerator<Ad
 
 /** Imports the CARs of an upload as one, and returns the CIDs of the roots. */
 export async function addCars(
-  agent: Agent,
+  agent: Deps,
   exchange: Exchange,
-  policy: UploadPolicy | null,
+  fields: PinFields | null,
 ): Promise<{ name: string; roots: readonly string[] }> {
   let name: string | undefined;
   async function* named(files: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
@@ -186,11 +175,10 @@ export async function addCars(
       yield file;
     }
   }
-  const how = addOptionsOf(agent, policy);
-  const { roots, result } = await withFiles(exchange, (files) =>
-    agent.addCar({ files: named(files) }, how),
+  const added = await withFiles(exchange, (files) =>
+    agent.pinset.pins.add({ car: { files: named(files) } }, uploadOf(fields)),
   );
-  appliedOf(result);
+  const roots = added.roots.map(({ cid }) => cid);
   noteSubjects(exchange.request, roots);
   return { name: name ?? '', roots };
 }

@@ -11,12 +11,12 @@ import { inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
 import { inlineBytesMax } from '../../content/formats/dag.ts';
 import { type PathWalk, readError, walkPath } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
+import type { Blocks, OpenBlocks } from '../../pinset/pins/blocks.ts';
 import type { AdmitReader } from '../server/readers.ts';
 import { sendBlock, sendCar, sendDocument } from './block-responses.ts';
 import { entryOf, sendFile, sendFolder, sendTar } from './file-responses.ts';
 import { isUnixfs, type Negotiated, negotiate, servableAccept } from './formats.ts';
 import { sendByRule } from './missing-paths.ts';
-import type { Blocks, OpenBlocks } from './pinned-blocks.ts';
 import { type Found, type GatewayRequest, partsOf, urlPathOf } from './response.ts';
 
 /** Stored pages are untrusted. Where they share an origin, this gives each one of its own. */

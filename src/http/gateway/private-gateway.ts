@@ -4,14 +4,13 @@
  */
 
 import { isNameReference } from '../../content/formats/name-reference.ts';
-import { resolveName } from '../../pinset/names/resolve.ts';
+import { createPinnedBlocks } from '../../pinset/pins/blocks.ts';
 import type { Agent } from '../agent.ts';
 import { readersOf } from '../server/readers.ts';
 import type { Exchange } from '../server/route.ts';
 import type { GatewayQuery } from './formats.ts';
 import { createGateway, namesOf, sandbox, startOf } from './gateway.ts';
 import { createPageGrants } from './page-grants.ts';
-import { createPinnedBlocks } from './pinned-blocks.ts';
 import { type Mount, partsOf, urlPathOf } from './response.ts';
 
 /** Private, because a shared cache would serve it without the token. */
@@ -39,14 +38,20 @@ function redirect(asked: PrivateRequest, prefix: string): unknown {
   return asked.reply.header('cache-control', 'no-store').redirect(url + slash + search, 302);
 }
 
-export function createPrivateGateway(agent: Agent): (asked: PrivateRequest) => Promise<unknown> {
+export function createPrivateGateway(
+  agent: Pick<Agent, 'block' | 'pinset' | 'query'>,
+): (asked: PrivateRequest) => Promise<unknown> {
   const serve = createGateway(createPinnedBlocks(agent), readersOf(agent));
+  const { references } = agent.pinset;
   const grants = createPageGrants();
   return async (asked) => {
     const { request, reply, query, grant } = asked;
     // What the gateway serves is cached for good, so a name only leads to its current CID.
     if (grant === undefined && isNameReference(asked.cid))
-      return redirect(asked, urlPathOf('/ipfs', (await resolveName(agent, asked.cid)).split('/')));
+      return redirect(
+        asked,
+        urlPathOf('/ipfs', (await references.resolveName(asked.cid)).split('/')),
+      );
     const start = startOf(asked.cid);
     const contentPath = `/ipfs/${start}`;
     // The way back asks for the token, and gives a new grant.

@@ -1,10 +1,10 @@
 /** What all responses of the gateways share: the resolved request, and its caching headers. */
 import type { CID } from 'multiformats/cid';
 import type { PathWalk } from '../../content/formats/resolve-path.ts';
+import type { Blocks } from '../../pinset/pins/blocks.ts';
 import type { Reader } from '../server/readers.ts';
 import type { Exchange } from '../server/route.ts';
 import type { GatewayQuery, Negotiated } from './formats.ts';
-import type { Blocks } from './pinned-blocks.ts';
 
 /** How a port presents the content below one CID. */
 export interface Mount {

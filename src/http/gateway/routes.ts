@@ -1,8 +1,8 @@
 /** The routes of the read-only IPFS gateway. Its code is loaded with the first request. */
 import { z } from 'zod';
 import { carType, rawType } from '../../content/formats/media-type.ts';
+import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
-import { cidField } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 import { gatewayQuery } from './formats.ts';
 import type { PrivateRequest } from './private-gateway.ts';
@@ -27,7 +27,7 @@ const common = {
   },
 } as const;
 
-export function createGatewayRoutes(agent: Agent): Route[] {
+export function createGatewayRoutes(agent: Pick<Agent, 'block' | 'pinset' | 'query'>): Route[] {
   let gateway: Promise<(asked: PrivateRequest) => Promise<unknown>> | null = null;
   async function serve(asked: PrivateRequest): Promise<unknown> {
     gateway ??= import('./private-gateway.ts').then((module) => module.createPrivateGateway(agent));

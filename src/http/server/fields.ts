@@ -1,54 +1,16 @@
 /**
- * Request fields that several routes share: CIDs, versions for compare-and-set, timeouts, cursors
+ * Request fields that several routes share: versions for compare-and-set, timeouts, cursors
  * and freshness. An invalid value is refused with the field's name.
  */
 
-import { hash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { CidText } from '../../base/brand.ts';
-import { AgentError, errorText } from '../../base/error.ts';
-import { ProblemError, wrongField } from '../../base/problem-error.ts';
+import { AgentError } from '../../base/error.ts';
+import { wrongField } from '../../base/problem-error.ts';
 import { parseDuration } from '../../base/units.ts';
-import { cidOf } from '../../content/formats/cid-reference.ts';
-import { pinnableCid } from '../../content/formats/cid-text.ts';
-import type { Command, CommandResult } from '../../wire/command.ts';
-import { isPackPin, prefixOf } from '../../wire/reserved-keys.ts';
-import type { Agent, Fresh } from '../agent.ts';
+import { type Freshness, timeoutMsDefault, type WriteOptions } from '../../pinset/api.ts';
 
-export const timeoutMsDefault = 10_000;
 const timeoutMsMax = 60_000;
-
-/** A CID in any form that `cidOf` takes; a gateway URL can be long. */
-export const cidField = z.string().min(1).max(2048);
-
-export const pinName = z
-  .string()
-  .max(512)
-  .refine(
-    (name) => !isPackPin({ name }),
-    `Names that begin with ${prefixOf('pack')} are reserved for the agents`,
-  );
-
-/** The CID, if the nodes can hold its content; throws `bad-request`. */
-export function contentCidOf(text: string): CidText {
-  const cid = cidOf(text);
-  try {
-    pinnableCid(cid, 'It');
-  } catch (thrown) {
-    throw wrongField('cid', text, errorText(thrown).replace(/ ".*?"/, ''));
-  }
-  return cid;
-}
-
-/** Refuses a lower bound of copies above the upper one; `where` says where both were given. */
-export function checkCopies(
-  where: 'body' | 'query',
-  { min, max }: { readonly min?: number | undefined; readonly max?: number | undefined },
-): void {
-  if (min !== undefined && max !== undefined && min > max)
-    throw wrongField(`${where}.min`, min, `It takes at most max, here ${max}`);
-}
 
 /** The text for what is no whole number at all; sizes have their own. */
 export const noNumber = ({ code }: { readonly code?: string | undefined }): string | undefined =>
@@ -75,9 +37,10 @@ export const timeoutMs = orDuration(wholeNumber(1, timeoutMsMax)).default(timeou
 export const consistency = z.enum(['local', 'linearizable']).default('local');
 export const limit = wholeNumber(1, 1000).default(100);
 export const after = z.string().max(1024).optional();
+export const confirmMany = z.stringbool().default(false);
 export const expectedVersion = wholeNumber(0).optional();
 
-function setFreshnessHeaders(reply: FastifyReply, fresh: Omit<Fresh<unknown>, 'value'>) {
+function setFreshnessHeaders(reply: FastifyReply, fresh: Freshness) {
   reply.header('bellwether-applied-index', String(fresh.appliedIndex));
   if (fresh.staleMs !== null)
     reply.header('bellwether-stale-ms', String(Math.round(fresh.staleMs)));
@@ -87,7 +50,7 @@ function setFreshnessHeaders(reply: FastifyReply, fresh: Omit<Fresh<unknown>, 'v
 /** `body` with its freshness, in the JSON and in the headers. */
 export function withFreshness<T extends object>(
   reply: FastifyReply,
-  fresh: Omit<Fresh<unknown>, 'value'>,
+  fresh: Freshness,
   body: T,
 ): T & { appliedIndex: number; staleMs: number | null } {
   return { ...body, ...setFreshnessHeaders(reply, fresh) };
@@ -127,34 +90,11 @@ export function idempotencyKeyOf(request: FastifyRequest): string | null {
   return key;
 }
 
-/**
- * Proposes a command and returns the result of applying it. `asked` identifies the request for
- * idempotency; the timeout is not part of it. The catalog also stores a refusal under the key, so
- * each further `attempt` has a key of its own.
- */
-export function proposeFor(
-  agent: Agent,
+export const writeOptionsOf = (
   request: FastifyRequest,
-  command: Command,
-  timeout: number,
-  asked: object = command,
-  attempt = 1,
-): Promise<CommandResult> {
-  const given = idempotencyKeyOf(request);
-  const key = given === null || attempt === 1 ? given : hash('sha256', `${attempt} ${given}`);
-  const hashed = () => hash('sha256', JSON.stringify(asked), 'hex');
-  return agent.propose(command, {
-    idempotency: key === null ? null : { key, requestHash: hashed() },
-    timeoutMs: timeout,
-  });
-}
-
-/** Whether a row or pin did not have the version that the command expected. */
-export const isOutdated = (result: CommandResult): boolean =>
-  !result.ok && result.code === 'conflict' && result.version !== undefined;
-
-/** Converts the catalog's refusal to a problem. */
-export function refusalOf(result: Extract<CommandResult, { ok: false }>): ProblemError {
-  const { code, detail, version } = result;
-  return new ProblemError(code, detail, version === undefined ? {} : { currentVersion: version });
-}
+  query: Partial<Pick<WriteOptions, 'timeoutMs' | 'confirmMany'>> = {},
+): WriteOptions => ({
+  timeoutMs: query.timeoutMs ?? timeoutMsDefault,
+  confirmMany: query.confirmMany ?? false,
+  idempotencyKey: idempotencyKeyOf(request),
+});

@@ -9,7 +9,6 @@ import type { Writable } from 'node:stream';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { createReadMemory, type ReadShare } from '../../content/formats/read-memory.ts';
-import type { Agent } from '../agent.ts';
 import type { Exchange } from './route.ts';
 
 const mebibyte = 1024 * 1024;
@@ -150,10 +149,10 @@ export function createReaders(
   };
 }
 
-const byAgent = new WeakMap<Agent, AdmitReader>();
+const byAgent = new WeakMap<object, AdmitReader>();
 
 /** The readers of all routes of this agent. */
-export function readersOf(agent: Agent): AdmitReader {
+export function readersOf(agent: object): AdmitReader {
   const readers = byAgent.get(agent) ?? createReaders();
   byAgent.set(agent, readers);
   return readers;

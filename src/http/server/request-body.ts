@@ -1,5 +1,7 @@
-/** Reads the streamed body of an upload. */
+/** Reads the streamed body of an upload, and notices a client that leaves. */
+
 import { PassThrough, type Readable } from 'node:stream';
+import type { FastifyReply } from 'fastify';
 import { AgentError } from '../../base/error.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 
@@ -31,4 +33,13 @@ export async function reading<T>(
     request.unpipe(body);
     request.resume();
   }
+}
+
+const clientGone = new AgentError('stopped', 'the client has gone');
+
+/** Aborts when the response has ended or the client has left. */
+export function whenGone({ raw }: FastifyReply): AbortSignal {
+  const gone = new AbortController();
+  raw.once('close', () => gone.abort(clientGone));
+  return gone.signal;
 }

@@ -9,45 +9,9 @@ import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from
 import Fastify from 'fastify';
 import { z } from 'zod';
 import { AgentError, systemCode } from '../../base/error.ts';
-import { createSources, type Sources } from '../../pinset/names/ipns-sources.ts';
-import { createNameUpkeep } from '../../pinset/names/upkeep.ts';
+import { validatorOf } from '../../base/validation.ts';
 import type { PublicAddress } from '../../pinset/public/address.ts';
-import { createReleaseLoop } from '../../pinset/release-loop.ts';
 import type { Agent } from '../agent.ts';
-import { createCompatRoutes } from '../compat/dashboard/routes.ts';
-import { createPinningRoutes } from '../compat/pinning/routes.ts';
-import { createGatewayRoutes } from '../gateway/routes.ts';
-import { createAdoptionRoutes } from '../v1/adoption.ts';
-import { createAlertRoutes } from '../v1/alert.ts';
-import { createApiTokenRoutes } from '../v1/api-token.ts';
-import { createAuthorityRoutes } from '../v1/authority.ts';
-import { createContentRoutes } from '../v1/content.ts';
-import { createDaemonRoutes } from '../v1/daemon.ts';
-import { createDashboardRoutes } from '../v1/dashboard.ts';
-import { createEventRoutes } from '../v1/event.ts';
-import { createFederationRoutes } from '../v1/federation.ts';
-import { createFileRoutes } from '../v1/file.ts';
-import { createHistoryRoutes } from '../v1/history.ts';
-import { createIdentityRoutes } from '../v1/identity.ts';
-import { createIndexingRoutes } from '../v1/indexing.ts';
-import { createIpnsRoutes } from '../v1/ipns.ts';
-import { createNameRoutes } from '../v1/name.ts';
-import { createNetworkKeyRoutes } from '../v1/network-key.ts';
-import { createOperationRoutes } from '../v1/operation.ts';
-import { createPinRoutes } from '../v1/pin.ts';
-import { createPinBatchRoutes } from '../v1/pin-batch.ts';
-import { createProbeRoutes } from '../v1/probe.ts';
-import { createPublicRoutes } from '../v1/public.ts';
-import { createRecoveryRoutes } from '../v1/recovery.ts';
-import { createSearchRoutes } from '../v1/search.ts';
-import { createSettingRoutes } from '../v1/setting.ts';
-import { createIndexRoutes } from '../v1/shared-index.ts';
-import { createSignInRoutes } from '../v1/sign-in.ts';
-import { createStatusRoutes } from '../v1/status.ts';
-import { createUpdateRoutes } from '../v1/update.ts';
-import { createUpkeepRoutes } from '../v1/upkeep.ts';
-import { createUsageRoutes } from '../v1/usage.ts';
-import { createWhatIfRoutes } from '../v1/what-if.ts';
 import { createAccess } from './access.ts';
 import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
 import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
@@ -57,10 +21,10 @@ import { takeJson } from './json-body.ts';
 import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
 import { createReadGate } from './read-gate.ts';
 import { inRequestSpan, traceRequest } from './request-tracing.ts';
-import { type Route, route, type Sent } from './route.ts';
+import type { Route } from './route.ts';
+import { routesOf } from './routes.ts';
 import { scopeOf } from './scopes.ts';
 import { followCertificate, listenHostOf, tlsOptions } from './tls.ts';
-import { validatorOf } from './validation.ts';
 import { createUnknown, verbsOf, withoutBody } from './verbs.ts';
 
 /** Largest JSON body: what fits into one log entry. */
@@ -79,9 +43,7 @@ export interface HttpServerOptions {
   readonly openProbes?: boolean;
   readonly version: string;
   /** Where this node's public gateway is, if it has one. */
-  readonly gateway?: PublicAddress | undefined;
-  /** The trustless gateways that may be asked for IPNS records. */
-  readonly gateways?: readonly string[];
+  readonly gateway?: PublicAddress | null | undefined;
   /** Called for every internal error; the client gets a neutral text. */
   readonly onBug: (error: unknown, request: string) => void;
 }
@@ -128,67 +90,6 @@ function refuseByType(
   if (streams ? !streams.includes(type) : body !== undefined && all.has(type)) throw typeRefusal();
 }
 
-function routesOf(
-  agent: Agent,
-  metrics: ReturnType<typeof createHttpMetrics>,
-  options: HttpServerOptions,
-  sources: Sources,
-) {
-  const { version, gateway = null } = options;
-  const routes: Route[] = [
-    ...createDashboardRoutes(agent),
-    ...createSignInRoutes(),
-    ...createProbeRoutes(agent),
-    ...createStatusRoutes(agent, metrics),
-    ...createContentRoutes(agent),
-    ...createFileRoutes(agent),
-    ...createPinRoutes(agent),
-    ...createPinBatchRoutes(agent),
-    ...createNameRoutes(agent, gateway),
-    ...createIpnsRoutes(agent, sources),
-    ...createPublicRoutes(agent, gateway),
-    ...createGatewayRoutes(agent),
-    ...createPinningRoutes(agent),
-    ...createIndexRoutes(agent),
-    ...createSearchRoutes(agent),
-    ...createIndexingRoutes(agent),
-    ...createIdentityRoutes(agent),
-    ...createApiTokenRoutes(agent),
-    ...createNetworkKeyRoutes(agent),
-    ...createAuthorityRoutes(agent),
-    ...createEventRoutes(agent),
-    ...createHistoryRoutes(agent),
-    ...createAlertRoutes(agent),
-    ...createSettingRoutes(agent),
-    ...createWhatIfRoutes(agent),
-    ...createUsageRoutes(agent),
-    ...createUpkeepRoutes(agent),
-    ...createOperationRoutes(agent),
-    ...createUpdateRoutes(agent),
-    ...createRecoveryRoutes(agent),
-    ...createDaemonRoutes(agent),
-    ...createCompatRoutes(agent),
-    ...createFederationRoutes(agent),
-    ...createAdoptionRoutes(agent),
-  ];
-  let document: Promise<Sent<'OpenApiDocument'>> | null = null;
-  routes.push(
-    route({
-      operationId: 'getOpenApi',
-      method: 'GET',
-      url: '/openapi.json',
-      summary: 'This description',
-      access: 'read',
-      answers: { 200: { description: 'OpenAPI 3.1', schema: 'OpenApiDocument' } },
-      handle: () => {
-        document ??= import('./openapi.ts').then(({ openApiOf }) => openApiOf(routes, version));
-        return document;
-      },
-    }),
-  );
-  return routes;
-}
-
 const fastifyPath = (url: string): string =>
   url.replace(/\{\*\w+\}/, '*').replace(/\{(\w+)\}/g, ':$1');
 
@@ -223,7 +124,7 @@ export function createHttpServer(
   options: HttpServerOptions,
   dialect?: Dialect,
 ): HttpServer {
-  const { host, names, openProbes = false, onBug } = options;
+  const { host, names, openProbes = false, version, gateway = null, onBug } = options;
   const metrics = createHttpMetrics();
   const { audit, certificate } = agent.access;
   const access = createAccess({
@@ -234,16 +135,7 @@ export function createHttpServer(
     openProbes,
   });
   const gate = createReadGate();
-  const closing = new AbortController();
-  const sources = createSources(agent, options.gateways ?? [], closing.signal);
-  const routes = dialect?.routes ?? routesOf(agent, metrics, options, sources);
-  const upkeep = createNameUpkeep({
-    agent,
-    sources,
-    stop: closing.signal,
-    onBug: (bug) => onBug(bug, 'upkeep of names'),
-  });
-  const releases = createReleaseLoop(agent, (bug) => onBug(bug, 'releasing pins'));
+  const routes = dialect?.routes ?? routesOf(agent, metrics, version, gateway);
   const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
     const problem = problemOf(thrown);
     if (problem.code === 'internal') onBug(thrown, `${request.method} ${pathOf(request)}`);
@@ -361,13 +253,9 @@ export function createHttpServer(
           );
         throw thrown;
       }
-      if (!dialect) for (const loop of [releases, upkeep]) loop.start();
       const address = app.server.address();
       return { port: typeof address === 'object' && address ? address.port : options.port };
     },
-    close: async () => {
-      closing.abort();
-      await Promise.all([releases.stop(), upkeep.stop(), app.close()]);
-    },
+    close: () => app.close(),
   };
 }

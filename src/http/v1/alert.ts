@@ -15,7 +15,7 @@ const silenceRequest = z.strictObject({
   reason: z.string().max(200).default(''),
 });
 
-export function createAlertRoutes(agent: Agent): Route[] {
+export function createAlertRoutes(agent: Pick<Agent, 'monitoring'>): Route[] {
   return [
     route({
       operationId: 'listAlerts',

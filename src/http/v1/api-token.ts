@@ -31,7 +31,7 @@ const auditEntry = z.object({
   via: z.string().optional().describe('The member that has relayed the request'),
 });
 
-export function createApiTokenRoutes(agent: Agent): Route[] {
+export function createApiTokenRoutes(agent: Pick<Agent, 'access'>): Route[] {
   const { tokens, audit } = agent.access;
   return [
     route({

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { Agent } from '../agent.ts';
 import { type Route, route } from '../server/route.ts';
 
-export function createAuthorityRoutes(agent: Agent): Route[] {
+export function createAuthorityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
   return [
     route({
       operationId: 'getAuthority',

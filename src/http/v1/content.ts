@@ -2,46 +2,39 @@
  * Routes that upload and download content: a file as bytes, a folder as tar, a DAG as a CAR. Both
  * directions stream with backpressure, and a client that disconnects cancels the work.
  */
+
 import { Readable } from 'node:stream';
 import { z } from 'zod';
+import { present } from '../../base/assert.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { ProblemError, wrongField } from '../../base/problem-error.ts';
-import type { Copies } from '../../catalog/pin-request.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { importProfiles } from '../../content/formats/import-profile.ts';
 import { carType, symlinkType } from '../../content/formats/media-type.ts';
 import { createPace } from '../../content/formats/pace.ts';
 import { pathInside, readTar } from '../../content/formats/tar-folder.ts';
-import { appliedOf } from '../../node/replica/commit.ts';
-import { resolveName } from '../../pinset/names/resolve.ts';
-import { placementOf, ruleOf } from '../../pinset/pins/placement.ts';
-import type { AddOptions } from '../../replication/add.ts';
-import { requestIndexing } from '../../search/plan/rows.ts';
+import { listOf } from '../../node/config/as-typed.ts';
+import type { Content, Upload } from '../../pinset/pins/adds.ts';
+import { targetOf } from '../../pinset/references.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { PinFields } from '../../wire/pin-fields.ts';
+import { cidField, pinName } from '../../wire/pin-fields.ts';
+import { ruleSchema } from '../../wire/pin-rule.ts';
 import type { Agent } from '../agent.ts';
 import { mediaTypeOf } from '../gateway/file-type.ts';
 import { sendBytes } from '../server/byte-range.ts';
-import {
-  checkCopies,
-  cidField,
-  contentCidOf,
-  idempotencyKeyOf,
-  orDuration,
-  pinName,
-  timeoutMsDefault,
-  wholeNumber,
-} from '../server/fields.ts';
+import { idempotencyKeyOf, orDuration, wholeNumber } from '../server/fields.ts';
 import { readersOf } from '../server/readers.ts';
-import { reading, whole } from '../server/request-body.ts';
+import { reading, whenGone, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
 import { folderArchive } from './folder-archive.ts';
+
+type Deps = Pick<Agent, 'cat' | 'catEach' | 'ls' | 'pinset'>;
 
 const fileType = 'application/octet-stream';
 const tarType = 'application/x-tar';
 const jsonType = 'application/json; charset=utf-8';
-const clientGone = new AgentError('stopped', 'the client has gone');
 const pageEntries = 1000;
 const bodyTypes = [fileType, tarType, carType];
 
@@ -115,26 +108,23 @@ function withoutWrapper(thrown: unknown): never {
 }
 
 function rootOf(text: string): string {
-  const cid = contentCidOf(text);
-  const { spelling } = cidReferenceOf(text);
+  const { cid, spelling } = targetOf(text);
   return spelling.startsWith('Qm') ? spelling : cid;
 }
 
-/** The name that the commands of an add take from an existing pin, if they do. */
-async function formerNameOf(
-  agent: Agent,
-  commands: readonly SimpleCommand[],
-): Promise<string | undefined> {
-  const [put] = commands;
-  // Only new content comes with an allocation, and most adds are spared the query.
-  if (put?.type !== 'pin.put' || commands.some(({ type }) => type === 'allocation.set'))
-    return undefined;
-  const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
-  const { value: pin } = await agent.query('pins.get', { cid: put.cid }, local);
-  return pin?.name && pin.name !== put.name ? pin.name : undefined;
+/** The terms of a rule, repeated or with commas. An empty value is a rule without terms. */
+function ruleOf(given: string | readonly string[] | undefined): PinFields['on'] {
+  if (given === undefined) return undefined;
+  const { data, error } = ruleSchema.safeParse([given].flat().flatMap(listOf));
+  if (error === undefined) return data;
+  throw wrongField('query.on', given, error.issues[0]?.message ?? '');
 }
 
-async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, reply }: Exchange) {
+async function add(
+  { pins }: Agent['pinset'],
+  query: z.infer<typeof addQuery>,
+  { request, reply }: Exchange,
+) {
   const type = request.headers['content-type']?.toLowerCase() ?? '';
   const isTar = type.startsWith(tarType);
   const isCar = query.car || type.startsWith(carType);
@@ -142,9 +132,7 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
   const source = request.body;
   if (!(source instanceof Readable))
     throw new AgentError('bad-request', `the body is missing: send ${bodyTypes.join(' or ')}`);
-  const { name, profile } = query;
-  checkCopies('query', query);
-  const placed = await placementOf(agent, { ...query, on: ruleOf(query.on) });
+  const { name, min, max, everywhere, profile } = query;
   if (isCar && profile !== undefined)
     throw wrongField('query.profile', profile, 'It takes none for a CAR, whose blocks are final');
   if (!isCar && query.root !== undefined)
@@ -152,60 +140,33 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
   if (!isCar && query.base !== undefined)
     throw wrongField('query.base', query.base, 'Only a CAR takes it');
   const asked = [query.root ?? []].flat().map(rootOf);
-  const bytesTotal = query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null);
-  let renamedFrom: string | undefined;
-  const commit: AddOptions['commit'] = async (commands, propose) => {
-    renamedFrom = await formerNameOf(agent, commands);
-    return propose(commands);
-  };
-  const options = {
-    ...(name !== undefined && { commit }),
-    name,
-    bytesTotal,
-    ...placed,
+  const upload: Upload = {
+    fields: { name, min, max, on: ruleOf(query.on), everywhere },
+    place: 'query',
+    index: query.index,
+    bytesTotal: query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null),
     profile,
-    replaces: query.base === undefined ? undefined : contentCidOf(query.base),
-    alongside: query.index && agent.search().isEnabled ? requestIndexing : undefined,
+    replaces: query.base === undefined ? undefined : targetOf(query.base).cid,
     idempotencyKey: idempotencyKeyOf(request),
   };
-  const {
-    task,
-    item: stored,
-    roots,
-    result,
-  } = await reading(source, (body) =>
-    isCar
-      ? agent.addCar({ files: isTar ? readTar(body) : oneFile(body, ''), roots: asked }, options)
-      : agent.add(isTar ? oneFolder(readTar(body)) : oneFile(body), options),
-  ).catch(withoutWrapper);
-  const { version, index, value } = appliedOf(result);
-  // An existing pin keeps the fields that were left out; the batch's first result has them.
-  const { values } = value as { values: [Copies, ...(Partial<Copies> | null)[]] };
-  const [policy] = values;
+  function contentOf(body: Readable): Content {
+    if (isCar) return { car: { files: isTar ? readTar(body) : oneFile(body, ''), roots: asked } };
+    return { entries: isTar ? oneFolder(readTar(body)) : oneFile(body) };
+  }
+  const adding = reading(source, (body) => pins.add(contentOf(body), upload));
+  const { item, roots, ...added } = await adding.catch(withoutWrapper);
   if (query.wait) {
-    const gone = new AbortController();
-    reply.raw.once('close', () => gone.abort(clientGone));
-    const how = { timeoutMs: query.waitMs ?? waitMsFor(stored.bytes), signal: gone.signal };
-    const mins = values.flatMap((one) => one?.min ?? []);
-    const wait = (cid: string, i: number): Promise<void> =>
-      agent.waitForCopies({ cid, min: mins[i] ?? policy.min, ...how });
-    await Promise.all(roots.map(wait)).catch((thrown: unknown) => {
+    const how = { timeoutMs: query.waitMs ?? waitMsFor(item.bytes), signal: whenGone(reply) };
+    const waits = roots.map(({ cid, min }) => pins.waitForCopies({ cid, min, ...how }));
+    await Promise.all(waits).catch((thrown: unknown) => {
       const { code, message } = asAgentError(thrown);
-      throw code === 'timeout' ? new ProblemError(code, message, { cid: stored.cid }) : thrown;
+      throw code === 'timeout' ? new ProblemError(code, message, { cid: item.cid }) : thrown;
     });
   }
-  reply.code(201).header('location', `/v1/pins/${stored.cid}`);
-  return {
-    given: stored.cid,
-    ...stored,
-    roots,
-    name,
-    ...policy,
-    version,
-    index,
-    task,
-    renamedFrom,
-  };
+  reply.code(201).header('location', `/v1/pins/${item.cid}`);
+  const first = present(roots[0], 'a root');
+  const cids = roots.map(({ cid }) => cid);
+  return { given: item.cid, ...item, ...first, ...added, roots: cids, name, version: added.index };
 }
 
 /**
@@ -228,12 +189,12 @@ async function* inPages({ items, ...rest }: Sent<'ContentListing'>): AsyncGenera
 }
 
 async function get(
-  agent: Agent,
+  agent: Deps,
   at: { cid: string; path: string; list: boolean },
   exchange: Exchange,
 ) {
   const { request, reply } = exchange;
-  const { cid, names } = cidReferenceOf(await resolveName(agent, at.cid));
+  const { cid, names } = cidReferenceOf(await agent.pinset.references.resolveName(at.cid));
   const path = pathInside([...names, at.path].join('/'), 'path') ?? '';
   const etag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
   if (!at.list && request.headers['if-none-match'] === etag) return reply.code(304).send();
@@ -255,7 +216,7 @@ async function get(
   return reply.send(request.method === 'HEAD' ? null : folderArchive(agent, { cid, path }, items));
 }
 
-export function createContentRoutes(agent: Agent): Route[] {
+export function createContentRoutes(agent: Deps): Route[] {
   const list = (query: z.infer<typeof getQuery>): boolean => query.list === 'true';
   return [
     route({
@@ -274,7 +235,7 @@ export function createContentRoutes(agent: Agent): Route[] {
         },
         507: { description: 'Not enough free space on this node' },
       },
-      handle: ({ query }, exchange) => add(agent, query, exchange),
+      handle: ({ query }, exchange) => add(agent.pinset, query, exchange),
     }),
     route({
       operationId: 'getContent',

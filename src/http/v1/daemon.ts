@@ -39,7 +39,7 @@ const acts = {
   restart: 'Restarts the daemon; `force` does not wait for a cool-down',
 } as const;
 
-export function createDaemonRoutes(agent: Agent): Route[] {
+export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>): Route[] {
   function ask<Request extends DaemonRequest>(node: string | undefined, request: Request) {
     const answer =
       node === undefined ? carryOut(agent.daemons, request) : agent.askDaemons(node, request);
@@ -137,5 +137,18 @@ export function createDaemonRoutes(agent: Agent): Route[] {
         ask(node, { type: 'logs', daemon: typeOf(params), lines, after }),
     }),
     ...actRoutes,
+    // It holds the cluster secret, so it needs the token, which may be the password of the URL.
+    route({
+      operationId: 'getFollowerConfig',
+      method: 'GET',
+      url: '/v1/federation/service.json',
+      summary: 'What `ipfs-cluster-follow NAME init URL` takes: peers, trusted peers, secret',
+      access: 'local-write',
+      answers: {
+        200: { description: 'service.json', schema: 'FollowerConfig' },
+        503: { description: 'No node runs an ipfs-cluster daemon yet' },
+      },
+      handle: () => agent.daemons.followTemplate(),
+    }),
   ];
 }

@@ -5,6 +5,8 @@ import type { AgentEvent } from '../../node/telemetry/event-log.ts';
 import { within } from '../../system/deadline.ts';
 import type { Agent } from '../agent.ts';
 
+type Deps = Pick<Agent, 'query' | 'status'>;
+
 /** Events explain a hung catalog or a failed join, so they do not wait long for names. */
 const lookupMsMax: Ms = 500;
 
@@ -13,7 +15,7 @@ interface EventNames {
   readonly names: Record<string, string>;
 }
 
-async function lookUp(agent: Agent, events: readonly AgentEvent[]): Promise<EventNames> {
+async function lookUp(agent: Deps, events: readonly AgentEvent[]): Promise<EventNames> {
   const { node, members, departed } = await agent.status();
   const mentioned = new Set(JSON.stringify(events).match(/\w{40,}/g));
   const peers = [...departed, ...members].filter(({ peerId }) => mentioned.has(peerId));
@@ -27,5 +29,5 @@ async function lookUp(agent: Agent, events: readonly AgentEvent[]): Promise<Even
   return { node: node.name, names };
 }
 
-export const namesIn = (agent: Agent, events: readonly AgentEvent[]): Promise<EventNames> =>
+export const namesIn = (agent: Deps, events: readonly AgentEvent[]): Promise<EventNames> =>
   within(lookupMsMax, 'names', lookUp(agent, events)).catch(() => ({ names: {} }));

@@ -35,7 +35,9 @@ const restartOf = (after: number): AgentEvent => ({
   data: { after },
 });
 
-export function createEventRoutes(agent: Agent): Route[] {
+export function createEventRoutes(
+  agent: Pick<Agent, 'events' | 'eventsSince' | 'nextEvent' | 'onEvent' | 'query' | 'status'>,
+): Route[] {
   let followers = 0;
 
   /** The number is from another history: this node was set up anew since. */

@@ -2,6 +2,7 @@
  * Describes what lies at a path of pinned content: a file's size and type, or one page of a
  * folder's own entries. It reads only the blocks of that page, however large the tree is.
  */
+
 import { buffer } from 'node:stream/consumers';
 import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
@@ -16,11 +17,10 @@ import {
   resolvePath,
 } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
-import { resolveName } from '../../pinset/names/resolve.ts';
+import { localRead } from '../../pinset/api.ts';
+import { type Blocks, createPinnedBlocks } from '../../pinset/pins/blocks.ts';
 import type { Agent } from '../agent.ts';
 import { fileTypeOf, headBytes } from '../gateway/file-type.ts';
-import { type Blocks, createPinnedBlocks } from '../gateway/pinned-blocks.ts';
-import { timeoutMsDefault } from '../server/fields.ts';
 import { readersOf } from '../server/readers.ts';
 import type { Exchange, Sent } from '../server/route.ts';
 
@@ -87,19 +87,20 @@ export type DescribeEntry = (
   exchange: Exchange,
 ) => Promise<Sent<'FileEntry'>>;
 
-export function createEntryReader(agent: Agent): DescribeEntry {
+export function createEntryReader(agent: Pick<Agent, 'block' | 'pinset' | 'query'>): DescribeEntry {
   const open = createPinnedBlocks(agent);
   const starts = new LRUCache<string, number[]>({ max: foldersMax, memoMethod: () => [] });
-  const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
   return async (asked, exchange) => {
-    const { cid, names: inCid } = cidReferenceOf(await resolveName(agent, asked.cid));
+    const { cid, names: inCid } = cidReferenceOf(
+      await agent.pinset.references.resolveName(asked.cid),
+    );
     const path = pathInside([...inCid, asked.path].join('/'), 'path') ?? '';
     const names = path === '' ? [] : path.split('/');
     const reader = readersOf(agent)(exchange);
     reader.reserve(reservedBytes);
     const root = parseCid(cid, 'cid');
     const blocks = await open(root, reader.signal);
-    const pinName = (await agent.query('pins.get', { cid }, local)).value?.name ?? null;
+    const pinName = (await agent.query('pins.get', { cid }, localRead)).value?.name ?? null;
     const load = (at: CID): Promise<Entry> => loadEntry(at, blocks.load);
     try {
       const target = await resolvePath(root, names, blocks.load);

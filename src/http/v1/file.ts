@@ -1,9 +1,11 @@
 /** The routes for browsing: the pins in a chosen order, and one folder or file inside a pin. */
+
 import { z } from 'zod';
 import { cursorSchema, fileOrders, offsetMax } from '../../catalog/query-files.ts';
-import { withPublicMarks } from '../../pinset/public/marks.ts';
+import { localRead } from '../../pinset/api.ts';
+import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
-import { cidField, limit, timeoutMsDefault, wholeNumber, withFreshness } from '../server/fields.ts';
+import { limit, wholeNumber, withFreshness } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 import type { DescribeEntry } from './file-entry.ts';
 
@@ -14,7 +16,7 @@ const entryAnswers = {
   404: { description: 'Not pinned, or nothing is there under this path' },
 } as const;
 
-export function createFileRoutes(agent: Agent): Route[] {
+export function createFileRoutes(agent: Pick<Agent, 'block' | 'pinset' | 'query'>): Route[] {
   // The UnixFS libraries are loaded by the first request that needs them.
   let reader: Promise<DescribeEntry> | null = null;
   const describe: DescribeEntry = async (asked, exchange) => {
@@ -39,13 +41,15 @@ export function createFileRoutes(agent: Agent): Route[] {
       }),
       answers: { 200: { description: 'A page, and the totals of all pages', schema: 'FilePage' } },
       handle: async ({ query }, { reply }) => {
-        const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
-        const { value, ...fresh } = await agent.query('pins.sorted', query, local);
+        const { value, ...fresh } = await agent.query('pins.sorted', query, localRead);
         const pins = value.pins.map(({ createdAtMs, ...pin }) => ({
           ...pin,
           createdAt: new Date(createdAtMs).toISOString(),
         }));
-        return withFreshness(reply, fresh, { ...value, pins: await withPublicMarks(agent, pins) });
+        return withFreshness(reply, fresh, {
+          ...value,
+          pins: await agent.pinset.published.mark(pins),
+        });
       },
     }),
     route({

@@ -42,7 +42,7 @@ function rangeOf(asked: z.infer<typeof historyQuery>): { from: Ms; to: Ms; step:
   throw wrongField('query.step', asked.step, takes);
 }
 
-export function createHistoryRoutes(agent: Agent): Route[] {
+export function createHistoryRoutes(agent: Pick<Agent, 'monitoring'>): Route[] {
   return [
     route({
       operationId: 'getHistory',

@@ -15,7 +15,7 @@ const role = z.enum(roles);
 const zone = z.string().min(1).max(63);
 const ttlSecondsMax = 30 * 86_400;
 
-export function createIdentityRoutes(agent: Agent): Route[] {
+export function createIdentityRoutes(agent: Pick<Agent, 'identity'>): Route[] {
   return [
     route({
       operationId: 'createJoinToken',

@@ -5,7 +5,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { Agent, Fresh } from '../agent.ts';
+import type { Fresh } from '../../pinset/api.ts';
+import type { Agent } from '../agent.ts';
 
 export const waitMsMax: Ms = 60_000;
 const waitersMax = 256;
@@ -30,7 +31,7 @@ const isNews = ({ fresh, entry }: EntryRead, unlessVersion: LogIndex): boolean =
 const hasHungUp = ({ socket }: IncomingMessage): boolean =>
   socket.readableEnded || socket.destroyed;
 
-export function createIndexWait(agent: Agent) {
+export function createIndexWait(agent: Pick<Agent, 'freshness'>) {
   let waiters = 0;
 
   /** Waits until more than `seen` is applied; false on timeout or disconnect. */

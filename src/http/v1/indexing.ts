@@ -1,36 +1,15 @@
 /** Routes that show the progress of indexing, and that ask for pins to be indexed. */
+
 import { z } from 'zod';
-import { AgentError } from '../../base/error.ts';
-import { cidOf } from '../../content/formats/cid-reference.ts';
-import { appliedOf } from '../../node/replica/commit.ts';
-import { resolveToCid } from '../../pinset/names/resolve.ts';
-import { requestIndexing } from '../../search/plan/rows.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { reindexedAtOnce } from '../../pinset/pins/indexing.ts';
+import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
-import { after, cidField, limit, timeoutMs, withFreshness } from '../server/fields.ts';
+import { after, limit, timeoutMs, withFreshness } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
-const pinsPerRequest = 1000;
-
-/** Throws if this node must not ask for indexing. */
-export function checkIndexing(agent: Agent): void {
-  if (!agent.search().isEnabled)
-    throw new AgentError('forbidden', 'this node does not index: index.enabled is false');
-}
-
-export function createIndexingRoutes(agent: Agent): Route[] {
-  async function pinsOf(given: string | undefined, from: string | null, timeout: number) {
-    const how = { consistency: 'linearizable', timeoutMs: timeout } as const;
-    if (given === undefined) {
-      const { value } = await agent.query('pins.list', { after: from, limit: pinsPerRequest }, how);
-      return { pins: value.pins.filter((pin) => !isPackPin(pin)), next: value.next };
-    }
-    const cid = cidOf(await resolveToCid(agent, given, how));
-    const { value } = await agent.query('pins.get', { cid }, how);
-    if (value === null || isPackPin(value)) throw new AgentError('not-found', `no pin ${cid}`);
-    return { pins: [value], next: null };
-  }
-
+export function createIndexingRoutes(
+  agent: Pick<Agent, 'freshness' | 'pinset' | 'search'>,
+): Route[] {
   return [
     route({
       operationId: 'getIndexing',
@@ -54,7 +33,7 @@ export function createIndexingRoutes(agent: Agent): Route[] {
       operationId: 'rebuildIndexing',
       method: 'POST',
       url: '/v1/indexing/rebuild',
-      summary: `Indexes one pin anew, or without \`cid\` the next ${pinsPerRequest} of all pins`,
+      summary: `Indexes one pin anew, or without \`cid\` the next ${reindexedAtOnce} of all pins`,
       access: 'write',
       query: z.strictObject({ timeoutMs }),
       body: z.strictObject({ cid: cidField.optional(), after }).nullish(),
@@ -65,14 +44,7 @@ export function createIndexingRoutes(agent: Agent): Route[] {
         },
         404: { description: 'No such pin' },
       },
-      handle: async ({ query, body }) => {
-        checkIndexing(agent);
-        const { pins, next } = await pinsOf(body?.cid, body?.after ?? null, query.timeoutMs);
-        const commands = pins.map(({ cid }) => requestIndexing(cid, true));
-        const how = { idempotency: null, timeoutMs: query.timeoutMs };
-        if (pins.length > 0) appliedOf(await agent.propose({ type: 'batch', commands }, how));
-        return { queued: pins.length, next };
-      },
+      handle: ({ query, body }) => agent.pinset.pins.reindex(body ?? {}, query.timeoutMs),
     }),
   ];
 }

@@ -1,9 +1,8 @@
 /** The routes for the IPNS keys of names, and for following other people's names. */
+
 import { z } from 'zod';
 import { nameField } from '../../content/formats/name-reference.ts';
-import { changeSettings } from '../../pinset/names/changes.ts';
-import type { Sources } from '../../pinset/names/ipns-sources.ts';
-import type { Agent } from '../agent.ts';
+import type { Pinset } from '../../pinset/pinset.ts';
 import { timeoutMs } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
@@ -13,7 +12,7 @@ const keyCharactersMax = 16 * 1024;
 const noMaster = { description: 'This node is no master' };
 const absent = { description: 'No such name' };
 
-export function createIpnsRoutes(agent: Agent, sources: Sources): Route[] {
+export function createIpnsRoutes({ names }: Pick<Pinset, 'names'>): Route[] {
   return [
     route({
       operationId: 'importNameKey',
@@ -34,12 +33,8 @@ export function createIpnsRoutes(agent: Agent, sources: Sources): Route[] {
         409: { description: 'The name has another key, or another name has this one' },
       },
       handle: async ({ params: { name }, query, body }) => {
-        const { importKey } = await import('../../pinset/names/ipns-keys.ts');
         const key = { file: Buffer.from(body.secret, 'base64'), replaces: body.replace };
-        return {
-          name,
-          ipns: await importKey(agent, { name, expectedVersion: null, ...query }, key),
-        };
+        return { name, ipns: await names.importKey({ name, ...query }, key) };
       },
     }),
     route({
@@ -56,8 +51,7 @@ export function createIpnsRoutes(agent: Agent, sources: Sources): Route[] {
         404: { description: 'No such name, or no key that this cluster can read' },
       },
       handle: async ({ params: { name }, query }, { reply }) => {
-        const { exportKey } = await import('../../pinset/names/ipns-keys.ts');
-        const { id, secret } = await exportKey(agent, name, query.timeoutMs);
+        const { id, secret } = await names.exportKey(name, query.timeoutMs);
         reply.header('cache-control', 'no-store');
         return { name, ipns: id, secret: Buffer.from(secret).toString('base64') };
       },
@@ -77,11 +71,8 @@ export function createIpnsRoutes(agent: Agent, sources: Sources): Route[] {
         503: { description: 'No valid record was found' },
       },
       handle: async ({ params: { name }, query, body }) => {
-        const { follow, sourceOf } = await import('../../pinset/names/follow.ts');
-        const source = sourceOf(body.source);
-        const change = { name, source, expectedVersion: null, ...query };
-        const { cid, version } = await follow(agent, sources, change);
-        return { name, cid, version, follows: source };
+        const { cid, version, settings } = await names.follow({ name, ...body, ...query });
+        return { name, cid, version, follows: settings.follow?.source ?? null };
       },
     }),
     route({
@@ -97,11 +88,7 @@ export function createIpnsRoutes(agent: Agent, sources: Sources): Route[] {
         404: absent,
       },
       handle: async ({ params: { name }, query }) => {
-        const change = { name, expectedVersion: null, ...query };
-        const { cid, version } = await changeSettings(agent, change, (old) => ({
-          ...old,
-          follow: null,
-        }));
+        const { cid, version } = await names.unfollow({ name, ...query });
         return { name, cid, version, follows: null };
       },
     }),

@@ -1,4 +1,5 @@
 /** Lists the recursive pins of this machine's kubo, for `pin import --from-kubo`. */
+
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
@@ -6,6 +7,7 @@ import { createDaemonClient } from '../../daemons/daemon-client.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { rpc } from '../../daemons/kubo/kubo-rpc.ts';
 import type { Agent } from '../agent.ts';
+import { whenGone } from '../server/request-body.ts';
 import { type Route, route } from '../server/route.ts';
 
 const listMsMax = 600_000;
@@ -15,7 +17,7 @@ const lineSchema = z.object({ Cid: z.string(), Name: z.string().default('') });
 type Line = z.infer<typeof lineSchema>;
 
 /** The whole list or an error: a list that kubo cut off is never passed on. */
-async function recursivePins(agent: Agent, left: AbortSignal): Promise<Line[]> {
+async function recursivePins(agent: Pick<Agent, 'daemons'>, left: AbortSignal): Promise<Line[]> {
   const endpoint = agent.daemons.one('ipfs').endpoint();
   if (endpoint === null)
     throw new AgentError(
@@ -46,7 +48,7 @@ function* textOf(pins: readonly Line[]): Generator<string> {
       .join('');
 }
 
-export const createKuboPinsRoute = (agent: Agent): Route =>
+export const createKuboPinsRoute = (agent: Pick<Agent, 'daemons'>): Route =>
   route({
     operationId: 'listKuboPins',
     method: 'GET',
@@ -58,9 +60,7 @@ export const createKuboPinsRoute = (agent: Agent): Route =>
       409: { description: 'This node has no kubo' },
     },
     handle: async (_input, { reply }) => {
-      const left = new AbortController();
-      reply.raw.once('close', () => left.abort());
-      const pins = await recursivePins(agent, left.signal);
+      const pins = await recursivePins(agent, whenGone(reply));
       return reply.type('application/x-ndjson').send(Readable.from(textOf(pins)));
     },
   });

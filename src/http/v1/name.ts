@@ -1,31 +1,23 @@
 /** The routes of names: stable handles for content that changes, with their last versions. */
+
 import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { z } from 'zod';
-import type { Ms } from '../../base/brand.ts';
+import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
-import { belongsToHolders, type Holds } from '../../catalog/holds.ts';
+import { ProblemError } from '../../base/problem-error.ts';
 import type { NameRecord, NameSettings } from '../../catalog/names.ts';
 import { carType } from '../../content/formats/media-type.ts';
 import { nameField } from '../../content/formats/name-reference.ts';
-import { addVersion } from '../../pinset/names/add-version.ts';
-import {
-  earlierCid,
-  keepMax,
-  type Move,
-  type Moved,
-  moveName,
-  removeName,
-  versionOf,
-} from '../../pinset/names/changes.ts';
-import { beforeWrite, localRead, noName, type Reading } from '../../pinset/names/resolve.ts';
+import type { Reading } from '../../pinset/api.ts';
+import type { Destination, Move, Moved } from '../../pinset/names/changes.ts';
+import { keepMax, noName } from '../../pinset/names/rules.ts';
 import { type PublicAddress, publicUrlOf } from '../../pinset/public/address.ts';
-import { isPublicRoot, publicAmong, withPublicMarks } from '../../pinset/public/marks.ts';
 import { domainPattern } from '../../wire/domain.ts';
+import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
 import {
-  checkCopies,
-  cidField,
+  confirmMany,
   consistency,
   expectedVersion,
   expectedVersionOf,
@@ -54,12 +46,11 @@ const absent = { description: 'No such name' };
 
 const timeText = (wallMs: number): string => new Date(wallMs).toISOString();
 
-function pinStateOf(holds: Holds | undefined): 'name' | 'user' | 'missing' {
-  if (!holds?.pin) return 'missing';
-  return belongsToHolders(holds) ? 'name' : 'user';
-}
-
-export function createNameRoutes(agent: Agent, address: PublicAddress | null): Route[] {
+export function createNameRoutes(
+  agent: Pick<Agent, 'pinset' | 'query'>,
+  address: PublicAddress | null,
+): Route[] {
+  const { names, published } = agent.pinset;
   const gatewayDomain = address?.domain ?? null;
 
   function shownSettings(name: string, cid: string, settings: NameSettings) {
@@ -86,40 +77,28 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
 
   async function written(name: string, done: Moved): Promise<Sent<'NameWritten'>> {
     const { cid, version, settings, moved } = done;
-    const cidPublic = settings.public || (await isPublicRoot(agent, cid));
+    const cidPublic = settings.public || (await published.has(cid));
     return { name, cid, version, ...shownSettings(name, cid, settings), cidPublic, moved };
   }
 
   async function read(name: string, how: Reading, { reply }: Exchange) {
     const { value: record, ...fresh } = await agent.query('names.get', { name }, how);
-    if (record === null) throw noName(name, withFreshness(reply, fresh, {}));
-    return { record, fresh };
-  }
-
-  /**
-   * A follower learns the result of a change before it applies it, and its gateway would serve the
-   * old state meanwhile. The change is committed also if this read fails.
-   */
-  async function applyHere(name: string, timeout: Ms): Promise<void> {
-    await agent.query('names.get', { name }, beforeWrite(timeout)).catch(() => undefined);
+    if (record !== null) return { record, fresh };
+    throw new ProblemError('not-found', noName(name).message, withFreshness(reply, fresh, {}));
   }
 
   async function move(
     { request, reply }: Exchange,
     query: z.infer<typeof writeQuery>,
-    wanted: Pick<Move, 'name' | 'settings' | 'target'>,
+    wanted: Pick<Move, 'name' | 'settings'>,
+    to: Destination,
   ): Promise<Sent<'NameWritten'>> {
     const expected = expectedVersionOf(request, query.expectedVersion);
     const key = idempotencyKeyOf(request);
     const identity = JSON.stringify([key, request.method, request.body ?? {}, expected]);
-    const done = await moveName(agent, {
-      ...wanted,
-      gatewayDomain,
-      expectedVersion: expected,
-      timeoutMs: query.timeoutMs,
-      request: key === null ? null : hash('sha256', identity, 'base64url').slice(0, 22),
-    });
-    await applyHere(wanted.name, query.timeoutMs);
+    const hashed = key === null ? null : hash('sha256', identity, 'base64url').slice(0, 22);
+    const how = { gatewayDomain, expectedVersion: expected, timeoutMs: query.timeoutMs };
+    const done = await names.move({ ...wanted, ...how, request: hashed }, to);
     reply.header('etag', `"${done.version}"`);
     return written(wanted.name, done);
   }
@@ -139,9 +118,11 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
         const page = { after: query.after ?? null, limit: query.limit };
         const { value, ...fresh } = await agent.query('names.list', page, query);
         const current = value.names.map(({ versions }) => versions[0]);
-        const isPublic = await publicAmong(agent, current);
-        const names = value.names.map((one) => shown(one, isPublic(one.versions[0].cid)));
-        return withFreshness(reply, fresh, { names, next: value.next });
+        const marked = await published.mark(current);
+        const listed = value.names.map((one, at) =>
+          shown(one, present(marked[at], 'its mark').public),
+        );
+        return withFreshness(reply, fresh, { names: listed, next: value.next });
       },
     }),
     route({
@@ -156,7 +137,7 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       handle: async ({ params, query }, exchange) => {
         const { record, fresh } = await read(params.name, query, exchange);
         exchange.reply.header('etag', `"${record.versions[0].version}"`);
-        const cidPublic = await isPublicRoot(agent, record.versions[0].cid);
+        const cidPublic = await published.has(record.versions[0].cid);
         return withFreshness(exchange.reply, fresh, shown(record, cidPublic));
       },
     }),
@@ -171,15 +152,13 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       answers: { 200: { description: 'Newest first', schema: 'NameHistory' }, 404: absent },
       handle: async ({ params: { name }, query }, exchange) => {
         const { record, fresh } = await read(name, query, exchange);
-        const cids = record.versions.map(({ cid }) => cid);
-        const { value: holds } = await agent.query('holds.get', { cids }, localRead);
-        const kept = record.versions.map(({ cid, version, atMs }, at) => ({
+        const kept = (await names.history(record)).map(({ cid, version, atMs, pin }) => ({
           version,
           cid,
           createdAt: timeText(atMs),
-          pin: pinStateOf(holds[at]),
+          pin,
         }));
-        const versions = await withPublicMarks(agent, kept);
+        const versions = await published.mark(kept);
         return withFreshness(exchange.reply, fresh, { name, keep: record.settings.keep, versions });
       },
     }),
@@ -202,14 +181,8 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       },
       handle: async ({ params: { name }, query }, exchange) => {
         const { record } = await read(name, query, exchange);
-        const to = versionOf(record, query.to ?? record.versions[0].version);
-        const upTo = { name, versions: record.versions.slice(record.versions.indexOf(to)) };
-        const from = versionOf(query.from === undefined ? upTo : record, query.from);
         const { signal } = readersOf(agent)(exchange);
-        const { comparePins } = await import('../../pinset/names/diff.ts');
-        const pins = { from: from.cid, to: to.cid, limit: query.limit };
-        const compared = await comparePins(agent, pins, signal);
-        return { name, from: from.version, to: to.version, ...compared };
+        return { name, ...(await names.diff(record, query, signal)) };
       },
     }),
     route({
@@ -232,7 +205,7 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
         409: { description: 'Another version, a pin that expires, or a member before release 0.3' },
       },
       handle: ({ params: { name }, query, body: { cid, ...settings } }, exchange) =>
-        move(exchange, query, { name, settings, target: () => cid }),
+        move(exchange, query, { name, settings }, { cid }),
     }),
     route({
       operationId: 'addNameContent',
@@ -259,17 +232,14 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       },
       handle: async ({ params: { name }, query }, { request }) => {
         const { min, max, index, bytes, timeoutMs, expectedVersion: given, ...settings } = query;
-        checkCopies('query', query);
         const source = request.body;
         if (!(source instanceof Readable))
           throw new AgentError('bad-request', `the body is missing: send ${carType}`);
         const expected = expectedVersionOf(request, given);
-        const change = { name, timeoutMs, gatewayDomain, expectedVersion: expected };
-        const upload = { min, max, index, bytes, settings };
+        const change = { name, settings, timeoutMs, gatewayDomain, expectedVersion: expected };
         const done = await reading(source, (body) =>
-          addVersion(agent, change, upload, whole(body)),
+          names.addVersion(change, { car: whole(body), min, max, index, bytes }),
         );
-        await applyHere(name, timeoutMs);
         return written(name, done);
       },
     }),
@@ -285,7 +255,7 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       headers: moveHeaders,
       answers: { 200: moved, 404: { description: 'No such name or version' } },
       handle: ({ params: { name }, query, body }, exchange) =>
-        move(exchange, query, { name, target: (old) => earlierCid(name, old, body?.to) }),
+        move(exchange, query, { name }, { version: body?.to }),
     }),
     route({
       operationId: 'deleteName',
@@ -294,7 +264,7 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       summary: 'Removes a name, its IPNS key, and the pins that nothing else wants',
       access: 'write',
       params,
-      query: writeQuery.extend({ confirmMany: z.stringbool().default(false) }),
+      query: writeQuery.extend({ confirmMany }),
       headers: ifMatch,
       answers: {
         200: { description: 'Committed and applied', schema: 'NameRemoved' },
@@ -303,10 +273,8 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       },
       handle: async ({ params: { name }, query }, { request }) => {
         const expected = expectedVersionOf(request, query.expectedVersion);
-        const change = { name, expectedVersion: expected, timeoutMs: query.timeoutMs };
-        const removed = await removeName(agent, change, query.confirmMany);
-        await applyHere(name, query.timeoutMs);
-        return { ...removed, cidPublic: await isPublicRoot(agent, removed.cid) };
+        const removed = await names.remove({ ...query, name, expectedVersion: expected });
+        return { ...removed, cidPublic: await published.has(removed.cid) };
       },
     }),
   ];

@@ -11,7 +11,7 @@ const someone = 'unknown';
 const forced = z.strictObject({ owner, force: z.boolean().default(false) }).nullish();
 const unforced = { owner: someone, force: false };
 
-export const createNetworkKeyRoutes = (agent: Agent): Route[] => [
+export const createNetworkKeyRoutes = (agent: Pick<Agent, 'operations'>): Route[] => [
   route({
     operationId: 'listNetworkKeys',
     method: 'GET',

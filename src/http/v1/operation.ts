@@ -18,7 +18,7 @@ const reservationMsDefault = 60_000;
 const forMsMax = 30 * 86_400_000;
 const done = { done: true } as const;
 
-function leadershipRoutes(agent: Agent): Route[] {
+function leadershipRoutes(agent: Pick<Agent, 'operations'>): Route[] {
   return [
     route({
       operationId: 'transferLeadership',
@@ -84,7 +84,7 @@ function leadershipRoutes(agent: Agent): Route[] {
   ];
 }
 
-function memberRoutes(agent: Agent): Route[] {
+function memberRoutes(agent: Pick<Agent, 'operations'>): Route[] {
   return [
     route({
       operationId: 'getDrain',
@@ -158,7 +158,7 @@ function memberRoutes(agent: Agent): Route[] {
   ];
 }
 
-function clusterRoutes(agent: Agent): Route[] {
+function clusterRoutes(agent: Pick<Agent, 'operations'>): Route[] {
   return [
     route({
       operationId: 'getPause',
@@ -203,7 +203,7 @@ function clusterRoutes(agent: Agent): Route[] {
   ];
 }
 
-function stopRoutes(agent: Agent): Route[] {
+function stopRoutes(agent: Pick<Agent, 'operations'>): Route[] {
   return [
     route({
       operationId: 'getSafeToStop',
@@ -261,7 +261,7 @@ function stopRoutes(agent: Agent): Route[] {
   ];
 }
 
-export const createOperationRoutes = (agent: Agent): Route[] => [
+export const createOperationRoutes = (agent: Pick<Agent, 'operations'>): Route[] => [
   ...leadershipRoutes(agent),
   ...memberRoutes(agent),
   ...clusterRoutes(agent),

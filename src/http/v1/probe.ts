@@ -5,7 +5,7 @@
 import type { Agent } from '../agent.ts';
 import { type Route, route } from '../server/route.ts';
 
-export function createProbeRoutes(agent: Agent): Route[] {
+export function createProbeRoutes(agent: Pick<Agent, 'leader' | 'readiness'>): Route[] {
   return [
     route({
       operationId: 'getLiveness',

@@ -1,43 +1,22 @@
 /** The routes of the HTTP API that mark pins as public, and list all that is public. */
 import { z } from 'zod';
-import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { markPublic, publicPinsMax, unmarkPublic } from '../../catalog/public.ts';
-import { cidOf } from '../../content/formats/cid-reference.ts';
-import { beforeWrite, localRead, resolveToCid } from '../../pinset/names/resolve.ts';
+import type { Pinset } from '../../pinset/pinset.ts';
 import { type PublicAddress, publicUrlOf } from '../../pinset/public/address.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
-import type { Agent } from '../agent.ts';
-import { cidField, refusalOf, timeoutMs } from '../server/fields.ts';
+import { cidField } from '../../wire/pin-fields.ts';
+import { timeoutMs } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const params = z.object({ cid: cidField });
 const query = z.strictObject({ timeoutMs });
 const written = { description: 'Committed and applied', schema: 'PublicWritten' } as const;
 
-export function createPublicRoutes(agent: Agent, address: PublicAddress | null): Route[] {
-  /** A row that is missing already is no failure. */
-  async function commit(command: SimpleCommand, timeout: Ms): Promise<void> {
-    const result = await agent.propose(command, { idempotency: null, timeoutMs: timeout });
-    if (!result.ok && result.code !== 'not-found') throw refusalOf(result);
-  }
-
-  async function answer(cid: string, timeout: Ms) {
-    const { value } = await agent.query('public.has', { cid }, beforeWrite(timeout));
-    return { cid, public: value, url: value ? publicUrlOf(address, { cid }) : null };
-  }
-
-  async function publish(cid: string, timeout: Ms): Promise<void> {
-    const { value: pin } = await agent.query('pins.get', { cid }, beforeWrite(timeout));
-    if (pin === null || isPackPin(pin)) throw new AgentError('not-found', `no pin ${cid}`);
-    const { pins, stale } = (await agent.query('public.list', {}, localRead)).value;
-    if (pins.some((one) => one.cid === cid)) return;
-    if (pins.length >= publicPinsMax)
-      throw new AgentError('too-large', `${publicPinsMax} pins are public, which is the limit`);
-    // Each new row clears two, so rows of removed pins cannot pile up.
-    for (const old of stale.slice(0, 2)) await commit(unmarkPublic(old), timeout);
-    await commit(markPublic(pin), timeout);
+export function createPublicRoutes(
+  { published }: Pick<Pinset, 'published'>,
+  address: PublicAddress | null,
+): Route[] {
+  async function set(text: string, isPublic: boolean, { timeoutMs }: z.infer<typeof query>) {
+    const state = await published.set(text, { isPublic, timeoutMs });
+    return { ...state, url: state.public ? publicUrlOf(address, state) : null };
   }
 
   return [
@@ -51,7 +30,7 @@ export function createPublicRoutes(agent: Agent, address: PublicAddress | null):
         200: { description: "With their URLs at this node's gateway", schema: 'PublicList' },
       },
       handle: async () => {
-        const { names, pins } = (await agent.query('public.list', {}, localRead)).value;
+        const { names, pins } = await published.roots();
         return {
           names: names.map((one) => ({ ...one, url: publicUrlOf(address, one) })),
           pins: pins.map((pin) => ({ ...pin, url: publicUrlOf(address, { cid: pin.cid }) })),
@@ -67,11 +46,7 @@ export function createPublicRoutes(agent: Agent, address: PublicAddress | null):
       params,
       query,
       answers: { 200: written, 404: { description: 'Not pinned' } },
-      handle: async ({ params, query }) => {
-        const cid = cidOf(await resolveToCid(agent, params.cid, beforeWrite(query.timeoutMs)));
-        await publish(cid, query.timeoutMs);
-        return answer(cid, query.timeoutMs);
-      },
+      handle: ({ params, query }) => set(params.cid, true, query),
     }),
     route({
       operationId: 'unpublishPin',
@@ -82,11 +57,7 @@ export function createPublicRoutes(agent: Agent, address: PublicAddress | null):
       params,
       query,
       answers: { 200: written },
-      handle: async ({ params, query }) => {
-        const cid = cidOf(await resolveToCid(agent, params.cid, beforeWrite(query.timeoutMs)));
-        await commit(unmarkPublic(cid), query.timeoutMs);
-        return answer(cid, query.timeoutMs);
-      },
+      handle: ({ params, query }) => set(params.cid, false, query),
     }),
   ];
 }

@@ -9,7 +9,7 @@ import { type Route, route } from '../server/route.ts';
 
 const backupType = 'application/octet-stream';
 
-export function createRecoveryRoutes(agent: Agent): Route[] {
+export function createRecoveryRoutes(agent: Pick<Agent, 'recovery'>): Route[] {
   return [
     route({
       operationId: 'getBackup',

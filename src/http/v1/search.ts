@@ -1,14 +1,18 @@
 /** Routes that search this node's copy: files, users' vectors and the knowledge graph. */
+
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import { type Reading, resolveGraphNode, resolveName } from '../../pinset/names/resolve.ts';
+import type { Reading } from '../../pinset/api.ts';
 import { type Answer, directions, type Place } from '../../search/api.ts';
 import { dimensionsMax } from '../../search/plan/vectors.ts';
 import { searchModes } from '../../wire/enums.ts';
+import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
-import { cidField, consistency, timeoutMs, wholeNumber, withFreshness } from '../server/fields.ts';
+import { consistency, timeoutMs, wholeNumber, withFreshness } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
+
+type Deps = Pick<Agent, 'pinset' | 'search'>;
 
 const hitsMax = 200;
 const conditionsMax = 16;
@@ -63,12 +67,12 @@ const notHere = { 403: { description: 'This node is a witness, or has `index.ena
 const replyWith = <T extends object>(reply: FastifyReply, answer: Answer<unknown>, body: T) =>
   withFreshness(reply, answer, { ...body, notice: answer.notice });
 
-async function placeOf(agent: Agent, text: string, how: Reading): Promise<Place> {
-  const { cid, names } = cidReferenceOf(await resolveName(agent, text, how));
+async function placeOf(agent: Deps, text: string, how: Reading): Promise<Place> {
+  const { cid, names } = cidReferenceOf(await agent.pinset.references.resolveName(text, how));
   return { cid, path: names.join('/') };
 }
 
-export function createSearchRoutes(agent: Agent): Route[] {
+export function createSearchRoutes(agent: Deps): Route[] {
   return [
     route({
       operationId: 'searchFiles',
@@ -164,7 +168,7 @@ export function createSearchRoutes(agent: Agent): Route[] {
         ...notHere,
       },
       handle: async ({ query }, { reply }) => {
-        const node = await resolveGraphNode(agent, query.node, query);
+        const node = await agent.pinset.references.resolveGraphNode(query.node, query);
         const answer = await agent.search().neighbors({ ...query, node }, query);
         return replyWith(reply, answer, answer.value);
       },
@@ -190,8 +194,8 @@ export function createSearchRoutes(agent: Agent): Route[] {
         ...notHere,
       },
       handle: async ({ query }, { reply }) => {
-        const from = await resolveGraphNode(agent, query.from, query);
-        const to = await resolveGraphNode(agent, query.to, query);
+        const from = await agent.pinset.references.resolveGraphNode(query.from, query);
+        const to = await agent.pinset.references.resolveGraphNode(query.to, query);
         const answer = await agent.search().path({ ...query, from, to }, query);
         return replyWith(reply, answer, answer.value);
       },

@@ -22,7 +22,7 @@ const write = {
 /** The configuration's schema has checked each value. */
 type Setting = Sent<'Setting'>;
 
-export function createSettingRoutes(agent: Agent): Route[] {
+export function createSettingRoutes(agent: Pick<Agent, 'monitoring'>): Route[] {
   return [
     route({
       operationId: 'listSettings',

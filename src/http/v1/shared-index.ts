@@ -2,11 +2,13 @@
  * Routes of the shared index: versioned entries by type and key. Reads come from this node's
  * replica and report its freshness. Writes go through the leader and may be compare-and-set.
  */
+
 import { z } from 'zod';
 import { ProblemError, wrongField } from '../../base/problem-error.ts';
-import { appliedOf } from '../../node/replica/commit.ts';
-import type { Command, SimpleCommand } from '../../wire/command.ts';
+
+import type { EntryChange } from '../../pinset/index-entries.ts';
 import { indexTypes } from '../../wire/fields.ts';
+
 import { isPrivate, isReserved, kindOf, reservedPrefix } from '../../wire/reserved-keys.ts';
 import type { Agent } from '../agent.ts';
 import { hasScope } from '../server/access.ts';
@@ -18,10 +20,10 @@ import {
   limit,
   noNumber,
   orDuration,
-  proposeFor,
   timeoutMs,
   wholeNumber,
   withFreshness,
+  writeOptionsOf,
 } from '../server/fields.ts';
 import { type Exchange, type Route, route } from '../server/route.ts';
 import { createIndexWait, waitMsMax } from './index-wait.ts';
@@ -59,7 +61,10 @@ const readQuery = z.strictObject({
   waitMs: orDuration(wholeNumber(1, waitMsMax)).optional(),
 });
 
-export function createIndexRoutes(agent: Agent): Route[] {
+export function createIndexRoutes(
+  agent: Pick<Agent, 'freshness' | 'pinset' | 'query' | 'search'>,
+): Route[] {
+  const entries = agent.pinset.index;
   const untilOther = createIndexWait(agent);
 
   async function read(params: IndexKey, wanted: z.infer<typeof consistency>, timeout: number) {
@@ -93,9 +98,16 @@ export function createIndexRoutes(agent: Agent): Route[] {
     return untilOther(first, readAgain, { unlessVersion, waitMs }, request.raw);
   }
 
-  async function write(params: IndexKey, command: Command, timeout: number, { request }: Exchange) {
-    const { index, version } = appliedOf(await proposeFor(agent, request, command, timeout));
-    return { key: params.key, version, index };
+  async function write(
+    { type, key }: IndexKey,
+    change: Pick<EntryChange, 'value'>,
+    query: z.infer<typeof writeQuery>,
+    { request }: Exchange,
+  ) {
+    const expected = expectedVersionOf(request, query.expectedVersion);
+    const entry = { key, ...change, expectedVersion: expected };
+    const { index, version } = await entries.write(type, entry, writeOptionsOf(request, query));
+    return { key, version, index };
   }
 
   return [
@@ -157,17 +169,10 @@ export function createIndexRoutes(agent: Agent): Route[] {
         409: { description: 'One operation was refused, so none was done' },
       },
       handle: async ({ params, query, body }, { request }) => {
-        const commands = body.operations.map((each): SimpleCommand => {
-          const at = { index: params.type, key: each.key };
-          const expected = each.expectedVersion ?? null;
-          return each.op === 'put'
-            ? { type: 'index.put', ...at, value: each.value, expectedVersion: expected }
-            : { type: 'index.rm', ...at, expectedVersion: expected };
-        });
-        const command: Command = { type: 'batch', commands };
-        const result = appliedOf(await proposeFor(agent, request, command, query.timeoutMs));
+        const { operations } = body;
+        const result = await entries.write(params.type, operations, writeOptionsOf(request, query));
         const results = result.value as { versions: (number | null)[] };
-        return { operations: commands.length, index: result.index, results };
+        return { operations: operations.length, index: result.index, results };
       },
     }),
     route({
@@ -220,17 +225,8 @@ export function createIndexRoutes(agent: Agent): Route[] {
         },
         409: { description: 'Another version is there: `currentVersion`' },
       },
-      handle: ({ params, query, body }, exchange) => {
-        const expected = expectedVersionOf(exchange.request, query.expectedVersion);
-        const at = { index: params.type, key: params.key };
-        const command: Command = {
-          type: 'index.put',
-          ...at,
-          value: body,
-          expectedVersion: expected,
-        };
-        return write(params, command, query.timeoutMs, exchange);
-      },
+      handle: ({ params, query, body }, exchange) =>
+        write(params, { value: body }, query, exchange),
     }),
     route({
       operationId: 'deleteIndexEntry',
@@ -246,12 +242,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
         404: { description: 'No such entry' },
         409: { description: 'Another version is there: `currentVersion`' },
       },
-      handle: ({ params, query }, exchange) => {
-        const expected = expectedVersionOf(exchange.request, query.expectedVersion);
-        const at = { index: params.type, key: params.key };
-        const command: Command = { type: 'index.rm', ...at, expectedVersion: expected };
-        return write(params, command, query.timeoutMs, exchange);
-      },
+      handle: ({ params, query }, exchange) => write(params, {}, query, exchange),
     }),
   ];
 }

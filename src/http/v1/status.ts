@@ -9,7 +9,10 @@ import { withFreshness } from '../server/fields.ts';
 import type { HttpMetrics } from '../server/http-metrics.ts';
 import { type Route, route, type Sent } from '../server/route.ts';
 
-export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] {
+export function createStatusRoutes(
+  agent: Pick<Agent, 'freshness' | 'member' | 'metrics' | 'status' | 'tasks'>,
+  metrics: HttpMetrics,
+): Route[] {
   // Every task is an add, so its result is that of an add.
   const tasks = () => agent.tasks() as Sent<'Task'>[];
   return [

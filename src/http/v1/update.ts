@@ -24,7 +24,7 @@ const begun = z.object({
   reasons: z.array(z.object({ code: z.string(), detail: z.string() })),
 });
 
-export const createUpdateRoutes = (agent: Agent): Route[] => [
+export const createUpdateRoutes = (agent: Pick<Agent, 'operations'>): Route[] => [
   route({
     operationId: 'getUpdateStatus',
     method: 'GET',

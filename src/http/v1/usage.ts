@@ -1,17 +1,19 @@
 /** The route that shows what each node stores, when it will be full, and the totals by label. */
+
 import { z } from 'zod';
-import type { Ms, PeerId } from '../../base/brand.ts';
+import type { Ms } from '../../base/brand.ts';
 import { fullInMsOf, growthOf } from '../../monitoring/forecast.ts';
-import { isStoring } from '../../replication/plan/observed.ts';
+import { localRead } from '../../pinset/api.ts';
 import type { Agent } from '../agent.ts';
-import { limit, timeoutMsDefault } from '../server/fields.ts';
+import { limit } from '../server/fields.ts';
 import { type Route, route, type Sent } from '../server/route.ts';
 
+type Deps = Pick<Agent, 'member' | 'monitoring' | 'pinset' | 'query'>;
+
 const dayMs: Ms = 86_400_000;
-const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
 
 /** The growth over the last week, or over the last hours of a node that is younger than a day. */
-async function growthOn(agent: Agent, node: string): Promise<number | null> {
+async function growthOn(agent: Deps, node: string): Promise<number | null> {
   const toMs = Date.now();
   const pointsOf = (forMs: Ms, stepMs: Ms) =>
     agent
@@ -25,14 +27,9 @@ async function growthOn(agent: Agent, node: string): Promise<number | null> {
   }
 }
 
-async function nodesOf(agent: Agent): Promise<Sent<'NodeUsage'>[]> {
-  const members = (await agent.stores().taggedMembers()).filter(({ role }) => isStoring(role));
-  const { value: pins } = await agent.query('allocations.counts', {}, local);
+async function nodesOf(agent: Deps): Promise<Sent<'NodeUsage'>[]> {
   const nodes: Sent<'NodeUsage'>[] = [];
-  const ask = (peer: PeerId) => agent.stores().upkeep(peer, { type: 'usage' });
-  const usages = await Promise.all(members.map(({ peerId }) => ask(peerId).catch(() => null)));
-  for (const [i, { name, peerId, zone, tags }] of members.entries()) {
-    const usage = usages[i] ?? null;
+  for (const { name, peerId, zone, tags, pins, usage } of await agent.pinset.stores.usage()) {
     const growth = usage && (await growthOn(agent, name));
     nodes.push({
       node: name,
@@ -40,7 +37,7 @@ async function nodesOf(agent: Agent): Promise<Sent<'NodeUsage'>[]> {
       state: (await agent.member(name))?.state ?? 'failed',
       zone,
       tags,
-      pins: pins[peerId] ?? 0,
+      pins,
       bytesStored: usage?.bytesStored ?? null,
       bytesFree: usage?.bytesFree ?? null,
       bytesPerDay: growth === null ? null : Math.round(growth * dayMs),
@@ -50,7 +47,7 @@ async function nodesOf(agent: Agent): Promise<Sent<'NodeUsage'>[]> {
   return nodes.sort((a, b) => (a.node < b.node ? -1 : 1));
 }
 
-export function createUsageRoutes(agent: Agent): Route[] {
+export function createUsageRoutes(agent: Deps): Route[] {
   return [
     route({
       operationId: 'getUsage',
@@ -62,7 +59,7 @@ export function createUsageRoutes(agent: Agent): Route[] {
       answers: { 200: { description: '`limit` bounds the labels', schema: 'Usage' } },
       handle: async ({ query }) => ({
         nodes: await nodesOf(agent),
-        labels: (await agent.query('pins.byLabel', query, local)).value,
+        labels: (await agent.query('pins.byLabel', query, localRead)).value,
       }),
     }),
   ];

@@ -15,7 +15,7 @@ function closed(reply: Exchange['reply']): AbortSignal {
   return gone.signal;
 }
 
-export function createWhatIfRoutes(agent: Agent): Route[] {
+export function createWhatIfRoutes(agent: Pick<Agent, 'whatIf'>): Route[] {
   return [
     route({
       operationId: 'whatIf',

@@ -2,10 +2,12 @@
  * Commits a change that depends on what was read. Its commands name the versions that were read,
  * so the catalog refuses them if another change came between, and the change is planned again.
  */
+import { hash } from 'node:crypto';
 import type { LogIndex } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { ProposeOptions } from './proposer.ts';
 
 const attemptsMax = 20;
 
@@ -14,12 +16,28 @@ export interface Plan<T> {
   readonly commands: readonly SimpleCommand[];
   /** The caller chose an expected version, so a conflict is the answer and is not retried. */
   readonly isConditional?: boolean;
-  /** `index` is that of the entry, or null if nothing was proposed. */
-  readonly result: (index: LogIndex | null) => T;
+  /** `index` is that of the entry, or null if nothing was proposed. `value` is its result. */
+  readonly result: (index: LogIndex | null, value?: unknown) => T;
 }
 
 /** `attempt` counts from 1. */
 export type Propose = (command: Command, attempt: number) => Promise<CommandResult>;
+
+/**
+ * `request` is what a repeat with the same key must ask again. The catalog also stores a refusal
+ * under a key, so each further attempt has a key of its own.
+ */
+export function idempotencyOf(
+  key: string | null,
+  request: object,
+  attempt = 1,
+): ProposeOptions['idempotency'] {
+  if (key === null) return null;
+  return {
+    key: attempt === 1 ? key : hash('sha256', `${attempt} ${key}`),
+    requestHash: hash('sha256', JSON.stringify(request), 'hex'),
+  };
+}
 
 /** Returns the result of a command that was applied. Throws the catalog's refusal otherwise. */
 export function appliedOf(result: CommandResult): Extract<CommandResult, { ok: true }> {
@@ -41,7 +59,9 @@ export async function commit<T>(propose: Propose, plan: () => Promise<Plan<T>>):
     const command: Command =
       commands.length === 1 ? first : { type: 'batch', commands: [...commands] };
     const outcome = await propose(command, attempt);
-    if (isConditional || !isOutdated(outcome)) return result(appliedOf(outcome).index);
+    if (isOutdated(outcome) && !isConditional) continue;
+    const { index, value } = appliedOf(outcome);
+    return result(index, value);
   }
   throw new AgentError('overloaded', 'too many changes of the same records at once; try again');
 }

@@ -1,233 +1,194 @@
-/**
- * Moves and removes names. A change is one batch that writes the name and the holds on its pins,
- * and is planned again if what it read has changed. A move removes no pin: `old-versions.ts` does.
- */
+/** Moves, changes and removes names: reads what their rules need, and commits the result. */
 import { isDeepStrictEqual } from 'node:util';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { ProblemError } from '../../base/problem-error.ts';
-import { withGiven } from '../../catalog/given-cid.ts';
-import { type Holds, holdForName, release } from '../../catalog/holds.ts';
 import {
   type Follow,
   type NameRecord,
   type NameSettings,
   type NameVersion,
-  namesMax,
   settingsDefault,
   writeName,
 } from '../../catalog/names.ts';
-import { type PinPut, pinPut } from '../../catalog/pin-request.ts';
-import { usersPinsIn } from '../../catalog/query-records.ts';
-import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import type { Agent } from '../../http/agent.ts';
-import { contentCidOf, refusalOf } from '../../http/server/fields.ts';
-import type { ProposeBatch } from '../../replication/add.ts';
+import { copiesOf, type PinPut } from '../../catalog/pin-request.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import { commit, type Plan } from '../../node/replica/commit.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
-import { holdsOf } from '../pins/held-pins.ts';
+import { latestRead, localRead, type PinsetDeps, plainWrite } from '../api.ts';
+import { placementBeforeUpload } from '../pins/adds.ts';
+import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
-import { supersedes } from '../requests/status.ts';
-import { checkAddresses } from './addresses.ts';
-import { beforeWrite, localRead, noName, resolveToCid } from './resolve.ts';
+import { newPin, type Target, wantedPinOf } from '../pins/rules.ts';
+import { resolveToText, targetOf } from '../references.ts';
+import * as rules from './rules.ts';
 
-export const keepMax = 50;
-/** Versions pile up while none is verified. A verified one gets past the first limit. */
-const versionsMax = { unverified: 100, verified: 200 };
-const attemptsMax = 20;
-
-export interface Change {
+export interface NameChange {
   readonly name: string;
-  /** With null, whatever is there; with 0, the name must not exist. */
-  readonly expectedVersion: LogIndex | null;
   readonly timeoutMs: Ms;
+  /** The version that the name must have; 0 if it must not exist. */
+  readonly expectedVersion?: LogIndex | null;
+}
+
+export interface Move extends NameChange {
+  readonly settings?: rules.WantedSettings;
   /** That of this node's public gateway. A change of `public` or `domain` is checked against it. */
   readonly gatewayDomain?: string | null;
-  /** Takes the place of the agent's own proposal. */
-  readonly propose?: ProposeBatch;
-}
-
-/** What is left out stays as it is. */
-export type Wanted = { readonly [K in 'keep' | 'public' | 'domain']?: NameSettings[K] | undefined };
-
-export interface Move extends Change {
   /** A hash of the request and its idempotency key, if it has one. */
-  readonly request: string | null;
-  readonly settings?: Wanted;
-  /** The commands of an add, which make the pin if there is none: the `pin.put`, then the rest. */
-  readonly added?: readonly [PinPut, ...SimpleCommand[]];
+  readonly request?: string | null;
   /** Set if the move comes from a followed name. Gives what is to be stored of that. */
   readonly follow?: (old: NameRecord | null) => Follow;
-  /** Chooses the CID, in any form. */
-  readonly target: (old: NameRecord | null) => string;
 }
+
+/** A CID or `@NAME[/path]`; or one of the name's versions, by default the previous one. */
+export type Destination = { readonly cid: string } | { readonly version: LogIndex | undefined };
 
 export interface Moved extends Pick<NameVersion, 'cid' | 'version'> {
   readonly settings: NameSettings;
   /** False if the name pointed to this CID already. */
   readonly moved: boolean;
-  /** The name had this CID as of this entry. */
-  readonly index: LogIndex;
 }
 
-interface Plan<T> {
-  readonly commands: SimpleCommand[];
-  readonly result: (index: LogIndex) => T;
+const readName = async (deps: PinsetDeps, { name, timeoutMs }: NameChange) =>
+  (await deps.query('names.get', { name }, latestRead(timeoutMs))).value;
+
+/**
+ * A follower learns the result of a change before it applies it, and its gateway would serve the
+ * old state meanwhile. The change holds even if this read fails.
+ */
+async function appliedHere<T>(deps: PinsetDeps, change: NameChange, result: T): Promise<T> {
+  await Promise.allSettled([readName(deps, change)]);
+  return result;
 }
 
-export async function commit<T>(
-  agent: Agent,
-  { name, timeoutMs, propose }: Change,
+/** Commits what `plan` makes of the name as it is, and waits until this node has applied that. */
+export async function changeName<T>(
+  deps: PinsetDeps,
+  change: NameChange,
   plan: (old: NameRecord | null) => Promise<Plan<T>>,
 ): Promise<T> {
-  const read = () => agent.query('names.get', { name }, beforeWrite(timeoutMs));
-  for (let attempt = 1; ; attempt++) {
-    const { value: old, appliedIndex } = await read();
-    const { commands, result } = await plan(old);
-    if (commands.length === 0) return result(appliedIndex);
-    const how = { idempotency: null, timeoutMs };
-    const applied = await (propose?.(commands) ?? agent.propose({ type: 'batch', commands }, how));
-    if (applied.ok) {
-      // Lets the caller's next local read see it. The change holds even if this read fails.
-      if (agent.freshness().appliedIndex < applied.index) await Promise.allSettled([read()]);
-      return result(applied.index);
-    }
-    if (applied.code !== 'conflict') throw refusalOf(applied);
-    if (attempt >= attemptsMax)
-      throw new AgentError('overloaded', `too many changes of name ${name} at once; try again`);
-  }
+  const propose = proposerOf(deps, { ...plainWrite, timeoutMs: change.timeoutMs });
+  const result = await commit(propose, async () => plan(await readName(deps, change)));
+  return appliedHere(deps, change, result);
 }
 
-export function checkVersion({ name, expectedVersion }: Change, old: NameRecord | null): void {
-  const currentVersion = old?.versions[0].version ?? 0;
-  if (expectedVersion === null || expectedVersion === currentVersion) return;
-  const state = old === null ? 'does not exist' : `is at version ${currentVersion}`;
-  throw new ProblemError('conflict', `name ${name} ${state}`, { currentVersion });
+async function checkNewName(deps: PinsetDeps): Promise<void> {
+  const { value: names } = await deps.query('names.count', {}, localRead);
+  rules.checkNewName(await deps.mayWriteNewFormats(), names);
 }
 
-export async function checkNewName(agent: Agent): Promise<void> {
-  if (!(await agent.mayWriteNewFormats()))
-    throw new AgentError(
-      'conflict',
-      'a name can be made once every member is known to run release 0.3 or later and none can be ' +
-        "rolled back; earlier releases would remove its pins. See 'bellwether members'",
-    );
-  if ((await agent.query('names.count', {}, localRead)).value >= namesMax)
-    throw new AgentError('too-large', `the cluster has ${namesMax} names, which is the limit`);
-}
+/** The pin of the current version. A new version inherits its copies and its rule. */
+const currentPinOf = async (deps: PinsetDeps, old: NameRecord | null): Promise<PinRecord | null> =>
+  old && (await holdsOf(deps, old.versions[0].cid, localRead)).pin;
 
-function checkPin({ cid, pin }: Holds): void {
-  if (pin === null) return;
-  if (isPackPin(pin))
-    throw new AgentError('bad-request', `${cid} is a stored search result, which takes no name`);
-  if (pin.expiresAtMs !== null)
-    throw new AgentError(
-      'conflict',
-      `the pin ${cid} expires, but a name's versions stay pinned; first run ` +
-        `'bellwether pin add ${cid} --expire-in never'`,
-    );
-}
-
-async function checkRoom(agent: Agent, { name, versions }: NameRecord, cid: CidText) {
-  if (versions.length < versionsMax.unverified) return;
-  const pin = await pinNow(agent, cid);
-  const isVerified = pin !== null && supersedes(pin, pin);
-  if (isVerified && versions.length < versionsMax.verified) return;
-  const remedy = isVerified
-    ? 'The leader releases none while the cluster is paused, or after many removals in one hour'
-    : 'Old ones go once the current one is verified; point it to content that has its copies';
-  throw new AgentError('conflict', `name ${name} has ${versions.length} versions. ${remedy}`);
-}
-
-/** A pin that has to be made gets the copies and rule of the version before it, and is indexed. */
-async function holdCommands(agent: Agent, move: Move, old: NameRecord | null, given: string) {
-  const { name, added } = move;
-  const cid = contentCidOf(given);
-  const holds = await holdsOf(agent, cid, localRead);
-  checkPin(holds);
-  if (holds.pin !== null && holds.names.includes(name)) return [];
-  if (added !== undefined && holds.pin === null) {
-    const [made, ...rest] = added;
-    return [...holdForName(holds, made, name), ...rest];
-  }
-  const before = old && (await holdsOf(agent, old.versions[0].cid, localRead)).pin;
-  const put = pinPut(cid, { name, on: before?.on }, {}, before ?? agent.copiesDefault);
-  const commands = holdForName(holds, withGiven(put, cidReferenceOf(given).spelling), name);
-  const isIndexed = holds.pin === null && agent.search().isEnabled;
-  return isIndexed ? [...commands, requestIndexing(cid)] : commands;
-}
-
-async function settingsOf(agent: Agent, move: Move, old: NameRecord | null): Promise<NameSettings> {
-  const before = old?.settings ?? settingsDefault;
-  const follow = move.follow?.(old) ?? before.follow;
-  const given = Object.entries(move.settings ?? {}).filter(([, value]) => value !== undefined);
-  const settings: NameSettings = { ...before, ...Object.fromEntries(given), follow };
-  // Its owner could link to any block of this cluster, and so make that public.
-  if (settings.public && follow !== null)
-    throw new AgentError('conflict', `name ${move.name} cannot both be public and follow another`);
+async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | null) {
   const { name, gatewayDomain = null } = move;
-  await checkAddresses(agent, { name, before, after: settings, gatewayDomain });
-  return settings;
+  const before = old?.settings ?? settingsDefault;
+  const after = rules.settingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
+  for (const { id, host, as } of rules.claimsOf(name, { before, after }, gatewayDomain)) {
+    const { value: owner } = await deps.query('names.find', { id }, localRead);
+    if (owner !== null && owner.name !== name)
+      throw new AgentError('conflict', `${host} is the ${as} of the name ${owner.name}`);
+  }
+  return after;
 }
 
-export function moveName(agent: Agent, move: Move): Promise<Moved> {
-  const { name, request } = move;
-  return commit(agent, move, async (old): Promise<Plan<Moved>> => {
+/** `making` are the commands that pin the new version if it has no pin. */
+async function planMove(
+  deps: PinsetDeps,
+  move: Move,
+  old: NameRecord | null,
+  making: readonly [PinPut, ...SimpleCommand[]],
+): Promise<Plan<Moved>> {
+  const { name, request = null } = move;
+  const [{ cid }] = making;
+  const settings = await checkedSettings(deps, move, old);
+  const hold = rules.holdCommands(name, await holdsOf(deps, cid, localRead), making);
+  const isFollowing = move.follow !== undefined;
+  const commands = rules.moveCommands(old, { name, cid, settings, request, isFollowing }, hold);
+  if (old?.versions[0].cid === cid)
+    return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
+  if (old === null) await checkNewName(deps);
+  else if (old.versions.length >= rules.versionsMax.unverified)
+    rules.checkRoom(old, await pinNow(deps, cid));
+  return { commands, result: (index) => ({ cid, version: index ?? 0, settings, moved: true }) };
+}
+
+async function destinationOf(
+  deps: PinsetDeps,
+  name: string,
+  to: Destination,
+  old: NameRecord | null,
+): Promise<Target> {
+  if ('cid' in to) return targetOf(await resolveToText(deps, to.cid, localRead));
+  if (old === null) throw rules.noName(name);
+  return targetOf(rules.versionOf(old, to.version).cid);
+}
+
+export function moveName(deps: PinsetDeps, move: Move, to: Destination): Promise<Moved> {
+  const { name, request = null, expectedVersion = null } = move;
+  return changeName(deps, move, async (old) => {
     const repeated = old?.versions.find((version) => version.request === request);
     if (old && repeated)
-      return {
-        commands: [],
-        result: (index) => ({ ...repeated, settings: old.settings, moved: true, index }),
-      };
-    checkVersion(move, old);
-    const given = await resolveToCid(agent, move.target(old));
-    const cid = contentCidOf(given);
-    const settings = await settingsOf(agent, move, old);
-    const hold = await holdCommands(agent, move, old, given);
-    if (old?.versions[0].cid === cid) {
-      const { versions } = old;
-      const isSame = hold.length === 0 && isDeepStrictEqual(settings, old.settings);
-      return {
-        commands: isSame ? [] : [...writeName(name, old, { versions, settings }), ...hold],
-        result: (index) => ({ ...versions[0], settings, moved: false, index }),
-      };
-    }
-    if (settings.follow !== null && move.follow === undefined)
-      throw new AgentError(
-        'conflict',
-        `name ${name} follows ${settings.follow.source}; 'bellwether name unfollow' ends that`,
-      );
-    await (old === null ? checkNewName(agent) : checkRoom(agent, old, cid));
-    const versions = [{ cid, ...(request !== null && { request }) }, ...(old?.versions ?? [])];
-    return {
-      commands: [...writeName(name, old, { versions, settings }), ...hold],
-      result: (index) => ({ cid, version: index, settings, moved: true, index }),
-    };
+      return { commands: [], result: () => ({ ...repeated, settings: old.settings, moved: true }) };
+    rules.checkVersion(name, old, expectedVersion);
+    const target = await destinationOf(deps, name, to, old);
+    const before = await currentPinOf(deps, old);
+    const put = newPin(target, { name, on: before?.on }, before ?? deps.copiesDefault);
+    const indexing = deps.search().isEnabled ? [requestIndexing(target.cid)] : [];
+    return planMove(deps, move, old, [put, ...indexing]);
   });
 }
 
-/** A version that the name still has; by default the one before the newest. */
-export function versionOf(
-  { name, versions }: { readonly name: string; readonly versions: readonly NameVersion[] },
-  version?: LogIndex,
-): NameVersion {
-  const found =
-    version === undefined ? versions[1] : versions.find((one) => one.version === version);
-  if (found !== undefined) return found;
-  const missing = version === undefined ? 'earlier version' : `version ${version}`;
-  const advice = `'bellwether name history ${name}' lists those it keeps`;
-  throw new AgentError('not-found', `name ${name} has no ${missing}; ${advice}`);
+export interface VersionUpload {
+  /** It may leave out the blocks of the current version. */
+  readonly car: AsyncIterable<Uint8Array>;
+  /** Without them, a version gets the copies of the one before it. */
+  readonly min: number | undefined;
+  readonly max: number | undefined;
+  readonly index: boolean;
+  /** The size of the whole version, with what the CAR leaves out. */
+  readonly bytes: number | undefined;
+}
+
+/** Stores a CAR as the next version of a name. One log entry pins it and moves the name. */
+export async function addVersion(
+  deps: PinsetDeps,
+  move: Move,
+  { car, min, max, index, bytes }: VersionUpload,
+): Promise<Moved> {
+  const { name, expectedVersion = null } = move;
+  const wanted = wantedPinOf({ min, max }, 'query', deps.clusterWallMs);
+  // The move checks these again. Here they save an upload that would be refused.
+  const known = await readName(deps, move);
+  rules.checkVersion(name, known, expectedVersion);
+  if (known === null) await checkNewName(deps);
+  const before = await currentPinOf(deps, known);
+  await placementBeforeUpload(deps, wanted, before);
+  const policy = { name, ...copiesOf(wanted, before ?? deps.copiesDefault), on: before?.on };
+  const how = { ...policy, bytesTotal: bytes ?? null, idempotencyKey: null, replaces: before?.cid };
+  const { result } = await deps.addCar(car, how, async ([root, ...others]) => {
+    if (others.length > 0)
+      throw new AgentError('bad-request', 'the CAR has several roots, but a version is one CID');
+    const old = await readName(deps, move);
+    rules.checkVersion(name, old, expectedVersion);
+    const { cid, given = cid, blocks } = root;
+    const put = newPin({ cid, spelling: given }, { ...policy, expiresAtMs: null }, policy);
+    const indexing = index && deps.search().isEnabled ? [requestIndexing(cid)] : [];
+    const sized = { ...put, bytes: root.bytes, blocks };
+    return planMove(deps, move, old, [sized, ...root.commands, ...indexing]);
+  });
+  return appliedHere(deps, move, result);
 }
 
 /** Resolves with the current version. */
 export function changeSettings(
-  agent: Agent,
-  change: Change,
+  deps: PinsetDeps,
+  change: NameChange,
   changed: (old: NameSettings) => NameSettings,
 ): Promise<NameVersion> {
-  return commit(agent, change, async (old) => {
-    if (old === null) throw noName(change.name);
+  return changeName(deps, change, async (old) => {
+    if (old === null) throw rules.noName(change.name);
     const { name, versions } = old;
     const settings = changed(old.settings);
     const isSame = isDeepStrictEqual(settings, old.settings);
@@ -238,28 +199,19 @@ export function changeSettings(
   });
 }
 
-export function earlierCid(name: string, old: NameRecord | null, version?: LogIndex): CidText {
-  if (old === null) throw noName(name);
-  return versionOf(old, version).cid;
-}
+export const unfollow = (deps: PinsetDeps, change: NameChange): Promise<NameVersion> =>
+  changeSettings(deps, change, (old) => ({ ...old, follow: null }));
 
 /** The commands that leave the name its newest `kept` versions. With 0 they remove it. */
-export async function trimCommands(
-  agent: Pick<Agent, 'query'>,
+export async function planTrim(
+  deps: PinsetDeps,
   old: NameRecord,
-  { kept, isConfirmed }: { readonly kept: number; readonly isConfirmed: boolean },
+  { kept, confirmMany }: { readonly kept: number; readonly confirmMany: boolean },
 ): Promise<SimpleCommand[]> {
-  const { name, settings } = old;
-  const versions = old.versions.slice(0, kept);
-  const cids = new Set(old.versions.map(({ cid }) => cid));
-  for (const { cid } of versions) cids.delete(cid);
-  const { value: held } = await agent.query('holds.get', { cids: [...cids] }, localRead);
-  const { value: stats } = await agent.query('stats', {}, localRead);
-  const ofPins = isConfirmed ? undefined : usersPinsIn(stats);
-  return [
-    ...writeName(name, old, kept === 0 ? null : { versions, settings }),
-    ...held.flatMap((holds) => release(holds, { name, ofPins })),
-  ];
+  const cids = rules.droppedCids(old, kept);
+  const { value: dropped } = await deps.query('holds.get', { cids }, localRead);
+  const ofPins = confirmMany ? undefined : await pinCountOf(deps);
+  return rules.trimCommands(old, kept, { dropped, ofPins });
 }
 
 export interface Removed {
@@ -272,14 +224,17 @@ export interface Removed {
   readonly ipns: string | null;
 }
 
-export function removeName(agent: Agent, change: Change, isConfirmed: boolean): Promise<Removed> {
-  const { name } = change;
-  return commit(agent, change, async (old) => {
-    checkVersion(change, old);
-    if (old === null) throw noName(name);
-    const commands = await trimCommands(agent, old, { kept: 0, isConfirmed });
+export function removeName(
+  deps: PinsetDeps,
+  change: NameChange & { readonly confirmMany: boolean },
+): Promise<Removed> {
+  const { name, expectedVersion = null, confirmMany } = change;
+  return changeName(deps, change, async (old) => {
+    rules.checkVersion(name, old, expectedVersion);
+    if (old === null) throw rules.noName(name);
+    const commands = await planTrim(deps, old, { kept: 0, confirmMany });
     const unpinned = commands.flatMap((one) => (one.type === 'pin.rm' ? [one.cid] : []));
     const last = { cid: old.versions[0].cid, ipns: old.settings.ipns?.id ?? null };
-    return { commands, result: (index) => ({ name, index, unpinned, ...last }) };
+    return { commands, result: (index) => ({ name, index: index ?? 0, unpinned, ...last }) };
   });
 }

@@ -8,9 +8,9 @@ import { wrongField } from '../../base/problem-error.ts';
 import type { Follow, NameRecord, SeenRecord } from '../../catalog/names.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { verifyRecord } from '../../content/ipns/records.ts';
-import type { Agent } from '../../http/agent.ts';
 import { domainPattern } from '../../wire/domain.ts';
-import { type Change, changeSettings, type Moved, moveName } from './changes.ts';
+import type { PinsetDeps } from '../api.ts';
+import { changeSettings, type Moved, moveName, type NameChange } from './changes.ts';
 import type { Sources } from './ipns-sources.ts';
 
 const hopsMax = 8;
@@ -104,40 +104,37 @@ function advanced(before: Follow | null, source: string, seen: readonly SeenReco
 }
 
 /** `check` may refuse the name as it is when the move is planned. */
-export async function follow(
-  agent: Agent,
+export async function followName(
+  deps: PinsetDeps,
   sources: Sources,
-  { source, ...change }: Change & { readonly source: string },
+  change: NameChange & { readonly source: string },
   check: (old: NameRecord | null) => void = () => undefined,
 ): Promise<Moved> {
+  const source = sourceOf(change.source);
   const { cid, seen } = await resolve(sources, source);
-  return moveName(agent, {
-    ...change,
-    request: null,
-    target: () => cid,
-    follow: (old) => {
-      check(old);
-      return advanced(old?.settings.follow ?? null, source, seen);
-    },
-  });
+  function follow(old: NameRecord | null): Follow {
+    check(old);
+    return advanced(old?.settings.follow ?? null, source, seen);
+  }
+  return moveName(deps, { ...change, follow }, { cid });
 }
 
 /** One check of a followed name. A failure leaves its version, and is stored for `name ls`. */
 export async function checkFollowed(
-  agent: Agent,
+  deps: PinsetDeps,
   sources: Sources,
-  change: Change & { readonly source: string },
+  change: NameChange & { readonly source: string },
 ): Promise<void> {
   const { source } = change;
   try {
-    await follow(agent, sources, change, (old) => {
+    await followName(deps, sources, change, (old) => {
       if (old?.settings.follow?.source !== source)
         throw new AgentError('conflict', 'it is no longer followed');
     });
   } catch (thrown) {
     if (!(thrown instanceof AgentError) || thrown.code === 'internal') throw thrown;
     const error = thrown.message.slice(0, errorCharactersMax).toWellFormed();
-    await changeSettings(agent, change, (settings) =>
+    await changeSettings(deps, change, (settings) =>
       settings.follow?.source === source
         ? { ...settings, follow: { ...settings.follow, error } }
         : settings,

@@ -9,10 +9,11 @@ import {
   readNameKey,
   signRecord,
 } from '../../content/ipns/records.ts';
-import type { Agent } from '../../http/agent.ts';
-import { type Change, commit } from './changes.ts';
+import { latestRead, localRead, type PinsetDeps } from '../api.ts';
+import { existingName } from '../references.ts';
+import { changeName, type NameChange } from './changes.ts';
 import { isDue, lifetimeMs, ttlMs } from './ipns-schedule.ts';
-import { beforeWrite, existingName, localRead, noName } from './resolve.ts';
+import { noName } from './rules.ts';
 
 const missingKey = (name: string): AgentError =>
   new AgentError(
@@ -41,10 +42,10 @@ const withIpns = (old: NameRecord, ipns: Ipns) =>
   writeName(old.name, old, { versions: old.versions, settings: { ...old.settings, ipns } });
 
 /** Signs the name's record if one is due. If its key is missing, notes that and throws. */
-export async function renewRecord(agent: Agent, change: Change): Promise<void> {
-  const isKeyMissing = await commit(agent, change, async (old) => {
+export async function renewRecord(deps: PinsetDeps, change: NameChange): Promise<void> {
+  const isKeyMissing = await changeName(deps, change, async (old) => {
     if (old === null || !isDue(old, Date.now())) return { commands: [], result: () => false };
-    const { vault } = agent.identity();
+    const { vault } = deps.identity();
     const renewal = async (key: NameKey, sealedKey: string) => ({
       commands: withIpns(old, await signed(old, key, sealedKey)),
       result: () => false,
@@ -64,14 +65,14 @@ export async function renewRecord(agent: Agent, change: Change): Promise<void> {
 
 /** Resolves with the IPNS name. */
 export async function importKey(
-  agent: Agent,
-  change: Change,
+  deps: PinsetDeps,
+  change: NameChange,
   { file, replaces }: { readonly file: Uint8Array; readonly replaces: boolean },
 ): Promise<string> {
   const { name } = change;
   const key = await readNameKey(file);
-  const sealedKey = await agent.identity().vault.seal(key.secret);
-  return commit(agent, change, async (old) => {
+  const sealedKey = await deps.identity().vault.seal(key.secret);
+  return changeName(deps, change, async (old) => {
     if (old === null) throw noName(name);
     const { id = key.id } = old.settings.ipns ?? {};
     if (id !== key.id && !replaces)
@@ -79,18 +80,18 @@ export async function importKey(
         'conflict',
         `name ${name} has the key of ${id}, which would be lost; --replace confirms`,
       );
-    const { value: owner } = await agent.query('names.find', { id: key.id }, localRead);
+    const { value: owner } = await deps.query('names.find', { id: key.id }, localRead);
     if (owner !== null && owner.name !== name)
       throw new AgentError('conflict', `${key.id} is the IPNS name of ${owner.name}`);
     return { commands: withIpns(old, await signed(old, key, sealedKey)), result: () => key.id };
   });
 }
 
-export async function exportKey(agent: Agent, name: string, timeoutMs: Ms): Promise<NameKey> {
-  const { ipns } = (await existingName(agent, name, beforeWrite(timeoutMs))).settings;
+export async function exportKey(deps: PinsetDeps, name: string, timeoutMs: Ms): Promise<NameKey> {
+  const { ipns } = (await existingName(deps, name, latestRead(timeoutMs))).settings;
   if (ipns === null)
     throw new AgentError('not-found', `name ${name} has no key; it gets one when it is public`);
-  const secret = await agent.identity().vault.open(ipns.sealedKey);
+  const secret = await deps.identity().vault.open(ipns.sealedKey);
   if (secret === null) throw missingKey(name);
   return { id: ipns.id, secret };
 }

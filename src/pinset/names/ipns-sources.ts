@@ -1,12 +1,12 @@
 /** Exchanges IPNS records with this machine's kubo, and asks the configured gateways for them. */
+
 import { resolveTxt } from 'node:dns/promises';
 import { Readable } from 'node:stream';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Endpoint } from '../../daemons/api.ts';
 import { type Ask, createDaemonClient } from '../../daemons/daemon-client.ts';
-import type { Agent } from '../../http/agent.ts';
-import { formatTypes } from '../../http/gateway/formats.ts';
+import type { PinsetDeps } from '../api.ts';
 
 /** kubo waits for the DHT in both directions. */
 const askMsMax: Ms = 45_000;
@@ -18,8 +18,8 @@ export interface Sources {
   txt(host: string): Promise<string[][]>;
 }
 
-export function runningKubo(agent: Pick<Agent, 'daemons'>): Endpoint | null {
-  const kubo = agent.daemons.one('ipfs');
+export function runningKubo(deps: Pick<PinsetDeps, 'daemons'>): Endpoint | null {
+  const kubo = deps.daemons.one('ipfs');
   return kubo.view().state === 'running' ? kubo.endpoint() : null;
 }
 
@@ -37,21 +37,21 @@ export async function putRecord(kubo: Endpoint, id: string, record: Uint8Array, 
 }
 
 export function createSources(
-  agent: Pick<Agent, 'daemons'>,
+  deps: Pick<PinsetDeps, 'daemons'>,
   gateways: readonly string[],
   stop: AbortSignal,
 ): Sources {
   function fromGateway(base: string, id: string): Promise<Uint8Array> {
     const { origin, pathname } = new URL(base);
     const url = origin + pathname.replace(/(\/ipfs)?\/*$/, '');
-    const accept = formatTypes['ipns-record'];
+    const accept = 'application/vnd.ipfs.ipns-record';
     const asked = { path: `/ipns/${id}`, query: { format: 'ipns-record' }, accept };
     return ask({ url, authorization: null, tls: null, isOutside: true }, asked, stop);
   }
   return {
     txt: resolveTxt,
     records: (id) => {
-      const kubo = runningKubo(agent);
+      const kubo = runningKubo(deps);
       if (kubo === null && gateways.length === 0)
         throw new AgentError(
           'unavailable',

@@ -1,14 +1,24 @@
-/** Reads pins as the API shows them: one by its CID, or a filtered page. */
+/** Reads pins: one by its CID or name, a filtered page, or all of them. */
+
 import { z } from 'zod';
 import type { PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { showGiven } from '../../catalog/given-cid.ts';
-import type { Agent } from '../../http/agent.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { PinReport } from '../../replication/pin-reports.ts';
+import { pagesOf } from '../../system/pages.ts';
 import { matches as isAllowed, type Tagged } from '../../wire/pin-rule.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
+import { latestRead, localRead, type PinsetDeps, type Reading } from '../api.ts';
+import { resolveCid, resolvePathCid } from '../references.ts';
 
+/** A pin with its copies. */
 export type ShownPin = PinReport & { readonly given: string };
+/** A pin as the catalog has it. */
+export type StoredPin = PinRecord & { readonly given: string };
+
+/** The name of the pin that keeps content which was uploaded unpinned. */
+export const temporaryName = 'unpinned upload';
 
 /** The first two compare the verified copies with the minimum. The others match any one copy. */
 const pinStates = [
@@ -67,15 +77,15 @@ const matches = (
 
 /** A filtered page may be short or empty although `next` is not null. */
 export async function listPins(
-  agent: Pick<Agent, 'pins' | 'stores'>,
-  { after, limit, ...filter }: PinFilter & { after?: string | undefined; limit: number },
+  deps: PinsetDeps,
+  { after, limit, ...filter }: PinFilter & { after?: string | null | undefined; limit: number },
 ): Promise<{ pins: ShownPin[]; next: string | null }> {
   let size = Object.keys(filter).length === 0 ? limit : scannedPageSize;
-  const members = filter.state === 'outside-rule' ? await agent.stores().taggedMembers() : [];
+  const members = filter.state === 'outside-rule' ? await deps.stores().taggedMembers() : [];
   const pins: ShownPin[] = [];
   let next = after ?? null;
   for (let pages = 0; pages < scannedPagesMax; pages++) {
-    const page = await agent.pins(next, size);
+    const page = await deps.pins(next, size);
     pins.push(...page.pins.map(showGiven).filter((pin) => matches(pin, filter, members)));
     next = pins.length > limit ? (pins[limit - 1]?.cid ?? null) : page.next;
     if (next === null || pins.length >= limit) break;
@@ -86,11 +96,50 @@ export async function listPins(
 }
 
 /** The pin as it is, or null. */
-export async function pinNow(agent: Pick<Agent, 'pin'>, cid: string): Promise<ShownPin | null> {
+export async function pinNow(deps: Pick<PinsetDeps, 'pin'>, cid: string): Promise<ShownPin | null> {
   try {
-    return showGiven(await agent.pin(cid));
+    return showGiven(await deps.pin(cid));
   } catch (thrown) {
     if (thrown instanceof AgentError && thrown.code === 'not-found') return null;
     throw thrown;
   }
+}
+
+/** Throws `not-found`. */
+export async function existingPin(
+  deps: PinsetDeps,
+  text: string,
+  how: Reading = localRead,
+): Promise<PinRecord> {
+  const cid = await resolveCid(deps, text, how);
+  const { value } = await deps.query('pins.get', { cid }, how);
+  if (value === null) throw new AgentError('not-found', `no pin ${cid}`);
+  return value;
+}
+
+/** Lets the next local reads see every earlier write, if there is a leader to ask. */
+export async function catchUp(deps: PinsetDeps): Promise<void> {
+  if (deps.leader().leader !== null) await deps.query('pins.getMany', { cids: [] }, latestRead());
+}
+
+/** The pin after every earlier write, or null. A CID may have a path. */
+export async function latestPin(deps: PinsetDeps, text: string): Promise<StoredPin | null> {
+  await catchUp(deps);
+  const cid = await resolvePathCid(deps, text);
+  const { value } = await deps.query('pins.get', { cid }, localRead);
+  return value && showGiven(value);
+}
+
+/** Whether a user asked for this pin. Those of search results and unpinned uploads are ours. */
+export const isUsersPin = (pin: StoredPin | ShownPin): boolean => {
+  const expiry = 'expiresAt' in pin ? pin.expiresAt : pin.expiresAtMs;
+  return !isPackPin(pin) && !(pin.name === temporaryName && expiry !== null);
+};
+
+/** Every pin that a user asked for, after every earlier write. */
+export async function* usersPins(deps: PinsetDeps): AsyncGenerator<StoredPin> {
+  await catchUp(deps);
+  const read = async (after: string | null) =>
+    (await deps.query('pins.list', { after, limit: scannedPageSize }, localRead)).value;
+  for await (const { pins } of pagesOf(read)) yield* pins.map(showGiven).filter(isUsersPin);
 }

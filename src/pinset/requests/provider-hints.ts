@@ -5,7 +5,8 @@
 
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { connectTo, ownAddresses } from '../../daemons/kubo/kubo-rpc.ts';
-import type { Agent } from '../../http/agent.ts';
+import type { PinsetDeps } from '../api.ts';
+import { runningKubo } from '../names/ipns-sources.ts';
 
 const delegatesMax = 20;
 const keptMs = 30_000;
@@ -19,14 +20,13 @@ export interface ProviderHints {
   dial(origins: readonly string[]): void;
 }
 
-export function createProviderHints(agent: Pick<Agent, 'daemons' | 'mesh'>): ProviderHints {
+export function createProviderHints(deps: PinsetDeps): ProviderHints {
   let known: { readonly atMs: number; readonly addresses: Promise<string[] | null> } | null = null;
   let dials = 0;
 
   /** Returns null without a kubo, or if the call fails. */
   async function withKubo<T>(work: (client: DaemonClient) => Promise<T>): Promise<T | null> {
-    const kubo = agent.daemons.one('ipfs');
-    const endpoint = kubo.view().state === 'running' ? kubo.endpoint() : null;
+    const endpoint = runningKubo(deps);
     if (endpoint === null) return null;
     const client = createDaemonClient(endpoint);
     return work(client)
@@ -44,7 +44,7 @@ export function createProviderHints(agent: Pick<Agent, 'daemons' | 'mesh'>): Pro
         };
       const addresses = (await known.addresses)?.slice(0, delegatesMax) ?? [];
       // The API demands a delegate. This one has no address, so no client dials it.
-      return addresses.length > 0 ? addresses : [`/p2p/${agent.mesh()?.peerId}`];
+      return addresses.length > 0 ? addresses : [`/p2p/${deps.mesh()?.peerId}`];
     },
     dial(origins) {
       // One call each, because kubo refuses a whole list for one bad address.

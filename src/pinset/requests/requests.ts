@@ -1,112 +1,106 @@
-/**
- * Adds, replaces and removes the requests of the Pinning Service API. A change is retried if the
- * rows that it read have moved on. A replace removes no pin: `replaced-pins.ts` does that later.
- */
+/** Adds, replaces, removes and reads the requests of the IPFS Pinning Service API. */
 import { randomUUID } from 'node:crypto';
-import type { CidText, Ms } from '../../base/brand.ts';
+import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { Agent } from '../../http/agent.ts';
-import type { Pin } from '../../http/compat/pinning/schemas.ts';
-import { contentCidOf, refusalOf, timeoutMsDefault } from '../../http/server/fields.ts';
+import { release } from '../../catalog/holds.ts';
+import { commit, type Plan } from '../../node/replica/commit.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { createPinningRows, type PinRequest, putRow, type Row, removeRow } from './rows.ts';
+import type { RequestedPin } from '../../wire/pinning.ts';
+import type { Row } from '../../wire/row.ts';
+import { latestRead, localRead, type PinsetDeps, plainWrite } from '../api.ts';
+import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
+import { pinNow } from '../pins/listing.ts';
+import { resolveToText, targetOf } from '../references.ts';
+import { createListing, type ListQuery, type RequestPage, type RequestStatus } from './listing.ts';
+import type { ProviderHints } from './provider-hints.ts';
+import { type PinningRequest, readRow, replacedRows, requestRows } from './rows.ts';
+import { progressOf, requestCommands } from './rules.ts';
 
-const attemptsMax = 20;
-/** Below the guard's 100 removals an hour, so that such a request can still be removed. */
-const replacedMax = 64;
-
-export interface PinRequests {
+export interface PinningRequests {
   /** Throws `not-found`. */
-  get(id: string): Promise<PinRequest>;
-  /** The request with this creation time, as far as this node has applied the log. */
-  createdAt(createdMs: Ms): Promise<PinRequest | null>;
-  /** Yields pages of all requests, newest first. */
-  pages(): AsyncIterable<PinRequest[]>;
+  get(id: string): Promise<RequestStatus>;
+  /** Newest first. */
+  list(query: ListQuery): Promise<RequestPage>;
   /** Adds a request. It takes the place, and the CIDs, of the one with the id `replaced`. */
-  add(pin: Pin, replaced?: string): Promise<PinRequest>;
+  add(pin: RequestedPin, replaced?: string): Promise<RequestStatus>;
   /** Also releases the CIDs that the request has replaced. */
   remove(id: string): Promise<void>;
 }
 
-export function createPinRequests(
-  agent: Pick<Agent, 'query' | 'propose' | 'copiesDefault'>,
-): PinRequests {
-  const rows = createPinningRows(agent);
+/** The commands that end a request's hold on each CID. With the last hold a pin goes. */
+export async function planRelease(
+  deps: PinsetDeps,
+  cids: readonly CidText[],
+  { keepPin }: { readonly keepPin: boolean },
+): Promise<SimpleCommand[]> {
+  const { value: held } = await deps.query('holds.get', { cids: [...cids] }, latestRead());
+  const ofPins = await pinCountOf(deps);
+  return held.flatMap((holds) => release(holds, { keepPin, ofPins }));
+}
+
+export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): PinningRequests {
+  const queues = new Map<CidText, Promise<unknown>>();
   let newestMs = 0;
 
-  async function find(id: string): Promise<Row<PinRequest>> {
+  async function statusOf({ id, createdMs, cid, pin }: PinningRequest): Promise<RequestStatus> {
+    const created = new Date(createdMs).toISOString();
+    const progress = progressOf(await pinNow(deps, cid));
+    return { requestid: id, created, pin, delegates: await hints.delegates(), ...progress };
+  }
+
+  async function find(id: string): Promise<Row<PinningRequest>> {
     const time = /^(\d{1,14})-/.exec(id)?.[1];
-    const row = time === undefined ? null : await rows.get('request', Number(time));
-    if (row?.value.id === id) return row;
+    const row = time && (await readRow(deps, requestRows, Number(time), latestRead()));
+    if (row && row.value.id === id) return row;
     throw new AgentError('not-found', `there is no pin request ${JSON.stringify(id.slice(0, 80))}`);
   }
 
   /** The CIDs that a request holds, oldest first, and the commands that remove its rows. */
   async function heldBy(id: string): Promise<{ cids: CidText[]; removal: SimpleCommand[] }> {
     const request = await find(id);
-    const replaced = await rows.get('replaced', request.value.createdMs);
-    return {
-      cids: [...(replaced?.value.cids ?? []), request.value.cid],
-      removal: (replaced === null ? [request] : [request, replaced]).map(removeRow),
-    };
+    const replaced = await readRow(deps, replacedRows, request.value.createdMs, localRead);
+    const removal = [requestRows.remove(request.id, request.version)];
+    if (replaced !== null) removal.push(replacedRows.remove(replaced.id, replaced.version));
+    return { cids: [...(replaced?.value.cids ?? []), request.value.cid], removal };
   }
 
   /** Changes of one CID would conflict, so this node makes them one after the other. */
-  const queues = new Map<CidText, Promise<unknown>>();
-
-  function commit<T>(cid: CidText, plan: () => Promise<[SimpleCommand[], T]>): Promise<T> {
-    const run = async (): Promise<T> => {
-      for (let attempt = 1; ; attempt++) {
-        const [commands, made] = await plan();
-        const how = { idempotency: null, timeoutMs: timeoutMsDefault };
-        const result = await agent.propose({ type: 'batch', commands }, how);
-        if (result.ok) return made;
-        if (result.code !== 'conflict' || attempt >= attemptsMax) throw refusalOf(result);
-      }
-    };
+  function commitInOrder<T>(cid: CidText, plan: () => Promise<Plan<T>>): Promise<T> {
+    const run = (): Promise<T> => commit(proposerOf(deps, plainWrite), plan);
     const mine = (queues.get(cid) ?? Promise.resolve()).then(run, run);
     queues.set(cid, mine);
     return mine.finally(() => queues.get(cid) === mine && queues.delete(cid));
   }
 
+  const list = createListing(deps, statusOf);
   return {
-    get: async (id) => (await find(id)).value,
-    createdAt: async (createdMs) => (await rows.get('request', createdMs, 'local'))?.value ?? null,
-    async *pages() {
-      for await (const page of rows.pages('request', 'linearizable'))
-        yield page.map(({ value }) => value);
+    get: async (id) => statusOf((await find(id)).value),
+    list: async (query) => {
+      const cids = query.cid?.map((text) => resolveToText(deps, text, localRead));
+      return list({ ...query, cid: cids && (await Promise.all(cids)) });
     },
-    add: (pin, replaced) => {
-      const cid = contentCidOf(pin.cid);
-      return commit(cid, async () => {
+    add: async (asked, replaced) => {
+      // The request keeps the CID of a name, since clients parse that field.
+      const pin = { ...asked, cid: await resolveToText(deps, asked.cid, latestRead()) };
+      const { cid } = targetOf(pin.cid);
+      const made = await commitInOrder(cid, async () => {
         const old = replaced === undefined ? { cids: [], removal: [] } : await heldBy(replaced);
-        const cids = old.cids.filter((one) => one !== cid);
-        if (cids.length > replacedMax)
-          throw new AgentError(
-            'conflict',
-            `this request keeps ${replacedMax} pins that it replaced, because nothing newer is ` +
-              `verified. Make ${cids.at(-1)} available, or remove one such as ${cids.at(-2)} ` +
-              "with 'bellwether pin rm'",
-          );
+        const holds = await holdsOf(deps, cid, latestRead());
         newestMs = Math.max(Date.now(), newestMs + 1);
-        const createdMs = newestMs;
-        const request = { id: `${createdMs}-${randomUUID()}`, createdMs, cid, pin };
-        const commands: SimpleCommand[] = [
-          putRow('request', request, 0),
-          ...(cids.length === 0 ? [] : [putRow('replaced', { createdMs, cids }, 0)]),
-          ...(await rows.hold(request, cids.length < old.cids.length ? 0 : 1, cids.at(-1))),
-          ...old.removal,
-        ];
-        return [commands, request];
+        const request = { id: `${newestMs}-${randomUUID()}`, createdMs: newestMs, cid, pin };
+        const own = requestCommands(request, { holds, taken: old.cids, usual: deps.copiesDefault });
+        return { commands: [...own, ...old.removal], result: () => request };
       });
+      hints.dial(pin.origins ?? []);
+      const now = await statusOf(made);
+      // This node may not have applied the new pin yet, which would read as a removed one.
+      return now.status === 'failed' ? { ...now, status: 'queued', info: {} } : now;
     },
-    remove: async (id) => {
-      const { cid } = (await find(id)).value;
-      await commit(cid, async () => {
+    remove: async (id) =>
+      commitInOrder((await find(id)).value.cid, async () => {
         const { cids, removal } = await heldBy(id);
-        const releases = await Promise.all(cids.map((one) => rows.release(one)));
-        return [[...removal, ...releases.flat()], null];
-      });
-    },
+        const releases = await planRelease(deps, cids, { keepPin: false });
+        return { commands: [...removal, ...releases], result: () => undefined };
+      }),
   };
 }

@@ -1,13 +1,18 @@
 /** Stores packs as pinned content, and reads them from any node that has them. */
+
 import { ReadableStream } from 'node:stream/web';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
-import type { AddEntry, Span } from '../../content/api.ts';
+import { pinPut } from '../../catalog/pin-request.ts';
+import type { AddEntry, AddedItem, Span } from '../../content/api.ts';
+import type { Plan } from '../../node/replica/commit.ts';
 import { withDeadline } from '../../system/deadline.ts';
-import type { CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
 import { type PackedRow, packNameOf } from '../plan/packs.ts';
 import { encodePack, packBytesMax } from './format.ts';
+
+type StoredPack = AddedItem & { readonly commands: readonly SimpleCommand[] };
 
 export interface PackContent {
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
@@ -17,9 +22,9 @@ export interface PackContent {
       readonly name: string;
       readonly bytesTotal: number;
       readonly idempotencyKey: null;
-      readonly alongside: (cid: CidText) => SimpleCommand;
     },
-  ): Promise<{ readonly item: { readonly cid: CidText }; readonly result: CommandResult }>;
+    plan: (roots: readonly [StoredPack, ...StoredPack[]]) => Promise<Plan<CidText>>,
+  ): Promise<{ readonly result: CidText }>;
 }
 
 /** Throws `unavailable` with the pack's CID and the cause. */
@@ -56,16 +61,16 @@ export function createPackStore(content: PackContent, stop: AbortSignal): PackSt
       // A copy, because the engine takes over the buffer, which zlib may share.
       const bytes = new Uint8Array(await encodePack(rows));
       const entry = { path: 'pack', content: ReadableStream.from([bytes]) };
-      const { item, result } = await content.add(ReadableStream.from([entry]), {
-        name: packNameOf(cid),
-        bytesTotal: bytes.length,
-        min,
-        max,
-        idempotencyKey: null,
-        alongside: withoutMetadata,
+      const policy = { name: packNameOf(cid), min, max, expiresAtMs: null };
+      const how = { ...policy, bytesTotal: bytes.length, idempotencyKey: null };
+      const { result } = await content.add(ReadableStream.from([entry]), how, async ([pack]) => {
+        const put = pinPut(pack.cid, policy, { bytes: pack.bytes, blocks: pack.blocks });
+        return {
+          commands: [put, ...pack.commands, withoutMetadata(pack.cid)],
+          result: () => pack.cid,
+        };
       });
-      if (!result.ok) throw new AgentError(result.code, result.detail);
-      return item.cid;
+      return result;
     },
     read: (cid) =>
       withDeadline(stallMsMax, 'its holders', (_, moved) => readAll(cid, moved), stop).catch(

@@ -1,7 +1,7 @@
 /** Content, pins, tasks, and the requests of the Pinning Service API. */
 import { z } from 'zod';
-import { pinFields, statuses } from '../../http/compat/pinning/schemas.ts';
 import { pinStatusSchema } from '../node-message.ts';
+import { pinFields, statuses } from '../pinning.ts';
 import { flag, freshness, int, next, number, text, texts, time } from './parts.ts';
 
 const item = { cid: text, bytes: int, blocks: int, files: int };

@@ -3,6 +3,7 @@
  * reports are the real code; the rest is fixed answers. Its members call each other through the
  * agent, so a test may replace any of them.
  */
+import type { Facade } from '../../../src/agent/api.ts';
 import { AgentError } from '../../../src/base/error.ts';
 import { queries } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
@@ -13,10 +14,10 @@ import { type ApiTokenDeps, createApiTokens } from '../../../src/node/access/api
 import type { LeaderAnswer } from '../../../src/node/replica/leadership.ts';
 import { createUnpinGuard } from '../../../src/node/replica/unpin-guard.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
+import { createPinset } from '../../../src/pinset/pinset.ts';
 import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
-import type { ReplicationDeps } from '../../../src/replication/deps.ts';
+
 import { createPinReports } from '../../../src/replication/pin-reports.ts';
-import { createRules, type Rules } from '../../../src/replication/rules.ts';
 import { createTasks } from '../../../src/replication/tasks.ts';
 import type { SearchApi } from '../../../src/search/api.ts';
 import type { MemberDetail, StatusPage } from '../../../src/status/status-document.ts';
@@ -54,7 +55,7 @@ export interface TestAgentOptions {
   readonly bench?: Bench;
 }
 
-export interface TestAgent extends Agent {
+export interface TestAgent extends Facade {
   /** The catalog and its log. */
   readonly bench: Bench;
   pinOf(cid: string): PinRecord | null;
@@ -76,6 +77,7 @@ export interface TestAgent extends Agent {
   listeners: number;
   readonly stored: Map<string, Stored>;
   readonly operations: FakeOperations;
+  pinset: Agent['pinset'];
   proposals: { command: Command; key: string | null; timeoutMs: number }[];
   readonly fakeDaemons: ReturnType<typeof createFakeDaemons>;
   /** What daemons score, by type. */
@@ -89,7 +91,7 @@ const local = { consistency: 'local', timeoutMs: 1000 } as const;
 const briefly = { timeoutMs: 1000 };
 
 /** Real API tokens on a test agent's index. Nothing is cached. */
-export const tokenDepsOf = (agent: () => Agent): ApiTokenDeps => ({
+export const tokenDepsOf = (agent: () => Facade): ApiTokenDeps => ({
   clock: { wallMs: Date.now, now: () => ({ monoMs: performance.now(), skippedMs: 0 }) },
   appliedIndex: () => Number.POSITIVE_INFINITY,
   query: (name, args) => agent().query(name, args, local),
@@ -103,24 +105,6 @@ const queryOf =
   (agent: () => TestAgent): CatalogQuery =>
   async (name, args) =>
     (await agent().query(name, args, local)).value;
-
-function rulesOf(agent: () => TestAgent): Rules {
-  const deps = {
-    node: {
-      directory: { configuration: () => ({ members: agent().members }) },
-      replica: { read: async () => undefined },
-    },
-    config: {
-      get replication() {
-        return agent().copiesDefault;
-      },
-    },
-    mayWriteNewFormats: () => agent().mayWriteNewFormats(),
-  };
-  const tags = async () =>
-    Object.fromEntries(agent().members.map(({ peerId, tags }) => [peerId, tags]));
-  return createRules(deps as unknown as ReplicationDeps, tags as CatalogQuery);
-}
 
 function addingOf(agent: () => TestAgent) {
   const engine: Pick<ContentEngine, 'add' | 'addCar' | 'releaseAdded'> = {
@@ -168,7 +152,6 @@ function reportsOf(agent: () => TestAgent) {
 export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
   const { role = 'master', bench = createBench() } = options;
   const guard = createUnpinGuard();
-  const rules = rulesOf(() => agent);
   const stored = new Map<string, Stored>();
   const events: AgentEvent[] = [];
   const listeners = new Set<(event: AgentEvent) => void>();
@@ -178,6 +161,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
   const agent: TestAgent = {
     ...addingOf(() => agent),
     ...reportsOf(() => agent),
+    pinset: undefined as never,
     bench,
     pinOf: (cid) => queries['pins.get'](bench.db, { cid }),
     engine: createMemoryContent(stored),
@@ -208,13 +192,11 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
       for (const listener of listeners) listener(event);
     },
     mayWriteNewFormats: async () => true,
-    setMcp: () => undefined,
     monitoring: () => {
       throw new AgentError('unavailable', 'the agent has not joined');
     },
     stores: () => ({
-      placeRule: rules.place,
-      taggedMembers: rules.members,
+      taggedMembers: async () => agent.members as never,
       upkeep: () => Promise.reject(new AgentError('unavailable', 'there is no store here')),
     }),
     whatIf: () => {
@@ -227,8 +209,6 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
         totals: async () => null,
         withPacked: async (page: unknown) => page,
       }) as unknown as SearchApi,
-    start: async () => undefined,
-    stop: async () => undefined,
     status: async () =>
       ({
         node: { name: 'master-1', peerId: 'peer-1', role },
@@ -353,7 +333,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     scores: {},
     peerId: () => null,
     askDaemons: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
-    daemons: fakeDaemons as unknown as Agent['daemons'],
+    daemons: fakeDaemons as unknown as Facade['daemons'],
     resources: () => ({
       cpuPercent: 12.5,
       memoryPercent: 40,
@@ -382,7 +362,6 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
       oneSided: [],
     }),
     healMesh: async () => ({ redialled: ['a'], asked: ['b', 'c'], rejoined: [] }),
-    setStatusUrl: () => undefined,
     freshness: () => ({ appliedIndex: bench.log.index(), staleMs: 12.5 }),
     recovery: {
       plan: async () => {
@@ -398,6 +377,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     },
     metrics: async () => 'bellwether_up 1\n',
   };
+  agent.pinset = createPinset(agent, { gateways: [], onBug: () => undefined });
   return agent;
 }
 

@@ -1,6 +1,13 @@
 import { expect, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { type AddingDeps, createAdding } from '../../../src/replication/add.ts';
+import { pinPut } from '../../../src/catalog/pin-request.ts';
+import type { AddEntry } from '../../../src/content/api.ts';
+import {
+  type AddingDeps,
+  type AddOptions,
+  createAdding,
+  type PlanAdd,
+} from '../../../src/replication/add.ts';
 import type { AddEvent } from '../../../src/replication/holder/api.ts';
 import { createTasks } from '../../../src/replication/tasks.ts';
 import type { Command, CommandResult, Envelope } from '../../../src/wire/command.ts';
@@ -13,8 +20,8 @@ async function* emptyFiles(...paths: string[]) {
 }
 
 /** Where nothing else is said the pin is made, and nothing was known of the content. */
-const addingWith = (change: Partial<AddingDeps>) =>
-  createAdding({
+function addingWith(change: Partial<AddingDeps>) {
+  const adding = createAdding({
     engine: createFakeEngine(),
     tasks: createTasks(() => 0),
     node: 'me',
@@ -28,6 +35,16 @@ const addingWith = (change: Partial<AddingDeps>) =>
     propose: async () => ({ ok: true, index: 6, version: null, value: null }),
     ...change,
   });
+  return {
+    add: (entries: AsyncIterable<AddEntry>, options: AddOptions, plan = pinRoot) =>
+      adding.add(entries, options, plan),
+  };
+}
+
+const pinRoot: PlanAdd<null> = async ([{ cid, commands }]) => ({
+  commands: [pinPut(cid, {}), ...commands],
+  result: () => null,
+});
 
 test('a repeat at another time is the same request, for another pin it is not', async () => {
   let nowMs = 0;
@@ -72,6 +89,7 @@ test.each([
   ['no-quorum', 'refused'],
   ['overloaded', 'refused'],
   ['unauthorized', 'refused'],
+  ['needs-confirmation', 'refused'],
   ['outcome-unknown', 'unknown'],
   ['session-expired', 'unknown'],
   ['stopped', 'unknown'],
@@ -178,17 +196,23 @@ test('an add whose allocation is refused goes on without it, under the same key 
   expect(entries[1]?.key).not.toBe('k');
 });
 
-test("a caller's own entry replaces the add's, and its refusal frees the blocks", async () => {
-  const sent: Command[] = [];
+test('a plan that refuses frees the blocks, and one with nothing to commit keeps them', async () => {
   const events: AddEvent[] = [];
   const adding = addingWith({
     onAdd: (event) => events.push(event),
-    propose: async (command) => ({ ok: true, index: sent.push(command), version: 1, value: null }),
+    propose: () => expect.unreachable(),
   });
   const options = { name: 'a', bytesTotal: null, idempotencyKey: null };
-  await adding.add(noEntries(), { ...options, commit: (all, propose) => propose(all.slice(0, 1)) });
-  expect(sent).toMatchObject([{ commands: [{ type: 'pin.put' }] }]);
-  const commit = () => Promise.reject(new AgentError('conflict', 'the name has moved'));
-  await expect(adding.add(noEntries(), { ...options, commit })).rejects.toThrow('has moved');
+  const refuse = () => Promise.reject(new AgentError('conflict', 'the name has moved'));
+  await expect(adding.add(noEntries(), options, refuse)).rejects.toThrow('has moved');
   expect(events.at(-1)).toMatchObject({ end: { type: 'refused' } });
+  await adding.add(noEntries(), options, async () => ({ commands: [], result: () => null }));
+  expect(events.at(-1)).toMatchObject({ end: { type: 'committed', index: 1 } });
+});
+
+test('an add is planned again after a conflict, and its outcome is that of the last entry', async () => {
+  const outdated = { ok: false, index: 5, code: 'conflict', detail: 'moved', version: 4 } as const;
+  const results: CommandResult[] = [outdated, committed];
+  const [, ended] = await eventsOf({ propose: async () => results.shift() ?? outdated });
+  expect(ended).toMatchObject({ end: { type: 'committed', index: 6 } });
 });

@@ -1,6 +1,6 @@
 /** A pin's page shows which copies count now, as the leader judges them. */
 import { expect, test } from 'vitest';
-import { progressOf } from '../../../src/pinset/requests/status.ts';
+import { progressOf } from '../../../src/pinset/requests/rules.ts';
 import { createPinReports, type PinReportsDeps } from '../../../src/replication/pin-reports.ts';
 import { createFakeEngine, pinStatus } from './fake-engine.ts';
 import { startLeader } from './leader/test-leader.ts';

@@ -3,11 +3,11 @@
 import { AgentError } from '../../../base/error.ts';
 import { parseDuration } from '../../../base/units.ts';
 import { type Copies, copiesOf } from '../../../catalog/pin-request.ts';
-import type { ShownPin } from '../../../pinset/pins/listing.ts';
+import type { ShownPin, StoredPin } from '../../../pinset/pins/listing.ts';
 import * as labelling from '../../../replication/adoption/metadata-labels.ts';
 import type { MemberRow } from '../../../status/status-document.ts';
+import type { PinFields } from '../../../wire/pin-fields.ts';
 import type { OptionRules, Options } from '../options.ts';
-import type { Pin, PinRequestBody } from '../pinset.ts';
 
 const everywhere = -1;
 /** Our highest maximum stands for "every peer". */
@@ -31,7 +31,7 @@ export const pinRules: OptionRules = {
   fixed: { mode: ['recursive'] },
 };
 
-export function expiryOf(options: Options): Pick<PinRequestBody, 'expiresAt' | 'expiresInMs'> {
+export function expiryOf(options: Options): Pick<PinFields, 'expiresAt' | 'expiresInMs'> {
   const expiresAt = options.text('expire-at');
   const duration = options.text('expire-in');
   if (expiresAt !== undefined && expiresAt !== never) return { expiresAt };
@@ -53,7 +53,7 @@ function labelsIn(options: Options): Record<string, string> {
 }
 
 /** As in ipfs-cluster, the request replaces every field of an existing pin. */
-export function policyIn(options: Options, usual: Copies): PinRequestBody {
+export function policyIn(options: Options, usual: Copies): PinFields {
   const both = options.integer('replication');
   const min = both ?? options.integer('replication-min');
   const max = both ?? options.integer('replication-max');
@@ -72,13 +72,13 @@ export function policyIn(options: Options, usual: Copies): PinRequestBody {
   };
 }
 
-const metadataOf = ({ labels }: Pick<Pin, 'labels'>) =>
+const metadataOf = ({ labels }: Pick<StoredPin, 'labels'>) =>
   Object.keys(labels).length === 0 ? null : labelling.metadataIn(labels);
 
-const isOnEveryPeer = ({ max, on }: Pick<Pin, 'max' | 'on'>): boolean =>
+const isOnEveryPeer = ({ max, on }: Pick<StoredPin, 'max' | 'on'>): boolean =>
   max === copiesMax && on === undefined;
 
-export function pinJson(pin: Pin) {
+export function pinJson(pin: StoredPin) {
   const isEverywhere = isOnEveryPeer(pin);
   return {
     replication_factor_min: isEverywhere ? everywhere : pin.min,

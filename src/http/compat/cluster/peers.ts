@@ -7,11 +7,13 @@ import type { Route } from '../../server/route.ts';
 import { command, versionsOf } from '../command.ts';
 import { sendLines } from '../streams.ts';
 
+type Deps = Pick<Agent, 'member' | 'pinset' | 'status'>;
+
 /** How long a client may rely on a metric. */
 const metricMs = 30_000;
 const metricNames = ['freespace', 'ping'];
 
-export async function peersOf(agent: Agent): Promise<{ self: MemberRow; peers: MemberRow[] }> {
+export async function peersOf(agent: Deps): Promise<{ self: MemberRow; peers: MemberRow[] }> {
   const { members, node } = await agent.status();
   const self = members.find(({ peerId }) => peerId === node.peerId);
   if (self === undefined) throw new AgentError('unavailable', 'this node has not joined yet');
@@ -52,7 +54,7 @@ function metricJson(name: string, { peerId, lastSeenMs }: MemberRow, value: stri
   };
 }
 
-async function metricsOf(agent: Agent, name: string) {
+async function metricsOf(agent: Deps, name: string) {
   if (!metricNames.includes(name)) return [];
   const metrics = [];
   for (const peer of (await peersOf(agent)).peers.filter(isUp)) {
@@ -63,7 +65,7 @@ async function metricsOf(agent: Agent, name: string) {
   return metrics;
 }
 
-async function graphOf(agent: Agent) {
+async function graphOf(agent: Deps) {
   const { self, peers } = await peersOf(agent);
   const byPeer = <T>(value: (peer: MemberRow) => T): Record<string, T> =>
     Object.fromEntries(peers.map((peer) => [peer.peerId, value(peer)]));
@@ -85,7 +87,7 @@ async function graphOf(agent: Agent) {
   };
 }
 
-async function alertsOf(agent: Agent) {
+async function alertsOf(agent: Deps) {
   const down = (await peersOf(agent)).peers.filter((peer) => !isUp(peer));
   return down.map((peer) => {
     const metric = metricJson('ping', peer, '');
@@ -94,7 +96,21 @@ async function alertsOf(agent: Agent) {
   });
 }
 
-export const createPeerRoutes = (agent: Agent, version: string): Route[] => [
+/** The command means `ipfs repo gc`, so it also collects a user's kubo. Our nodes list no CIDs. */
+export const createGcRoute = (agent: Deps): Route =>
+  command('POST', '/ipfs/gc', 'write', [{ known: ['local'] }], async (options) => {
+    const { self, peers } = await peersOf(agent);
+    const node = options.flag('local') ? self.name : undefined;
+    const results = await agent.pinset.stores.collectGarbage({ node, inUsersKubo: true });
+    const rows = results.map((result) => {
+      const peer = peers.find(({ name }) => name === result.node)?.peerId ?? result.node;
+      const error = result.ok ? undefined : result.detail;
+      return [peer, { peer, peername: result.node, keys: [], error }];
+    });
+    return { peer_map: Object.fromEntries(rows) };
+  });
+
+export const createPeerRoutes = (agent: Deps, version: string): Route[] => [
   {
     ...command('GET', '/health', 'read', [], (_, { reply }) => reply.code(204).send()),
     open: true,

@@ -2,27 +2,30 @@
 
 import { present } from '../../../base/assert.ts';
 import { AgentError } from '../../../base/error.ts';
+import { copiesOf } from '../../../catalog/pin-request.ts';
 import { cidOf } from '../../../content/formats/cid-reference.ts';
 import { dagPbCode, parseCid } from '../../../content/formats/cid-text.ts';
 import { sizeOf } from '../../../content/formats/file-bytes.ts';
 import { loadEntry } from '../../../content/formats/resolve-path.ts';
-import { listPins, pinNow, type ShownPin } from '../../../pinset/pins/listing.ts';
-import { blockLoader } from '../../../pinset/pins/path.ts';
-import { placementOf } from '../../../pinset/pins/placement.ts';
-import { createProviderHints } from '../../../pinset/requests/provider-hints.ts';
+import type { StoredPin } from '../../../pinset/pins/listing.ts';
+import { isUsersPin } from '../../../pinset/pins/listing.ts';
+import { blockLoader } from '../../../pinset/references.ts';
 import type { MemberRow } from '../../../status/status-document.ts';
+import { pagesOf } from '../../../system/pages.ts';
+import type { PinFields } from '../../../wire/pin-fields.ts';
+import { isTag } from '../../../wire/pin-rule.ts';
 import type { Agent } from '../../agent.ts';
+import { writeOptionsOf } from '../../server/fields.ts';
 import type { Exchange, Route } from '../../server/route.ts';
-import { endOf } from '../../v1/pin.ts';
 import { command } from '../command.ts';
 import { type OptionRules, type Options, off, unsupported } from '../options.ts';
-import * as pinset from '../pinset.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
-import { addCars, addedIn, addFiles, addRules, type UploadPolicy } from '../uploads.ts';
-import { allocationsIn, placedPolicyIn } from './allocations.ts';
-import { expiryOf, pinJson, pinRules, statesIn, statusJson } from './json.ts';
+import { addCars, addedIn, addFiles, addRules } from '../uploads.ts';
+import { existingPin, fieldsOf, findPin, pinOne, unpinAll } from '../users-pins.ts';
+import { copiesMax, expiryOf, pinJson, pinRules, policyIn, statesIn, statusJson } from './json.ts';
 import { peersOf } from './peers.ts';
-import { retry } from './upkeep.ts';
+
+type Deps = Pick<Agent, 'block' | 'pinset' | 'status' | 'member'>;
 
 const pageSize = 500;
 const noContent = 204;
@@ -38,17 +41,43 @@ const statusRules: OptionRules = { known: ['local', 'filter', 'cids'] };
 
 const paramsOf = ({ request }: Exchange) => request.params as { cid: string; '*'?: string };
 
-async function uploadPolicyOf(agent: Agent, options: Options): Promise<UploadPolicy | null> {
-  if (options.flag('no-pin')) return null;
-  const policy = pinset.checkedPolicy(await placedPolicyIn(agent, options, null));
-  const { name = '', labels } = policy;
-  const expiresAtMs = endOf(policy, agent.clusterWallMs).atMs;
-  return { name, ...(await placementOf(agent, policy)), labels, expiresAtMs };
+/** The peers of ipfs-cluster's `--allocations`, which become a rule that names our nodes. */
+const allocationsIn = (options: Options): string[] | undefined =>
+  options.text('user-allocations')?.split(',');
+
+/** The id of an adopted peer stands for the node on its kubo, so scripts need no change. */
+async function namesOf(agent: Deps, ids: readonly string[]): Promise<string[]> {
+  const { peers } = await peersOf(agent);
+  const adopted = await agent.pinset.adoption.adoptedNodes();
+  const names = ids.map((id) => {
+    const node = adopted.get(id) ?? id;
+    const name = peers.find(({ peerId }) => peerId === node)?.name;
+    if (name !== undefined) return name;
+    const text = `the allocation ${id.slice(0, 128)} is no peer of this cluster; see peers ls`;
+    throw new AgentError('bad-request', text);
+  });
+  return [...new Set(names)];
+}
+
+/** The policy of a request, with its rule. `old` is the pin that it replaces, if that is known. */
+async function placedPolicyIn(
+  agent: Deps,
+  options: Options,
+  old: StoredPin | null,
+): Promise<PinFields> {
+  const usual = agent.pinset.pins.copiesDefault();
+  const ids = allocationsIn(options);
+  const on = ids === undefined ? [] : await namesOf(agent, ids);
+  const policy = policyIn(options, on.length === 0 ? usual : copiesOf({ max: on.length }, usual));
+  // With the factor -1, ipfs-cluster ignores the allocations too.
+  if (on.length > 0 && policy.max !== copiesMax) return { ...policy, on };
+  // This API can't set a rule with tags, so it does not remove one.
+  return old?.on?.some(isTag) === false ? { ...policy, on: [] } : policy;
 }
 
 /** `size` is that of the file, if the root is one. */
-async function carOutput(agent: Agent, name: string, root: string) {
-  const pin = present(await pinset.recordOf(agent, root), 'the pin of an import');
+async function carOutput(agent: Deps, name: string, root: string) {
+  const pin = present(await agent.pinset.pins.latest(root), 'the pin of an import');
   const cid = parseCid(root, 'cid');
   const load = blockLoader(agent, cid);
   const entry = cid.code === dagPbCode ? await loadEntry(cid, load).catch(() => null) : null;
@@ -57,8 +86,8 @@ async function carOutput(agent: Agent, name: string, root: string) {
   return { name, cid: pin.given, bytes: pin.bytes, ...(size > 0 && { size }), allocations };
 }
 
-async function* added(agent: Agent, options: Options, exchange: Exchange): AsyncGenerator<object> {
-  const policy = await uploadPolicyOf(agent, options);
+async function* added(agent: Deps, options: Options, exchange: Exchange): AsyncGenerator<object> {
+  const policy = options.flag('no-pin') ? null : await placedPolicyIn(agent, options, null);
   if (options.text('format') === 'car') {
     if (options.flag('wrap-with-directory')) throw unsupported('wrapping a CAR');
     const { name, roots } = await addCars(agent, exchange, policy);
@@ -66,61 +95,57 @@ async function* added(agent: Agent, options: Options, exchange: Exchange): Async
     return;
   }
   for (const root of await addFiles(agent, exchange, options, policy)) {
-    const allocations = (await pinset.recordOf(agent, cidOf(`${root.cid}`)))?.allocation.peers;
+    const allocations = (await agent.pinset.pins.latest(`${root.cid}`))?.allocation.peers;
     for await (const { name, cid, size } of addedIn(agent, root))
       yield { name, cid: `${cid}`, size, allocations };
   }
 }
 
-async function shownPeers(agent: Agent, options: Options): Promise<MemberRow[]> {
+async function shownPeers(agent: Deps, options: Options): Promise<MemberRow[]> {
   const { self, peers } = await peersOf(agent);
   return options.flag('local') ? [self] : peers;
 }
 
-const isShown = (pin: ShownPin): boolean => pinset.isListed(pin, pin.expiresAt !== null);
-
-async function statusOf(agent: Agent, text: string, peers: readonly MemberRow[]) {
-  const pin = await pinNow(agent, cidOf(text));
-  return statusJson(text, pin !== null && isShown(pin) ? pin : null, peers);
+async function statusOf(agent: Deps, text: string, peers: readonly MemberRow[]) {
+  const pin = await agent.pinset.pins.withCopies(cidOf(text));
+  return statusJson(text, pin !== null && isUsersPin(pin) ? pin : null, peers);
 }
 
 /** A filter leaves out the peers in other states, and the pins that have no peer left. */
-async function* statuses(agent: Agent, options: Options, filter = options.text('filter')) {
+async function* statuses(agent: Deps, options: Options, filter = options.text('filter')) {
   const states = statesIn(filter);
-  await pinset.catchUp(agent);
+  await agent.pinset.pins.catchUp();
   const peers = await shownPeers(agent, options);
   const cids = options.text('cids')?.split(',');
   for (const cid of cids ?? []) yield await statusOf(agent, cid, peers);
-  for (let after: string | undefined, more = cids === undefined; more; ) {
-    const { pins, next } = await listPins(agent, { after, limit: pageSize });
-    for (const pin of pins.filter(isShown)) {
+  if (cids !== undefined) return;
+  const read = (after: string | null) => agent.pinset.pins.page({ after, limit: pageSize });
+  for await (const { pins } of pagesOf(read))
+    for (const pin of pins.filter(isUsersPin)) {
       const status = statusJson(pin.given, pin, peers);
       const rows = Object.entries(status.peer_map);
       const kept = rows.filter(([, row]) => states?.has(row.status) ?? true);
       if (kept.length > 0) yield { ...status, peer_map: Object.fromEntries(kept) };
     }
-    after = next ?? undefined;
-    more = next !== null;
-  }
 }
 
-export function createPinRoutes(agent: Agent): Route[] {
-  const hints = createProviderHints(agent);
+export function createRestPinRoutes(agent: Deps): Route[] {
+  const { pins, stores } = agent.pinset;
 
   async function pin(text: string, options: Options, exchange: Exchange) {
     const from = options.text('pin-update');
-    const old = from === undefined ? null : await pinset.existingPin(agent, from);
+    const old = from === undefined ? null : await existingPin(pins, from);
     const expiry = expiryOf(options);
     const policy =
       old === null
-        ? await placedPolicyIn(agent, options, await pinset.findPin(agent, text))
+        ? await placedPolicyIn(agent, options, await findPin(pins, text))
         : {
-            ...pinset.policyOf(old),
+            ...fieldsOf(old),
             name: options.text('name') ?? old.name,
             ...(Object.keys(expiry).length > 0 && { expiresAt: undefined, ...expiry }),
           };
-    const made = await pinset.pin(agent, text, policy, exchange);
-    hints.dial(options.text('origins')?.split(',', originsMax) ?? []);
+    const made = await pinOne(pins, text, policy, writeOptionsOf(exchange.request));
+    pins.dialOrigins(options.text('origins')?.split(',', originsMax) ?? []);
     return {
       ...pinJson(made),
       shard_size: options.integer('shard-size') ?? 0,
@@ -130,28 +155,34 @@ export function createPinRoutes(agent: Agent): Route[] {
   }
 
   async function status(options: Options, exchange: Exchange) {
-    await pinset.catchUp(agent);
+    await agent.pinset.pins.catchUp();
     return statusOf(agent, paramsOf(exchange).cid, await shownPeers(agent, options));
   }
 
+  /** Has the nodes try the failed copies of one pin again, or without `cid` those of all pins. */
+  async function retry(options: Options, cid?: string): Promise<void> {
+    const peer = options.flag('local') ? (await peersOf(agent)).self.peerId : undefined;
+    await stores.retryPins({ cid, peer });
+  }
+
   async function recover(options: Options, exchange: Exchange) {
-    const found = await pinset.findPin(agent, paramsOf(exchange).cid);
-    if (found !== null) await retry(agent, found.cid, options, exchange);
+    const found = await findPin(pins, paramsOf(exchange).cid);
+    if (found !== null) await retry(options, found.cid);
     return status(options, exchange);
   }
 
   /** Lists the failed copies first, because a retry changes their state. */
-  async function* recovered(options: Options, exchange: Exchange): AsyncGenerator<object> {
+  async function* recovered(options: Options): AsyncGenerator<object> {
     yield* statuses(agent, options, 'error');
-    await retry(agent, null, options, exchange);
+    await retry(options);
   }
 
   function pinned(options: Options, { reply }: Exchange) {
     const types = options.text('filter')?.split(',') ?? ['all'];
     if (types.some((type) => !pinTypes.includes(type)))
       throw new AgentError('bad-request', 'invalid filter value');
-    const pins = types.includes('all') || types.includes('pin') ? pinset.allPins(agent) : [];
-    return sendLines(reply, mapped(pins, pinJson), noContent);
+    const listed = types.includes('all') || types.includes('pin') ? pins.ofUsers() : [];
+    return sendLines(reply, mapped(listed, pinJson), noContent);
   }
 
   const writeRules = [pinRules, { known: ['pin-update'] }];
@@ -170,13 +201,14 @@ export function createPinRoutes(agent: Agent): Route[] {
       command('POST', url, 'write', writeRules, (options, exchange) =>
         pin(textOf(exchange), options, exchange),
       ),
-      command('DELETE', url, 'write', [], async (_, exchange) =>
-        pinJson(await pinset.unpin(agent, textOf(exchange), exchange)),
-      ),
+      command('DELETE', url, 'write', [], async (_, exchange) => {
+        const [old] = await unpinAll(pins, [textOf(exchange)], writeOptionsOf(exchange.request));
+        return pinJson(present(old, 'the removed pin'));
+      }),
     ]),
     command('GET', '/allocations', 'read', [{ known: ['filter'] }], pinned),
     command('GET', '/allocations/{cid}', 'read', [], async (_, exchange) =>
-      pinJson(await pinset.existingPin(agent, paramsOf(exchange).cid)),
+      pinJson(await existingPin(pins, paramsOf(exchange).cid)),
     ),
     command('GET', '/pins', 'read', [statusRules], (options, { reply }) =>
       sendLines(reply, statuses(agent, options), noContent),
@@ -184,7 +216,7 @@ export function createPinRoutes(agent: Agent): Route[] {
     command('GET', '/pins/{cid}', 'read', [statusRules], status),
     command('POST', '/pins/{cid}/recover', 'write', [statusRules], recover),
     command('POST', '/pins/recover', 'write', [statusRules], (options, exchange) =>
-      sendLines(exchange.reply, recovered(options, exchange), noContent),
+      sendLines(exchange.reply, recovered(options), noContent),
     ),
   ];
 }

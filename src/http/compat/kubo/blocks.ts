@@ -1,4 +1,5 @@
 /** The commands of kubo's RPC that put and get single blocks and IPLD nodes. */
+
 import { Readable } from 'node:stream';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
@@ -14,19 +15,20 @@ import {
   transcode,
 } from '../../../content/formats/ipld-codecs.ts';
 import { resolvePath } from '../../../content/formats/resolve-path.ts';
-import { appliedOf } from '../../../node/replica/commit.ts';
 import type { Agent } from '../../agent.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';
+import { writeOptionsOf } from '../../server/fields.ts';
 import { readersOf } from '../../server/readers.ts';
 import type { Exchange, Route } from '../../server/route.ts';
 import { bytesOf } from '../multipart.ts';
 import type { OptionRules, Options } from '../options.ts';
-import * as pinset from '../pinset.ts';
 import { sendLines } from '../streams.ts';
-import { addOptionsOf, withFiles } from '../uploads.ts';
+import { uploadOf, withFiles } from '../uploads.ts';
+import { pinOne } from '../users-pins.ts';
 import { argumentsOf, rpc } from './command.ts';
-import { uploadPolicyOf } from './pins.ts';
 import { byteHeaders, startOf, targetOf } from './reads.ts';
+
+type Deps = Pick<Agent, 'block' | 'cat' | 'pinset' | 'status'>;
 
 const blockBytesMax = 2 * 1024 * 1024;
 const blocksMax = 10_000;
@@ -42,13 +44,12 @@ const formats: Readonly<Record<string, string>> = {
  * A block with links is stored under its raw CID, since a pin of its own CID needs the whole DAG.
  * Such a pin then finds the block by its multihash.
  */
-async function store(agent: Agent, cid: CID, bytes: Uint8Array, pins: boolean, at: Exchange) {
+async function store(agent: Deps, cid: CID, bytes: Uint8Array, pins: boolean, at: Exchange) {
   const isWhole = linksOf(cid, bytes).length === 0;
   const root = isWhole ? cid : CID.createV1(rawCode, cid.multihash);
   const car = Readable.from([carHeader([root]), sectionHead(root.bytes, bytes.length), bytes]);
-  const policy = pins && isWhole ? uploadPolicyOf(undefined) : null;
-  appliedOf((await agent.addCar(car, addOptionsOf(agent, policy))).result);
-  if (pins && !isWhole) await pinset.pin(agent, `${cid}`, {}, at);
+  await agent.pinset.pins.add({ car }, uploadOf(pins && isWhole ? {} : null));
+  if (pins && !isWhole) await pinOne(agent.pinset.pins, `${cid}`, {}, writeOptionsOf(at.request));
   noteSubjects(at.request, [`${cid}`]);
 }
 
@@ -59,7 +60,7 @@ interface Put {
   readonly answer: (cid: CID, bytes: Uint8Array) => object;
 }
 
-async function put(agent: Agent, options: Options, exchange: Exchange, how: Put) {
+async function put(agent: Deps, options: Options, exchange: Exchange, how: Put) {
   const pins = options.flag('pin');
   const answers: object[] = [];
   await withFiles(exchange, async (files) => {
@@ -75,7 +76,7 @@ async function put(agent: Agent, options: Options, exchange: Exchange, how: Put)
   return sendLines(exchange.reply, answers);
 }
 
-function putBlock(agent: Agent, options: Options, exchange: Exchange) {
+function putBlock(agent: Deps, options: Options, exchange: Exchange) {
   const format = options.text('format');
   const name = format === undefined ? options.text('cid-codec') : (formats[format] ?? format);
   return put(agent, options, exchange, {
@@ -86,7 +87,7 @@ function putBlock(agent: Agent, options: Options, exchange: Exchange) {
   });
 }
 
-function putNode(agent: Agent, options: Options, exchange: Exchange) {
+function putNode(agent: Deps, options: Options, exchange: Exchange) {
   const input = codecOf(options.text('input-codec') ?? 'dag-json');
   const codec = codecOf(options.text('store-codec') ?? 'dag-cbor');
   const convert = (bytes: Uint8Array): Uint8Array => transcode(bytes, input, codec);
@@ -95,7 +96,7 @@ function putNode(agent: Agent, options: Options, exchange: Exchange) {
 }
 
 /** A path follows names in UnixFS folders, and fields in other nodes. */
-async function nodeAt(agent: Agent, path: string): Promise<unknown> {
+async function nodeAt(agent: Deps, path: string): Promise<unknown> {
   const { root, names, load } = startOf(agent, path);
   const open = async (value: unknown): Promise<unknown> => {
     const cid = CID.asCID(value);
@@ -130,7 +131,7 @@ const nodeRules: OptionRules = {
   fixed: { hash: sha2, version: ['1'] },
 };
 
-export const createRpcBlockRoutes = (agent: Agent): Route[] => [
+export const createRpcBlockRoutes = (agent: Deps): Route[] => [
   rpc('block/put', 'upload', [blockRules], (...how) => putBlock(agent, ...how)),
   rpc('dag/put', 'upload', [nodeRules], (...how) => putNode(agent, ...how)),
   // kubo-rpc-client follows the path of a `dag.get` itself, and sends it along.

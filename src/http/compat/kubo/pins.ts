@@ -2,16 +2,20 @@
 
 import { present } from '../../../base/assert.ts';
 import { AgentError } from '../../../base/error.ts';
+import type { StoredPin } from '../../../pinset/pins/listing.ts';
 import type { Agent } from '../../agent.ts';
+import { writeOptionsOf } from '../../server/fields.ts';
+import { whenGone } from '../../server/request-body.ts';
 import type { Exchange, Route } from '../../server/route.ts';
 import { type OptionRules, type Options, off } from '../options.ts';
-import * as pinset from '../pinset.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
-import { addCars, addedIn, addFiles, addRules, type UploadPolicy } from '../uploads.ts';
+import { addCars, addedIn, addFiles, addRules } from '../uploads.ts';
+import { existingPin, fieldsOf, findPin, pinAll, pinOne, unpinAll } from '../users-pins.ts';
 import { argumentsOf, rpc } from './command.ts';
 
+type Deps = Pick<Agent, 'block' | 'pinset'>;
+
 const updateMsMax = 600_000;
-const clientGone = new AgentError('stopped', 'the client has gone');
 
 /** Announcing is up to the nodes, and the others act on the client. */
 const harmless = ['fast-provide*', 'progress', 'quiet', 'quieter', 'silent'];
@@ -40,23 +44,19 @@ const listRules: OptionRules = {
 };
 
 /** kubo's commands set nothing but a name, so an existing pin keeps its other fields. */
-export function uploadPolicyOf(name: string | undefined): UploadPolicy {
-  return { name: pinset.checkedPolicy({ name }).name };
-}
-
-async function* added(agent: Agent, options: Options, exchange: Exchange): AsyncGenerator<object> {
-  const policy = options.flag('pin', true) ? uploadPolicyOf(options.text('pin-name')) : null;
-  for (const root of await addFiles(agent, exchange, options, policy))
+async function* added(agent: Deps, options: Options, exchange: Exchange): AsyncGenerator<object> {
+  const fields = options.flag('pin', true) ? { name: options.text('pin-name') } : null;
+  for (const root of await addFiles(agent, exchange, options, fields))
     for await (const { name, cid, size } of addedIn(agent, root))
       yield { Name: name, Hash: `${cid}`, Size: `${size}` };
 }
 
-async function* imported(agent: Agent, options: Options, exchange: Exchange) {
+async function* imported(agent: Deps, options: Options, exchange: Exchange) {
   const pins = options.flag('pin-roots', true);
-  const { roots } = await addCars(agent, exchange, pins ? uploadPolicyOf(undefined) : null);
+  const { roots } = await addCars(agent, exchange, pins ? {} : null);
   const Stats = { BlockCount: 0, BlockBytesCount: 0 };
   for (const root of roots) {
-    const pin = present(await pinset.recordOf(agent, root), 'the pin of an import');
+    const pin = present(await agent.pinset.pins.latest(root), 'the pin of an import');
     Stats.BlockCount += pin.blocks ?? 0;
     Stats.BlockBytesCount += pin.bytes ?? 0;
     if (pins) yield { Root: { Cid: { '/': pin.given }, PinErrorMsg: '' } };
@@ -64,22 +64,22 @@ async function* imported(agent: Agent, options: Options, exchange: Exchange) {
   if (options.flag('stats')) yield { Stats };
 }
 
-async function* listed(agent: Agent, options: Options): AsyncGenerator<pinset.Pin> {
+async function* listed(agent: Deps, options: Options): AsyncGenerator<StoredPin> {
   const isDirect = options.text('type') === 'direct';
   const paths = options.all('arg');
   for (const path of paths) {
-    const pin = isDirect ? null : await pinset.findPin(agent, path);
+    const pin = isDirect ? null : await findPin(agent.pinset.pins, path);
     if (pin === null) throw new AgentError('not-found', `path '${path}' is not pinned`);
     yield pin;
   }
   if (paths.length > 0 || isDirect) return;
   const part = options.text('name') ?? '';
-  for await (const pin of pinset.allPins(agent)) if (pin.name.includes(part)) yield pin;
+  for await (const pin of agent.pinset.pins.ofUsers()) if (pin.name.includes(part)) yield pin;
 }
 
-function list(agent: Agent, options: Options, { reply }: Exchange) {
+function list(agent: Deps, options: Options, { reply }: Exchange) {
   const hasNames = options.flag('names') || options.text('name') !== undefined;
-  const rowOf = ({ name }: pinset.Pin) => ({ Type: 'recursive', ...(hasNames && { Name: name }) });
+  const rowOf = ({ name }: StoredPin) => ({ Type: 'recursive', ...(hasNames && { Name: name }) });
   const pins = listed(agent, options);
   if (options.flag('stream'))
     return sendLines(
@@ -90,7 +90,28 @@ function list(agent: Agent, options: Options, { reply }: Exchange) {
   return sendPieces(reply, joined(enclosed('{"Keys":{', keys, '}}\n')), jsonHeaders);
 }
 
-export const createRpcPinRoutes = (agent: Agent): Route[] => [
+/** An upload that was not to be pinned loses the name and the expiry of its temporary pin. */
+async function pinAdd({ pins }: Agent['pinset'], options: Options, { request }: Exchange) {
+  const items = argumentsOf(options).map(async (cid) => {
+    const name = options.text('name') ?? (await findPin(pins, cid))?.name ?? '';
+    return { cid, fields: { name, expiresAt: null } };
+  });
+  const made = await pinAll(pins, await Promise.all(items), writeOptionsOf(request));
+  return { Pins: made.map(({ given }) => given) };
+}
+
+async function pinUpdate({ pins }: Agent['pinset'], options: Options, exchange: Exchange) {
+  const [from = '', to = ''] = argumentsOf(options, 2);
+  const unpins = options.flag('unpin', true);
+  const how = writeOptionsOf(exchange.request);
+  const old = await existingPin(pins, from);
+  const next = await pinOne(pins, to, fieldsOf(old), how);
+  const waiting = { waitMs: updateMsMax, signal: whenGone(exchange.reply) };
+  if (unpins) await pins.unpinReplaced({ old: old.cid, next }, { ...how, ...waiting });
+  return { Pins: [old.given, next.given] };
+}
+
+export const createRpcPinRoutes = (agent: Deps): Route[] => [
   rpc('add', 'upload', [addRules, kuboAddRules], (options, exchange) =>
     sendLines(exchange.reply, added(agent, options, exchange)),
   ),
@@ -105,34 +126,13 @@ export const createRpcPinRoutes = (agent: Agent): Route[] => [
     ],
     (options, exchange) => sendLines(exchange.reply, imported(agent, options, exchange)),
   ),
-  rpc('pin/add', 'write', [recursively], async (options, exchange) => {
-    const Pins: string[] = [];
-    for (const path of argumentsOf(options)) {
-      const name = options.text('name') ?? (await pinset.findPin(agent, path))?.name ?? '';
-      Pins.push((await pinset.pin(agent, path, { name, expiresAt: null }, exchange)).given);
-    }
-    return { Pins };
+  rpc('pin/add', 'write', [recursively], (...how) => pinAdd(agent.pinset, ...how)),
+  rpc('pin/rm', 'write', [recursively], async (options, { request }) => {
+    const gone = await unpinAll(agent.pinset.pins, argumentsOf(options), writeOptionsOf(request));
+    return { Pins: gone.map(({ given }) => given) };
   }),
-  rpc('pin/rm', 'write', [recursively], async (options, exchange) => {
-    const Pins: string[] = [];
-    for (const path of argumentsOf(options))
-      Pins.push((await pinset.unpin(agent, path, exchange)).given);
-    return { Pins };
-  }),
-  rpc('pin/update', 'write', [{ known: [...harmless, 'unpin'] }], async (options, exchange) => {
-    const [from = '', to = ''] = argumentsOf(options, 2);
-    const unpins = options.flag('unpin', true);
-    const old = await pinset.existingPin(agent, from);
-    const made = await pinset.pin(agent, to, pinset.policyOf(old), exchange);
-    if (unpins && made.cid !== old.cid) {
-      // The new pin may need blocks that only the old one keeps.
-      const gone = new AbortController();
-      exchange.reply.raw.once('close', () => gone.abort(clientGone));
-      const { cid, min } = made;
-      await agent.waitForCopies({ cid, min, timeoutMs: updateMsMax, signal: gone.signal });
-      await pinset.unpin(agent, old.cid, exchange);
-    }
-    return { Pins: [old.given, made.given] };
-  }),
+  rpc('pin/update', 'write', [{ known: [...harmless, 'unpin'] }], (...how) =>
+    pinUpdate(agent.pinset, ...how),
+  ),
   rpc('pin/ls', 'read', [listRules], (options, exchange) => list(agent, options, exchange)),
 ];

@@ -8,7 +8,7 @@ import { sizeOf } from '../../../content/formats/file-bytes.ts';
 import { childrenOf, sourceOf } from '../../../content/formats/folder-entries.ts';
 import { loadEntry, readError, resolvePath } from '../../../content/formats/resolve-path.ts';
 import { carStream } from '../../../content/formats/scoped-car.ts';
-import { blockLoader } from '../../../pinset/pins/path.ts';
+import { blockLoader } from '../../../pinset/references.ts';
 import type { Agent } from '../../agent.ts';
 import { readersOf } from '../../server/readers.ts';
 import type { Exchange, Route } from '../../server/route.ts';
@@ -16,6 +16,8 @@ import { versionsOf } from '../command.ts';
 import { type Options, off, unsupported } from '../options.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
 import { argumentsOf, rpc } from './command.ts';
+
+type Deps = Pick<Agent, 'block' | 'cat' | 'status'>;
 
 /** Stored bytes are untrusted, so a browser must not sniff or run them. */
 export const byteHeaders = {
@@ -33,7 +35,7 @@ export interface Start {
   readonly load: BlockLoader;
 }
 
-export function startOf(agent: Agent, path: string): Start {
+export function startOf(agent: Deps, path: string): Start {
   if (path.startsWith('/ipns/')) throw unsupported('a path under /ipns/');
   const { cid, spelling, names } = cidReferenceOf(path);
   const parsed = parseCid(cid, 'cid');
@@ -41,12 +43,12 @@ export function startOf(agent: Agent, path: string): Start {
   return { root, names, load: blockLoader(agent, root) };
 }
 
-export async function targetOf(agent: Agent, path: string) {
+export async function targetOf(agent: Deps, path: string) {
   const { root, names, load } = startOf(agent, path);
   return { cid: await resolvePath(root, names, load), load };
 }
 
-async function entryAt(agent: Agent, path: string) {
+async function entryAt(agent: Deps, path: string) {
   const { cid, load } = await targetOf(agent, path);
   const entry = await loadEntry(cid, load).catch((thrown: unknown) => {
     throw readError(thrown, path);
@@ -55,7 +57,7 @@ async function entryAt(agent: Agent, path: string) {
 }
 
 /** The range applies to the files joined. */
-async function cat(agent: Agent, options: Options, exchange: Exchange) {
+async function cat(agent: Deps, options: Options, exchange: Exchange) {
   const reader = readersOf(agent)(exchange);
   let offset = options.integer('offset') ?? 0;
   let left = options.integer('length') ?? Number.POSITIVE_INFINITY;
@@ -92,7 +94,7 @@ async function linkJson(name: string, cid: CID, bytes: number | undefined, load?
 }
 
 /** The entries of a folder, or the links of a file to its chunks. */
-async function* linksAt(agent: Agent, path: string, options: Options): AsyncGenerator<object> {
+async function* linksAt(agent: Deps, path: string, options: Options): AsyncGenerator<object> {
   const { entry, load } = await entryAt(agent, path);
   const resolves = options.flag('resolve-type', true) || options.flag('size', true);
   const own = resolves ? load : undefined;
@@ -103,7 +105,7 @@ async function* linksAt(agent: Agent, path: string, options: Options): AsyncGene
     for (const { Hash, Tsize } of entry.node.Links) yield await linkJson('', Hash, Tsize, own);
 }
 
-function ls(agent: Agent, options: Options, exchange: Exchange) {
+function ls(agent: Deps, options: Options, exchange: Exchange) {
   readersOf(agent)(exchange);
   const paths = argumentsOf(options);
   async function* lines(): AsyncGenerator<object> {
@@ -123,7 +125,7 @@ function ls(agent: Agent, options: Options, exchange: Exchange) {
   return sendPieces(exchange.reply, joined(whole()), jsonHeaders);
 }
 
-async function exportDag(agent: Agent, options: Options, exchange: Exchange) {
+async function exportDag(agent: Deps, options: Options, exchange: Exchange) {
   const reader = readersOf(agent)(exchange);
   reader.reserve(Number.POSITIVE_INFINITY);
   const { cid, load } = await targetOf(agent, argumentsOf(options).join());
@@ -132,7 +134,7 @@ async function exportDag(agent: Agent, options: Options, exchange: Exchange) {
   return sendPieces(exchange.reply, car, byteHeaders);
 }
 
-export const createRpcReadRoutes = (agent: Agent, version: string): Route[] => [
+export const createRpcReadRoutes = (agent: Deps, version: string): Route[] => [
   rpc('cat', 'read', [{ known: ['offset', 'length', 'progress'] }], (options, exchange) =>
     cat(agent, options, exchange),
   ),

@@ -1,16 +1,9 @@
 /** The routes of the IPFS Pinning Service API. All of them need the token, also on loopback. */
 import { z } from 'zod';
-import { beforeWrite, resolveToCid } from '../../../pinset/names/resolve.ts';
-import { pinNow } from '../../../pinset/pins/listing.ts';
-import { createListing } from '../../../pinset/requests/listing.ts';
-import { createProviderHints } from '../../../pinset/requests/provider-hints.ts';
-import { createPinRequests } from '../../../pinset/requests/requests.ts';
-import type { PinRequest } from '../../../pinset/requests/rows.ts';
-import { progressOf } from '../../../pinset/requests/status.ts';
-import type { Agent } from '../../agent.ts';
-import { timeoutMsDefault } from '../../server/fields.ts';
+import type { Pinset } from '../../../pinset/pinset.ts';
+import type { RequestedPin } from '../../../wire/pinning.ts';
 import { type Exchange, type Route, route } from '../../server/route.ts';
-import { listQuery, type Pin, type PinStatus, pinBody } from './schemas.ts';
+import { listQuery, pinBody } from './schemas.ts';
 
 const params = z.object({ requestid: z.string() });
 const accepted = {
@@ -18,27 +11,11 @@ const accepted = {
 } as const;
 const unknown = { 404: { description: 'There is no such request' } };
 
-export function createPinningRoutes(agent: Agent): Route[] {
-  const requests = createPinRequests(agent);
-  const hints = createProviderHints(agent);
-
-  async function statusOf({ id, createdMs, cid, pin }: PinRequest): Promise<PinStatus> {
-    const created = new Date(createdMs).toISOString();
-    const progress = progressOf(await pinNow(agent, cid));
-    return { requestid: id, created, pin, delegates: await hints.delegates(), ...progress };
-  }
-
-  const list = createListing({ requests, statusOf });
-
-  async function add({ reply }: Exchange, pin: Pin, replaced?: string): Promise<PinStatus> {
-    // The request keeps the CID, since clients parse that field.
-    const cid = await resolveToCid(agent, pin.cid, beforeWrite(timeoutMsDefault));
-    const request = await requests.add({ ...pin, cid }, replaced);
-    hints.dial(pin.origins ?? []);
-    const now = await statusOf(request);
+export function createPinningRoutes({ requests }: Pick<Pinset, 'requests'>): Route[] {
+  async function add({ reply }: Exchange, pin: RequestedPin, replaced?: string) {
+    const status = await requests.add(pin, replaced);
     reply.code(202);
-    // This node may not have applied the new pin yet, which would read as a removed one.
-    return now.status === 'failed' ? { ...now, status: 'queued', info: {} } : now;
+    return status;
   }
 
   return [
@@ -55,10 +32,7 @@ export function createPinningRoutes(agent: Agent): Route[] {
           schema: 'PinRequestList',
         },
       },
-      handle: async ({ query }) => {
-        const cids = query.cid?.map((text) => resolveToCid(agent, text));
-        return list({ ...query, cid: cids && (await Promise.all(cids)) });
-      },
+      handle: ({ query }) => requests.list(query),
     }),
     route({
       operationId: 'addPinRequest',
@@ -78,7 +52,7 @@ export function createPinningRoutes(agent: Agent): Route[] {
       access: 'local-write',
       params,
       answers: { 200: { description: 'The request', schema: 'PinRequestStatus' }, ...unknown },
-      handle: async ({ params }) => statusOf(await requests.get(params.requestid)),
+      handle: ({ params }) => requests.get(params.requestid),
     }),
     route({
       operationId: 'replacePinRequest',

@@ -1,26 +1,17 @@
-/** The objects and the list filters of the IPFS Pinning Service API, version 1.0.0. */
+/** The body and the list filters of the IPFS Pinning Service API, version 1.0.0. */
 
 import { z } from 'zod';
-import { cidField, pinName, wholeNumber } from '../../server/fields.ts';
-import type { Sent } from '../../server/route.ts';
+import { cidField } from '../../../wire/pin-fields.ts';
+import {
+  originsMax,
+  pinFields,
+  requestMeta,
+  requestName,
+  statuses,
+} from '../../../wire/pinning.ts';
+import { wholeNumber } from '../../server/fields.ts';
 
 const pinBytesMax = 32 * 1024;
-const originsMax = 20;
-
-export const statuses = ['queued', 'pinning', 'pinned', 'failed'] as const;
-
-const name = pinName.max(255);
-const meta = z
-  .record(z.string(), z.string())
-  .refine((pairs) => Object.keys(pairs).length <= 1000, 'It takes at most 1000 keys');
-
-export const pinFields = z.object({
-  cid: cidField,
-  name: name.optional(),
-  origins: z.array(z.string()).max(originsMax).optional(),
-  meta: meta.optional(),
-});
-export type Pin = z.infer<typeof pinFields>;
 
 /** The API allows 20 origins, but kubo sends all its addresses. Loopback ones are dropped first. */
 function keptOrigins(origins: string[]): string[] {
@@ -35,8 +26,6 @@ export const pinBody = pinFields
     (pin) => Buffer.byteLength(JSON.stringify(pin)) <= pinBytesMax,
     `It takes at most ${pinBytesMax} bytes`,
   );
-
-export type PinStatus = Sent<'PinRequestStatus'>;
 
 /** A list with commas. Some clients repeat the parameter instead. */
 const listOf = <Item extends z.ZodType>(item: Item, max: number) =>
@@ -57,12 +46,11 @@ const time = z.iso.datetime({
 
 export const listQuery = z.object({
   cid: listOf(cidField, 10).optional(),
-  name: name.optional(),
+  name: requestName.optional(),
   match: z.enum(['exact', 'iexact', 'partial', 'ipartial']).default('exact'),
   status: listOf(z.enum(statuses), 10).optional(),
   before: time.optional(),
   after: time.optional(),
   limit: wholeNumber(1, 1000).default(10),
-  meta: z.preprocess(parsedJson, meta).optional(),
+  meta: z.preprocess(parsedJson, requestMeta).optional(),
 });
-export type ListQuery = z.infer<typeof listQuery>;

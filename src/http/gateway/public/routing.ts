@@ -9,10 +9,10 @@ import { AgentError } from '../../../base/error.ts';
 import { wrongField } from '../../../base/problem-error.ts';
 import { cidOf } from '../../../content/formats/cid-reference.ts';
 import { wantedCid } from '../../../content/formats/cid-text.ts';
+import type { PublicContent } from '../../../pinset/public/content.ts';
 import type { Exchange } from '../../server/route.ts';
 import { partsOf } from '../response.ts';
 import type { SendRecord } from './ipns-records.ts';
-import type { PublicBlocks } from './public-blocks.ts';
 
 const sha256Prefix = Buffer.of(0x12, 32);
 
@@ -29,7 +29,7 @@ function providerOf({ request }: Exchange): object {
 }
 
 export function createRouting(
-  blocks: Pick<PublicBlocks, 'rootOf'>,
+  blocks: Pick<PublicContent, 'rootOf'>,
   sendRecord: SendRecord,
 ): (exchange: Exchange) => Promise<unknown> {
   return async (exchange) => {

@@ -1,8 +1,9 @@
 /**
- * The public gateway's server. It has no token and no route to the API, and gets only the part of
- * the agent that reads. Its downloads have a budget of their own, so visitors cannot use up that of
+ * The public gateway's server. It has no token and no route to the API, and can read only what is
+ * public. Its downloads have a budget of their own, so visitors cannot use up that of
  * the HTTP port, and few requests start in each turn of the loop that carries the heartbeats.
  */
+
 import type { AddressInfo, Socket } from 'node:net';
 import Fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import type { Ms } from '../../../base/brand.ts';
@@ -11,17 +12,17 @@ import { ProblemError } from '../../../base/problem-error.ts';
 import type { ServedCertificate } from '../../../node/access/api.ts';
 import { bareHost } from '../../../node/config/addresses.ts';
 import type { GatewayConfig } from '../../../node/config/gateway-schema.ts';
-import type { Agent } from '../../agent.ts';
+import type { OpenBlocks } from '../../../pinset/pins/blocks.ts';
+import type { PublicContent } from '../../../pinset/public/content.ts';
 import { problemAnswer, problemOf } from '../../server/problem.ts';
 import { createReadGate } from '../../server/read-gate.ts';
 import { createReaders, type ReadBudget } from '../../server/readers.ts';
 import type { Exchange } from '../../server/route.ts';
 import { followCertificate, listenHostOf, tlsOptions } from '../../server/tls.ts';
 import { createGateway } from '../gateway.ts';
-import { createPublicBlocks } from './public-blocks.ts';
 import { createRouting } from './routing.ts';
 import { createSites } from './sites.ts';
-import { createTurns, limitConnections, visitorOf } from './visitors.ts';
+import { createBlockPace, createTurns, limitConnections, visitorOf } from './visitors.ts';
 
 const connectionsMax = 2048;
 const streamsPerConnectionMax = 128;
@@ -56,14 +57,22 @@ export interface PublicServer {
   readonly server: FastifyInstance;
 }
 
-export type PublicAgent = Pick<Agent, 'query' | 'block' | 'freshness'>;
+function paced(open: OpenBlocks): OpenBlocks {
+  const pace = createBlockPace();
+  return async (start, signal) => {
+    const blocks = await open(start, signal);
+    return { ...blocks, load: (cid) => blocks.load(cid).then(pace) };
+  };
+}
 
-export function createPublicServer(agent: PublicAgent, options: PublicServerOptions): PublicServer {
+export function createPublicServer(
+  content: PublicContent,
+  options: PublicServerOptions,
+): PublicServer {
   const { certificate, proxies, onBug } = options;
-  const blocks = createPublicBlocks(agent);
-  const gateway = createGateway(blocks.open, createReaders(undefined, budget));
-  const sites = createSites(agent, gateway, options.domain);
-  const routing = createRouting(blocks, sites.sendRecord);
+  const gateway = createGateway(paced(content.open), createReaders(undefined, budget));
+  const sites = createSites(content, gateway, options.domain);
+  const routing = createRouting(content, sites.sendRecord);
   const takeTurn = createTurns(options.requestsPerVisitor);
   const gate = createReadGate();
 
@@ -148,9 +157,6 @@ export function createPublicServer(agent: PublicAgent, options: PublicServerOpti
       }
       return (app.server.address() as AddressInfo).port;
     },
-    close: async () => {
-      await app.close();
-      blocks.close();
-    },
+    close: () => app.close(),
   };
 }

@@ -7,18 +7,15 @@
 
 import { AgentError } from '../../../base/error.ts';
 import { wrongField } from '../../../base/problem-error.ts';
+import { validatorOf } from '../../../base/validation.ts';
 import type { NameRecord } from '../../../catalog/names.ts';
 import { cidText, inlineBytes } from '../../../content/formats/cid-text.ts';
-import { ipnsIdOf } from '../../../content/ipns/ipns-id.ts';
-import { localRead } from '../../../pinset/names/resolve.ts';
 import { labelCharactersMax, subdomainOf } from '../../../pinset/public/address.ts';
-import type { Agent } from '../../agent.ts';
+import type { PublicContent } from '../../../pinset/public/content.ts';
 import type { Exchange } from '../../server/route.ts';
-import { validatorOf } from '../../server/validation.ts';
 import { gatewayQuery, negotiate } from '../formats.ts';
 import { type Gateway, namesOf, sandbox, startOf } from '../gateway.ts';
 import { type Mount, partsOf } from '../response.ts';
-import { createCatalogCache } from './catalog-cache.ts';
 import { createRecords, type SendRecord } from './ipns-records.ts';
 
 const cachingOfCids = {
@@ -56,20 +53,10 @@ export interface Sites {
 }
 
 export function createSites(
-  agent: Pick<Agent, 'query' | 'freshness'>,
+  { nameOf }: Pick<PublicContent, 'nameOf'>,
   serve: Gateway,
   domain: string | null,
 ): Sites {
-  const cached = createCatalogCache<NameRecord | null>(agent);
-
-  /** The public name with this name, domain or IPNS name, or null. */
-  async function nameOf(id: string): Promise<NameRecord | null> {
-    if (id.length > 253) return null;
-    const find = () => agent.query('names.find', { id: ipnsIdOf(id) ?? id }, localRead);
-    const record = await cached(id, find);
-    return record?.settings.public ? record : null;
-  }
-
   const sendRecord = createRecords(nameOf);
 
   async function placeOf(exchange: Exchange): Promise<Place | null> {

@@ -2,9 +2,11 @@
  * Limits what one visitor takes of the public port: its connections, and its running requests. A
  * browser asks for many files at once, so further requests wait before any is refused.
  */
+
 import { BlockList, isIPv6, type Socket, SocketAddress } from 'node:net';
 import { ProblemError } from '../../../base/problem-error.ts';
 import { createSemaphore, type Semaphore } from '../../../system/semaphore.ts';
+import { createReadGate } from '../../server/read-gate.ts';
 
 const connectionsPerVisitorMax = 128;
 const waitingPerVisitorMax = 512;
@@ -75,4 +77,26 @@ export function createTurns(runningMax: number): TakeTurn {
         if (visitor.requests === 0) visitors.delete(key);
       });
   };
+}
+
+const smallBytesMax = 64 * 1024;
+const smallPerTurn = 16;
+const largePerTurn = 2;
+
+/** Resolves with the block at its turn. Throws `overloaded`. */
+export type BlockPace = (block: Uint8Array) => Promise<Uint8Array>;
+
+/**
+ * Hands few blocks to the responses of all visitors in each turn of the event loop. A limit for
+ * each response would not do: the turn would grow with their number, and delay the heartbeats.
+ * Small blocks have a queue of their own, so a page does not wait behind downloads.
+ */
+export function createBlockPace(): BlockPace {
+  const small = createReadGate(smallPerTurn);
+  const large = createReadGate(largePerTurn);
+  return (block) =>
+    new Promise((resolve, reject) => {
+      const gate = block.length <= smallBytesMax ? small : large;
+      gate((refusal) => (refusal ? reject(refusal) : resolve(block)));
+    });
 }

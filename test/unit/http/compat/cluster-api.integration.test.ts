@@ -7,9 +7,9 @@ import { create } from 'kubo-rpc-client';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { pinPut } from '../../../../src/catalog/pin-request.ts';
 import { cidOf } from '../../../../src/content/formats/cid-reference.ts';
-import { restDialect, rpcDialect } from '../../../../src/http/compat/dialects.ts';
+import { createDialect as restDialect } from '../../../../src/http/compat/cluster/dialect.ts';
+import { createDialect as rpcDialect } from '../../../../src/http/compat/kubo/dialect.ts';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
-import { policyOf } from '../../../../src/replication/plan/rule-request.ts';
 import { stateRow } from '../../../../src/wire/adoption-rows.ts';
 import type { Role } from '../../../../src/wire/member.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
@@ -33,8 +33,6 @@ async function setUp(role: Role = 'master') {
   const asked: object[] = [];
   const stores: Record<keyof ReturnType<typeof agent.stores>, unknown> = {
     taggedMembers: async () => members,
-    placeRule: async (request: object) =>
-      policyOf(request, { members, current: agent.copiesDefault }),
     upkeep: async (_to: string, request: object) => void asked.push(request),
   };
   Object.assign(agent, { stores: () => stores });

@@ -1,6 +1,6 @@
 /** A host at the public gateway stands for one thing. */
 import { expect, test } from 'vitest';
-import { moveName, type Wanted } from '../../../../src/pinset/names/changes.ts';
+import type { WantedSettings } from '../../../../src/pinset/names/rules.ts';
 import { useGateways } from '../../http/gateway/public/gateway.ts';
 
 const gatewayOf = useGateways();
@@ -10,9 +10,11 @@ async function setUp() {
   const siteOf = async (text: string) => (await node.store({ 'index.html': text })).root;
   const cid = await siteOf('shop');
   await node.publish('shop', cid);
-  const change = { expectedVersion: null, timeoutMs: 1000, request: null, target: () => cid };
-  const set = (name: string, settings: Wanted) =>
-    moveName(node.agent, { ...change, name, settings, gatewayDomain: 'example.org' });
+  const set = (name: string, settings: WantedSettings) =>
+    node.agent.pinset.names.move(
+      { name, settings, gatewayDomain: 'example.org', timeoutMs: 1000 },
+      { cid },
+    );
   return { ...node, siteOf, cid, set };
 }
 

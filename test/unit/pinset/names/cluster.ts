@@ -3,7 +3,7 @@ import { importer } from 'ipfs-unixfs-importer';
 import { expect } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
-import { releaseOldVersions } from '../../../../src/pinset/names/old-versions.ts';
+import { releaseOldVersions } from '../../../../src/pinset/releases.ts';
 import { createBench } from '../../catalog/log-writer.ts';
 import { openPorts } from '../../http/open-ports.ts';
 import { token } from '../../http/test-agent.ts';

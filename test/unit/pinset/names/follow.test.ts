@@ -1,7 +1,7 @@
 /** Names that follow someone else's: which records move them, and which never do. */
 import { expect, test } from 'vitest';
 import { generateNameKey, signRecord } from '../../../../src/content/ipns/records.ts';
-import { follow, sourceOf } from '../../../../src/pinset/names/follow.ts';
+import { followName, sourceOf } from '../../../../src/pinset/names/follow.ts';
 import type { Sources } from '../../../../src/pinset/names/ipns-sources.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 import { useNodes } from './cluster.ts';
@@ -23,7 +23,7 @@ function setUp() {
   const world = { records: [] as Promise<Uint8Array>[], txt: [] as string[][] };
   const sources: Sources = { records: () => world.records, txt: async () => world.txt };
   const change = { name: 'theirs', expectedVersion: null, timeoutMs: 1000 };
-  const begin = (source: string) => follow(node.agent, sources, { ...change, source });
+  const begin = (source: string) => followName(node.agent, sources, { ...change, source });
   async function check(...records: Promise<Uint8Array>[]) {
     world.records = records;
     await rounds(sources).follow();

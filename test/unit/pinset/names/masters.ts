@@ -1,9 +1,11 @@
 /** Makes a test node a master with a real vault, and gives it the rounds of the names' upkeep. */
+
 import { expect } from 'vitest';
+import { asAgentError } from '../../../../src/base/error.ts';
 import { createVault, vaultRow } from '../../../../src/node/trust/ca/vault.ts';
+import { localRead } from '../../../../src/pinset/api.ts';
 import type { Sources } from '../../../../src/pinset/names/ipns-sources.ts';
-import { localRead } from '../../../../src/pinset/names/resolve.ts';
-import { createRounds } from '../../../../src/pinset/names/upkeep.ts';
+import { createNameUpkeep } from '../../../../src/pinset/names/upkeep.ts';
 import type { AuthorityPair } from '../../../../src/wire/enrolment.ts';
 import type { useNodes } from './cluster.ts';
 
@@ -23,9 +25,10 @@ export function asMaster({ agent }: Pick<Node, 'agent'>, authority = authorityOf
   });
   const identity = { ...agent.identity(), vault };
   Object.assign(agent, { role: 'master', identity: () => identity });
-  const onBug = (bug: unknown): void => expect.unreachable(String(bug));
+  const onFailure = (error: unknown): void =>
+    expect(asAgentError(error).code, String(error)).not.toBe('internal');
   /** Each has its own memory of what it has just tried. */
   const rounds = (sources = noSources) =>
-    createRounds({ agent, sources, stop: new AbortController().signal, onBug });
+    createNameUpkeep(agent, { sources, stop: new AbortController().signal, onFailure });
   return { vault, rounds };
 }

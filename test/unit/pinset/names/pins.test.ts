@@ -1,8 +1,6 @@
 /** Which pins a name keeps and removes, beside users and pinning requests, on a real catalog. */
 import { expect, test } from 'vitest';
-import { pinPut } from '../../../../src/catalog/pin-request.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
-import { addOptionsOf } from '../../../../src/http/compat/uploads.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 import { useNodes } from './cluster.ts';
 
@@ -172,19 +170,6 @@ test('a name leads to its files when they are browsed', async () => {
   expect((await call('GET', '/v1/files/@site/docs')).body.entries).toMatchObject([
     { name: 'a.txt', bytes: 6 },
   ]);
-});
-
-test("an upload through ipfs-cluster's API gives no version an expiry", async () => {
-  const { agent, bench, set, pinOf } = setUp();
-  await set('site', a);
-  const policy = { expiresAtMs: 9e12 };
-  const upload = (cid: string) =>
-    addOptionsOf(agent, policy).commit?.([pinPut(cid, policy)], async (commands) =>
-      bench.run({ type: 'batch', commands }),
-    );
-  await expect(upload(a)).rejects.toThrow('version of @site');
-  await upload(b);
-  expect([pinOf(a)?.expiresAtMs, pinOf(b)?.expiresAtMs]).toEqual([null, 9e12]);
 });
 
 test('a version counts as needed, so an ipfs-cluster that shares the pinset cannot end it', async () => {

@@ -3,7 +3,6 @@ import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
 import { explainCopies } from '../../../../src/replication/plan/explain-copies.ts';
 import type { NodeView } from '../../../../src/replication/plan/observed.ts';
 import { clusterOf, pinCopiesOf } from '../../../../src/replication/plan/pin-copies.ts';
-import { policyOf, type RuleRequest } from '../../../../src/replication/plan/rule-request.ts';
 import { type CopyView, copy, gone, inputOf, moment, node, pin, planOf } from './cluster.ts';
 
 const fleet = [
@@ -62,41 +61,6 @@ describe('the planner', () => {
     const pins = [pin('x', [], { max: 2 })];
     const [action] = planOf({ pins, nodes, predecessors, copiesOf: () => [copy('a')] }).actions;
     expect(action && 'peers' in action && action.peers.toSorted()).toEqual(['c', 'd']);
-  });
-});
-
-describe('a request', () => {
-  const members = [...fleet, node('w', { role: 'witness' })];
-  const policyFor = (request: RuleRequest, on?: string[]) =>
-    policyOf(request, { members, current: { min: 2, max: 3, on } });
-
-  test.each<[RuleRequest, number | undefined]>([
-    [{ on: ['a'], min: 1 }, 1],
-    [{ on: ['a', 'b', 'c', 'd'] }, 4],
-    [{ on: ['a', 'b'], max: 1 }, 1],
-    [{ on: ['d', 'disk=ssd'] }, 3],
-    [{ on: ['disk=ssd'] }, undefined],
-    [{ everywhere: true }, 100],
-  ])('%j gets the maximum %j', (request, max) => {
-    expect(policyFor(request).max).toBe(max);
-  });
-
-  test.each<[RuleRequest, string]>([
-    [{ on: ['e'] }, 'no node is named e; the nodes that hold copies are a, b, c, d'],
-    [{ on: ['w'] }, 'w is a witness and holds no copies'],
-    [{ on: ['disk=tape'] }, 'the tags are disk=hdd, disk=ssd, rack=1, rack=2'],
-    [{ on: ['disk=hdd'] }, 'needs 2 copies, but its rule (disk=hdd) allows only c'],
-    [{ on: ['a'] }, 'needs 2 copies, but its rule (a) allows only a'],
-    [{ on: ['a'], min: 2 }, 'allow more nodes, or set min to 1'],
-    [{ on: ['disk=hdd', 'rack=2'] }, 'no node matches all of disk=hdd, rack=2'],
-    [{ everywhere: true, max: 2 }, 'give one of them'],
-  ])('%j is refused', (request, text) => {
-    expect(() => policyFor(request)).toThrow(text);
-  });
-
-  test('is checked against the rule that the pin has, if it raises the minimum', () => {
-    expect(() => policyFor({ min: 3 }, ['a', 'b'])).toThrow('allows only a and b');
-    expect(policyFor({}, ['left'])).toEqual({});
   });
 });
 

@@ -1,4 +1,5 @@
 /** A node's API and its public gateway, on one real catalog. */
+
 import * as dagPb from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
@@ -8,6 +9,7 @@ import {
   type PublicServerOptions,
 } from '../../../../../src/http/gateway/public/server.ts';
 import { gatewaySchema } from '../../../../../src/node/config/gateway-schema.ts';
+import { createPublicContent } from '../../../../../src/pinset/public/content.ts';
 import { useNodes } from '../../../pinset/names/cluster.ts';
 
 /** A UnixFS folder with these entries, whatever their names. */
@@ -24,7 +26,8 @@ export function useGateways() {
   return (options: Partial<PublicServerOptions> = {}) => {
     const node = nodeOf();
     const bugs: unknown[] = [];
-    const gateway = createPublicServer(node.agent, {
+    const content = createPublicContent(node.agent);
+    const gateway = createPublicServer(content, {
       ...gatewaySchema.parse({ host: '127.0.0.1', domain: 'example.org' }),
       port: 0,
       certificate: null,
@@ -33,6 +36,7 @@ export function useGateways() {
     });
     onTestFinished(async () => {
       await gateway.close();
+      content.close();
       expect(bugs).toEqual([]);
     });
 

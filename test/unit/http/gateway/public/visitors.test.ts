@@ -4,8 +4,11 @@ import { get, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { createBlockPace } from '../../../../../src/http/gateway/public/block-pace.ts';
-import { createTurns, visitorOf } from '../../../../../src/http/gateway/public/visitors.ts';
+import {
+  createBlockPace,
+  createTurns,
+  visitorOf,
+} from '../../../../../src/http/gateway/public/visitors.ts';
 import { useGateways } from './gateway.ts';
 
 const setUp = useGateways();

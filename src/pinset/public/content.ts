@@ -1,20 +1,19 @@
 /**
- * Decides which blocks the public gateway may read. A request starts at a public root or at a block
- * below one, and from there follows only links, whose targets are below that root too. Whether the
- * root is still public is checked for every request. A private CID and an unknown one get the same
- * answer, and neither is looked up in any store.
+ * Decides which names and blocks the public gateway may read. A request starts at a public root or
+ * at a block below one, and from there follows only links, whose targets are below that root too.
+ * Whether the root is still public is checked for every request. A private CID and an unknown one
+ * get the same answer, and neither is looked up in any store.
  */
 import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
-import type { CidText, Ms } from '../../../base/brand.ts';
-import { AgentError } from '../../../base/error.ts';
-import { cidText, inlineBytes } from '../../../content/formats/cid-text.ts';
-import { localRead } from '../../../pinset/names/resolve.ts';
-import { createBlockIndex } from '../../../pinset/public/block-index.ts';
-import type { Agent, Fresh } from '../../agent.ts';
-import { type OpenBlocks, pinCidCharactersMax } from '../pinned-blocks.ts';
-import { createBlockPace } from './block-pace.ts';
-import { createCatalogCache } from './catalog-cache.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { NameRecord } from '../../catalog/names.ts';
+import { cidText, inlineBytes } from '../../content/formats/cid-text.ts';
+import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
+import { type CatalogReader, type Fresh, localRead, type PinsetDeps } from '../api.ts';
+import { type OpenBlocks, pinCidCharactersMax } from '../pins/blocks.ts';
+import { createBlockIndex } from './block-index.ts';
 
 const indexWaitMs: Ms = 5000;
 /** The roots are listed again this often, so that a walk that has failed is repeated. */
@@ -22,44 +21,61 @@ const listLastsMs: Ms = 10_000;
 const cacheBytesMax = 32 * 1024 * 1024;
 const cachedBlockBytesMax = 256 * 1024;
 const entryOverheadBytes = 300;
+const answersMax = 2000;
 
-export interface PublicBlocks {
+export interface PublicContent {
   readonly open: OpenBlocks;
   /** A public root that has the block, or null. Throws `overloaded` while that is unknown. */
   rootOf(cid: CID): Promise<CidText | null>;
+  /** The public name with this name, domain or IPNS name, or null. */
+  nameOf(id: string): Promise<NameRecord | null>;
   close(): void;
 }
 
-type Deps = Pick<Agent, 'query' | 'block' | 'freshness'>;
+type Deps = Pick<PinsetDeps, 'query' | 'block' | 'freshness'>;
 
-export function createPublicBlocks(agent: Deps): PublicBlocks {
-  const cached = createCatalogCache<boolean>(agent);
+/** Keeps the answers of catalog queries until this node applies the next log entry. */
+function createCatalogCache<T>(
+  deps: CatalogReader,
+): (key: string, ask: () => Promise<Fresh<T>>) => Promise<T> {
+  const answers = new LRUCache<string, Fresh<T>>({ max: answersMax });
+  return async (key, ask) => {
+    const known = answers.get(key);
+    if (known && known.appliedIndex >= deps.freshness().appliedIndex) return known.value;
+    const fresh = await ask();
+    answers.set(key, fresh);
+    return fresh.value;
+  };
+}
+
+export function createPublicContent(deps: Deps): PublicContent {
+  const cached = createCatalogCache<boolean>(deps);
+  const cachedName = createCatalogCache<NameRecord | null>(deps);
   const cache = new LRUCache<CidText, Uint8Array>({
     maxSize: cacheBytesMax,
     maxEntrySize: cachedBlockBytesMax,
     sizeCalculation: (block) => block.length + entryOverheadBytes,
   });
   const fetchBlock = async (cid: CID, root: CidText): Promise<Uint8Array> =>
-    inlineBytes(cid) ?? agent.block({ cid: cidText(cid), root });
+    inlineBytes(cid) ?? deps.block({ cid: cidText(cid), root });
   const index = createBlockIndex(fetchBlock);
-  const pace = createBlockPace();
   let listing: Promise<unknown> | null = null;
   let listed = { appliedIndex: -1, atMs: 0 };
   let isClosed = false;
 
   const isPublic = async (cid: CidText): Promise<boolean> =>
     cid.length <= pinCidCharactersMax &&
-    cached(cid, (): Promise<Fresh<boolean>> => agent.query('public.has', { cid }, localRead));
+    cached(cid, (): Promise<Fresh<boolean>> => deps.query('public.has', { cid }, localRead));
 
   async function list(): Promise<void> {
-    const { value, appliedIndex } = await agent.query('public.list', {}, localRead);
+    const { value, appliedIndex } = await deps.query('public.list', {}, localRead);
     listed = { appliedIndex, atMs: performance.now() };
     if (!isClosed) index.setRoots([...value.names, ...value.pins].map(({ cid }) => cid));
   }
 
   /** All requests share one listing at a time. One that ran already may be too old. */
   async function updateIndex(): Promise<void> {
-    const { appliedIndex } = agent.freshness();
+    const { appliedIndex } = deps.freshness();
     const isCurrent = (): boolean =>
       listed.appliedIndex >= appliedIndex && performance.now() - listed.atMs < listLastsMs;
     for (let round = 0; round < 2 && !isCurrent(); round++) {
@@ -102,15 +118,19 @@ export function createPublicBlocks(agent: Deps): PublicBlocks {
 
   return {
     rootOf,
+    nameOf: async (id) => {
+      if (id.length > 253) return null;
+      const find = () => deps.query('names.find', { id: ipnsIdOf(id) ?? id }, localRead);
+      const record = await cachedName(id, find);
+      return record?.settings.public ? record : null;
+    },
     open: async (start, signal) => {
       // Anybody can write an identity CID with any links, so each of those needs a root of its own.
       const root = inlineBytes(start) === null ? await mustHaveRoot(start) : null;
       return {
         load: async (cid) => {
           signal.throwIfAborted();
-          const block =
-            inlineBytes(cid) ?? (await loadBelow(root ?? (await mustHaveRoot(cid)), cid));
-          return pace(block);
+          return inlineBytes(cid) ?? loadBelow(root ?? (await mustHaveRoot(cid)), cid);
         },
         rememberLinks: () => undefined,
       };

@@ -4,14 +4,14 @@
  * block by block, so the links of served blocks are remembered with their pin. That lets a node
  * serve them although it holds no copy.
  */
+import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { type BlockKey, blockKey, cidText, inlineBytes } from '../../content/formats/cid-text.ts';
 import { linksOf } from '../../content/formats/dag.ts';
 import { createPace } from '../../content/formats/pace.ts';
-import type { Agent } from '../agent.ts';
-import { timeoutMsDefault } from '../server/fields.ts';
+import { localRead, type PinsetDeps } from '../api.ts';
 
 const rememberedMax = 50_000;
 export const pinCidCharactersMax = 128;
@@ -26,13 +26,15 @@ export interface Blocks {
 /** Opens a CID, or throws `not-found`. `signal` ends its loads. */
 export type OpenBlocks = (start: CID, signal: AbortSignal) => Promise<Blocks>;
 
-export function createPinnedBlocks(agent: Pick<Agent, 'query' | 'block'>): OpenBlocks {
-  const pinOf = new Map<BlockKey, CidText>();
+export function createPinnedBlocks(deps: Pick<PinsetDeps, 'query' | 'block'>): OpenBlocks {
+  const pinOf = new LRUCache<BlockKey, CidText>({
+    maxSize: rememberedMax,
+    sizeCalculation: () => 1,
+  });
 
   async function isPinned(cid: CidText): Promise<boolean> {
     if (cid.length > pinCidCharactersMax) return false;
-    const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
-    return (await agent.query('pins.get', { cid }, local)).value !== null;
+    return (await deps.query('pins.get', { cid }, localRead)).value !== null;
   }
 
   async function rootOf(start: CID): Promise<CidText | null> {
@@ -40,23 +42,11 @@ export function createPinnedBlocks(agent: Pick<Agent, 'query' | 'block'>): OpenB
     for (const root of [cid, pinOf.get(blockKey(start))])
       if (root !== undefined && (await isPinned(root))) return root;
     if (inlineBytes(start) !== null) return null;
-    await agent.block({ cid, root: null }).catch((thrown: unknown) => {
+    await deps.block({ cid, root: null }).catch((thrown: unknown) => {
       if (!(thrown instanceof AgentError) || thrown.code !== 'not-found') throw thrown;
       throw new AgentError('not-found', `${start} is not pinned; only pinned content is served`);
     });
     return null;
-  }
-
-  function remember(links: readonly { readonly cid: CID }[], root: CidText): void {
-    for (const { cid } of links) {
-      const key = blockKey(cid);
-      pinOf.delete(key);
-      pinOf.set(key, root);
-    }
-    for (const oldest of pinOf.keys()) {
-      if (pinOf.size <= rememberedMax) break;
-      pinOf.delete(oldest);
-    }
   }
 
   return async (start, signal) => {
@@ -65,10 +55,11 @@ export function createPinnedBlocks(agent: Pick<Agent, 'query' | 'block'>): OpenB
     return {
       load: async (cid) => {
         await pace();
-        return inlineBytes(cid) ?? agent.block({ cid: cidText(cid), root });
+        return inlineBytes(cid) ?? deps.block({ cid: cidText(cid), root });
       },
       rememberLinks: (cid, bytes) => {
-        if (root !== null) remember(linksOf(cid, bytes), root);
+        if (root === null) return;
+        for (const link of linksOf(cid, bytes)) pinOf.set(blockKey(link.cid), root);
       },
     };
   };

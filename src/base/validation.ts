@@ -1,7 +1,7 @@
 /** Checks input against a schema, and names the field, the value and what is accepted. */
 import { z } from 'zod';
-import { expecting } from '../../base/expected-value.ts';
-import { type FieldIssue, fieldIssue, wrongFields } from '../../base/problem-error.ts';
+import { expecting } from './expected-value.ts';
+import { type FieldIssue, fieldIssue, wrongFields } from './problem-error.ts';
 
 /** The field names that the schema allows at `path`, whose value is `input`. */
 function fieldsAt(schema: unknown, path: readonly PropertyKey[], input: unknown): string[] {

@@ -1,0 +1,206 @@
+/**
+ * The rules of names, as pure functions from the present rows and a request to commands. A change
+ * writes the name and the holds on its pins. A move removes no pin: the release loop does.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { CidText, LogIndex } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { ProblemError } from '../../base/problem-error.ts';
+import { type Holds, holdForName, release } from '../../catalog/holds.ts';
+import {
+  type Follow,
+  type NameRecord,
+  type NameSettings,
+  type NameVersion,
+  namesMax,
+  settingsDefault,
+  writeName,
+} from '../../catalog/names.ts';
+import type { PinPut } from '../../catalog/pin-request.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
+import { type Replicated, supersedes } from '../pins/rules.ts';
+import { subdomainOf } from '../public/address.ts';
+
+export const keepMax = 50;
+/** Versions pile up while none is verified. A verified one gets past the first limit. */
+export const versionsMax = { unverified: 100, verified: 200 };
+
+/** What is left out stays as it is. */
+export type WantedSettings = {
+  readonly [K in 'keep' | 'public' | 'domain']?: NameSettings[K] | undefined;
+};
+
+export const noName = (name: string): AgentError =>
+  new AgentError('not-found', `no name ${name}; 'bellwether name ls' lists them`);
+
+/** With null any version will do. With 0 the name must not exist. */
+export function checkVersion(
+  name: string,
+  old: NameRecord | null,
+  expected: LogIndex | null,
+): void {
+  const currentVersion = old?.versions[0].version ?? 0;
+  if (expected === null || expected === currentVersion) return;
+  const state = old === null ? 'does not exist' : `is at version ${currentVersion}`;
+  throw new ProblemError('conflict', `name ${name} ${state}`, { currentVersion });
+}
+
+export function checkNewName(mayWriteNewFormats: boolean, names: number): void {
+  if (!mayWriteNewFormats)
+    throw new AgentError(
+      'conflict',
+      'a name can be made once every member is known to run release 0.3 or later and none can be ' +
+        "rolled back; earlier releases would remove its pins. See 'bellwether members'",
+    );
+  if (names >= namesMax)
+    throw new AgentError('too-large', `the cluster has ${namesMax} names, which is the limit`);
+}
+
+/** Whether the name may get one more version, which is `pin`. */
+export function checkRoom({ name, versions }: NameRecord, pin: Replicated | null): void {
+  const isVerified = supersedes(pin);
+  if (versions.length < (isVerified ? versionsMax.verified : versionsMax.unverified)) return;
+  const remedy = isVerified
+    ? 'The leader releases none while the cluster is paused, or after many removals in one hour'
+    : 'Old ones go once the current one is verified; point it to content that has its copies';
+  throw new AgentError('conflict', `name ${name} has ${versions.length} versions. ${remedy}`);
+}
+
+export function settingsOf(
+  name: string,
+  old: NameRecord | null,
+  wanted: WantedSettings & { readonly follow?: Follow | undefined },
+): NameSettings {
+  const given = Object.entries(wanted).filter(([, value]) => value !== undefined);
+  const settings = { ...(old?.settings ?? settingsDefault), ...Object.fromEntries(given) };
+  // Its owner could link to any block of this cluster, and so make that public.
+  if (settings.public && settings.follow !== null)
+    throw new AgentError('conflict', `name ${name} cannot both be public and follow another`);
+  return settings;
+}
+
+/** An address that a change gives to a name. No other name may be found by its `id`. */
+export interface Claim {
+  readonly id: string;
+  readonly host: string;
+  readonly as: 'domain' | 'address';
+}
+
+/**
+ * Keeps a name's own domain and the subdomains of this node's gateway from standing for two things.
+ * Throws `conflict` for an address of the gateway itself.
+ */
+export function claimsOf(
+  name: string,
+  { before, after }: { readonly before: NameSettings; readonly after: NameSettings },
+  gatewayDomain: string | null,
+): Claim[] {
+  const claims: Claim[] = [];
+  if (after.public && !before.public && gatewayDomain !== null) {
+    const host = `${name}.${gatewayDomain}`;
+    claims.push({ id: host, host, as: 'domain' });
+  }
+  const { domain: host } = after;
+  if (host === null || host === before.domain) return claims;
+  claims.push({ id: host, host, as: 'domain' });
+  const sub = subdomainOf(host, gatewayDomain);
+  if (sub?.space === 'name') return [...claims, { id: sub.id, host, as: 'address' }];
+  if (sub !== null || host === gatewayDomain)
+    throw new AgentError('conflict', `${host} is an address of the public gateway itself`);
+  return claims;
+}
+
+/** The commands that keep a version pinned. `making` is used if it has no pin yet. */
+export function holdCommands(
+  name: string,
+  holds: Holds,
+  [put, ...others]: readonly [PinPut, ...SimpleCommand[]],
+): SimpleCommand[] {
+  const { cid, pin } = holds;
+  if (pin === null) return [...holdForName(holds, put, name), ...others];
+  if (isPackPin(pin))
+    throw new AgentError('bad-request', `${cid} is a stored search result, which takes no name`);
+  if (pin.expiresAtMs !== null)
+    throw new AgentError(
+      'conflict',
+      `the pin ${cid} expires, but a name's versions stay pinned; first run ` +
+        `'bellwether pin add ${cid} --expire-in never'`,
+    );
+  return holds.names.includes(name) ? [] : holdForName(holds, put, name);
+}
+
+export interface WantedMove {
+  readonly name: string;
+  readonly cid: CidText;
+  readonly settings: NameSettings;
+  /** A hash of the request and its idempotency key, if it has one. */
+  readonly request: string | null;
+  /** Whether the move comes from the name that this one follows. */
+  readonly isFollowing: boolean;
+}
+
+/** `hold` are the commands that keep the CID pinned. A name that points to it keeps its version. */
+export function moveCommands(
+  old: NameRecord | null,
+  { name, cid, settings, request, isFollowing }: WantedMove,
+  hold: readonly SimpleCommand[],
+): SimpleCommand[] {
+  if (old?.versions[0].cid === cid) {
+    const isSame = hold.length === 0 && isDeepStrictEqual(settings, old.settings);
+    return isSame ? [] : [...writeName(name, old, { versions: old.versions, settings }), ...hold];
+  }
+  if (settings.follow !== null && !isFollowing)
+    throw new AgentError(
+      'conflict',
+      `name ${name} follows ${settings.follow.source}; 'bellwether name unfollow' ends that`,
+    );
+  const versions = [{ cid, ...(request !== null && { request }) }, ...(old?.versions ?? [])];
+  return [...writeName(name, old, { versions, settings }), ...hold];
+}
+
+/** A version that the name still has; by default the one before the newest. */
+export function versionOf(
+  { name, versions }: { readonly name: string; readonly versions: readonly NameVersion[] },
+  version?: LogIndex,
+): NameVersion {
+  const found =
+    version === undefined ? versions[1] : versions.find((one) => one.version === version);
+  if (found !== undefined) return found;
+  const missing = version === undefined ? 'earlier version' : `version ${version}`;
+  const advice = `'bellwether name history ${name}' lists those it keeps`;
+  throw new AgentError('not-found', `name ${name} has no ${missing}; ${advice}`);
+}
+
+/**
+ * The number of newest versions that must stay. `surplus` are the pins of those beyond `keep`. None
+ * goes before the current one is verified as well as it was.
+ */
+export function versionsNeeded(
+  keep: number,
+  current: Replicated | null,
+  surplus: readonly (Replicated | null)[],
+): number {
+  if (!supersedes(current)) return keep + surplus.length;
+  return keep + 1 + surplus.findLastIndex((old) => old !== null && !supersedes(current, old));
+}
+
+/** The CIDs that the name no longer holds once it has only its newest `kept` versions. */
+export function droppedCids({ versions }: NameRecord, kept: number): CidText[] {
+  const staying = new Set(versions.slice(0, kept).map(({ cid }) => cid));
+  return [...new Set(versions.map(({ cid }) => cid))].filter((cid) => !staying.has(cid));
+}
+
+/** Leaves the name its newest `kept` versions, or removes it with 0. */
+export function trimCommands(
+  old: NameRecord,
+  kept: number,
+  { dropped, ofPins }: { readonly dropped: readonly Holds[]; readonly ofPins: number | undefined },
+): SimpleCommand[] {
+  const { name, settings } = old;
+  const versions = old.versions.slice(0, kept);
+  return [
+    ...writeName(name, old, kept === 0 ? null : { versions, settings }),
+    ...dropped.flatMap((holds) => release(holds, { name, ofPins })),
+  ];
+}

@@ -1,0 +1,241 @@
+/**
+ * Pins and unpins CIDs. A list of changes is planned on one read and committed as one log entry,
+ * and a single change is a list of one.
+ */
+import { present } from '../../base/assert.ts';
+import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { Holds } from '../../catalog/holds.ts';
+import { usersPinsIn } from '../../catalog/query-records.ts';
+import { isNameReference } from '../../content/formats/name-reference.ts';
+import { commit, idempotencyOf, type Propose } from '../../node/replica/commit.ts';
+import { requestIndexing } from '../../search/plan/rows.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import type { PinFields } from '../../wire/pin-fields.ts';
+import { latestRead, localRead, type PinsetDeps, type Reading, type WriteOptions } from '../api.ts';
+import { resolveCid, resolveTarget } from '../references.ts';
+import { checkIndexing } from './indexing.ts';
+import type { Fleet } from './placement.ts';
+import { type Change, endsPin, keptFor, planChange, wantedPinOf } from './rules.ts';
+
+/**
+ * Lists create no pins while both counts are exceeded. The cluster then works on content that
+ * nobody has, and every failed copy takes memory on its node and on the leader.
+ */
+const backlogMax = { underReplicated: 20_000, failed: 15_000 };
+
+/** `cid` is a CID in any spelling or `@NAME`. One that is pinned may have a path. */
+export type Asked = { readonly cid: string; readonly expectedVersion?: LogIndex | null } & (
+  | { readonly action: 'pin'; readonly fields: PinFields }
+  | { readonly action: 'unpin' }
+);
+
+export interface ChangeOptions extends WriteOptions {
+  /**
+   * Each item stands alone, and a refusal is its result. Otherwise one refusal fails the call, and
+   * of several items with one CID the first counts.
+   */
+  readonly isPartial?: boolean;
+  /** Has the pins indexed for search. */
+  readonly index?: boolean;
+  /** What a repeat with the same key must ask again, if that is not the items. */
+  readonly request?: object;
+}
+
+export interface Changed {
+  /** That of the entry, which is the new version of each pin in it; null if there is none. */
+  readonly index: LogIndex | null;
+  readonly results: readonly {
+    readonly action: Asked['action'];
+    /** As it was given, if it could not be read. */
+    readonly cid: string;
+    readonly refusal: AgentError | null;
+    /** The names that a removal leaves the pin to. */
+    readonly keptFor?: readonly string[];
+  }[];
+}
+
+export interface Planned {
+  readonly holds: Holds;
+  readonly command: SimpleCommand | AgentError;
+}
+
+/** A refusal concerns one item. Any other error fails the request. */
+function asRefusal(thrown: unknown): AgentError {
+  const codes = ['bad-request', 'not-found', 'conflict'];
+  if (thrown instanceof AgentError && codes.includes(thrown.code)) return thrown;
+  throw thrown;
+}
+
+export function orThrow<T>(outcome: T | AgentError): T {
+  if (outcome instanceof AgentError) throw outcome;
+  return outcome;
+}
+
+export const proposerOf =
+  (deps: Pick<PinsetDeps, 'propose'>, options: WriteOptions, request: object = {}): Propose =>
+  (command, attempt) => {
+    const idempotency = idempotencyOf(options.idempotencyKey, request, attempt);
+    return deps.propose(command, { idempotency, timeoutMs: options.timeoutMs });
+  };
+
+export async function holdsOf(deps: PinsetDeps, cid: CidText, how: Reading): Promise<Holds> {
+  const { value } = await deps.query('holds.get', { cids: [cid] }, how);
+  return present(value[0], 'the holds of one CID');
+}
+
+/** The number that the guard against removing many pins compares with. */
+export const pinCountOf = async (deps: PinsetDeps, how = localRead): Promise<number> =>
+  usersPinsIn((await deps.query('stats', {}, how)).value);
+
+/** `ruled` are the requests and the pins that are to be judged. */
+export async function fleetOf(
+  deps: PinsetDeps,
+  ruled: readonly ({ readonly on?: unknown } | null)[],
+): Promise<Fleet> {
+  const usual = deps.copiesDefault;
+  if (ruled.every((one) => one?.on === undefined)) return { members: [], usual, takesRules: false };
+  const members = await deps.stores().taggedMembers();
+  return { members, usual, takesRules: await deps.mayWriteNewFormats() };
+}
+
+/**
+ * A pin, node or tag may be newer than this node's catalog. So a plan that ends or refuses anything
+ * rests on a read that has seen every earlier write.
+ */
+export async function planChanges(
+  deps: PinsetDeps,
+  changes: readonly Change[],
+  { timeoutMs, confirmMany }: WriteOptions,
+): Promise<Planned[]> {
+  const isEnding = changes.some(endsPin);
+  const wanted = changes.flatMap((change) => (change.action === 'pin' ? change.wanted : []));
+
+  async function planOn(how: Reading): Promise<Planned[]> {
+    const { value } = await deps.query('holds.get', { cids: changes.map(({ cid }) => cid) }, how);
+    const fleet = await fleetOf(deps, [...wanted, ...value.map(({ pin }) => pin)]);
+    const pinCount = isEnding && !confirmMany ? await pinCountOf(deps) : null;
+    const facts = { ...fleet, pinCount, wallMs: Date.now() };
+    return changes.map((change, at) => {
+      const holds = present(value[at], 'the holds of a change');
+      try {
+        return { holds, command: planChange(change, holds, facts) };
+      } catch (thrown) {
+        return { holds, command: asRefusal(thrown) };
+      }
+    });
+  }
+
+  const local = isEnding ? null : await planOn(localRead);
+  const stands = local?.every(({ command }) => !(command instanceof AgentError));
+  return local !== null && stands ? local : planOn(latestRead(timeoutMs));
+}
+
+/** Resolves each item's CID and checks its fields. */
+async function changesOf(
+  deps: PinsetDeps,
+  items: readonly Asked[],
+  { timeoutMs }: WriteOptions,
+): Promise<(Change | AgentError)[]> {
+  // A write must not act on a version that a name has left.
+  let how = latestRead(timeoutMs);
+
+  async function changeOf(asked: Asked): Promise<Change> {
+    const { expectedVersion } = asked;
+    if (asked.action === 'unpin')
+      return { action: 'unpin', cid: await resolveCid(deps, asked.cid, how), expectedVersion };
+    const target = await resolveTarget(deps, asked.cid, how);
+    const wanted = wantedPinOf(asked.fields, 'body', deps.clusterWallMs);
+    return { action: 'pin', ...target, wanted, expectedVersion };
+  }
+
+  const changes: (Change | AgentError)[] = [];
+  for (const asked of items) {
+    const change = await changeOf(asked).catch(asRefusal);
+    changes.push(change);
+    // This node has now applied every earlier write.
+    if (isNameReference(asked.cid) && !(change instanceof AgentError)) how = localRead;
+  }
+  return changes;
+}
+
+/** Throws `overloaded` if the list would add to a backlog of pins that cannot be fetched. */
+function checkBacklog(deps: PinsetDeps, planned: readonly Planned[]): void {
+  const { underReplicated = 0, failed = 0 } = deps.replication() ?? {};
+  if (underReplicated <= backlogMax.underReplicated || failed <= backlogMax.failed) return;
+  const makesPin = ({ holds, command }: Planned): boolean =>
+    holds.pin === null && !(command instanceof AgentError) && command.type === 'pin.put';
+  if (!planned.some(makesPin)) return;
+  throw new AgentError(
+    'overloaded',
+    `${underReplicated} pins lack copies and ${failed} copies cannot be fetched; make their ` +
+      'content available or remove those pins (`pin ls --state under-replicated`), then try again',
+  );
+}
+
+/** A request for a name is the same one after the name has moved. */
+function requestOf(items: readonly Asked[], changes: readonly Change[]): object {
+  const [asked] = items;
+  if (asked === undefined || items.length > 1) return items;
+  const { expectedVersion = null } = asked;
+  const cid = isNameReference(asked.cid) ? asked.cid : changes[0]?.cid;
+  if (asked.action === 'unpin') return { type: 'pin.rm', cid, expectedVersion };
+  return { pin: cid, wanted: asked.fields, expected: expectedVersion };
+}
+
+export async function changePins(
+  deps: PinsetDeps,
+  items: readonly Asked[],
+  options: ChangeOptions,
+): Promise<Changed> {
+  const { isPartial = false, index: isIndexed = false } = options;
+  const checked = await changesOf(deps, items, options);
+  if (!isPartial) checked.forEach(orThrow);
+  const valid = checked.flatMap((change) => (change instanceof AgentError ? [] : change));
+  const firstOf = new Map(valid.toReversed().map((change) => [change.cid, change]));
+  const changes = valid.filter((change) => firstOf.get(change.cid) === change);
+  if (isIndexed) checkIndexing(deps);
+  const request = options.request ?? requestOf(items, changes);
+
+  /** Of a call that is not partial, the catalog refuses a missing pin: it may be a repeat. */
+  function commandOf({ holds, command }: Planned): SimpleCommand | AgentError {
+    if (!isPartial) return orThrow(command);
+    const isMissing = !(command instanceof AgentError) && command.type === 'pin.rm' && !holds.pin;
+    return isMissing ? new AgentError('not-found', `no pin ${holds.cid}`) : command;
+  }
+
+  return commit(proposerOf(deps, options, request), async () => {
+    const planned = changes.length === 0 ? [] : await planChanges(deps, changes, options);
+    if (isPartial) checkBacklog(deps, planned);
+    const byCid = new Map(planned.map((one) => [one.holds.cid, one]));
+    const commands: SimpleCommand[] = [];
+    const results = items.map(({ action, cid: given }, at): Changed['results'][number] => {
+      const change = present(checked[at], 'the change of an item');
+      if (change instanceof AgentError) return { action, cid: given, refusal: change };
+      const { cid } = change;
+      if (firstOf.get(cid) !== change) {
+        const refusal = new AgentError('bad-request', `${cid} is in this batch already`);
+        return isPartial ? { action, cid: given, refusal } : { action, cid, refusal: null };
+      }
+      const own = present(byCid.get(cid), 'the plan of a change');
+      const command = commandOf(own);
+      if (command instanceof AgentError) return { action, cid, refusal: command };
+      commands.push(command, ...(isIndexed ? [requestIndexing(cid)] : []));
+      return { action, cid, refusal: null, ...(action === 'unpin' && keptFor(own.holds)) };
+    });
+    const isConditional = changes.some(({ expectedVersion = null }) => expectedVersion !== null);
+    return { commands, isConditional, result: (index) => ({ index, results }) };
+  });
+}
+
+/** Waits until the pin has its copies, since it may need blocks that only the old one keeps. */
+export async function unpinReplaced(
+  deps: PinsetDeps,
+  { old, next }: { readonly old: CidText; readonly next: { cid: CidText; min: number } },
+  options: WriteOptions & { readonly waitMs: Ms; readonly signal: AbortSignal },
+): Promise<void> {
+  if (next.cid === old) return;
+  const { waitMs, signal } = options;
+  await deps.waitForCopies({ cid: next.cid, min: next.min, timeoutMs: waitMs, signal });
+  await changePins(deps, [{ action: 'unpin', cid: old }], { ...options, idempotencyKey: null });
+}

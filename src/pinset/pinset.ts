@@ -1,0 +1,143 @@
+/**
+ * Everything that can be done with content, as the doors receive it, and the loops that release and
+ * renew. The IPNS libraries are loaded by the first operation that needs them.
+ */
+import type { Ms } from '../base/brand.ts';
+import { asAgentError } from '../base/error.ts';
+import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
+import * as adoption from './adoption.ts';
+import type { PinsetDeps } from './api.ts';
+import { writeEntries } from './index-entries.ts';
+import { addVersion, moveName, type NameChange, removeName, unfollow } from './names/changes.ts';
+import { diffOf, historyOf } from './names/history.ts';
+import { createSources } from './names/ipns-sources.ts';
+import { createNameUpkeep } from './names/upkeep.ts';
+import { addContent } from './pins/adds.ts';
+import { changePins, unpinReplaced } from './pins/changes.ts';
+import { reindex } from './pins/indexing.ts';
+import { catchUp, latestPin, listPins, pinNow, usersPins } from './pins/listing.ts';
+import { collectGarbage, retryPins, scrubNode, usageOfStores, verifyPin } from './pins/upkeep.ts';
+import { isPublicRoot, publicRoots, setPublic, withPublicMarks } from './public/marks.ts';
+import { resolveCid, resolveGraphNode, resolveName } from './references.ts';
+import { releaseOldVersions, releaseReplacedPins } from './releases.ts';
+import { createProviderHints } from './requests/provider-hints.ts';
+import { createPinningRequests } from './requests/requests.ts';
+
+const releaseEveryMs: Ms = 2000;
+const signEveryMs: Ms = 500;
+const exchangeEveryMs: Ms = 5000;
+
+export interface PinsetOptions {
+  /** The trustless gateways that may be asked for IPNS records. */
+  readonly gateways: readonly string[];
+  /** Gets the loops' internal errors. Others, such as a lost leadership, pass by themselves. */
+  readonly onBug: (what: string, error: unknown) => void;
+}
+
+type Operation = (deps: PinsetDeps, ...args: never[]) => unknown;
+type Bound<Group> = {
+  readonly [Name in keyof Group]: Group[Name] extends (
+    deps: never,
+    ...args: infer Args
+  ) => infer Result
+    ? (...args: Args) => Result
+    : never;
+};
+
+/** Gives each operation its first argument. */
+function bound<Group extends Record<string, Operation>>(
+  deps: PinsetDeps,
+  group: Group,
+): Bound<Group> {
+  const entries = Object.entries(group).map(([name, run]) => [name, run.bind(null, deps)]);
+  return Object.fromEntries(entries);
+}
+
+export type Pinset = ReturnType<typeof createPinset>;
+
+export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOptions) {
+  const stopped = new AbortController();
+  const sources = createSources(deps, gateways, stopped.signal);
+  const hints = createProviderHints(deps);
+  const keys = () => import('./names/ipns-keys.ts');
+
+  const onFailure = (error: unknown): void => {
+    const isBug = asAgentError(error).code === 'internal' && !stopped.signal.aborted;
+    if (isBug) onBug('a round of the upkeep of names and pins failed', error);
+  };
+  const loopOf = (round: () => Promise<void>, periodMs: Ms): ReconcileLoop =>
+    createReconcileLoop({
+      periodMs,
+      gatherMs: 0,
+      apartMs: periodMs,
+      run: async () => {
+        const begunMs = performance.now();
+        await round();
+        return Math.min(periodMs, performance.now() - begunMs);
+      },
+      onFailure,
+    });
+  const upkeep = createNameUpkeep(deps, { sources, stop: stopped.signal, onFailure });
+  const loops = [
+    loopOf(() => releaseReplacedPins(deps), releaseEveryMs),
+    loopOf(() => releaseOldVersions(deps), releaseEveryMs),
+    loopOf(upkeep.sign, signEveryMs),
+    loopOf(upkeep.hand, exchangeEveryMs),
+    loopOf(upkeep.follow, exchangeEveryMs),
+  ];
+
+  return {
+    pins: {
+      ...bound(deps, {
+        add: addContent,
+        change: changePins,
+        unpinReplaced,
+        withCopies: pinNow,
+        latest: latestPin,
+        page: listPins,
+        ofUsers: usersPins,
+        catchUp,
+        reindex,
+      }),
+      copiesDefault: () => deps.copiesDefault,
+      waitForCopies: ((wanted) => deps.waitForCopies(wanted)) as PinsetDeps['waitForCopies'],
+      /** Has this node's kubo dial the addresses that may have new content. */
+      dialOrigins: hints.dial,
+    },
+    stores: bound(deps, { verifyPin, retryPins, scrubNode, collectGarbage, usage: usageOfStores }),
+    names: {
+      ...bound(deps, {
+        history: historyOf,
+        diff: diffOf,
+        move: moveName,
+        addVersion,
+        remove: removeName,
+        unfollow,
+      }),
+      follow: async (change: NameChange & { readonly source: string }) =>
+        (await import('./names/follow.ts')).followName(deps, sources, change),
+      importKey: async (change: NameChange, key: { file: Uint8Array; replaces: boolean }) =>
+        (await keys()).importKey(deps, change, key),
+      exportKey: async (name: string, timeoutMs: Ms) =>
+        (await keys()).exportKey(deps, name, timeoutMs),
+    },
+    references: bound(deps, { resolveCid, resolveName, resolveGraphNode }),
+    requests: createPinningRequests(deps, hints),
+    published: {
+      ...bound(deps, { has: isPublicRoot, roots: publicRoots, set: setPublic }),
+      mark: <Item extends { readonly cid: string }>(items: readonly Item[]) =>
+        withPublicMarks(deps, items),
+    },
+    index: bound(deps, { write: writeEntries }),
+    adoption: bound(deps, adoption),
+    loops: {
+      start: (): void => {
+        for (const loop of loops) loop.start();
+      },
+      stop: async (): Promise<void> => {
+        stopped.abort();
+        await Promise.all(loops.map((loop) => loop.stop()));
+      },
+    },
+  };
+}

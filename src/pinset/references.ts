@@ -1,0 +1,87 @@
+/** Finds what a user's text stands for: a CID in any spelling, or `@NAME`, each with a path. */
+import type { CID } from 'multiformats/cid';
+import type { CidText } from '../base/brand.ts';
+import { errorText } from '../base/error.ts';
+import { wrongField } from '../base/problem-error.ts';
+import type { NameRecord } from '../catalog/names.ts';
+import { cidOf, cidReferenceOf } from '../content/formats/cid-reference.ts';
+import { cidText, inlineBytes, parseCid, pinnableCid } from '../content/formats/cid-text.ts';
+import { isName, nameReferenceOf } from '../content/formats/name-reference.ts';
+import { localRead, type PinsetDeps, type Reading } from './api.ts';
+import { noName } from './names/rules.ts';
+import type { Target } from './pins/rules.ts';
+
+type Deps = Pick<PinsetDeps, 'query' | 'block'>;
+
+/** Throws `not-found`. */
+export async function existingName(
+  deps: Pick<Deps, 'query'>,
+  name: string,
+  how: Reading,
+): Promise<NameRecord> {
+  const { value } = await deps.query('names.get', { name }, how);
+  if (value === null) throw noName(name);
+  return value;
+}
+
+/** Replaces `@NAME` with its current CID, and keeps the path. Other text passes unchanged. */
+export async function resolveName(
+  deps: Pick<Deps, 'query'>,
+  text: string,
+  how: Reading = localRead,
+): Promise<string> {
+  const reference = nameReferenceOf(text);
+  if (reference === null) return text;
+  return (await existingName(deps, reference.name, how)).versions[0].cid + reference.path;
+}
+
+/** Loads blocks at and below `root`, from other nodes if need be. */
+export const blockLoader =
+  (deps: Pick<Deps, 'block'>, root: CID) =>
+  async (cid: CID): Promise<Uint8Array> =>
+    inlineBytes(cid) ?? deps.block({ cid: cidText(cid), root: cidText(root) });
+
+/** Returns the CID at the path, or a text without a path as it is. The root need not be pinned. */
+async function followPath(deps: Deps, text: string): Promise<string> {
+  const { cid: root, names } = cidReferenceOf(text.trim());
+  if (names.length === 0) return text;
+  const { resolvePath } = await import('../content/formats/resolve-path.ts');
+  const start = parseCid(root, 'cid');
+  return String(await resolvePath(start, names, blockLoader(deps, start)));
+}
+
+/** Replaces `@NAME[/path]` with the CID that lies there. Other text passes unchanged. */
+export async function resolveToText(deps: Deps, text: string, how: Reading): Promise<string> {
+  const resolved = await resolveName(deps, text, how);
+  return resolved === text ? text : cidOf(await followPath(deps, resolved));
+}
+
+/** The CID of a pin that is meant by a CID without a path, or by `@NAME[/path]`. */
+export const resolveCid = async (deps: Deps, text: string, how = localRead): Promise<CidText> =>
+  cidOf(await resolveToText(deps, text, how));
+
+/** Like `resolveCid`, but a CID may have a path too. */
+export const resolvePathCid = async (deps: Deps, text: string, how = localRead): Promise<CidText> =>
+  cidOf(await followPath(deps, await resolveName(deps, text, how)));
+
+/** The CID of a text without a path, if the nodes can hold its content. Throws `bad-request`. */
+export function targetOf(text: string): Target {
+  const cid = cidOf(text);
+  try {
+    pinnableCid(cid, 'It');
+  } catch (thrown) {
+    throw wrongField('cid', text, errorText(thrown).replace(/ ".*?"/, ''));
+  }
+  return { cid, spelling: cidReferenceOf(text).spelling };
+}
+
+/** What is to be pinned for a CID or `@NAME`, with or without a path. */
+export const resolveTarget = async (deps: Deps, text: string, how: Reading): Promise<Target> =>
+  targetOf(await followPath(deps, await resolveToText(deps, text, how)));
+
+/** Users' own graph nodes may begin with `@` too, so only an existing name is replaced. */
+export async function resolveGraphNode(deps: Deps, node: string, how: Reading): Promise<string> {
+  const [, name = '', path = ''] = /^@([^/]+)(.*)$/s.exec(node) ?? [];
+  const record = isName(name) ? (await deps.query('names.get', { name }, how)).value : null;
+  return record === null ? node : record.versions[0].cid + path;
+}

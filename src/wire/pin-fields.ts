@@ -1,0 +1,43 @@
+/** The fields that users give to a pin, with their limits. They are the same at every door. */
+import { z } from 'zod';
+import { ruleSchema } from './pin-rule.ts';
+import { isPackPin, prefixOf } from './reserved-keys.ts';
+
+/** Three thousand years; far beyond them there are no dates. */
+const expiresInMsMax = 1e14;
+const labelsMax = 64;
+const takesTime = 'It takes a time such as 2030-01-31T12:00:00Z, or null';
+
+/** A CID in any form that `cidOf` takes; a gateway URL can be long. */
+export const cidField = z.string().min(1).max(2048);
+
+export const pinName = z
+  .string()
+  .max(512)
+  .refine(
+    (name) => !isPackPin({ name }),
+    `Names that begin with ${prefixOf('pack')} are reserved for the agents`,
+  );
+
+const copies = z.int().min(1).max(100);
+export const expiresInMs = z.int().min(1).max(expiresInMsMax);
+
+/** A field that is left out keeps its value in an existing pin. */
+export const pinFieldsSchema = z.strictObject({
+  name: pinName.optional(),
+  min: copies.optional(),
+  max: copies.optional(),
+  /** Node names and tags (`KEY=VALUE`) that the copies are limited to; empty for any node. */
+  on: ruleSchema.optional(),
+  /** In place of `max`: a copy on every node that may hold it. */
+  everywhere: z.boolean().optional(),
+  labels: z
+    .record(z.string().max(63), z.string().max(255))
+    .refine((labels) => Object.keys(labels).length <= labelsMax, `It takes ${labelsMax} at most`)
+    .optional(),
+  /** RFC 3339; null for a pin that never expires. */
+  expiresAt: z.iso.datetime({ offset: true, error: takesTime }).nullable().optional(),
+  /** An alternative to `expiresAt` that does not depend on the caller's clock. */
+  expiresInMs: expiresInMs.optional(),
+});
+export type PinFields = z.infer<typeof pinFieldsSchema>;

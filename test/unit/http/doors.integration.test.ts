@@ -1,0 +1,223 @@
+/** One table of requests runs through every door that can express it, and gives the same pins. */
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { showGiven } from '../../../src/catalog/given-cid.ts';
+import { pinPut } from '../../../src/catalog/pin-request.ts';
+import { createDialect as clusterDialect } from '../../../src/http/compat/cluster/dialect.ts';
+import { createDialect as kuboDialect } from '../../../src/http/compat/kubo/dialect.ts';
+import { createHttpServer } from '../../../src/http/server/server.ts';
+import type { Scope } from '../../../src/wire/api-token.ts';
+import type { Role } from '../../../src/wire/member.ts';
+import type { PinFields } from '../../../src/wire/pin-fields.ts';
+import { nobodysCid } from '../../conformance/content.ts';
+import { createEnginePlace } from '../content/engine-fixture.ts';
+import { type Call, type Door, file, pinDoors, unpinDoors } from './doors.ts';
+import { createTestAgent, token, useEngine } from './test-agent.ts';
+
+const place = await createEnginePlace();
+const { engine } = await place.open('doors');
+afterAll(() => place.close());
+
+const members = [{ disk: 'ssd' }, {}, {}].map((tags, at) => {
+  const name = `n${at + 1}`;
+  return { name, peerId: `peer-${name}`, role: 'master', zone: 'z', tags: tags as never };
+});
+
+interface Setting {
+  /** The file's pin before the request. It was made under the spelling `Qm…`. */
+  readonly pinned?: PinFields;
+  /** A name that points to the file. */
+  readonly named?: string;
+  /** The removals that the guard has counted within the hour. */
+  readonly removed?: number;
+  readonly scope?: Scope;
+  readonly role?: Role;
+  readonly isUpgrading?: true;
+}
+
+async function setUp({ pinned, named, removed = 0, scope, role = 'master', isUpgrading }: Setting) {
+  const agent = createTestAgent({ role });
+  useEngine(agent, engine);
+  agent.members = members;
+  const page = await agent.status();
+  agent.status = async () => ({ ...page, node: members[0], members }) as never;
+  const { pins, names } = agent.pinset;
+  const how = { timeoutMs: 1000, idempotencyKey: null, confirmMany: false };
+  if (pinned) await pins.change([{ action: 'pin', cid: file.v0, fields: pinned }], how);
+  if (named) await names.move({ name: named, ...how }, { cid: file.v0 });
+  const others = Array.from({ length: removed }, (_, at) => nobodysCid(at));
+  for (const cid of others) agent.bench.run(pinPut(cid, {}));
+  await pins.change(
+    others.map((cid) => ({ action: 'unpin', cid })),
+    how,
+  );
+  if (isUpgrading) agent.mayWriteNewFormats = async () => false;
+  const { tokens, owner } = agent.access;
+  const own = scope && (await tokens.create({ scope, name: null, ttlMs: null }, owner, 1000)).token;
+
+  /** Returns the text of the refusal, or null. */
+  async function send({ port, method, url, body, type }: Call): Promise<string | null> {
+    const dialectOf = { api: null, cluster: clusterDialect, kubo: kuboDialect }[port];
+    const onBug = (bug: unknown): never => expect.fail(String(bug));
+    const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug };
+    const { server, close } = createHttpServer(agent, options, dialectOf?.(agent, '0'));
+    onTestFinished(close);
+    const headers = {
+      authorization: `Bearer ${own ?? token}`,
+      ...(type && { 'content-type': type }),
+    };
+    const answer = await server.inject({ method, url, headers, ...(body && { payload: body }) });
+    return answer.statusCode >= 400 || answer.body.includes('"ok":false') ? answer.body : null;
+  }
+
+  const pinOf = () => {
+    const pin = agent.pinOf(file.cid);
+    return pin && showGiven(pin);
+  };
+  return { agent, send, pinOf };
+}
+
+interface Case extends Setting {
+  readonly as?: string;
+  readonly fields?: PinFields;
+  /** The pin afterwards, or null if it must be gone. */
+  readonly gives?: object | null;
+  /** A part of the refusal. The pin then stays as it was. */
+  readonly refused?: string | RegExp;
+  /** Leaves out doors that take the fields, and still can't say this. */
+  readonly unless?: (door: Door, name: string) => boolean;
+}
+
+const later = '2100-01-01T00:00:00.000Z';
+const withinTheHour = new Date(Date.now() + 1_800_000).toISOString();
+const onSsd = { on: ['disk=ssd'], min: 1, max: 1 };
+const hasNoTags = (_: Door, name: string) => name.startsWith('ipfs-cluster');
+/** ipfs-cluster's request states every field, and an upload is judged before its CID is known. */
+const knowsNoPin = (door: Door, name: string) => hasNoTags(door, name) || door.uploads === true;
+
+const pinCases: Record<string, Case> = {
+  'a new pin has the usual copies and keeps its spelling': {
+    gives: { min: 2, max: 3, given: file.v0, expiresAtMs: null, labels: {} },
+  },
+  'a name': { fields: { name: 'notes' }, gives: { name: 'notes' } },
+  'a reserved name': { fields: { name: '$bw/pack/x' }, refused: 'reserved for the agents' },
+  counts: { fields: { min: 3, max: 4 }, gives: { min: 3, max: 4 } },
+  'a maximum below the usual minimum': { fields: { max: 1 }, gives: { min: 1, max: 1 } },
+  'reversed counts': { fields: { min: 3, max: 2 }, refused: /at most max|larger than max/ },
+  'too many copies': { fields: { min: 101 }, refused: /100/ },
+  everywhere: { fields: { everywhere: true }, gives: { min: 2, max: 100 } },
+  labels: { fields: { labels: { team: 'a' } }, gives: { labels: { team: 'a' }, given: file.v0 } },
+  'new labels under another spelling keep the first one': {
+    pinned: { labels: { team: 'a' } },
+    as: file.cid,
+    fields: { labels: { team: 'b' } },
+    gives: { labels: { team: 'b' }, given: file.v0 },
+  },
+  'a rule of nodes': { fields: { on: ['n1', 'n2'] }, gives: { on: ['n1', 'n2'], min: 2, max: 2 } },
+  'a rule that too few nodes meet': { fields: { on: ['n1'], min: 2 }, refused: 'allows only n1' },
+  'an unknown tag': { fields: { on: ['disk=tape'] }, refused: 'the tags are', unless: hasNoTags },
+  'a rule during an upgrade': {
+    isUpgrading: true,
+    fields: { on: ['n1', 'n2'] },
+    refused: 'once every member has been updated',
+  },
+  "a minimum that the pin's rule cannot meet": {
+    pinned: onSsd,
+    named: 'site',
+    fields: { min: 2 },
+    refused: 'allows only n1',
+  },
+  "a rule that meets the pin's own minimum": {
+    pinned: { min: 1 },
+    fields: { on: ['disk=ssd'] },
+    gives: { on: ['disk=ssd'], min: 1 },
+    unless: knowsNoPin,
+  },
+  'an expiry': { fields: { expiresAt: later }, gives: { expiresAtMs: Date.parse(later) } },
+  'an expiry in the past': {
+    fields: { expiresAt: '2001-01-01T00:00:00Z' },
+    refused: 'a time to come',
+  },
+  "an expiry for a name's version": {
+    named: 'other',
+    fields: { expiresAt: later },
+    refused: 'a version of @other',
+  },
+  'an early expiry after many removals': {
+    pinned: {},
+    removed: 100,
+    fields: { expiresAt: withinTheHour },
+    refused: 'without a confirmation',
+  },
+  '@NAME': {
+    named: 'other',
+    as: '@other',
+    fields: { name: 'mine' },
+    gives: { name: 'mine' },
+    unless: (door) => door.holds === true,
+  },
+  'a name that does not exist': { as: '@nothing', refused: 'no name nothing' },
+  'no CID': { as: 'nonsense', refused: 'It takes a CID' },
+  'a token that may write': { scope: 'write', gives: { min: 2 } },
+  'a token that may only read': { scope: 'read', refused: 'this needs write' },
+  'a leecher': { role: 'leecher', refused: 'read-only' },
+};
+
+const unpinCases: Record<string, Case> = {
+  'a pin': { pinned: {}, gives: null },
+  'another spelling': { pinned: {}, as: file.cid, gives: null },
+  'no pin': { refused: /no pin|not part of the pinset/ },
+  "a name's version": { pinned: {}, named: 'other', gives: { given: file.v0 } },
+  '@NAME': { pinned: {}, named: 'other', as: '@other', gives: { given: file.v0 } },
+  'the hundredth removal': { pinned: {}, removed: 99, gives: null },
+  'one more': { pinned: {}, removed: 100, refused: 'without a confirmation' },
+  'a token that may write': { pinned: {}, scope: 'write', gives: null },
+  'a token that may only read': { pinned: {}, scope: 'read', refused: 'this needs write' },
+};
+
+async function check(one: Case, call: Call): Promise<void> {
+  const { send, pinOf } = await setUp(one);
+  const before = pinOf();
+  const refusal = await send(call);
+  if (one.refused !== undefined) {
+    expect(refusal).toMatch(one.refused);
+    expect(pinOf()).toEqual(before);
+    return;
+  }
+  expect(refusal).toBeNull();
+  expect(pinOf()).toEqual(one.gives && expect.objectContaining(one.gives));
+}
+
+describe.each(Object.entries(pinCases))('pinning with %s', (_, one) => {
+  const { as = file.v0, fields = {}, unless } = one;
+  const doors = Object.entries(pinDoors).filter(
+    ([name, door]) =>
+      Object.keys(fields).every((field) => door.takes.includes(field as keyof PinFields)) &&
+      (as === file.v0 || !door.uploads) &&
+      !unless?.(door, name),
+  );
+  test.each(doors)('through %s', (_, door) => check(one, door.call({ as, fields })));
+});
+
+describe.each(Object.entries(unpinCases))('unpinning %s', (_, one) => {
+  test.each(Object.entries(unpinDoors))('through %s', (_, callOf) =>
+    check(one, callOf(one.as ?? file.v0)),
+  );
+});
+
+test.each(['/v1/pins/@site/verify', '/v1/pins/retry?cid=@site'])('%s takes a name', async (url) => {
+  const { send } = await setUp({ named: 'site' });
+  expect(await send({ port: 'api', method: 'POST', url })).toBeNull();
+});
+
+test("kubo's commands commit all their arguments together, or none", async () => {
+  const { agent, send } = await setUp({});
+  const cids = [nobodysCid(1), nobodysCid(2)];
+  const run = (command: string, args: string[]) =>
+    send({ port: 'kubo', method: 'POST', url: `/api/v0/pin/${command}?arg=${args.join('&arg=')}` });
+  expect(await run('add', [...cids, ...cids])).toBeNull();
+  expect(agent.proposals).toHaveLength(1);
+  expect(await run('rm', [...cids, file.cid])).toMatch('not part of the pinset');
+  expect(cids.map((cid) => agent.pinOf(cid)?.cid)).toEqual(cids);
+  expect(await run('rm', cids)).toBeNull();
+  expect(cids.map(agent.pinOf)).toEqual([null, null]);
+});

@@ -1,0 +1,25 @@
+/** The commands that make a pin public. */
+import { expect, test } from 'vitest';
+import { publicPinsMax } from '../../../../src/catalog/public.ts';
+import { publishCommands } from '../../../../src/pinset/public/marks.ts';
+import { pin } from '../../replication/plan/cluster.ts';
+
+const rootsOf = (cids: string[], stale: string[] = []) => {
+  return { names: [], pins: cids.map((cid) => ({ cid, name: '' })), stale };
+};
+
+test.each([
+  [rootsOf([]), ['index.put']],
+  [rootsOf(['x']), []],
+  [rootsOf([], ['a', 'b', 'c']), ['index.rm', 'index.rm', 'index.put']],
+])('with the roots %j they are %j', (roots, types) => {
+  expect(publishCommands(pin('x', []), roots).map(({ type }) => type)).toEqual(types);
+});
+
+test('neither a search result nor a pin beyond the limit becomes public', () => {
+  expect(() => publishCommands(pin('x', [], { name: '$bw/pack/a' }), rootsOf([]))).toThrow(
+    'no pin',
+  );
+  const full = rootsOf(Array(publicPinsMax).fill('other'));
+  expect(() => publishCommands(pin('x', []), full)).toThrow('which is the limit');
+});
