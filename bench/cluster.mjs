@@ -1,9 +1,10 @@
-// Agents as real processes on this machine: three voters with the default timing, so that what is
-// measured is what a cluster does, or the five of the demo.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+// The usual clusters of the benchmarks, on the tests' launcher: three voters with the default
+// timing, so that what is measured is what a cluster does, or five nodes like those of the demo.
+
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { createLocalCluster } from '../src/cli/demo/local-cluster.ts';
+import { connect } from '../src/cli/client/connect.ts';
 import {
   actingLeader,
   allThere,
@@ -12,12 +13,16 @@ import {
   until,
   votersOf,
 } from '../src/cli/demo/wait.ts';
-import { prepareWorkspace } from '../src/cli/demo/workspace.ts';
+import { demoTiming } from '../src/cli/demo/workspace.ts';
+import { ExitError } from '../src/cli/exit-code.ts';
 import { processIo } from '../src/cli/io.ts';
 import { runProgram } from '../src/cli/program.ts';
+import { createCluster } from '../test/e2e/cluster.ts';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
 const voterCount = 3;
+const stopMsMax = 45_000;
 
 function programOf() {
   const program = process.env.BELLWETHER_PROGRAM ?? join(root, 'dist/bellwether.mjs');
@@ -25,24 +30,70 @@ function programOf() {
   return program;
 }
 
-async function startAgents(say, { count, config }) {
-  const place = await prepareWorkspace({ keep: null, bytes: 0, usualPorts: false });
-  const plans = place.plans.slice(0, count);
-  if (config !== null) for (const { configFile } of plans) writeFileSync(configFile, config);
-  const ending = new Set();
-  const lost = (name, how) => ending.has(name) || say(`${name} ended: ${how}`);
-  const cluster = createLocalCluster({ ...place, plans, program: programOf(), onLost: lost });
-  const startedMs = performance.now();
-  for (const { name } of plans) cluster.start(name);
-  const end = async () => {
-    await cluster.stop();
-    place.leave();
+/** A node in the form that the demo's waits take. */
+function withClient(node) {
+  let client = null;
+  return {
+    name: node.name,
+    role: node.role,
+    data: node.data,
+    statusUrl: node.url,
+    httpPort: Number(new URL(node.url).port),
+    pid: node.pid,
+    alive: node.running,
+    client() {
+      if (!existsSync(join(node.data, 'http.token')))
+        throw new ExitError('no agent', `${node.name} has written no token yet`);
+      client ??= connect({ url: node.url, token: tokenOf(node) });
+      return client;
+    },
+    close: () => client?.close(),
   };
-  return { cluster, place, startedMs, ending, end };
+}
+
+async function startAgents(say, { count, config: { logLevel, ...config } }) {
+  const ending = new Set();
+  const agents = await createCluster({
+    names: names.slice(0, count),
+    program: programOf(),
+    logLevel,
+    configOf: () => config,
+    endsWithParent: true,
+    onExit: (name, code, signal) => ending.delete(name) || say(`${name} ended: ${code ?? signal}`),
+  });
+  const nodes = agents.nodes.map(withClient);
+  const living = () => nodes.filter((node) => node.alive());
+  /** Resolves when the process is gone, with the instant of the signal. */
+  async function endWith(signal, name) {
+    ending.add(name);
+    const atMs = performance.now();
+    await agents.signal(name, signal);
+    return atMs;
+  }
+  const cluster = {
+    dir: agents.dir,
+    nodes,
+    living,
+    node: (name) => nodes.find((node) => node.name === name),
+    start: agents.start,
+    kill: (name) => endWith('SIGKILL', name),
+    /** An orderly stop, so that the agents write their profiles. Their folders stay. */
+    async stop() {
+      await Promise.all(nodes.map((node) => node.close()));
+      const late = setTimeout(() => {
+        for (const { name } of living()) void cluster.kill(name);
+      }, stopMsMax);
+      await Promise.all(living().map(({ name }) => endWith('SIGTERM', name)));
+      clearTimeout(late);
+    },
+  };
+  const startedMs = performance.now();
+  agents.startAll();
+  return { cluster, startedMs, ending, end: () => cluster.stop().then(agents.stop) };
 }
 
 /** Three voters; `ending` takes the names of those that are ended on purpose. */
-export async function startCluster(say, config = '# Default timing.\nlogLevel: warn\n') {
+export async function startCluster(say, config = { logLevel: 'warn' }) {
   const started = await startAgents(say, { count: voterCount, config });
   const { cluster, startedMs } = started;
   const leader = await until('a leader', 60_000, () => actingLeader(cluster), 5);
@@ -58,7 +109,8 @@ export async function startCluster(say, config = '# Default timing.\nlogLevel: w
 
 /** The five agents of the demo, with the demo's timing, once they are settled. */
 export async function startFive(say) {
-  const started = await startAgents(say, { count: 5, config: null });
+  const config = { logLevel: 'info', timing: demoTiming };
+  const started = await startAgents(say, { count: 5, config });
   const { cluster } = started;
   const first = await until('a leader', 60_000, () => actingLeader(cluster));
   await until('all five members', 60_000, () => allThere(cluster, cluster.node(first.name)));

@@ -31,8 +31,8 @@ export async function run({ rounds, say }) {
   const started = await startCluster(say);
   try {
     const node = await settledLeader(started);
-    const short = await secondsOf(node, started.place.folder, { count: few, rounds, say });
-    const long = await secondsOf(node, started.place.folder, { count: many, rounds, say });
+    const short = await secondsOf(node, started.cluster.dir, { count: few, rounds, say });
+    const long = await secondsOf(node, started.cluster.dir, { count: many, rounds, say });
     const ok = long / short <= ratioMax;
     const rows = [
       row({ what: `get of ${few} files in one folder`, unit: 's', ours: short }),

@@ -10,11 +10,11 @@ import { cpuSecondsOf } from './cpu-time.mjs';
 export const clients = 16;
 export const fileBytes = 1000;
 export const hourMs = 3_600_000;
-export const config = JSON.stringify({
+export const config = {
   logLevel: 'warn',
   index: { enabled: false },
   timing: { repairGraceMs: 5000, holdMs: hourMs },
-});
+};
 
 /** The value of `--count`. */
 export function countOf(given, usual) {

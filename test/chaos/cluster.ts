@@ -2,13 +2,17 @@
  * Agent processes, each in its network namespace, on its own disk, with its log kept. Knows when a
  * process was killed, stopped or ended by itself. Only processes started here are signalled.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { appendFileSync, closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { EventEmitter, once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
-import { checkedRole, getJson, type Page, until } from '../e2e/cluster.ts';
-import { nodeBinary, programIn } from '../e2e/program.ts';
+import {
+  agreedLeader,
+  getJson,
+  createCluster as launch,
+  type Page,
+  type Place,
+  until,
+} from '../e2e/cluster.ts';
 import type { EndRecord } from './acting.ts';
 import { createDisk, type Disk } from './disk.ts';
 import { contentPort, httpPort, meshPort, type Network } from './network.ts';
@@ -59,19 +63,25 @@ export interface ClusterOptions {
   readonly timing: Readonly<Record<string, number>>;
 }
 
+function placeOf({ number, data, clockFile }: ChaosNode, network: Network): Place {
+  const wrapper = ['nsenter', `--net=/run/netns/${network.namespace(number)}`, '--'];
+  const place = { host: network.address(number), httpPort, meshPort, data, wrapper };
+  if (clockFile === null) return place;
+  const env = {
+    LD_PRELOAD: faketime,
+    FAKETIME_TIMESTAMP_FILE: clockFile,
+    // Only wall time moves; the monotonic clock of a machine doesn't jump.
+    FAKETIME_DONT_FAKE_MONOTONIC: '1',
+    FAKETIME_NO_CACHE: '1',
+    NO_FAKE_STAT: '1',
+  };
+  return { ...place, env };
+}
+
 export async function createCluster(options: ClusterOptions): Promise<Cluster> {
-  const { dir, network } = options;
-  const program = programIn(dir);
-  const config = join(dir, 'config.yaml');
-  writeFileSync(
-    config,
-    JSON.stringify({
-      timing: options.timing,
-      content: { reserveBytes: 1024 * 1024, port: contentPort },
-      log: { keepEntries: 500, cutEntries: 1500 },
-    }),
-  );
-  const children = new Map<string, ChildProcess>();
+  const { dir, names, timing, network } = options;
+  /** Emits a node's name, with its exit code, when its process ends. */
+  const exits = new EventEmitter();
   const ends: EndRecord[] = [];
   const surprises: string[] = [];
   const excused = new Set<string>();
@@ -90,85 +100,41 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     });
   }
 
-  await bootstrapMembers(
-    nodes.map(({ name, data, number }) => ({
-      name,
-      role: checkedRole(name.replace(/-\d+$/, '')),
-      data,
-      mesh: `/ip4/${network.address(number)}/tcp/${meshPort}`,
-    })),
-    Date.now(),
-  );
+  const agents = await launch({
+    dir,
+    names,
+    timing,
+    places: nodes.map((node) => placeOf(node, network)),
+    log: { keepEntries: 500, cutEntries: 1500 },
+    configOf: () => ({ content: { reserveBytes: 1024 * 1024, port: contentPort } }),
+    onlyFirstStarts: true,
+    onExit: (name, code, signal) => {
+      ends.push({ node: name, atMs: machineMs() });
+      if (signal !== 'SIGKILL' && !excused.has(name))
+        surprises.push(`${name} ended with ${code ?? signal}`);
+      exits.emit(name, code);
+    },
+  });
 
-  function argsOf({ number, name, data }: ChaosNode): string[] {
-    const address = network.address(number);
-    return [
-      'agent',
-      '--role',
-      name.replace(/-\d+$/, ''),
-      '--node-id',
-      name,
-      '--data',
-      data,
-      '--config',
-      config,
-      '--log-level',
-      'debug',
-      '--http-host',
-      address,
-      '--http-port',
-      String(httpPort),
-      '--mesh-host',
-      address,
-      '--mesh-port',
-      String(meshPort),
-      ...(number === 0 ? ['--start-cluster'] : ['--peers', `${network.address(0)}:${meshPort}`]),
-    ];
-  }
+  const running = ({ name }: ChaosNode): boolean => agents.node(name).running();
 
   function start(node: ChaosNode): void {
-    if (children.has(node.name)) throw new Error(`${node.name} runs already`);
-    const env: NodeJS.ProcessEnv = { ...process.env };
-    if (node.clockFile !== null) {
-      writeFileSync(node.clockFile, '+0\n');
-      env.LD_PRELOAD = faketime;
-      env.FAKETIME_TIMESTAMP_FILE = node.clockFile;
-      // Only wall time moves; the monotonic clock of a machine doesn't jump.
-      env.FAKETIME_DONT_FAKE_MONOTONIC = '1';
-      env.FAKETIME_NO_CACHE = '1';
-      env.NO_FAKE_STAT = '1';
-    }
-    const log = openSync(node.logFile, 'a');
-    const inside = `--net=/run/netns/${network.namespace(node.number)}`;
-    const child = spawn('nsenter', [inside, '--', nodeBinary(), program, ...argsOf(node)], {
-      stdio: ['ignore', log, log],
-      env,
-    });
-    closeSync(log);
-    child.on('exit', (code, signal) => {
-      ends.push({ node: node.name, atMs: machineMs() });
-      appendFileSync(node.logFile, `--- ended: ${code ?? signal}\n`);
-      if (signal !== 'SIGKILL' && !excused.has(node.name))
-        surprises.push(`${node.name} ended with ${code ?? signal}`);
-      if (children.get(node.name) === child) children.delete(node.name);
-    });
-    children.set(node.name, child);
+    if (node.clockFile !== null) writeFileSync(node.clockFile, '+0\n');
+    agents.start(node.name);
   }
 
-  async function kill(node: ChaosNode): Promise<void> {
-    const child = children.get(node.name);
-    if (child === undefined) return;
-    const gone = once(child, 'exit');
-    child.kill('SIGKILL');
-    await gone;
+  async function send(node: ChaosNode, signal: NodeJS.Signals): Promise<void> {
+    if (running(node)) await agents.signal(node.name, signal);
   }
+
+  const kill = (node: ChaosNode): Promise<void> => send(node, 'SIGKILL');
 
   const page = (node: ChaosNode): Promise<Page | null> =>
     getJson<Page>(`${node.url}/status`, { timeoutMs: 3000, token: token(node) });
 
   const token = (node: ChaosNode): string => {
     try {
-      return readFileSync(join(node.data, 'http.token'), 'utf8').trim();
+      return agents.token(node.name);
     } catch {
       // Not made yet, or its disk is away: the port refuses, and the caller asks again.
       return 'none';
@@ -177,36 +143,30 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
 
   /** Whoever ended by itself won't agree any more. */
   function mustRun(): void {
-    const gone = surprises.length > 0 && nodes.find(({ name }) => !children.has(name));
+    const gone = surprises.length > 0 && nodes.find((node) => !running(node));
     if (gone)
       throw new Error(`${gone.name} ended: ${readFileSync(gone.logFile, 'utf8').slice(-600)}`);
   }
 
   async function agreed(): Promise<string | null> {
     mustRun();
-    const pages = await Promise.all(nodes.map(page));
-    const names = new Set(pages.map((each) => each?.election.leader?.name ?? null));
-    const [name = null] = names;
-    if (names.size !== 1 || name === null) return null;
-    const leads = pages.find((each) => each?.node.name === name);
-    return leads?.election.acting ? name : null;
+    return agreedLeader(await Promise.all(nodes.map(page)));
   }
 
   return {
     nodes,
     ends,
     surprises,
-    running: (node) => children.has(node.name),
+    running,
     start,
     kill,
-    stop: (node) => void children.get(node.name)?.kill('SIGSTOP'),
-    resume: (node) => void children.get(node.name)?.kill('SIGCONT'),
+    stop: (node) => void send(node, 'SIGSTOP'),
+    resume: (node) => void send(node, 'SIGCONT'),
     mayEnd: (node, may) => void (may ? excused.add(node.name) : excused.delete(node.name)),
     ended: async (node, ms) => {
-      const child = children.get(node.name);
-      if (child === undefined) return null;
+      if (!running(node)) return null;
       const signal = AbortSignal.timeout(ms);
-      return once(child, 'exit', { signal })
+      return once(exits, node.name, { signal })
         .then(([code]: (number | null)[]) => code ?? -1)
         .catch(() => null);
     },

@@ -1,14 +1,24 @@
 /**
- * Real agent processes on loopback for the tests: started, killed, paused and started again on the
- * same ports and folders. Waiting is always for a condition with a deadline, and a deadline that
- * passes tells what every node said last. Only processes started here are ever signalled.
+ * The launcher of real agent processes for tests, chaos rounds and benchmarks. They are started,
+ * killed, paused and started again on the same ports and folders. Every wait has a deadline, and
+ * then reports what each node said last. Only processes started here are ever signalled.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createWriteStream, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { present } from '../../src/base/assert.ts';
 import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
 import { type Role, roles } from '../../src/wire/member.ts';
 import { getJson, until } from './ask.ts';
@@ -55,6 +65,18 @@ export interface ClusterNode {
   pid(): number | null;
 }
 
+/** Where and how one node runs. */
+export interface Place {
+  /** The address of both ports. */
+  readonly host: string;
+  readonly httpPort: number;
+  readonly meshPort: number;
+  readonly data: string;
+  /** These two replace the cluster's options of the same names. */
+  readonly wrapper?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+}
+
 export interface Cluster {
   readonly dir: string;
   /** The program that the agents run. */
@@ -83,7 +105,7 @@ export interface Cluster {
 }
 
 export interface ClusterOptions {
-  /** Where the mesh listens. @default 127.0.0.1 */
+  /** Where the mesh listens. @default the host of the node's place */
   readonly meshHost?: string;
   /** How the others name the first node. @default meshHost */
   readonly seedHost?: string;
@@ -107,88 +129,105 @@ export interface ClusterOptions {
   readonly logLevel?: string;
   /** Another program for a node; asked at each start. */
   readonly programOf?: (name: string) => string | undefined;
+  /** The program of all nodes. @default a copy of the bundle */
+  readonly program?: string;
+  /** The folder for logs, configurations and data. @default a new temporary one */
+  readonly dir?: string;
+  /** One for each name. @default free ports on loopback, and a folder in `dir` */
+  readonly places?: readonly Place[];
+  /** Only the first node gets `--start-cluster`. */
+  readonly onlyFirstStarts?: boolean;
+  /** The agents stop by themselves when this process ends. */
+  readonly endsWithParent?: boolean;
+  readonly onExit?: (name: string, code: number | null, signal: NodeJS.Signals | null) => void;
 }
 
-export function checkedRole(role: string): Role {
-  const found = roles.find((each) => each === role);
-  if (found === undefined) throw new Error(`no role in the name: ${role}`);
+function roleOf(name: string): Role {
+  const found = roles.find((role) => role === name.replace(/-\d+$/, ''));
+  if (found === undefined) throw new Error(`no role in the name: ${name}`);
   return found;
 }
 
+/** The name of the leader that all these pages show, if its own page says that it acts. */
+export function agreedLeader(pages: readonly (Page | null)[]): string | null {
+  const names = new Set(pages.map((page) => page?.election.leader?.name ?? null));
+  const [name = null] = names;
+  if (names.size !== 1 || name === null) return null;
+  const leads = pages.find((page) => page?.node.name === name);
+  return leads?.election.acting ? name : null;
+}
+
 interface Process extends ClusterNode {
+  readonly role: Role;
+  readonly place: Place;
   readonly args: readonly string[];
   child: ChildProcess | null;
 }
 
+async function placesOnLoopback(dir: string, names: readonly string[]): Promise<Place[]> {
+  const ports = await freePorts(names.length * 2);
+  return names.map((name, i) => ({
+    host: '127.0.0.1',
+    httpPort: ports[i * 2] ?? 0,
+    meshPort: ports[i * 2 + 1] ?? 0,
+    data: join(dir, name),
+  }));
+}
+
+/** Also writes the node's configuration. */
 function makeNode(
-  cluster: { dir: string; first: number; config: string; meshHost: string; seedHost: string },
-  spec: { name: string; http: number; mesh: number; starts: boolean; logLevel: string },
+  options: ClusterOptions,
+  { dir, name, place, first }: { dir: string; name: string; place: Place; first: Place },
 ): Process {
-  const { name, http, mesh, starts } = spec;
-  const role = name.replace(/-\d+$/, '');
-  const data = join(cluster.dir, name);
+  const { timing = {}, log = {}, daemons = {}, configOf, logLevel = 'debug' } = options;
+  const config = join(dir, `${name}.yaml`);
+  writeFileSync(config, JSON.stringify({ timing, log, daemons, ...configOf?.(name) }));
+  const { host, httpPort, meshPort, data } = place;
+  const role = roleOf(name);
+  const seed = `${options.seedHost ?? options.meshHost ?? first.host}:${first.meshPort}`;
   const node: Process = {
     name,
     role,
     data,
-    url: `http://127.0.0.1:${http}`,
-    logFile: join(cluster.dir, `${name}.log`),
+    place,
+    url: `http://${host}:${httpPort}`,
+    logFile: join(dir, `${name}.log`),
     running: () => node.child !== null,
     pid: () => node.child?.pid ?? null,
     child: null,
     args: [
       'agent',
-      '--role',
-      role,
-      '--node-id',
-      name,
-      '--data',
-      data,
-      '--config',
-      cluster.config,
-      '--http-port',
-      String(http),
-      '--mesh-host',
-      cluster.meshHost,
-      '--mesh-port',
-      String(mesh),
-      '--log-level',
-      spec.logLevel,
-      '--start-cluster',
-      ...(starts ? [] : ['--peers', `${cluster.seedHost}:${cluster.first}`]),
+      ...['--role', role, '--node-id', name, '--data', data, '--config', config],
+      // On loopback the flag is left out, so that a test can set the host in the configuration.
+      ...(options.places === undefined ? [] : ['--http-host', host]),
+      ...['--http-port', String(httpPort), '--log-level', logLevel],
+      ...['--mesh-host', options.meshHost ?? host, '--mesh-port', String(meshPort)],
+      ...(place === first || !options.onlyFirstStarts ? ['--start-cluster'] : []),
+      ...(place === first ? [] : ['--peers', seed]),
+      ...(options.endsWithParent ? ['--parent-pipe'] : []),
     ],
   };
   return node;
 }
 
 export async function createCluster(options: ClusterOptions): Promise<Cluster> {
-  const dir = mkdtempSync(join(tmpdir(), 'bellwether-e2e-'));
-  const program = programIn(dir);
-  const configFor = (name: string): string => {
-    const file = join(dir, `${name}.yaml`);
-    const { timing = {}, log = {}, daemons = {}, configOf } = options;
-    writeFileSync(file, JSON.stringify({ timing, log, daemons, ...configOf?.(name) }));
-    return file;
-  };
-  const ports = await freePorts(options.names.length * 2);
-  const first = ports[1] ?? 0;
-  const { meshHost = '127.0.0.1', logLevel = 'debug' } = options;
-  const processes = options.names.map((name, i) =>
-    makeNode(
-      { dir, first, config: configFor(name), meshHost, seedHost: options.seedHost ?? meshHost },
-      { name, http: ports[i * 2] ?? 0, mesh: ports[i * 2 + 1] ?? 0, starts: i === 0, logLevel },
-    ),
-  );
+  const dir = options.dir ?? mkdtempSync(join(tmpdir(), 'bellwether-e2e-'));
+  const program = options.program ?? programIn(dir);
+  const places = options.places ?? (await placesOnLoopback(dir, options.names));
+  const processes = options.names.map((name, i) => {
+    const place = present(places[i], `the place of ${name}`);
+    return makeNode(options, { dir, name, place, first: places[0] ?? place });
+  });
 
   // Certified beforehand by the library that `init` uses, so that all start at the same time.
   const certified = processes
-    .map(({ name, role, data }, i) => ({
+    .filter(({ name }) => options.bare?.includes(name) !== true)
+    .map(({ name, role, data, place }) => ({
       name,
-      role: checkedRole(role),
+      role,
       data,
-      mesh: `/ip4/127.0.0.1/tcp/${ports[i * 2 + 1] ?? 0}`,
-    }))
-    .filter(({ name }) => options.bare?.includes(name) !== true);
+      mesh: `/ip4/${place.host}/tcp/${place.meshPort}`,
+    }));
   if (certified.length > 0) await bootstrapMembers(certified, Date.now());
 
   const find = (name: string): Process => {
@@ -201,18 +240,19 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     const node = find(name);
     if (node.child !== null) throw new Error(`${name} runs already`);
     const entry = options.programOf?.(name) ?? program;
-    const { wrapper = [], nodeFlags = [] } = options;
+    const { wrapper = [], nodeFlags = [], env: ownEnv } = { ...options, ...node.place };
     const plain = [...wrapper, nodeBinary(), ...nodeFlags, entry, ...node.args];
     const { diskMegabytes: size } = options;
     const [file = '', ...args] = size === undefined ? plain : onSmallDisk(node.data, size, plain);
-    const env = { ...process.env, ...options.env };
-    const child = spawn(file, args, { stdio: ['ignore', 'pipe', 'pipe'], env });
-    const log = createWriteStream(node.logFile, { flags: 'a' });
-    child.stdout.pipe(log, { end: false });
-    child.stderr.pipe(log, { end: false });
+    const env = { ...process.env, ...ownEnv };
+    const log = openSync(node.logFile, 'a');
+    const input = options.endsWithParent ? 'pipe' : 'ignore';
+    const child = spawn(file, args, { stdio: [input, log, log], env });
+    closeSync(log);
     child.on('exit', (code, signal) => {
-      log.end(`--- ended: ${code ?? signal}\n`);
+      if (existsSync(node.logFile)) appendFileSync(node.logFile, `--- ended: ${code ?? signal}\n`);
       if (node.child === child) node.child = null;
+      options.onExit?.(name, code, signal);
     });
     node.child = child;
   }
@@ -240,12 +280,7 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
 
   async function agreed(): Promise<string | null> {
     const running = processes.filter((node) => node.running());
-    const pages = await Promise.all(running.map((node) => status(node.name)));
-    const names = new Set(pages.map((page) => page?.election.leader?.name ?? null));
-    const [name = null] = names;
-    if (names.size !== 1 || name === null) return null;
-    const leads = pages.find((page) => page?.node.name === name);
-    return leads?.election.acting ? name : null;
+    return agreedLeader(await Promise.all(running.map((node) => status(node.name))));
   }
 
   return {
