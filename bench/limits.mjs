@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { row } from './figures.mjs';
+import { row } from './harness/figures.mjs';
 
 const root = join(import.meta.dirname, '..');
 
@@ -56,7 +56,7 @@ function timeTests() {
 
 function timeDemo() {
   const startedMs = performance.now();
-  runOrThrow('scripts/demo-check', []);
+  runOrThrow('scripts/checks/demo', []);
   return { name: 'demo: the failover script', ms: performance.now() - startedMs };
 }
 

@@ -47,7 +47,9 @@ const { values, positionals } = parseArgs({
   },
 });
 const [name = ''] = positionals;
-const bench = Object.hasOwn(benchmarks, name) ? await import(`./${name}.mjs`) : {};
+const bench = Object.hasOwn(benchmarks, name)
+  ? await import(`./${benchmarks[name].folder}/${name}.mjs`)
+  : {};
 const rounds = Number(values.rounds);
 const { run, secondsUsual = 5, peers = [], indexes = false, isPeerOptional } = bench;
 if (!indexes) process.env.BELLWETHER_INDEX_ENABLED = 'false';

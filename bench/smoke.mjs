@@ -29,7 +29,7 @@ function hasFigures(stdout) {
 }
 
 function passes(name, corpus) {
-  const words = benchmarks[name].split(' ').filter((word) => word !== '');
+  const words = benchmarks[name].smallest.split(' ').filter((word) => word !== '');
   const args = words.map((word) => (word === 'CORPUS' ? corpus : word));
   const beganMs = performance.now();
   const { stdout, error } = spawnSync(
@@ -43,7 +43,7 @@ function passes(name, corpus) {
   return hasPassed;
 }
 
-const known = Object.keys(benchmarks).filter((name) => benchmarks[name] !== null);
+const known = Object.keys(benchmarks).filter((name) => benchmarks[name].smallest !== null);
 const asked = process.argv.slice(2);
 if (asked.some((name) => !known.includes(name))) {
   console.error(`usage: node bench/smoke.mjs [NAME...]; NAME: ${known.join(', ')}`);

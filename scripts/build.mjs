@@ -17,14 +17,14 @@ import { basename, dirname, join, parse, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
-import { buildClient } from './build-client.mjs';
-import { buildWeb } from './build-web.mjs';
-import { fillCache } from './code-cache.mjs';
-import { copyCMaps } from './copy-cmaps.mjs';
-import { copyNative, nativeManifests } from './copy-native.mjs';
-import { writeNotices } from './notices.mjs';
-import { planting } from './planting.mjs';
-import { agentRuns, sweep } from './sweep.ts';
+import { buildClient } from './bundle/client.mjs';
+import { fillCache } from './bundle/code-cache.mjs';
+import { copyCMaps } from './bundle/copy-cmaps.mjs';
+import { copyNative, nativeManifests } from './bundle/copy-native.mjs';
+import { writeNotices } from './bundle/notices.mjs';
+import { planting } from './bundle/planting.mjs';
+import { agentRuns, sweep } from './bundle/sweep.ts';
+import { buildWeb } from './bundle/web.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 // esbuild resolves links away.

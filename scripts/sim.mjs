@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { plantedBugs } from '../src/sim/bugs/bugs.ts';
-import { planting } from './planting.mjs';
+import { planting } from './bundle/planting.mjs';
 
 const root = join(fileURLToPath(new URL('.', import.meta.url)), '..');
 const cache = join(root, 'node_modules/.cache/bellwether-sim');

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { sweep } from '../scripts/sweep.ts';
+import { sweep } from '../scripts/bundle/sweep.ts';
 
 const repository = join(import.meta.dirname, '..');
 let root: string;
@@ -39,7 +39,7 @@ function library(name: string, license: string, code = ''): string {
 async function noticesOf(...files: string[]): Promise<string> {
   const script = `const [, module, project, folder, ...files] = process.argv;
     (await import(module)).writeNotices(project, folder, files);`;
-  const words = [join(repository, 'scripts/notices.mjs'), repository, root, ...files];
+  const words = [join(repository, 'scripts/bundle/notices.mjs'), repository, root, ...files];
   await execa(process.execPath, ['--input-type=module', '--eval', script, ...words]);
   return read('THIRD_PARTY_NOTICES');
 }

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { sweep } from '../scripts/sweep.ts';
+import { sweep } from '../scripts/bundle/sweep.ts';
 
 test.each([
   [true, ['worker-1', 'worker-2', 'worker-3']],

@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { until } from '../../src/cli/demo/wait.ts';
-import { jsonOf } from '../http-writer.mjs';
+import { jsonOf } from '../harness/http-writer.mjs';
 
 const memberCount = 3;
 

@@ -8,7 +8,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { until } from '../../src/cli/demo/wait.ts';
-import { createWriter } from '../writer.mjs';
+import { createWriter } from '../harness/writer.mjs';
 import { freePorts } from './etcd.mjs';
 
 const serverCount = 3;

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Agent } from 'undici';
 import { until } from '../../src/cli/demo/wait.ts';
-import { jsonOf } from '../http-writer.mjs';
-import { inLanes } from '../pins-load.mjs';
+import { jsonOf } from '../harness/http-writer.mjs';
+import { inLanes } from '../pins/pins-load.mjs';
 import { freePorts } from './etcd.mjs';
 
 const host = '127.0.0.1';

@@ -1,4 +1,4 @@
-/** The real Lotus under an agent, and snapshots for it. `scripts/lotus-check` runs these tests. */
+/** The real Lotus under an agent, and snapshots for it. `scripts/checks/lotus` runs these tests. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { buffer } from 'node:stream/consumers';
@@ -15,7 +15,9 @@ import { createDaemonCluster } from '../e2e/daemon-cluster.ts';
 export const lotusBinary = process.env.BELLWETHER_TEST_LOTUS ?? '';
 const addresses = Object.values(networkInterfaces()).flat();
 if (lotusBinary === '' || addresses.some((address) => address?.internal === false))
-  throw new Error('Lotus may run only on a network with nothing but loopback: scripts/lotus-check');
+  throw new Error(
+    'Lotus may run only on a network with nothing but loopback: scripts/checks/lotus',
+  );
 
 export const name = 'master-1';
 

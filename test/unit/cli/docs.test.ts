@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { cliDocs } from '../../../scripts/cli-docs.ts';
+import { cliDocs } from '../../../scripts/generate/cli-docs.ts';
 
 test('docs/cli.md matches the commands; `npm run docs` updates it', () => {
   expect(readFileSync(new URL('../../../docs/cli.md', import.meta.url), 'utf8')).toBe(cliDocs());

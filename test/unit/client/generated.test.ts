@@ -1,7 +1,7 @@
 /** /openapi.json names and types every operation, and the client's types are made from it. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { clientFiles, openApiDocument } from '../../../scripts/client-types.ts';
+import { clientFiles, openApiDocument } from '../../../scripts/generate/client-types.ts';
 
 const document = await openApiDocument();
 const operations = Object.values(document.paths).flatMap((methods) => Object.values(methods));
