@@ -26,7 +26,7 @@ export interface Adds extends Pick<ContentEngine, 'add' | 'addCar'> {
 
 export interface AddsDeps {
   readonly store: BlockStore;
-  readonly sound: VerifiedBlocks;
+  readonly verifiedBlocks: VerifiedBlocks;
   readonly table: PinTable;
   readonly runner: PinRunner;
   readonly addedRoots: AddedRoots;
@@ -39,13 +39,13 @@ export interface AddsDeps {
   readonly connect: () => void;
   /** Loads the blocks of a pin from other nodes. */
   readonly loaderOf: (root: CID) => BlockLoader;
-  readonly newHolder: () => number;
-  readonly discard: (holder: number) => Promise<void>;
+  readonly newGcLease: () => number;
+  readonly discard: (gcLease: number) => Promise<void>;
   readonly onPinChange: (status: PinStatus) => void;
 }
 
 export function createAdds(deps: AddsDeps): Adds {
-  const { store, sound, table, runner, addedRoots, host, watch, signal } = deps;
+  const { store, verifiedBlocks, table, runner, addedRoots, host, watch, signal } = deps;
 
   /** Claims and pins roots whose blocks are stored and held. If that fails, none stays claimed. */
   async function pinStored(roots: readonly CID[]): Promise<StoredItem[]> {
@@ -57,26 +57,26 @@ export function createAdds(deps: AddsDeps): Adds {
       for (const root of roots) items.push(await pinRoot(root));
       return items;
     } catch (thrown) {
-      addedRoots.release(cids);
+      addedRoots.unclaim(cids);
       throw thrown;
     }
   }
 
   async function pinRoot(root: CID): Promise<StoredItem> {
     const cid = cidText(root);
-    const list = await listDag(root, { store, sound }, { signal });
+    const list = await listDag(root, { store, verifiedBlocks }, { signal });
     let isNew = false;
     await runner.exclusively(cid, async () => {
       isNew = table.find(cid) === null;
       const [row] = table.ensure([cid], Date.now());
       if (row === undefined || row.state === 'pinned') return;
-      await sound
-        .whileSound(list.keys, () => table.complete(row.id, list.keys, list.bytes, Date.now()))
+      await verifiedBlocks
+        .whileIntact(list.keys, () => table.complete(row.id, list.keys, list.bytes, Date.now()))
         .catch(async (thrown: unknown) => {
           if (isNew) await table.remove(row.id);
           throw thrown;
         });
-      store.release(row.id);
+      store.endGcLease(row.id);
       deps.onPinChange(statusOf(present(table.find(cid), 'the pin just made')));
     });
     const given = root.version === 0 && { given: root.toString() };
@@ -84,76 +84,77 @@ export function createAdds(deps: AddsDeps): Adds {
   }
 
   /** Stores the blocks of an add, and sends those that are new here to the other holders. */
-  function putterOf(holder: number, copyTo: CopyTo, add: number = -holder % 2 ** 32): PutBlock {
+  function putterOf(gcLease: number, copyTo: CopyTo, add: number = -gcLease % 2 ** 32): PutBlock {
     if (!copyTo.every(host.connected)) deps.connect();
     return async (cid, bytes) => {
       const key = blockKey(cid);
       const peers = copyTo.length === 0 || store.has(key) ? [] : copyTo;
       const pushes = peers.map((peer) => host.push(peer, add, cid, bytes));
-      await Promise.all([sound.put(holder, key, bytes), ...pushes]);
+      await Promise.all([verifiedBlocks.put(gcLease, key, bytes), ...pushes]);
     };
   }
 
   const add: Adds['add'] = (entries, onProgress, profile, copyTo = []) =>
-    holding(async (holder) => {
+    holding(async (gcLease) => {
       const { root, ...sizes } = await importUnixfs(
-        putterOf(holder, copyTo),
+        putterOf(gcLease, copyTo),
         entries,
         onProgress,
         profile,
       );
-      await store.flush(holder);
+      await store.flush(gcLease);
       const [item] = await pinStored([root]);
       return { ...present(item, 'the added root'), ...sizes };
     });
 
   const addSmall: Adds['addSmall'] = (file, profile, copyTo = []) =>
-    holding(async (holder) => {
+    holding(async (gcLease) => {
       // Only a raw block is known to be a whole file.
       const isRaw = profile !== 'unixfs-v0-2015' && file.bytes.length > 0;
-      const put = putterOf(holder, copyTo, isRaw ? smallFileAdd : undefined);
+      const put = putterOf(gcLease, copyTo, isRaw ? smallFileAdd : undefined);
       const { root, ...sizes } = await importSmallFile(put, file, profile);
-      await store.flush(holder);
+      await store.flush(gcLease);
       const [item] = await pinStored([root]);
       return { ...present(item, 'the added root'), ...sizes };
     });
 
   /** Makes sure that a block of `base` is here and intact. Its holders need no push. */
-  function supplierOf(holder: number, base: CID): (cid: CID) => Promise<void> {
+  function supplierOf(gcLease: number, base: CID): (cid: CID) => Promise<void> {
     const load = deps.loaderOf(base);
     return async (cid) => {
       const key = blockKey(cid);
-      store.hold(holder, key);
-      if ((await sound.read(key)) === null) await sound.put(holder, key, await load(cid));
+      store.hold(gcLease, key);
+      if ((await verifiedBlocks.read(key)) === null)
+        await verifiedBlocks.put(gcLease, key, await load(cid));
     };
   }
 
   const addCar: Adds['addCar'] = (car, onProgress, copyTo = [], base = undefined) =>
-    holding(async (holder) => {
-      const put = putterOf(holder, copyTo);
+    holding(async (gcLease) => {
+      const put = putterOf(gcLease, copyTo);
       let done = 0;
       const keep = async (key: BlockKey, bytes: Uint8Array): Promise<void> => {
         await put(rawCidOf(key), bytes);
         done += bytes.length;
         onProgress(done);
       };
-      const supply = base === undefined ? undefined : supplierOf(holder, parseCid(base, 'base'));
+      const supply = base === undefined ? undefined : supplierOf(gcLease, parseCid(base, 'base'));
       const roots = await readWholeCar(car, keep, store.get, supply);
-      await store.flush(holder);
+      await store.flush(gcLease);
       return pinStored(roots);
     });
 
-  /** Runs an import under a holder of its own. If it fails, its blocks are discarded. */
-  async function holding<T>(work: (holder: number) => Promise<T>): Promise<T> {
+  /** Runs an import under a GC lease of its own. If it fails, its blocks are discarded. */
+  async function holding<T>(work: (gcLease: number) => Promise<T>): Promise<T> {
     await deps.ready();
-    const holder = deps.newHolder();
+    const gcLease = deps.newGcLease();
     try {
-      const result = await work(holder);
-      store.release(holder);
+      const result = await work(gcLease);
+      store.endGcLease(gcLease);
       return result;
     } catch (thrown) {
       watch.check(); // if the store is gone, that is the cause
-      await deps.discard(holder);
+      await deps.discard(gcLease);
       throw thrown;
     }
   }

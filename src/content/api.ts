@@ -228,7 +228,7 @@ export interface ContentEngine extends Remote<PlainOperations> {
    * Gives back the claims that a successful `add` or `addCar` holds on its roots. Call it once with
    * the CIDs of the returned items, as soon as nothing would decide to unpin them any more.
    */
-  releaseAdded(cids: readonly CidText[]): void;
+  unclaimAdded(cids: readonly CidText[]): void;
   /**
    * One verified block. With a root, it is fetched if missing, as `cat` does. Without one nothing
    * is fetched, and it is `not-found` unless the engine knows that one of our pins here needs it.
@@ -269,7 +269,7 @@ export interface ContentEngine extends Remote<PlainOperations> {
   pin(cid: CidText): void;
   /**
    * Removes the pin. The next garbage collection deletes its blocks. While an add claims the root
-   * (see `releaseAdded`), it rejects with `conflict` and changes nothing.
+   * (see `unclaimAdded`), it rejects with `conflict` and changes nothing.
    */
   unpin(cid: CidText): Promise<void>;
   onPinChange(listener: (status: PinStatus) => void): void;

@@ -74,7 +74,7 @@ function openOld(deps: BackendDeps, options: EmbeddedOptions, loaded: LoadedKubo
       table.find(cid)?.blocks !== 0 || store.has(blockKey(parseCid(cid, 'cid'))),
     isReady: () => kubo.link().state === 'up',
     remove: async (cid) => {
-      await ofKubo?.keeper.release(parseCid(cid, 'cid'));
+      await ofKubo?.keeper.unpin(parseCid(cid, 'cid'));
       const row = table.find(cid);
       if (row !== null) await table.remove(row.id);
     },
@@ -108,7 +108,7 @@ export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
   const onFailure = (thrown: unknown): void =>
     onBackend({ type: 'content-failure', error: String(thrown) });
   const isDown = (): boolean => inKubo !== null && inKubo.kubo.link().state !== 'up';
-  const holderOf = (key: string): Stored =>
+  const storeOf = (key: string): Stored =>
     old === null || storage.store.has(key) ? storage.store : old;
 
   return {
@@ -121,13 +121,13 @@ export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
     },
     /** The blocks that members may fetch from this node. */
     served: {
-      bytesOf: (key) => (isDown() ? null : holderOf(key).bytesOf(key)),
-      get: (key) => holderOf(key).get(key),
+      bytesOf: (key) => (isDown() ? null : storeOf(key).bytesOf(key)),
+      get: (key) => storeOf(key).get(key),
     } satisfies Stored,
     /** A read fetches from other members what this store can't give, whatever the cause. */
-    forReads: (sound: VerifiedBlocks): VerifiedBlocks => ({
-      ...sound,
-      read: (key, allocate) => sound.read(key, allocate).catch(() => null),
+    forReads: (verifiedBlocks: VerifiedBlocks): VerifiedBlocks => ({
+      ...verifiedBlocks,
+      read: (key, allocate) => verifiedBlocks.read(key, allocate).catch(() => null),
     }),
     exchanges: (members: BlockExchange, requests: BlockRequests) => sources.open(members, requests),
     onRequest: sources.onRequest,

@@ -13,9 +13,9 @@ import { type BackendDeps, openBackend } from './backend.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
 import { createCopySizes } from './pins/copy-sizes.ts';
-import { createCollector, discardHolder } from './pins/gc.ts';
+import { createCollector, discardGcLease } from './pins/gc.ts';
 import { createListAudit } from './pins/list-audit.ts';
-import { adoptOrphans, releaseOrphans } from './pins/orphan-blocks.ts';
+import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
 import { createPinRunner } from './pins/pin-runner.ts';
 import { statusOf } from './pins/pin-table.ts';
 import { createPossession } from './pins/possession.ts';
@@ -77,36 +77,36 @@ export async function openContentService(
   let keys = typeof given === 'string' ? onlyNetworkKey(given) : given;
   const stopping = new AbortController();
   const { signal } = stopping;
-  let lastHolder = 0;
-  /** The holders of adds, exports and pushed blocks are negative, those of pins positive. */
-  const newHolder = (): number => {
-    lastHolder -= 1;
-    return lastHolder;
+  let lastGcLease = 0;
+  /** The GC leases of adds, exports and pushed blocks are negative, those of pins positive. */
+  const newGcLease = (): number => {
+    lastGcLease -= 1;
+    return lastGcLease;
   };
-  const collector = createCollector({ table, store, files, newHolder, signal });
+  const collector = createCollector({ table, store, files, newGcLease, signal });
   const onLost = (status: PinStatus): void => {
     deps.onPinChange(status);
     collector.arrived([status.cid]); // its list may be what is damaged
     runner.kick(); // it is due again
   };
   const { onDamage, onRepair } = backend;
-  const sound = createVerifiedBlocks({ table, store, onLost, onDamage, onRepair });
-  const checking = { table, store, sound, onLost, onDamage, signal };
+  const verifiedBlocks = createVerifiedBlocks({ table, store, onLost, onDamage, onRepair });
+  const checking = { table, store, verifiedBlocks, onLost, onDamage, signal };
   const listAudit = createListAudit(checking);
 
   /** A block for a member. One of the previous engine's store is verified by that member alone. */
   async function serve(key: BlockKey): Promise<Uint8Array> {
     if (!store.has(key)) return backend.served.get(key);
-    const found = await sound.inspect(key);
+    const found = await verifiedBlocks.inspect(key);
     if (typeof found === 'string') throw new AgentError('not-found', `block ${key} ${found}`);
     return found;
   }
 
   /** Drops the holds of failed work, and deletes the blocks that nothing else needs. */
-  async function discard(holder: number): Promise<void> {
-    if (listAudit.isDone()) return discardHolder({ table, store }, holder);
-    await store.settle(holder);
-    store.release(holder);
+  async function discard(gcLease: number): Promise<void> {
+    if (listAudit.isDone()) return discardGcLease({ table, store }, gcLease);
+    await store.settle(gcLease);
+    store.endGcLease(gcLease);
   }
 
   function onSilence(hosts: readonly string[]): void {
@@ -137,12 +137,12 @@ export async function openContentService(
   const exchange = createBlockExchange({ host, monoMs, random: Math.random });
   const { forPins, forReads } = backend.exchanges(exchange, host.requests);
   const onAbandoned = (): void => onBackend({ type: 'content-abandoned' });
-  const pushed = createPushedBlocks({ store, sound, monoMs, newHolder, onAbandoned });
+  const pushed = createPushedBlocks({ store, verifiedBlocks, monoMs, newGcLease, onAbandoned });
   const runner = createPinRunner(
     {
       table,
       store,
-      sound,
+      verifiedBlocks,
       exchange: forPins,
       pushed,
       wallMs: Date.now,
@@ -177,7 +177,7 @@ export async function openContentService(
     current = provider();
     if (current.addresses.join() !== last.addresses.join()) deps.onMoved(current);
   }, addressCheckMs);
-  const findUnrepaired = createUnrepaired({ table, store, sound, places });
+  const findUnrepaired = createUnrepaired({ table, store, verifiedBlocks, places });
   let unrepaired: string | null = null;
   let hasRehashed = false;
 
@@ -206,21 +206,21 @@ export async function openContentService(
   const possession = createPossession({ ...checking, onRehash });
   const reading = {
     store,
-    sound: backend.forReads(sound),
+    verifiedBlocks: backend.forReads(verifiedBlocks),
     exchange: forReads,
     ...createSharedByReads(),
   };
   const addedRoots = createAddedRoots();
   const adds = createAdds({
     store,
-    sound,
+    verifiedBlocks,
     table,
     runner,
     addedRoots,
     host,
     watch,
     signal,
-    newHolder,
+    newGcLease,
     discard,
     ready: backend.ready,
     connect: exchange.connect,
@@ -237,8 +237,8 @@ export async function openContentService(
     await runner.exclusively(text, async () => {
       const row = table.find(text);
       if (row === null) return;
-      for (const holder of exporting) table.holdList(row.id, holder);
-      store.release(row.id);
+      for (const gcLease of exporting) table.holdList(row.id, gcLease);
+      store.endGcLease(row.id);
       collector.arrived([text]);
       await table.remove(row.id);
     });
@@ -248,20 +248,20 @@ export async function openContentService(
     cids: readonly CidText[],
     read: ReadOptions,
   ): AsyncGenerator<Uint8Array> {
-    const holder = newHolder();
-    exporting.add(holder);
+    const gcLease = newGcLease();
+    exporting.add(gcLease);
     try {
       yield* exportCar(reading, cids, read);
     } finally {
-      exporting.delete(holder);
-      store.release(holder);
+      exporting.delete(gcLease);
+      store.endGcLease(gcLease);
     }
   }
 
   async function collect(spared: readonly CidText[] = []): Promise<BlockCount> {
     watch.check();
     if (!listAudit.isDone()) await listAudit.run();
-    releaseOrphans(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
+    endOrphansGcLease(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
     collecting ??= collector.collect(spared).finally(() => {
       collecting = null;
     });
@@ -280,7 +280,7 @@ export async function openContentService(
       keys = next;
     },
     ...adds,
-    releaseAdded: addedRoots.release,
+    unclaimAdded: addedRoots.unclaim,
     block: (where, read) => readBlock({ ...reading, table }, where, read),
     cat: (where, read) => readFile(reading, where, read),
     catEach: (files, read) => readEach(reading, files, read),

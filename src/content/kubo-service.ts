@@ -16,7 +16,7 @@ import { collectedError } from './stores/kubo/kubo-blocks.ts';
 import { auditMsDefault, type KuboLink, type KuboOptions } from './stores/kubo/kubo-link.ts';
 
 /** The pause after an audit is at least this multiple of its duration. */
-const restShare = 20;
+const pauseFactor = 20;
 const roundMs: Ms = 2000;
 /** Collections are this many audits apart, so that each covers many removals. */
 const auditsPerSweep = 6;
@@ -94,7 +94,7 @@ export function withKubo(
       if (begunMs < auditAtMs) return 0;
       auditAtMs = begunMs + auditMs;
       await storage.audit(onStray);
-      auditAtMs = Math.max(auditAtMs, begunMs + restShare * (performance.now() - begunMs));
+      auditAtMs = Math.max(auditAtMs, begunMs + pauseFactor * (performance.now() - begunMs));
       return 0;
     },
     onFailure,
@@ -133,7 +133,7 @@ export function withKubo(
       // After a crash between the two steps, the audit enters the pin again.
       await service.unpin(cid);
       await runner.exclusively(cidText(root), async () => {
-        if (table.find(cidText(root)) === null) await keeper.release(root);
+        if (table.find(cidText(root)) === null) await keeper.unpin(root);
       });
     },
     pins: (after, limit) => service.pins(after, limit).map(shown),

@@ -63,7 +63,7 @@ export const createSharedByReads = (): SharedByReads => ({
 
 export interface ReadDeps extends SharedByReads {
   readonly store: BlockStore;
-  readonly sound: VerifiedBlocks;
+  readonly verifiedBlocks: VerifiedBlocks;
   readonly exchange: BlockExchange;
 }
 
@@ -76,7 +76,7 @@ export interface ReadOptions {
 
 /** Loads the blocks of one read, from here or from a provider. */
 export function createLoader(
-  { store, sound, exchange, waiting }: ReadDeps,
+  { store, verifiedBlocks, exchange, waiting }: ReadDeps,
   root: CID,
   options: ReadOptions,
 ): BlockLoader {
@@ -111,7 +111,7 @@ export function createLoader(
   return async function load(cid: CID): Promise<Uint8Array> {
     await pace();
     const key = blockKey(cid);
-    const here = inlineBytes(cid) ?? (await sound.read(key, options.allocate));
+    const here = inlineBytes(cid) ?? (await verifiedBlocks.read(key, options.allocate));
     if (here !== null) return here;
     const known = nodes.get(key);
     if (known !== undefined) return known;
@@ -135,7 +135,7 @@ export async function readBlock(
   const key = blockKey(cid);
   // A root here that the cluster does not pin is about to be unpinned.
   const isInner = deps.table.refers(key) && deps.table.find(cidText(cid)) === null;
-  const bytes = isInner ? await deps.sound.read(key, options.allocate) : null;
+  const bytes = isInner ? await deps.verifiedBlocks.read(key, options.allocate) : null;
   if (bytes === null) throw new AgentError('not-found', `no pin here has block ${where.cid}`);
   return bytes;
 }

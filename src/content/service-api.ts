@@ -25,7 +25,7 @@ export interface ContentService extends PlainOperations, ByteStreams, Adds {
   setNetworkKeys(keys: NetworkKeys): void;
   setKubo(link: KuboLink): void;
   setWritesRows(writesRows: boolean): void;
-  releaseAdded(cids: readonly CidText[]): void;
+  unclaimAdded(cids: readonly CidText[]): void;
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;
   pin(cids: readonly CidText[]): void;

@@ -22,7 +22,7 @@ export interface Limits {
   readonly unenforced: readonly string[];
 }
 
-/** What this machine has to enforce a limit of processors with. */
+/** The means that this machine offers to enforce a CPU limit. */
 export interface Machine {
   /** Processors that this agent may use. */
   readonly processors: readonly number[];

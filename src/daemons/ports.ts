@@ -10,7 +10,7 @@ import { createServer } from 'node:net';
 import { basename } from 'node:path';
 import { systemCode } from '../base/error.ts';
 import { CauseError } from './cause.ts';
-import { holderOf, type ProcessInfo, type Protocol } from './proc.ts';
+import { ownerOf, type ProcessInfo, type Protocol } from './proc.ts';
 
 const triesMax = 200;
 /** Used only if configured explicitly. A follower's proxy, if there is one, listens here. */
@@ -69,7 +69,7 @@ export interface PortRequests {
   /** Belongs to another daemon of this agent. */
   readonly claimed: (port: number) => boolean;
   /** Was started by this agent for this daemon, although its notes do not describe it. */
-  readonly isOrphan: (holder: ProcessInfo) => boolean;
+  readonly isOrphan: (owner: ProcessInfo) => boolean;
 }
 
 /** Returns the protocol in which the port is in use, or null if it is free. */
@@ -83,14 +83,14 @@ async function noteFor(name: string, port: number, requests: PortRequests): Prom
   const at = `${requests.title}: ${name} port ${port}${taken === 'udp' ? ' (UDP)' : ''}`;
   if (requests.claimed(port) || taken === null)
     return `${at} belongs to another daemon of this agent`;
-  const holder = await holderOf(port, taken);
-  if (holder === null) return `${at} is held by a process that this user cannot inspect`;
-  const [command = 'unknown', ...rest] = holder.argv;
+  const owner = await ownerOf(port, taken);
+  if (owner === null) return `${at} is held by a process that this user cannot inspect`;
+  const [command = 'unknown', ...rest] = owner.argv;
   const line = [basename(command), ...rest].join(' ').slice(0, 200);
-  const orphan = requests.isOrphan(holder)
+  const orphan = requests.isOrphan(owner)
     ? ', left behind by an earlier run of this agent that kept no record of it'
     : '';
-  return `${at} is held by pid ${holder.pid} (${line})${orphan}`;
+  return `${at} is held by pid ${owner.pid} (${line})${orphan}`;
 }
 
 export async function choosePorts(requests: PortRequests): Promise<ChosenPorts> {

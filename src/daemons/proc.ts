@@ -1,7 +1,7 @@
 /**
  * Reads process and socket information from Linux's /proc: a process's identity (boot id, start
- * time, command line), its group and open files, and the holder of a port. Other systems yield
- * empty results, so no daemon is adopted there and no port holder is named.
+ * time, command line), its group and open files, and the owner of a port. Other systems yield
+ * empty results, so no daemon is adopted there and no port owner is named.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { systemCode } from '../base/error.ts';
@@ -201,7 +201,7 @@ async function socketsOn(port: number, protocol: Protocol): Promise<Set<string>>
 }
 
 /** Returns the process that holds a port; null if there is none or access is denied. */
-export async function holderOf(
+export async function ownerOf(
   port: number,
   protocol: Protocol = 'tcp',
 ): Promise<ProcessInfo | null> {

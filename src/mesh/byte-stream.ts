@@ -16,7 +16,7 @@ import {
   encodeFrames,
   type FrameLimit,
 } from '../wire/frame.ts';
-import { createPace } from './pace.ts';
+import { createSendWindow } from './send-window.ts';
 
 const chunkBytesMax = 32 * 1024;
 /** The most bytes in flight, however fast the link is. */
@@ -38,10 +38,10 @@ export async function sendBytes(
 ): Promise<void> {
   if (header.length > headerBytesMax)
     throw new AgentError('too-large', `stream header of ${header.length} bytes`);
-  const pace = createPace({ chunkBytes: chunkBytesMax, bytesMax: flightBytesMax });
+  const window = createSendWindow({ chunkBytes: chunkBytesMax, bytesMax: flightBytesMax });
   let wake = (): void => undefined;
   const verdict = readVerdict(stream, () => {
-    pace.acknowledged(performance.now());
+    window.acknowledged(performance.now());
     wake();
   });
   /** Waits for an acknowledgement; the verdict wakes too, by failing the whole. */
@@ -55,8 +55,8 @@ export async function sendBytes(
     });
   const sendPaced = async (chunks: AsyncIterable<Uint8Array>): Promise<void> => {
     for await (const chunk of chunks) {
-      while (!pace.ready() && stream.writeStatus === 'writable') await acknowledged();
-      pace.sent(chunk.length, performance.now());
+      while (!window.ready() && stream.writeStatus === 'writable') await acknowledged();
+      window.sent(chunk.length, performance.now());
       await write(stream, chunk);
     }
     await write(stream, new Uint8Array(0));

@@ -103,7 +103,7 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
   const queue = createTickThrottle();
 
   async function take(bytes: Uint8Array, by: PeerId): Promise<Verdict> {
-    await queue.turn();
+    await queue.wait();
     const { verdict, record } = await records.offer(bytes, by);
     if (verdict === 'new' && record !== null) {
       counts.gossip_delivered_total += 1;

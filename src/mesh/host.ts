@@ -27,7 +27,7 @@ const connectionsMax = 2 * membersMax;
 const inboundPerSecondMax = 200;
 /** Across all addresses; each has its own limit too (pnet/handshake-limiter.ts). */
 const inboundPendingMax = 1024;
-/** Of all addresses of a peer together. */
+/** The timeout for dialling all addresses of a peer. */
 const dialTimeoutMs = 9000;
 const inboundUpgradeTimeoutMs = 3000;
 /**
@@ -72,7 +72,7 @@ export interface HostOptions {
   readonly announce: readonly string[];
   /** Asked for at every connection: they may change while the host runs. */
   readonly networkKeys: () => NetworkKeys;
-  /** What goes over the wire is counted up here. */
+  /** The host adds the bytes that it sends and receives to these counters. */
   readonly traffic?: Traffic;
   /** An incoming connection did not get through the handshake. */
   readonly onHandshakeFailed?: (address: string) => void;

@@ -13,7 +13,7 @@ import { watchedConnectionOf } from './pnet/watched-connection.ts';
 
 const roundMs: Ms = 5000;
 const pingTimeoutMs: Ms = 4000;
-/** Beyond this a time-out came late, and so may the answer have. */
+/** A timeout that fires later than this shows a local stall, which may also delay the answer. */
 const lateMsMax: Ms = 250;
 /** With more links than this they are measured in rotation; a leader has links to most members. */
 const measuredMax = 16;
@@ -61,7 +61,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
   const mute = new Map<PeerId, number>();
   const counts = { pings_lost_total: 0, gossip_mended_total: 0, surplus_closed_total: 0 };
   let timer: NodeJS.Timeout | null = null;
-  let turn = 0;
+  let nextToMeasure = 0;
 
   const quietMsOf = (peer: PeerId): Ms => deps.silence.quietMsOf(peer) ?? Infinity;
 
@@ -79,11 +79,11 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
     deps.silence.add({ ...watched, probe });
   }
 
-  /** Those that are measured in this round. */
+  /** Picks the peers to measure in this round. */
   function next(peers: readonly PeerId[]): PeerId[] {
     if (peers.length <= measuredMax) return [...peers];
-    const from = turn % peers.length;
-    turn = from + measuredMax;
+    const from = nextToMeasure % peers.length;
+    nextToMeasure = from + measuredMax;
     const exclusive = [...peers.slice(from), ...peers.slice(0, from)].slice(0, measuredMax);
     // A lost ping is retried at once, and so is a peer whose first connection may be dead.
     const urgent = peers.filter(

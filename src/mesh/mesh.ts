@@ -37,7 +37,10 @@ const linksEnough = 3 * handfulSize;
 const openStreamTimeoutMs: Ms = 5000;
 /** The timeout of an on-demand dial for a frame. */
 const visitMsMax: Ms = 5000;
-/** Beyond the wait after which a closed link counts as gone anyway, and short beside a dial. */
+/**
+ * Timeout of the TCP probe before an urgent redial. A later result is useless, since the closed
+ * link already counts as lost by then, and it would only delay the dial.
+ */
 const tcpProbeTimeoutMs: Ms = 250;
 
 export interface MeshDeps {

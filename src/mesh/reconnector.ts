@@ -15,7 +15,7 @@ const backoffMsMin = 100;
 const backoffMsMax = 5000;
 /** A link that closes younger than this is flapping: it gets few immediate redials. */
 const steadyMs = 1000;
-/** Such closes that still get them: this many at once, then one for each `msPerFlap`. */
+/** A link that closes sooner gets its fast redials this often, then once per `msPerFlap`. */
 const flapsBurstMax = 5;
 const msPerFlap: Ms = 500;
 /** A first dial waits for the other side if its id is the smaller one: one connection, not two. */

@@ -17,7 +17,7 @@ function hash(text: string, seed: number): number {
 export const bucketOf = (topic: string, from: PeerId): number =>
   hash(`${topic}|${from}`, 0x811c9dc5) % summaryBuckets;
 
-/** What a record adds to a summary. It is the same as long as the record is. */
+/** A record's contribution to a summary. It changes only when the record does. */
 export interface Mark {
   readonly bucket: number;
   readonly low: number;

@@ -4,7 +4,7 @@
  */
 export interface TickThrottle {
   /** Resolves when the caller may run. */
-  turn(): Promise<void>;
+  wait(): Promise<void>;
   /** How many wait. */
   readonly waiting: number;
 }
@@ -18,7 +18,7 @@ export function createTickThrottle(): TickThrottle {
   }
 
   return {
-    turn: () =>
+    wait: () =>
       new Promise((resolve) => {
         waiting.push(resolve);
         if (waiting.length === 1) setImmediate(next);

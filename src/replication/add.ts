@@ -187,7 +187,7 @@ export function createAdding(deps: AddingDeps): Adding {
     }
 
     deps.onAdd({ type: 'add-stored', roots: items });
-    engine.releaseAdded(cids);
+    engine.unclaimAdded(cids);
     let result: T;
     try {
       const [first, ...others] = await Promise.all(items.map((item) => rootOf(item, add)));

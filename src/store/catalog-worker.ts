@@ -61,7 +61,7 @@ function openReader(path: string): Connection {
   return { db, catalog: openCatalog(db), files: null };
 }
 
-/** One state for everything that `work` reads. */
+/** Runs `work` in a read transaction, so that all its queries see the same state. */
 function reading<T>(db: DatabaseSync, work: () => T): T {
   db.exec('BEGIN');
   try {

@@ -29,7 +29,7 @@ export interface Disk {
   /** The whole file, or null if there is none; throws `damaged` where the disk can't give it. */
   read(path: string): Promise<Buffer | null>;
   /** Frees a buffer that `read` returned; it must not be used afterwards. */
-  release?(bytes: Buffer): void;
+  free?(bytes: Buffer): void;
   list(dir: string): Promise<string[]>;
   makeDir(dir: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
@@ -154,7 +154,7 @@ async function readWhole(path: string): Promise<Buffer> {
  * Frees a buffer now. A segment is megabytes large and off-heap, where the garbage collector of an
  * idle process would leave it for minutes. Small buffers share a pool and are left alone.
  */
-function release({ buffer }: Buffer): void {
+function free({ buffer }: Buffer): void {
   if (buffer instanceof ArrayBuffer && buffer.byteLength > Buffer.poolSize) buffer.transfer(0);
 }
 
@@ -176,7 +176,7 @@ export function createDisk(): Disk {
         throw new AgentError('damaged', `${path}: the disk can't read it`, { cause });
       }
     },
-    release,
+    free,
     list: (dir) => fs.readdir(dir),
     makeDir: async (dir) => {
       const made = await fs.mkdir(dir, { recursive: true, mode: 0o700 });

@@ -1,6 +1,6 @@
 /**
  * Ensures that one process uses a data folder. The lock file `lock.N` identifies its owner by boot
- * id, pid and start time, so a reused pid is not mistaken for the owner. Only the lock holder
+ * id, pid and start time, so a reused pid is not mistaken for the owner. Only the lock owner
  * removes a stale lock: a successor first creates `lock.N+1`, which only one process can do, and
  * then removes the old file. Start times come from Linux's /proc. Other systems use the pid alone.
  */
@@ -106,7 +106,7 @@ export async function lockFolder(
   try {
     return await takeNext(disk, dir, world, mine);
   } catch (thrown) {
-    // Only the lock holder removes temporary files, so another agent has just taken the lock.
+    // Only the lock owner removes temporary files, so another agent has just taken the lock.
     if (systemCode(thrown) !== 'ENOENT') throw thrown;
     throw new AgentError('already-running', `another agent has just started in ${dir}`);
   } finally {

@@ -23,9 +23,9 @@ import type { RedundantFile } from './redundant-file.ts';
 import { createSegment, type SegmentHead, segmentHeadBytes, segmentName } from './segment.ts';
 import type { StoredStart } from './start-position.ts';
 
-/** What one batch holds at most; encoding it holds up the event loop for some 5 ms. */
+/** Encoding a batch of this size blocks the event loop for about 5 ms. */
 const batchBytesMax = 2 * 1024 * 1024;
-/** What may wait in all before callers are pushed back. */
+/** Limits of the queue. Beyond them, callers get backpressure. */
 const waitingCallsMax = 4096;
 const waitingBytesMax = 256 * 1024 * 1024;
 const timesKept = 256;

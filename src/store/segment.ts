@@ -157,7 +157,7 @@ export function scanSegment(bytes: Buffer, head: SegmentHead): Scan {
 interface BadBatch {
   readonly at: number;
   readonly badAt: number;
-  /** Its head, where that passes its own check. */
+  /** The head of the bad batch, if the head passes its own check. */
   readonly head: BatchHead | null;
   /** Whether the head continues the batch before. */
   readonly fits: boolean;

@@ -34,7 +34,7 @@ export interface SnapshotStats {
   readonly path: string;
   readonly index: LogIndex;
   readonly bytes: number;
-  /** Of the whole file. */
+  /** The hash of the whole file, including its footer. */
   readonly sha256: string;
 }
 

@@ -60,7 +60,7 @@ export interface CallerOptions {
 interface Pending {
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
-  readonly release: () => void;
+  readonly cleanUp: () => void;
 }
 
 export function createCaller<F extends Functions<F>>(options: CallerOptions): Caller<F> {
@@ -76,7 +76,7 @@ export function createCaller<F extends Functions<F>>(options: CallerOptions): Ca
     const call = pending.get(id);
     if (call === undefined) return undefined;
     pending.delete(id);
-    call.release();
+    call.cleanUp();
     if (pending.size === 0 && failure === null) options.onIdle?.();
     return call;
   }
@@ -98,12 +98,12 @@ export function createCaller<F extends Functions<F>>(options: CallerOptions): Ca
         reject(signal?.reason);
         send({ id, cancel: true });
       };
-      const release = (): void => {
+      const cleanUp = (): void => {
         clearTimeout(timer);
         signal?.removeEventListener('abort', cancel);
       };
       signal?.addEventListener('abort', cancel);
-      pending.set(id, { resolve, reject, release });
+      pending.set(id, { resolve, reject, cleanUp });
       send({ id, method, args }, transfer);
     });
 

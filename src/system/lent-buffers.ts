@@ -20,7 +20,7 @@ export interface Spares {
 
 export function createSpares(): Spares {
   const spares: ArrayBuffer[] = [];
-  const release = setTimeout(() => spares.splice(0), sparesKeptMs).unref();
+  const idleTimer = setTimeout(() => spares.splice(0), sparesKeptMs).unref();
   const keptBytes = (): number => spares.reduce((sum, { byteLength }) => sum + byteLength, 0);
   return {
     take: (bytes) => {
@@ -30,7 +30,7 @@ export function createSpares(): Spares {
     put: (buffer) => {
       spares.push(buffer);
       while (keptBytes() > sparesBytesMax) spares.shift();
-      release.refresh();
+      idleTimer.refresh();
     },
   };
 }

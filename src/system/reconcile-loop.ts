@@ -25,7 +25,7 @@ export interface ReconcileLoopOptions {
 
 /** Short rounds take at most a tenth of the time, long ones at most a half. */
 const shareMax = 9;
-const restMsMax = 1500;
+const pauseMsMax = 1500;
 
 export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoop {
   let timer: NodeJS.Timeout | null = null;
@@ -55,8 +55,8 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
         return 0;
       })
       .then((workedMs) => {
-        const restMs = Math.max(Math.min(workedMs * shareMax, restMsMax), workedMs);
-        earliestMs = begunMs + Math.max(options.apartMs, workedMs + restMs);
+        const pauseMs = Math.max(Math.min(workedMs * shareMax, pauseMsMax), workedMs);
+        earliestMs = begunMs + Math.max(options.apartMs, workedMs + pauseMs);
         running = null;
         arm(triggered ? options.gatherMs : options.periodMs);
       });

@@ -12,7 +12,7 @@ export function createSemaphore(widthMax: number): Semaphore {
   let running = 0;
 
   /** Resolves when a finished job passes its slot on. */
-  function turn(signal?: AbortSignal): Promise<void> {
+  function freeSlot(signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const begin = (): void => {
         signal?.removeEventListener('abort', giveUp);
@@ -30,7 +30,7 @@ export function createSemaphore(widthMax: number): Semaphore {
   async function run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     signal?.throwIfAborted();
     if (running < widthMax) running += 1;
-    else await turn(signal);
+    else await freeSlot(signal);
     try {
       return await work();
     } finally {

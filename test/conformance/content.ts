@@ -319,7 +319,7 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       await expect(reading).rejects.toMatchObject({ code: 'unavailable' });
       const bytes = bytesOf(41, 2_100_000);
       const rehearsal = await first.add(entriesOf({ late: bytes }), noProgress);
-      first.releaseAdded([rehearsal.cid]);
+      first.unclaimAdded([rehearsal.cid]);
       await first.unpin(rehearsal.cid);
       await first.collectGarbage();
       const waiting = pinStatus(second, rehearsal.cid, (s) => s.state === 'unavailable');
@@ -354,7 +354,7 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       );
       await third.collectGarbage();
       const before = await third.usage();
-      third.releaseAdded([one.cid]);
+      third.unclaimAdded([one.cid]);
       await third.unpin(one.cid);
       const collected = await third.collectGarbage();
       expect(collected.blocks).toBe(2); // the folder and its own file
@@ -404,7 +404,7 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       await first.addCar(pieces(await readAll(first.car(cid, soon)), 50_000), noProgress);
       for (let claims = 2; claims > 0; claims--) {
         const unpinning = first.unpin(cid);
-        first.releaseAdded([cid]);
+        first.unclaimAdded([cid]);
         await expect(unpinning).rejects.toMatchObject({ code: 'conflict' });
         expect(await first.verify(cid)).toMatchObject({ blocks: 1 });
       }

@@ -60,7 +60,7 @@ describe.each(kuboEngines)('the engine %s', (name) => {
     const { engine, kubo, lab } = store;
     const tree = { 'f/a': bytesOf(1, 1000), 'f/b': bytesOf(2, 1000) };
     const folder = (await engine.add(entriesOf(tree), () => undefined)).cid;
-    engine.releaseAdded([folder]);
+    engine.unclaimAdded([folder]);
     const [, wanted = '', unwanted = ''] = await store.blocksOf(folder);
     const file = join(lab.base, 'incomplete.json');
     writeFileSync(file, JSON.stringify([{ '/': wanted }, { '/': nobodysCid(1) }]));

@@ -16,7 +16,7 @@ export const statusOf = async (on: ContentEngine, cid: string) => (await on.pins
 export const stateOf = async (on: ContentEngine, cid: string) => (await statusOf(on, cid))?.state;
 export async function add(to: ContentEngine, seed: number, bytes = 1000): Promise<string> {
   const { cid } = await to.add(entriesOf({ f: bytesOf(seed, bytes) }), () => undefined);
-  to.releaseAdded([cid]);
+  to.unclaimAdded([cid]);
   return cid;
 }
 

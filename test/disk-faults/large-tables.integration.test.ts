@@ -27,7 +27,7 @@ beforeEach(async () => {
   dir = first.dir;
   for (const some of [blocks, [garbage]])
     await first.engine.addCar(Readable.from([carBytes(some)]), () => undefined);
-  first.engine.releaseAdded([`${garbage.cid}`]);
+  first.engine.unclaimAdded([`${garbage.cid}`]);
   await first.engine.unpin(`${garbage.cid}`);
   await first.stop();
 });

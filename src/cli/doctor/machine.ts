@@ -6,7 +6,7 @@
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
 import { findBinary, installAdvice, shippedFile } from '../../daemons/binaries.ts';
-import { holderOf, type Protocol } from '../../daemons/proc.ts';
+import { ownerOf, type Protocol } from '../../daemons/proc.ts';
 import { freeBytesOf } from '../../system/disk-space.ts';
 import { run } from '../../system/run.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
@@ -95,7 +95,7 @@ async function portFinding(
 ): Promise<Finding> {
   const what = `port ${port}${protocol === 'udp' ? '/udp' : ''} (${user})`;
   if (!listening[protocol].has(port)) return { state: 'ok', what, detail: 'free', remedy: null };
-  const listener = await holderOf(port, protocol);
+  const listener = await ownerOf(port, protocol);
   // A service may run as root, whose processes this user cannot inspect.
   if (listener === null && user === 'agent') {
     const detail = 'taken by a process of another user: the agent, if it runs as a service';

@@ -92,7 +92,7 @@ export interface DagList {
 export interface ListDeps {
   readonly store: { bytesOf(key: BlockKey): number | null; isLeaf?(key: BlockKey): boolean };
   /** Gives a verified block, or null. */
-  readonly sound: { read(key: BlockKey): Promise<Uint8Array | null> };
+  readonly verifiedBlocks: { read(key: BlockKey): Promise<Uint8Array | null> };
 }
 
 export interface ListOptions {
@@ -109,7 +109,7 @@ export interface ListOptions {
  */
 export async function listDag(
   root: CID,
-  { store, sound }: ListDeps,
+  { store, verifiedBlocks }: ListDeps,
   { signal, trustsSizes = false }: ListOptions = {},
 ): Promise<DagList> {
   const keys = new Set<BlockKey>();
@@ -120,7 +120,7 @@ export async function listDag(
     new AgentError('not-found', `block ${cidText(cid)} is not here`);
 
   async function descend(cid: CID, key: BlockKey): Promise<void> {
-    const block = await sound.read(key);
+    const block = await verifiedBlocks.read(key);
     if (block === null) throw notHere(cid);
     walk.descend(linksOf(cid, block));
   }
@@ -158,21 +158,21 @@ const isDeadEnd = (thrown: unknown): boolean =>
 interface HoldingStore {
   has(key: BlockKey): boolean;
   get(key: BlockKey): Promise<Uint8Array>;
-  hold(holder: number, key: BlockKey): void;
+  hold(gcLease: number, key: BlockKey): void;
 }
 
 /** Holds the locally stored blocks of a DAG that may be incomplete. */
 export async function holdPart(
   root: CID,
   store: HoldingStore,
-  holder: number,
+  gcLease: number,
   signal?: AbortSignal,
 ): Promise<void> {
   const walk = createDagWalk(root);
   for await (const { cid } of walk.steps(signal)) {
     const key = blockKey(cid);
     if (!store.has(key)) continue;
-    store.hold(holder, key);
+    store.hold(gcLease, key);
     try {
       if (cid.code !== rawCode) walk.descend(linksOf(cid, await store.get(key)));
     } catch (thrown) {

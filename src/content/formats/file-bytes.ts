@@ -34,18 +34,18 @@ type Load = (cid: CID) => Promise<UnixFSEntry>;
 
 export const sizeOf = (entry: UnixFSEntry): number => ('size' in entry ? Number(entry.size) : 0);
 
-function unsound(cid: CID, why: string): AgentError {
+function malformed(cid: CID, why: string): AgentError {
   return new AgentError('bad-request', `block ${cidText(cid)} is not valid UnixFS: ${why}`);
 }
 
 /** The bytes in the node itself, and what follows them. */
 function open(entry: UnixFSEntry, at: number): { own: Uint8Array; below: Part[] } {
   if (entry.type === 'raw' || entry.type === 'identity') return { own: entry.node, below: [] };
-  if (entry.type !== 'file') throw unsound(entry.cid, `a file can't hold a ${entry.type}`);
+  if (entry.type !== 'file') throw malformed(entry.cid, `a file can't hold a ${entry.type}`);
   const { data: own = new Uint8Array(), blockSizes } = entry.unixfs;
   const { Links: links } = entry.node;
   if (links.length !== blockSizes.length)
-    throw unsound(entry.cid, `it has ${links.length} links and ${blockSizes.length} sizes`);
+    throw malformed(entry.cid, `it has ${links.length} links and ${blockSizes.length} sizes`);
   let next = at + own.length;
   const below = links.map(({ Hash }, i): Part => {
     const part = { at: next, bytes: Number(blockSizes[i]), cid: Hash };
@@ -80,7 +80,7 @@ export async function* fileBytes(
     if (part.loading !== undefined) ahead -= 1;
     const entry = await (part.loading ?? load(part.cid));
     if (sizeOf(entry) !== part.bytes)
-      throw unsound(
+      throw malformed(
         entry.cid,
         `it has ${sizeOf(entry)} bytes, but its parent records ${part.bytes}`,
       );

@@ -137,7 +137,7 @@ export async function* childrenAfter(
   }
 }
 
-/** Of two sharded folders, leaves the part of the first that differs. Others stay as they are. */
+/** Drops the shards that `other` has too. Only applies if both folders are sharded. */
 export function withoutShared(directory: Directory, other: Directory): Directory {
   const isAlike = isSharded(other) && directory.unixfs.fanout === other.unixfs.fanout;
   if (!isSharded(directory) || !isAlike) return directory;

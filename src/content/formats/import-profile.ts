@@ -16,7 +16,7 @@ export type ImportProfile = (typeof importProfiles)[number];
 export const importProfileDefault: ImportProfile = 'unixfs-v1-2025';
 
 export interface FileShape {
-  /** Of the dag-pb nodes. A raw leaf always has a CIDv1. */
+  /** The CID version of dag-pb nodes. A raw leaf always has a CIDv1. */
   readonly cidVersion: 0 | 1;
   readonly hasRawLeaves: boolean;
   readonly leafBytes: number;

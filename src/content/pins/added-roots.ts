@@ -8,7 +8,7 @@ import { AgentError } from '../../base/error.ts';
 export interface AddedRoots {
   claim(cid: CidText): void;
   /** Gives back one claim for each CID. A CID without a claim is ignored. */
-  release(cids: readonly CidText[]): void;
+  unclaim(cids: readonly CidText[]): void;
   /** Throws `conflict` if an add claims the root. */
   assertUnclaimed(cid: CidText): void;
 }
@@ -17,7 +17,7 @@ export function createAddedRoots(): AddedRoots {
   const claims = new Map<CidText, number>();
   return {
     claim: (cid) => void claims.set(cid, (claims.get(cid) ?? 0) + 1),
-    release: (cids) => {
+    unclaim: (cids) => {
       for (const cid of cids) {
         const left = (claims.get(cid) ?? 0) - 1;
         if (left > 0) claims.set(cid, left);

@@ -97,17 +97,17 @@ export async function importBlocks(
 ): Promise<CarStats> {
   const { db, store, table } = openStorage({}, { dir });
   try {
-    const holder = -1;
-    // The folder may have blocks already. They count only if they are sound.
-    const sound = createVerifiedBlocks({ table, store, onLost: () => undefined });
-    const stats = await readCar(source, (key, bytes) => sound.put(holder, key, bytes));
-    await store.flush(holder);
+    const gcLease = -1;
+    // The folder may have blocks already. They count only if they are intact.
+    const verifiedBlocks = createVerifiedBlocks({ table, store, onLost: () => undefined });
+    const stats = await readCar(source, (key, bytes) => verifiedBlocks.put(gcLease, key, bytes));
+    await store.flush(gcLease);
     for (const text of stats.roots) {
-      const list = await listDag(parseCid(text, 'cid'), { store, sound });
+      const list = await listDag(parseCid(text, 'cid'), { store, verifiedBlocks });
       const [row] = table.ensure([text], nowMs);
       if (row !== undefined) await table.complete(row.id, list.keys, list.bytes, nowMs);
     }
-    store.release(holder);
+    store.endGcLease(gcLease);
     return stats;
   } finally {
     await store.settle(0);

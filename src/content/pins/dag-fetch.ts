@@ -34,13 +34,13 @@ export interface FetchProgress {
 export type Pull = (
   root: CID,
   how: {
-    readonly holder: number;
-    /** As the root claims. */
+    readonly gcLease: number;
+    /** The size of the DAG, as its root claims it. */
     readonly bytesTotal: number;
     /** Whether the root was in the store's kubo already. */
     readonly isLocal: boolean;
     readonly signal: AbortSignal;
-    /** null: it is working, but has no new figures. */
+    /** null reports that the fetch is alive, but has no new figures. */
     onProgress(done: Omit<FetchProgress, 'bytesTotal'> | null): void;
   },
 ) => Promise<boolean>;
@@ -54,13 +54,13 @@ export interface Shortcuts {
 
 export interface DagFetchDeps {
   readonly store: BlockStore & Shortcuts;
-  readonly sound: VerifiedBlocks;
+  readonly verifiedBlocks: VerifiedBlocks;
   readonly exchange: BlockExchange;
   readonly pushed: Pick<PushedBlocks, 'adopt' | 'bytes'>;
 }
 
 export interface DagFetchOptions {
-  readonly holder: number;
+  readonly gcLease: number;
   readonly session: FetchSession;
   readonly stallMs: Ms;
   readonly signal: AbortSignal;
@@ -81,7 +81,7 @@ function claimedTotal(root: Uint8Array, links: readonly DagLink[]): number | nul
 
 /** Creates the walk, which tracks unvisited links and blocks in flight. */
 function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, guard: StallGuard) {
-  const { store, sound, exchange, pushed } = deps;
+  const { store, verifiedBlocks, exchange, pushed } = deps;
   const { signal } = guard.controller;
   const { bytesMax = Infinity } = options;
   const walk = createDagWalk(root);
@@ -122,12 +122,12 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   async function visit(link: DagLink, key: BlockKey): Promise<void> {
     const { cid } = link;
     // The table may have lost a block that the disk has. It is hashed below, like any other.
-    store.adopt(options.holder, key);
+    store.adopt(options.gcLease, key);
     const size = store.bytesOf(key);
     if (size !== null) {
-      store.hold(options.holder, key);
+      store.hold(options.gcLease, key);
       if (pushed.adopt(key) && cid.code === rawCode && blocks > 0) return count(size);
-      const known = await sound.read(key);
+      const known = await verifiedBlocks.read(key);
       if (known !== null) {
         follow(cid, known);
         return count(known.length);
@@ -136,7 +136,7 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
     const how = { bytesHint: link.bytes, isRead: false, signal };
     const bytes = await exchange.fetch(options.session, cid, how);
     follow(cid, bytes);
-    await sound.put(options.holder, key, bytes);
+    await verifiedBlocks.put(options.gcLease, key, bytes);
     count(bytes.length);
   }
 
@@ -161,9 +161,9 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
 
   async function pull(total: number): Promise<boolean> {
     if (store.pull === undefined) return false;
-    await store.flush(options.holder);
+    await store.flush(options.gcLease);
     return store.pull(root, {
-      holder: options.holder,
+      gcLease: options.gcLease,
       bytesTotal: total,
       isLocal: rootIsLocal,
       signal,
@@ -201,7 +201,7 @@ export async function fetchDag(
   const walk = createWalk(deps, root, options, guard);
   try {
     const isWhole = await walk.run();
-    await deps.store.flush(options.holder);
+    await deps.store.flush(options.gcLease);
     return isWhole;
   } catch (thrown) {
     guard.controller.abort(thrown);

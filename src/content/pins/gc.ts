@@ -41,8 +41,8 @@ export interface GarbageDeps {
 
 export interface CollectorDeps extends GarbageDeps {
   readonly files: Pick<BlockFiles, 'keys'>;
-  /** Returns an unused holder. */
-  readonly newHolder: () => number;
+  /** Returns an unused GC lease. */
+  readonly newGcLease: () => number;
   /** Ends the walks of a collection. */
   readonly signal?: AbortSignal;
 }
@@ -74,14 +74,14 @@ export function createCollector(deps: CollectorDeps): Collector {
   let scan: { readonly ended: Promise<void>; readonly begunMs: Ms } | null = null;
 
   async function scanFiles(): Promise<void> {
-    const holder = deps.newHolder();
+    const gcLease = deps.newGcLease();
     try {
-      await indexOrphans(deps, holder);
+      await indexOrphans(deps, gcLease);
     } catch (thrown) {
       scan = null;
       throw thrown;
     } finally {
-      store.release(holder);
+      store.endGcLease(gcLease);
     }
   }
 
@@ -91,35 +91,35 @@ export function createCollector(deps: CollectorDeps): Collector {
     return scan.ended;
   }
 
-  async function holdAll(cids: readonly CidText[], holder: number): Promise<void> {
+  async function holdAll(cids: readonly CidText[], gcLease: number): Promise<void> {
     for (const cid of cids) {
       const root = wantedCid(cid);
-      if (root !== null) await holdPart(root, store, holder, deps.signal);
+      if (root !== null) await holdPart(root, store, gcLease, deps.signal);
     }
   }
 
   async function collect(spared: readonly CidText[]): Promise<Collected> {
-    const holder = deps.newHolder();
+    const gcLease = deps.newGcLease();
     const come: CidText[] = [...spared];
     changedPins = come;
     try {
       await scanned(Infinity);
       for (let after: CidText | null = null; ; ) {
         const page: CidText[] = table.unfinished(after, pageLimit);
-        await holdAll(page, holder);
+        await holdAll(page, gcLease);
         await nextTurn();
         after = page.at(-1) ?? null;
         if (after === null) break;
       }
       return await collectGarbage(deps, async () => {
-        while (come.length > 0) await holdAll(come.splice(0), holder);
+        while (come.length > 0) await holdAll(come.splice(0), gcLease);
       });
     } catch (thrown) {
       scan = null; // a removal may have left blocks that the table no longer lists
       throw thrown;
     } finally {
       changedPins = null;
-      store.release(holder);
+      store.endGcLease(gcLease);
     }
   }
 
@@ -180,11 +180,11 @@ export async function collectGarbage(
   return { blocks, bytes };
 }
 
-/** Deletes the blocks that only this holder needs, so a refused add leaves nothing behind. */
-export async function discardHolder(deps: GarbageDeps, holder: number): Promise<void> {
-  await deps.store.settle(holder);
-  const keys = deps.table.heldOnlyBy(holder);
-  deps.store.release(holder);
+/** Deletes the blocks that only this GC lease needs, so a refused add leaves nothing behind. */
+export async function discardGcLease(deps: GarbageDeps, gcLease: number): Promise<void> {
+  await deps.store.settle(gcLease);
+  const keys = deps.table.heldOnlyBy(gcLease);
+  deps.store.endGcLease(gcLease);
   for (let from = 0; from < keys.length; from += batchMax)
     await removeGarbage(deps, keys.slice(from, from + batchMax));
 }

@@ -22,7 +22,7 @@ export interface ListAudit {
 }
 
 export interface ListAuditDeps extends VerifiedBlocksDeps {
-  readonly sound: VerifiedBlocks;
+  readonly verifiedBlocks: VerifiedBlocks;
   readonly signal: AbortSignal;
 }
 
@@ -44,7 +44,7 @@ export function createListAudit(deps: ListAuditDeps): ListAudit {
     const why = `the stored block list of ${row.cid} is incomplete`;
     if (table.find(row.cid)?.id !== row.id) return false;
     await holdPart(root, store, row.id, signal);
-    if (table.find(row.cid)?.id !== row.id) store.release(row.id);
+    if (table.find(row.cid)?.id !== row.id) store.endGcLease(row.id);
     else
       for (const queued of table.requeue(row.id, Date.now(), `damaged: ${why}`)) {
         deps.onLost(statusOf(queued));

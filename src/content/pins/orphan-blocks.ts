@@ -5,7 +5,7 @@
  *
  * If the table is known to be new or outdated, this happens at startup. The pins must be walked
  * again to learn which blocks they need, so all orphans are held, across restarts, until the pin
- * table releases them (see `foundHolder`) or no pin has listed them for a week.
+ * table ends their GC lease (see `orphansGcLease`) or no pin has listed them for a week.
  *
  * Otherwise it happens before the first collection, and once a day. Such orphans are mostly left by
  * a crash. They are not held, but the holder pins those that the catalog wants before it collects.
@@ -15,7 +15,7 @@ import type { BlockStore } from '../stores/block-store.ts';
 import type { ContentDb } from '../stores/content-db.ts';
 import type { BlockFiles } from '../stores/embedded/block-files.ts';
 import type { Generation } from '../stores/generation.ts';
-import { foundHolder } from './pin-table.ts';
+import { orphansGcLease } from './pin-table.ts';
 
 const batchMax = 1000;
 const unlistedMsMax: Ms = 7 * 86_400_000;
@@ -30,19 +30,19 @@ export interface OrphanDeps {
   readonly nowMs: Ms;
 }
 
-/** Indexes the orphans under this holder, and returns their number. */
+/** Indexes the orphans under this GC lease, and returns their number. */
 export async function indexOrphans(
   { store, files, signal }: Pick<OrphanDeps, 'store' | 'files'> & { readonly signal?: AbortSignal },
-  holder: number,
+  gcLease: number,
 ): Promise<number> {
   let found = 0;
   for await (const key of files.keys()) {
     signal?.throwIfAborted();
-    if (!store.adopt(holder, key)) continue;
+    if (!store.adopt(gcLease, key)) continue;
     found += 1;
-    if (found % batchMax === 0) await store.flush(holder);
+    if (found % batchMax === 0) await store.flush(gcLease);
   }
-  await store.flush(holder);
+  await store.flush(gcLease);
   return found;
 }
 
@@ -50,7 +50,7 @@ export async function indexOrphans(
 export async function adoptOrphans(deps: OrphanDeps): Promise<number> {
   const { db, generation } = deps;
   if (!generation.isBehind()) return 0;
-  const found = await indexOrphans(deps, foundHolder);
+  const found = await indexOrphans(deps, orphansGcLease);
   if (found > 0) noteFound(db, deps.nowMs);
   generation.caughtUp();
   return found;
@@ -61,9 +61,9 @@ function noteFound({ sql }: ContentDb, nowMs: Ms): void {
 }
 
 /** Releases the orphans for garbage collection once no pin has listed them for a week. */
-export function releaseOrphans(db: ContentDb, { nowMs, upMs }: { nowMs: Ms; upMs: Ms }): void {
+export function endOrphansGcLease(db: ContentDb, { nowMs, upMs }: { nowMs: Ms; upMs: Ms }): void {
   const { sql } = db;
-  const held = sql.prepare('SELECT 1 FROM holds WHERE holder = ? LIMIT 1').get(foundHolder);
+  const held = sql.prepare('SELECT 1 FROM holds WHERE holder = ? LIMIT 1').get(orphansGcLease);
   if (held === undefined) return;
   const noted = sql.prepare('SELECT since_ms FROM found').get() as { since_ms: Ms } | undefined;
   // Found by an earlier version, or the clock was set back: the week begins now.
@@ -71,5 +71,5 @@ export function releaseOrphans(db: ContentDb, { nowMs, upMs }: { nowMs: Ms; upMs
   if (isUnknown) noteFound(db, nowMs);
   if (isUnknown || nowMs - noted.since_ms < unlistedMsMax || upMs < upMsMin) return;
   const open = sql.prepare("SELECT 1 FROM pins WHERE state <> 'pinned' LIMIT 1").get();
-  if (open === undefined) sql.prepare('DELETE FROM holds WHERE holder = ?').run(foundHolder);
+  if (open === undefined) sql.prepare('DELETE FROM holds WHERE holder = ?').run(orphansGcLease);
 }

@@ -37,7 +37,7 @@ const runsApartMs: Ms = 40;
 /** In a crowded lane a failed retry keeps its slot this long, which bounds the rate of retries. */
 const failedSlotMs: Ms = 1000;
 const backoffMsMin: Ms = 300;
-const restMsMax: Ms = 30_000; // short, so that pins resume soon after space is freed
+const pauseMsMax: Ms = 30_000; // short, so that pins resume soon after space is freed
 const hurrySpreadMs: Ms = 500;
 
 type Lane = 'fresh' | 'tried';
@@ -50,14 +50,14 @@ export interface PinRunnerOptions {
 export interface PinRunnerDeps {
   readonly table: PinTable;
   readonly store: BlockStore;
-  readonly sound: VerifiedBlocks;
+  readonly verifiedBlocks: VerifiedBlocks;
   readonly exchange: BlockExchange;
   readonly pushed: Pick<PushedBlocks, 'takeSmallFile' | 'adopt' | 'bytes'>;
   readonly wallMs: () => Ms;
   readonly random: () => number;
   readonly onChange: (status: PinStatus) => void;
   /** Drops the partial blocks of a pin that does not fit on the disk. */
-  readonly discard: (holder: number) => Promise<void>;
+  readonly discard: (gcLease: number) => Promise<void>;
 }
 
 export interface PinRunner {
@@ -88,7 +88,7 @@ interface Saved {
 }
 
 export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions): PinRunner {
-  const { table, store, sound, exchange, wallMs } = deps;
+  const { table, store, verifiedBlocks, exchange, wallMs } = deps;
   const jobs = new Map<CidText, Job>();
   const claims = new Map<CidText, Promise<void>>();
   const running = { fresh: 0, tried: 0 };
@@ -101,8 +101,8 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   let large = 0;
   let timer: NodeJS.Timeout | null = null;
   /** Pauses all attempts after the result of one could not be written to the table. */
-  let rest: NodeJS.Timeout | null = null;
-  let restsInRow = 0;
+  let pauseTimer: NodeJS.Timeout | null = null;
+  let pausesInRow = 0;
   let stopped = false;
 
   const isCrowded = (): boolean => running.tried > lookupsMax.tried / 2;
@@ -146,10 +146,12 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     key: BlockKey,
     bytes: Uint8Array,
   ): Promise<void> {
-    await sound.put(row.id, key, bytes);
+    await verifiedBlocks.put(row.id, key, bytes);
     await store.flush(row.id);
     abort.signal.throwIfAborted();
-    await sound.whileSound([key], () => table.complete(row.id, [key], bytes.length, wallMs()));
+    await verifiedBlocks.whileIntact([key], () =>
+      table.complete(row.id, [key], bytes.length, wallMs()),
+    );
   }
 
   /** Returns false if the pin was put off. */
@@ -164,7 +166,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       else save(job, 'fetching', row);
       const isWhole = await fetchDag(deps, root, {
         bytesMax,
-        holder: row.id,
+        gcLease: row.id,
         session,
         stallMs: options.stallMs,
         signal: abort.signal,
@@ -176,7 +178,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       if (!isWhole) return false;
       const list = await listDag(root, deps, { signal: abort.signal });
       abort.signal.throwIfAborted();
-      await sound.whileSound(list.keys, () =>
+      await verifiedBlocks.whileIntact(list.keys, () =>
         table.complete(row.id, list.keys, list.bytes, wallMs()),
       );
       return true;
@@ -204,7 +206,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     const file = root.code === rawCode ? deps.pushed.takeSmallFile(key) : null;
     if (file !== null) await storeSmallFile(job, key, file);
     else if (!(await fetchAll(job, root))) return;
-    store.release(row.id);
+    store.endGcLease(row.id);
     const done = table.find(row.cid);
     if (done !== null) deps.onChange(statusOf(done));
   }
@@ -232,28 +234,28 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     jobs.set(row.cid, job);
     job.done = attempt(job).then(
       () => {
-        restsInRow = 0;
+        pausesInRow = 0;
         leave(job, lane);
       },
       (thrown: unknown) => {
         job.state = 'failed';
         report(job, row.attempts + 1, asAgentError(thrown).message);
-        startRest();
+        startPause();
         leave(job, lane);
       },
     );
   }
 
   /** Pauses the runner. The table cannot be written, so the failed pin still appears due. */
-  function startRest(): void {
-    if (stopped || rest !== null) return;
-    restsInRow += 1;
-    rest = setTimeout(
+  function startPause(): void {
+    if (stopped || pauseTimer !== null) return;
+    pausesInRow += 1;
+    pauseTimer = setTimeout(
       () => {
-        rest = null;
+        pauseTimer = null;
         kick();
       },
-      backoffMs(restsInRow, restMsMax),
+      backoffMs(pausesInRow, pauseMsMax),
     );
   }
 
@@ -273,7 +275,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     state === 'queued' &&
     attempts + bytesDone === 0 &&
     running.fresh < lookupsMax.fresh / 2 &&
-    rest === null &&
+    pauseTimer === null &&
     !stopped &&
     !claims.has(cid);
 
@@ -290,7 +292,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
 
   function run(): void {
     timer = null;
-    if (stopped || rest !== null) return;
+    if (stopped || pauseTimer !== null) return;
     table.endWaits(wallMs(), options.backoffMsMax * 1.5);
     fill('fresh');
     fill('tried');
@@ -353,7 +355,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     stop: async () => {
       stopped = true;
       if (timer !== null) clearTimeout(timer);
-      if (rest !== null) clearTimeout(rest);
+      if (pauseTimer !== null) clearTimeout(pauseTimer);
       for (const job of jobs.values()) job.abort.abort(new Error('content is stopping'));
       await Promise.all([...jobs.values()].map((job) => job.done));
     },

@@ -23,10 +23,10 @@ const scannedMax = 20_000;
 const checkedMark = -1;
 
 /**
- * The holder of orphan blocks (orphan-blocks.ts). Once every pin is complete, it releases the
+ * The GC lease of orphan blocks (orphan-blocks.ts). Once every pin is complete, it gives up the
  * blocks that a pin lists. The others stay for a week.
  */
-export const foundHolder = 0;
+export const orphansGcLease = 0;
 
 export interface PinRow extends PinStatus {
   readonly id: number;
@@ -60,7 +60,7 @@ export interface PinTable {
   /** Whether the pin's list has the block. */
   lists(id: number, key: BlockKey): boolean;
   /** Holds all blocks that the pin lists. */
-  holdList(id: number, holder: number): void;
+  holdList(id: number, gcLease: number): void;
   /** The block with that number in the pin's order, or null. */
   blockAt(id: number, seq: number): BlockKey | null;
   /** Makes pins due that would wait longer than `waitMsMax`, as after the clock was set back. */
@@ -79,8 +79,8 @@ export interface PinTable {
   refers(key: BlockKey): boolean;
   /** Pages, by row number, through the blocks to which neither refers. */
   unreferenced(after: number): { keys: BlockKey[]; next: number | null };
-  /** Blocks that only this holder holds and no pin lists. */
-  heldOnlyBy(holder: number): BlockKey[];
+  /** Blocks that only this GC lease holds and no pin lists. */
+  heldOnlyBy(gcLease: number): BlockKey[];
 }
 
 export interface PinChange {
@@ -196,7 +196,7 @@ function prepareAll({ sql }: ContentDb) {
     ),
     unfinished: sql.prepare(`SELECT 1 FROM pins WHERE ${isUnfinished} LIMIT 1`),
     dropFound: sql.prepare(
-      `DELETE FROM holds WHERE holder = ${foundHolder}
+      `DELETE FROM holds WHERE holder = ${orphansGcLease}
        AND EXISTS (SELECT 1 FROM pin_blocks WHERE block = holds.block)`,
     ),
     addToList: sql.prepare(
@@ -334,7 +334,7 @@ export function createPinTable(db: ContentDb): PinTable {
         for (const id of ids) q.markChecked.run(id);
       }),
     lists: (id, key) => q.lists.get(id, key) !== undefined,
-    holdList: (id, holder) => void q.holdList.run(holder, id),
+    holdList: (id, gcLease) => void q.holdList.run(gcLease, id),
     blockAt: (id, seq) => (q.blockAt.get(id, seq) as { key: string } | undefined)?.key ?? null,
     endWaits: (nowMs, waitMsMax) => void q.endWaits.run(nowMs, nowMs + waitMsMax),
     hurry: (nowMs, spreadMs) => void q.hurry.run(nowMs, spreadMs),
@@ -351,6 +351,6 @@ export function createPinTable(db: ContentDb): PinTable {
       const { id } = q.nextBlock.get(last) as { id: number | null };
       return { keys: rows.map(({ key }) => key), next: id === null ? null : id - 1 };
     },
-    heldOnlyBy: (holder) => (q.heldOnly.all(holder) as { key: string }[]).map((row) => row.key),
+    heldOnlyBy: (gcLease) => (q.heldOnly.all(gcLease) as { key: string }[]).map((row) => row.key),
   };
 }

@@ -25,7 +25,7 @@ interface Reread {
 }
 
 export interface PossessionDeps extends VerifiedBlocksDeps {
-  readonly sound: VerifiedBlocks;
+  readonly verifiedBlocks: VerifiedBlocks;
   /** Ends all reads. */
   readonly signal?: AbortSignal;
   /** A verification has read another block. */
@@ -33,7 +33,7 @@ export interface PossessionDeps extends VerifiedBlocksDeps {
 }
 
 export function createPossession(deps: PossessionDeps): Possession {
-  const { table, sound } = deps;
+  const { table, verifiedBlocks } = deps;
   const reading = new Map<string, Promise<Reread>>();
 
   function pinnedRow(cid: CidText): PinRow {
@@ -50,7 +50,7 @@ export function createPossession(deps: PossessionDeps): Possession {
       throw new AgentError('bad-request', `nonce is not 1 to ${nonceCharsMax} characters`);
     const key = table.blockAt(pinnedRow(cid).id, blockIndex);
     if (key === null) throw new AgentError('not-found', `${cid} has no block ${blockIndex}`);
-    const bytes = await sound.inspect(key);
+    const bytes = await verifiedBlocks.inspect(key);
     if (typeof bytes === 'string')
       throw new AgentError('not-found', `block ${blockIndex} of ${cid} ${bytes}`);
     return createHash('sha256').update(nonce).update(bytes).digest('hex');
@@ -72,7 +72,7 @@ export function createPossession(deps: PossessionDeps): Possession {
     let bad = 0;
     for await (const { cid } of walk.steps(deps.signal)) {
       const key = blockKey(cid);
-      const found = await sound.inspect(key);
+      const found = await verifiedBlocks.inspect(key);
       deps.onRehash?.();
       let defect = typeof found === 'string' ? found : null;
       if (typeof found !== 'string') {
@@ -117,7 +117,7 @@ export function createPossession(deps: PossessionDeps): Possession {
     if (known !== null && known.state !== 'pinned' && table.blockAt(known.id, 0) !== null)
       throw new AgentError('damaged', `${cid} is ${known.state} here, and not repaired yet`);
     const row = pinnedRow(cid);
-    const id = [row.cid, row.sinceMs, sound.damageCount()].join(' ');
+    const id = [row.cid, row.sinceMs, verifiedBlocks.damageCount()].join(' ');
     const read = reading.get(id) ?? reread(row).finally(() => reading.delete(id));
     reading.set(id, read);
     return read;

@@ -35,9 +35,9 @@ export interface PushedBlocks {
 
 export interface PushedBlocksDeps {
   readonly store: BlockStore;
-  readonly sound: VerifiedBlocks;
+  readonly verifiedBlocks: VerifiedBlocks;
   readonly monoMs: () => Ms;
-  readonly newHolder: () => number;
+  readonly newGcLease: () => number;
   /** Stored blocks were given up, and may be garbage now. */
   readonly onAbandoned: () => void;
 }
@@ -45,14 +45,14 @@ export interface PushedBlocksDeps {
 /** The stored blocks of one add that no pin has adopted yet. */
 interface Stream {
   readonly name: string;
-  readonly holder: number;
+  readonly gcLease: number;
   readonly damageCount: number;
   readonly sizes: Map<BlockKey, number>;
   lastMs: Ms;
 }
 
 export function createPushedBlocks(deps: PushedBlocksDeps): PushedBlocks {
-  const { store, sound, monoMs } = deps;
+  const { store, verifiedBlocks, monoMs } = deps;
   /** Oldest first. */
   const smallFiles = new Map<BlockKey, { readonly bytes: Uint8Array; readonly atMs: Ms }>();
   const streams = new Map<string, Stream>();
@@ -81,8 +81,8 @@ export function createPushedBlocks(deps: PushedBlocksDeps): PushedBlocks {
   function streamNamed(name: string): Stream {
     const stream = streams.get(name) ?? {
       name,
-      holder: deps.newHolder(),
-      damageCount: sound.damageCount(),
+      gcLease: deps.newGcLease(),
+      damageCount: verifiedBlocks.damageCount(),
       sizes: new Map(),
       lastMs: 0,
     };
@@ -97,7 +97,7 @@ export function createPushedBlocks(deps: PushedBlocksDeps): PushedBlocks {
     streamOf.delete(key);
     if (stream.sizes.size > 0) return;
     streams.delete(stream.name);
-    store.release(stream.holder);
+    store.endGcLease(stream.gcLease);
   }
 
   async function keepInStore(from: string, { add, key, bytes }: PushedBlock): Promise<void> {
@@ -108,7 +108,7 @@ export function createPushedBlocks(deps: PushedBlocksDeps): PushedBlocks {
     stream.sizes.set(key, bytes.length);
     streamOf.set(key, stream);
     storedBytes += bytes.length;
-    await sound.put(stream.holder, key, bytes);
+    await verifiedBlocks.put(stream.gcLease, key, bytes);
   }
 
   return {
@@ -122,7 +122,7 @@ export function createPushedBlocks(deps: PushedBlocksDeps): PushedBlocks {
       const stream = streamOf.get(key);
       if (stream === undefined) return false;
       remove(stream, key);
-      return stream.damageCount === sound.damageCount();
+      return stream.damageCount === verifiedBlocks.damageCount();
     },
     bytes: () => storedBytes,
     expire: async () => {

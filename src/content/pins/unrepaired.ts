@@ -7,14 +7,14 @@ import type { VerifiedBlocks } from './verified-blocks.ts';
 export interface UnrepairedDeps {
   readonly table: Pick<PinTable, 'anyLostBlock'>;
   readonly store: Pick<BlockStore, 'placeOf'>;
-  readonly sound: Pick<VerifiedBlocks, 'anyDefect' | 'damageCount'>;
-  /** Where the blocks were that the start found missing. */
+  readonly verifiedBlocks: Pick<VerifiedBlocks, 'anyDefect' | 'damageCount'>;
+  /** The former locations of the blocks that were missing at startup. */
   readonly places: ReadonlyMap<BlockKey, string>;
 }
 
 /** The returned function describes one block that a pin needs and the store lacks, or is null. */
 export function createUnrepaired(deps: UnrepairedDeps): () => string | null {
-  const { table, store, sound, places } = deps;
+  const { table, store, verifiedBlocks, places } = deps;
   /** The count of damage when nothing was found. Until it changes, the table is not searched. */
   let cleanAt: number | null = null;
 
@@ -24,9 +24,9 @@ export function createUnrepaired(deps: UnrepairedDeps): () => string | null {
   }
 
   return () => {
-    if (cleanAt === sound.damageCount()) return null;
-    const found = sound.anyDefect() ?? findLost();
-    if (found === null) cleanAt = sound.damageCount();
+    if (cleanAt === verifiedBlocks.damageCount()) return null;
+    const found = verifiedBlocks.anyDefect() ?? findLost();
+    if (found === null) cleanAt = verifiedBlocks.damageCount();
     return found;
   };
 }

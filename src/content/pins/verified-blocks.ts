@@ -29,12 +29,12 @@ export interface VerifiedBlocks {
    * Stores a block; one that is here already is written anew if it can't be used. Throws `damaged`
    * if such a repair can't be read back.
    */
-  put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
+  put(gcLease: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
   /**
    * Runs `complete`, which makes a pin of these blocks `pinned`. A block may have failed since the
    * pin hashed it. Then this throws `damaged`, or requeues the pin if it failed during `complete`.
    */
-  whileSound(keys: readonly BlockKey[], complete: () => Promise<void>): Promise<void>;
+  whileIntact(keys: readonly BlockKey[], complete: () => Promise<void>): Promise<void>;
   /** Counts the damage that was found since the store was opened. */
   damageCount(): number;
   /** Describes a bad block that is needed and not repaired yet, by its place; or returns null. */
@@ -152,18 +152,18 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
   return {
     inspect,
     read,
-    put: async (holder, key, bytes) => {
-      store.hold(holder, key); // protects it from collection during the read
+    put: async (gcLease, key, bytes) => {
+      store.hold(gcLease, key); // protects it from collection during the read
       // An unreadable file can be dropped now that its bytes are available.
       if (store.has(key) && (await read(key)) === null) await store.forget(key);
-      await store.put(holder, key, bytes);
+      await store.put(gcLease, key, bytes);
       if (!bad.has(key)) return;
-      await store.flush(holder);
+      await store.flush(gcLease);
       const seen = await inspect(key);
       if (typeof seen === 'string')
         throw new AgentError('damaged', `block ${key} was written again, but still ${seen}`);
     },
-    whileSound: async (keys, complete) => {
+    whileIntact: async (keys, complete) => {
       const badKeys = (): BlockKey[] => (bad.size === 0 ? [] : keys.filter((key) => bad.has(key)));
       for (const key of badKeys()) {
         const seen = await inspect(key);

@@ -1,8 +1,9 @@
 /**
  * Stores this node's blocks and makes them durable in batches. `put` starts the write and returns
  * while a bounded number of bytes is in flight. `flush` resolves once all earlier puts are written,
- * synced and listed in the table. Only then may a pin become `pinned`. A holder (an add or a pin in
- * progress) protects its blocks from garbage collection until it releases them.
+ * synced and listed in the table. Only then may a pin become `pinned`. Each add or pin in progress
+ * has a GC lease, a number under which its blocks are held against garbage collection until the
+ * lease ends. The table `holds` stores that number in its column `holder`.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { AgentError, isDiskFull } from '../../base/error.ts';
@@ -22,17 +23,17 @@ export interface BlockStore {
   get(key: BlockKey, allocate?: Allocate): Promise<Uint8Array>;
   /** Says where the block is stored, as the subject of a sentence. */
   placeOf(key: BlockKey): string;
-  /** Throws `disk-full` with numbers; a failed write fails the holder's flush as well. */
-  put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
+  /** Throws `disk-full` with numbers; a failed write fails the lease's flush as well. */
+  put(gcLease: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
   /** Protects a stored block from garbage collection. */
-  hold(holder: number, key: BlockKey): void;
+  hold(gcLease: number, key: BlockKey): void;
   /** Indexes, with the next flush, a stored block that the table lacks. Returns false otherwise. */
-  adopt(holder: number, key: BlockKey): boolean;
-  flush(holder: number): Promise<void>;
-  /** Like flush, but a failure of the holder's writes is not thrown: it is about to be dropped. */
-  settle(holder: number): Promise<void>;
-  /** Drops the holder's holds; the blocks stay until collected. */
-  release(holder: number): void;
+  adopt(gcLease: number, key: BlockKey): boolean;
+  flush(gcLease: number): Promise<void>;
+  /** Like flush, but a failure of the lease's writes is not thrown: it is about to be dropped. */
+  settle(gcLease: number): Promise<void>;
+  /** Drops the lease's holds; the blocks stay until collected. */
+  endGcLease(gcLease: number): void;
   /** Forgets a damaged or missing block, so that it is fetched again. */
   forget(key: BlockKey): Promise<void>;
   /** True until the block is flushed. */
@@ -113,27 +114,27 @@ export function createBlockStore(
     return deps.files.read(key, bytes, allocate);
   }
 
-  function hold(holder: number, key: BlockKey): void {
-    let keys = freshHolds.get(holder);
+  function hold(gcLease: number, key: BlockKey): void {
+    let keys = freshHolds.get(gcLease);
     if (keys === undefined) {
       keys = new Set();
-      freshHolds.set(holder, keys);
+      freshHolds.set(gcLease, keys);
     }
     if (keys.has(key)) return;
     keys.add(key);
     heldCount.set(key, (heldCount.get(key) ?? 0) + 1);
   }
 
-  function dropFreshHolds(holder: number): void {
-    for (const key of freshHolds.get(holder) ?? []) {
+  function dropFreshHolds(gcLease: number): void {
+    for (const key of freshHolds.get(gcLease) ?? []) {
       const left = (heldCount.get(key) ?? 1) - 1;
       if (left === 0) heldCount.delete(key);
       else heldCount.set(key, left);
     }
-    freshHolds.delete(holder);
+    freshHolds.delete(gcLease);
   }
 
-  async function writeOne(holder: number, key: BlockKey, entry: Fresh): Promise<void> {
+  async function writeOne(gcLease: number, key: BlockKey, entry: Fresh): Promise<void> {
     const data = entry.data as Uint8Array;
     try {
       await deps.files.write(key, data);
@@ -142,7 +143,7 @@ export function createBlockStore(
       fresh.delete(key);
       freshBytes -= data.length;
       quota.askAgain();
-      failures.set(holder, isDiskFull(thrown) ? quota.diskFull(data.length, thrown) : thrown);
+      failures.set(gcLease, isDiskFull(thrown) ? quota.diskFull(data.length, thrown) : thrown);
     } finally {
       entry.data = null;
       writingBytes -= data.length;
@@ -153,45 +154,45 @@ export function createBlockStore(
     }
   }
 
-  /** Throws a failure only once, so the holder's next attempt can put the missing blocks again. */
-  function throwFailure(holder: number): void {
-    const failure = failures.get(holder);
-    failures.delete(holder);
+  /** Throws a failure only once, so the lease's next attempt can put the missing blocks again. */
+  function throwFailure(gcLease: number): void {
+    const failure = failures.get(gcLease);
+    failures.delete(gcLease);
     if (failure !== undefined) throw failure;
   }
 
-  async function put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void> {
+  async function put(gcLease: number, key: BlockKey, bytes: Uint8Array): Promise<void> {
     const deletion = deleting.get(key);
     // The write replaces what could not be removed, or fails with its own error.
     if (deletion !== undefined) await Promise.allSettled([deletion]);
-    hold(holder, key);
+    hold(gcLease, key);
     if (bytesOf(key) !== null) return;
     quota.ensure(bytes.length);
     const entry: Fresh = { bytes: bytes.length, written: false, data: bytes };
     fresh.set(key, entry);
     freshBytes += bytes.length;
     writingBytes += bytes.length;
-    const write = writeOne(holder, key, entry).finally(() => writes.delete(write));
+    const write = writeOne(gcLease, key, entry).finally(() => writes.delete(write));
     writes.add(write);
-    if (fresh.size >= freshBlocksMax) await flush(holder);
+    if (fresh.size >= freshBlocksMax) await flush(gcLease);
     while (writingBytes > writingBytesMax)
       await new Promise<void>((resolve) => writeWaiters.push(resolve));
-    throwFailure(holder);
+    throwFailure(gcLease);
   }
 
-  function adopt(holder: number, key: BlockKey): boolean {
+  function adopt(gcLease: number, key: BlockKey): boolean {
     const bytes = bytesOf(key) === null && !deleting.has(key) ? deps.files.found(key) : null;
     if (bytes === null) return false;
     fresh.set(key, { bytes, written: true, data: null });
     freshBytes += bytes;
-    hold(holder, key);
+    hold(gcLease, key);
     return true;
   }
 
   async function flushNow(): Promise<void> {
     await Promise.all(writes);
     const done = [...fresh].filter(([, entry]) => entry.written);
-    const holds = [...freshHolds].map(([holder, keys]) => [holder, [...keys]] as const);
+    const holds = [...freshHolds].map(([gcLease, keys]) => [gcLease, [...keys]] as const);
     if (done.length > 0) {
       await deps.files.sync();
       deps.generation.raise();
@@ -200,7 +201,7 @@ export function createBlockStore(
     // which leaves blocks without records.
     deps.db.together(() => {
       for (const [key, entry] of done) insertBlock.run(key, entry.bytes);
-      for (const [holder, keys] of holds) for (const key of keys) insertHold.run(holder, key);
+      for (const [gcLease, keys] of holds) for (const key of keys) insertHold.run(gcLease, key);
     });
     for (const [key, entry] of done) {
       fresh.delete(key);
@@ -209,12 +210,12 @@ export function createBlockStore(
       totals.bytes += entry.bytes;
     }
     // A hold whose block is still being written stays in memory until the next flush.
-    for (const [holder, keys] of holds) settleHolds(holder, keys);
+    for (const [gcLease, keys] of holds) settleHolds(gcLease, keys);
   }
 
-  function settleHolds(holder: number, keys: readonly BlockKey[]): void {
-    const live = freshHolds.get(holder);
-    if (live === undefined) return void deleteHolds.run(holder); // released meanwhile
+  function settleHolds(gcLease: number, keys: readonly BlockKey[]): void {
+    const live = freshHolds.get(gcLease);
+    if (live === undefined) return void deleteHolds.run(gcLease); // ended meanwhile
     for (const key of keys) {
       if (fresh.has(key) || !live.delete(key)) continue;
       const left = (heldCount.get(key) ?? 1) - 1;
@@ -236,15 +237,15 @@ export function createBlockStore(
     return nextFlush;
   }
 
-  async function flush(holder: number): Promise<void> {
+  async function flush(gcLease: number): Promise<void> {
     await settle();
-    throwFailure(holder);
+    throwFailure(gcLease);
   }
 
-  function release(holder: number): void {
-    dropFreshHolds(holder);
-    failures.delete(holder);
-    deleteHolds.run(holder);
+  function endGcLease(gcLease: number): void {
+    dropFreshHolds(gcLease);
+    failures.delete(gcLease);
+    deleteHolds.run(gcLease);
   }
 
   /** The record stays because pin lists refer to it. A negative size marks the block as lost. */
@@ -288,7 +289,7 @@ export function createBlockStore(
     adopt,
     flush,
     settle,
-    release,
+    endGcLease,
     forget,
     isWriting: (key) => fresh.has(key),
     busy: (key) => fresh.has(key) || heldCount.has(key) || deleting.has(key),

@@ -73,7 +73,7 @@ function connect(path: string): DatabaseSync | string {
     file.exec(schema);
     if (!hasOwnColumns(file)) defect = 'its tables have other columns';
     else if (isSmallDatabase(path)) defect = findDefect({ path, contradictions });
-    // Holds of adds (negative holders) ended with the previous process. Holds of pins persist.
+    // Holds of adds (negative GC leases) ended with the previous process. Holds of pins persist.
     if (defect === null) file.exec('DELETE FROM holds WHERE holder < 0');
   } catch (thrown) {
     defect = errorText(thrown);

@@ -128,7 +128,7 @@ export function createEmbeddedEngine(
     if (caller === null || provider === null)
       throw new AgentError(stopping ? 'stopped' : 'unavailable', 'content is not running');
     // A claim that is not given back would keep its copy for ever.
-    if (caller.pending() >= pendingMax && op !== 'releaseAdded')
+    if (caller.pending() >= pendingMax && op !== 'unclaimAdded')
       throw new AgentError('overloaded', `${pendingMax} content calls are pending`);
     return caller.callWith({ transfer }, op, ...args);
   }
@@ -234,9 +234,9 @@ export function createEmbeddedEngine(
     clearTimeout(late);
   }
 
-  function releaseAdded(cids: readonly CidText[]): void {
+  function unclaimAdded(cids: readonly CidText[]): void {
     // The claims of a thread end with it.
-    call('releaseAdded', [cids]).catch(() => undefined);
+    call('unclaimAdded', [cids]).catch(() => undefined);
   }
 
   /** Streams the entries to the call that `ask` makes. */
@@ -260,7 +260,7 @@ export function createEmbeddedEngine(
     const [answered, sending] = await Promise.allSettled([result, sent]);
     if (answered.status === 'rejected') throw answered.reason;
     if (sending.status === 'fulfilled') return answered.value;
-    releaseAdded([answered.value].flat().map(({ cid }) => cid));
+    unclaimAdded([answered.value].flat().map(({ cid }) => cid));
     throw sending.reason;
   }
 
@@ -369,7 +369,7 @@ export function createEmbeddedEngine(
       const { files, roots } = 'files' in car ? car : { files: asEntry(car) };
       return send(files, onProgress, (port) => call('addCar', [port, roots, copyTo, base], [port]));
     },
-    releaseAdded,
+    unclaimAdded,
     block: async (where, { timeoutMs }) => {
       const block = await call('block', [where, timeoutMs]);
       const buffer = block.buffer as ArrayBuffer;

@@ -24,7 +24,7 @@ export interface PortOptions {
 }
 
 export interface ContentPort {
-  /** As they are now: those of the machine may change while it runs. */
+  /** The current addresses. The machine's addresses may change while the port is open. */
   addresses(): string[];
   close(): void;
 }

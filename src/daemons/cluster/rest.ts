@@ -109,7 +109,7 @@ export const eachAllocation = (
   visit: (pin: ClusterAllocation) => void,
 ) => client.each(allocationSchema, { path: '/allocations', bytesMax: listBytesMax, ...how }, visit);
 
-/** One pin of it, as it is now; null: there is none. */
+/** Reads one pin of the pinset. Returns null if there is none. */
 export const allocation = (client: DaemonClient, of: string, signal: AbortSignal) =>
   client.found(allocationSchema, { path: `/allocations/${encodeURIComponent(of)}`, signal });
 

@@ -36,7 +36,7 @@ import { hasOldKey, setSwarmKey } from './swarm-key.ts';
 const stockEveryMs = 60_000;
 const stockMsMax = 45_000;
 /** The pause after a count is at least this multiple of its duration. */
-const restShare = 9;
+const pauseFactor = 9;
 /** Above this fraction of StorageMax, new pins may not fit. */
 const fullShare = 0.95;
 
@@ -84,7 +84,7 @@ function createStock() {
         .finally(() => {
           counting = false;
           const endMs = performance.now();
-          nextMs = endMs + Math.max(stockEveryMs, (endMs - begunMs) * restShare);
+          nextMs = endMs + Math.max(stockEveryMs, (endMs - begunMs) * pauseFactor);
         });
     },
   };

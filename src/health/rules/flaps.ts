@@ -14,7 +14,7 @@ const fadeMs: Ms = 120_000;
 const oneReturnMs: Ms = 20_000;
 
 export interface Flaps {
-  /** As of `backMs`, when the last return was. */
+  /** The count at `backMs`, the time of the last return. */
   readonly returns: number;
   readonly backMs: Ms;
   readonly flapping: boolean;

@@ -18,7 +18,7 @@ export interface MeshStats {
   readonly discovered: number;
   /** Members alive by the failure detector that this node wants a link to. */
   readonly wanted: number;
-  /** Of these: linked. */
+  /** How many of the wanted links are connected. */
   readonly connected: number;
   /** Links of any kind. */
   readonly links: number;

@@ -10,7 +10,7 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { PeerId } from '../../base/brand.ts';
 import { networkedAddresses } from '../../base/network-cards.ts';
 
-/** Beyond the second after which a lost request to connect is repeated. */
+/** Long enough for TCP to retransmit a lost SYN, which it does after one second. */
 const connectMsMax = 1200;
 /**
  * Clouds and VPNs give a card a network of one address, its own. Those of its neighbours have these

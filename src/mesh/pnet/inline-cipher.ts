@@ -15,7 +15,7 @@ import { assert } from '../../base/assert.ts';
 /** Ciphered at once; reads of a socket are no larger. */
 const pieceBytesMax = 64 * 1024;
 /** A destroyed socket may still emit data that it had read. */
-const releaseAfterMs = 30_000;
+const freeAfterMs = 30_000;
 
 export interface Ciphers {
   readonly inbound: Xor;
@@ -24,7 +24,7 @@ export interface Ciphers {
 
 /** The part of a socket's stream that this depends on; checked at run time. */
 type Inside = Pick<AbstractMultiaddrConnection, 'sendData' | 'onData' | 'maxMessageSize'> & {
-  /** What came while nobody listened. */
+  /** The bytes that arrived before a listener was attached. */
   readonly readBuffer: Parameters<AbstractMultiaddrConnection['sendData']>[0];
 };
 export type SocketStream = MultiaddrConnection & Inside;
@@ -63,11 +63,11 @@ export function cipherInline(stream: SocketStream, { inbound, outbound }: Cipher
   const waiting = [...stream.readBuffer];
   stream.readBuffer.consume(stream.readBufferLength);
   for (const piece of waiting) stream.readBuffer.append(inbound.update(piece));
-  const release = (): void => {
+  const free = (): void => {
     inbound.finalize();
     outbound.finalize();
   };
-  stream.addEventListener('close', () => setTimeout(release, releaseAfterMs).unref(), {
+  stream.addEventListener('close', () => setTimeout(free, freeAfterMs).unref(), {
     once: true,
   });
 }

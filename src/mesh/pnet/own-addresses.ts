@@ -6,7 +6,7 @@
 import type { ServiceFactoryMap } from 'libp2p';
 
 export interface OwnAddresses {
-  /** As they are now: those of the machine may change while it runs. */
+  /** The current addresses. The machine's addresses may change while the host runs. */
   list(): string[];
 }
 

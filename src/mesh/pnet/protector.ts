@@ -18,7 +18,7 @@ import { cipherInline, type SocketStream, socketStreamOf } from './inline-cipher
 const nonceBytes = 24;
 /** What every dialler sends first: the multistream-select header. */
 const firstBytes = Buffer.from('\x13/multistream/1.0.0\n', 'latin1');
-/** Of a whole exchange, where the caller sets no limit of its own. */
+/** The timeout of a whole exchange, unless the caller sets its own. */
 const exchangeMsMax = 10_000;
 
 /** Bytes on the wire, all connections of a host together, since it was made. */

@@ -50,7 +50,7 @@ export interface ApiTokens {
 export type Change = {
   readonly token: Caller;
   readonly method: string;
-  /** With the query. */
+  /** Includes the query string. */
   readonly path: string;
   /** What the body and the answer name: CIDs, keys, nodes and ids. */
   readonly subjects: readonly string[];

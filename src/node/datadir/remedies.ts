@@ -17,7 +17,7 @@ const newKey = (data: string): string =>
   `Give up the node's key with \`bellwether repair --as-new-node --force --data ${data}\`, which ` +
   'keeps its blocks, and join again';
 
-/** By the first part of the path in the data folder. */
+/** Each pattern matches the first part of a path in the data folder. */
 const remedies: readonly (readonly [RegExp, (data: string) => string])[] = [
   [/^(log|catalog)$/, repairOrRestore],
   [/^node\.json$/, () => `To recover, ${wayBack}`],

@@ -8,7 +8,7 @@ import type { CatalogStore } from '../../store/api.ts';
 /** The first check leaves the disk to the start. */
 const firstAfterMs: Ms = 600_000;
 /** The pause after a check is at least this multiple of its duration. */
-const restShare = 20;
+const pauseFactor = 20;
 /** The longest delay that a timer takes. */
 const timerMsMax: Ms = 2 ** 31 - 1;
 
@@ -24,8 +24,8 @@ export function startCatalogChecks(
     await catalog.verify().catch((error: unknown) => {
       if (timer !== null) onFailure('the catalog did not pass its check', error);
     });
-    const restMs = Math.max(periodMs, restShare * (performance.now() - begunMs));
-    if (timer !== null) timer = setTimeout(check, Math.min(restMs, timerMsMax));
+    const pauseMs = Math.max(periodMs, pauseFactor * (performance.now() - begunMs));
+    if (timer !== null) timer = setTimeout(check, Math.min(pauseMs, timerMsMax));
   }
 
   return () => {

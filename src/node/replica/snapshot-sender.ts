@@ -19,7 +19,7 @@ export const snapshotStream = 'snapshot';
 const wantedMax = 64;
 const besideMax = 2;
 /** The pause after either side ran out of space, because each retry dumps the whole catalog. */
-const restMs = 15_000;
+const pauseMs = 15_000;
 
 export type SnapshotWant = Ready['sendSnapshots'][number];
 
@@ -44,7 +44,7 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
   const { mesh, catalog, metrics } = deps;
   const wanted = new Map<PeerId, SnapshotWant>();
   const sending = new Map<PeerId, Promise<void>>();
-  const resting = new Set<PeerId>();
+  const paused = new Set<PeerId>();
   const aborter = new AbortController();
   const { signal } = aborter;
   const aborted = new Promise<never>((_, reject) => {
@@ -86,10 +86,10 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
   }
 
   /** Pauses before the core gets the result, because it then asks again soon. */
-  async function rest(to: PeerId): Promise<void> {
-    resting.add(to);
-    await pause(restMs, signal);
-    resting.delete(to);
+  async function pauseFor(to: PeerId): Promise<void> {
+    paused.add(to);
+    await pause(pauseMs, signal);
+    paused.delete(to);
   }
 
   async function run(want: SnapshotWant): Promise<void> {
@@ -108,7 +108,7 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
     }
     sending.delete(to);
     startMore();
-    if (full) await rest(to);
+    if (full) await pauseFor(to);
     deps.post({ type: 'snapshot-sent', to, requestId, ok });
   }
 
@@ -124,7 +124,7 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
     send: (want) => {
       const { to, requestId } = want;
       // One is in transit or was just refused. Its result answers this request too.
-      if (sending.has(to) || resting.has(to) || signal.aborted) return;
+      if (sending.has(to) || paused.has(to) || signal.aborted) return;
       // For an absent member the core asks twice a second, possibly for weeks.
       if (!isLinked(to) || (wanted.size >= wantedMax && !wanted.has(to))) {
         deps.post({ type: 'snapshot-sent', to, requestId, ok: false });

@@ -65,7 +65,7 @@ export interface VerifierDeps {
   readonly self: PeerId;
   readonly clock: Clock;
   readonly credentials: Credentials;
-  /** By the log, as far as this node has it. */
+  /** Whether the peer is a member, according to this node's copy of the log. */
   readonly isMember: (peer: PeerId) => boolean;
   /** Called for every refusal. `event-throttle.ts` decides which of them become events. */
   readonly onRefused: (refusal: LastRefusal) => void;

@@ -41,7 +41,7 @@ export interface ModelStore {
   readonly handlers: Handlers<StoreCalls>;
   /** Stores the content, and claims it. The answer tells whether the copy is new. */
   add(cid: CidText, done: Done<boolean>): void;
-  releaseAdded(cid: CidText): void;
+  unclaimAdded(cid: CidText): void;
   /** Receives some blocks of content that another node is adding. They stay for a while. */
   takePushed(cid: CidText): void;
   /** Reads a block for a peer or a user. */
@@ -259,7 +259,7 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       setState(cid, ensure(cid), 'pinned');
       return isNew;
     }),
-    releaseAdded: (cid) => toStore(() => claims.set(cid, (claims.get(cid) ?? 1) - 1)),
+    unclaimAdded: (cid) => toStore(() => claims.set(cid, (claims.get(cid) ?? 1) - 1)),
     takePushed: (cid) =>
       toStore(() => {
         if (disk.isDown || disk.isFull) return;

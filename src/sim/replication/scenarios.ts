@@ -113,7 +113,7 @@ function addedAgain(stage: Stage): void {
   const { store, holder } = present(fleet.processOf(a.id), 'a process');
   store.add(cid, () => {
     holder.post({ type: 'add-stored', roots: [{ cid, isNew: true }] });
-    store.releaseAdded(cid);
+    store.unclaimAdded(cid);
   });
   stage.run(2000);
   if (!disk(a).isWhole(cid)) broken(stage.world, 'copy-deleted', `${cid} is being added`);

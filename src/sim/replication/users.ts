@@ -108,7 +108,7 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
     at.store.add(cid, (stored) => {
       if (!stored.ok) return;
       at.holder.post({ type: 'add-stored', roots: [{ cid, isNew: stored.value }] });
-      at.store.releaseAdded(cid);
+      at.store.unclaimAdded(cid);
       const allocation = peers.length > 0 ? [firstAllocation(cid, peers, term)] : [];
       // The list of takers, and its leader's term, may be long out of date by then.
       const delayMs = prng.chance(0.3) ? prng.range(0, 600) : 0;

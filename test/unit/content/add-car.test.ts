@@ -64,7 +64,7 @@ test.each([
     expect(await own.verify(`${root.cid}`)).toMatchObject({ blocks: 2 });
     const read = (cid: CID) => own.block({ cid: `${cid}`, root: null }, { timeoutMs: 1000 });
     expect(Buffer.from(await read(leaf.cid)).toString()).toBe('leaf');
-    own.releaseAdded([`${root.cid}`]);
+    own.unclaimAdded([`${root.cid}`]);
     await own.unpin(`${root.cid}`);
     await expect(read(leaf.cid)).rejects.toMatchObject({ code: 'not-found' });
   },

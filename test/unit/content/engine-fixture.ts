@@ -88,7 +88,7 @@ function engineOf(
     setNetworkKeys: async (keys) => service.setNetworkKeys(keys),
     add: service.add,
     addCar: service.addCar,
-    releaseAdded: service.releaseAdded,
+    unclaimAdded: service.unclaimAdded,
     block: (where, { timeoutMs }) => service.block(where, { timeoutMs, signal }),
     cat: (cid, path, { timeoutMs, span }) =>
       service.cat({ cid, path, span }, { timeoutMs, signal }),

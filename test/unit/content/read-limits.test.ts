@@ -26,7 +26,7 @@ function open(blocks: readonly [Block, ...Block[]], loadsMax: number) {
     return present(byKey.get(key), 'the block');
   };
   const store = { bytesOf: (key: string) => byKey.get(key)?.length ?? null };
-  const deps = { ...createSharedByReads(), store, sound: { read } } as unknown as ReadDeps;
+  const deps = { ...createSharedByReads(), store, verifiedBlocks: { read } } as unknown as ReadDeps;
   const target = blocks[0].cid;
   const where = { cid: `${target}`, path: '' };
   const options = { timeoutMs: 1000, signal: abort.signal };

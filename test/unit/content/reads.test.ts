@@ -37,7 +37,7 @@ async function openFile(lineMs: number | null = null) {
     },
   );
   const reads: BlockKey[] = [];
-  const sound = {
+  const verifiedBlocks = {
     read: async (key: BlockKey) => {
       reads.push(key);
       return lineMs === null ? (blocks.get(key) ?? null) : null;
@@ -54,7 +54,7 @@ async function openFile(lineMs: number | null = null) {
     },
   } as unknown as BlockExchange;
   const store = { has: () => true } as unknown as BlockStore;
-  const deps = { store, sound, exchange, ...createSharedByReads() };
+  const deps = { store, verifiedBlocks, exchange, ...createSharedByReads() };
   const options = { timeoutMs: 10_000, signal: new AbortController().signal };
   const read = (span?: { offset: number; length: number }) =>
     readFile(deps, { cid: cidText(made.cid), path: '', span }, options);

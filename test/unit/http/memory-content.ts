@@ -9,7 +9,7 @@ import type { ContentEngine } from '../../../src/content/api.ts';
 /** What a test agent uses of an engine. */
 export type TestEngine = Pick<
   ContentEngine,
-  'add' | 'addCar' | 'releaseAdded' | 'block' | 'cat' | 'catEach' | 'ls'
+  'add' | 'addCar' | 'unclaimAdded' | 'block' | 'cat' | 'catEach' | 'ls'
 >;
 
 export interface Stored {
@@ -65,7 +65,7 @@ export function createMemoryContent(items: Map<string, Stored>): TestEngine {
       return { cid, bytes, blocks: files.size, files: files.size, isNew };
     },
     addCar: () => Promise.reject(new AgentError('not-built', 'no CARs here')),
-    releaseAdded: () => undefined,
+    unclaimAdded: () => undefined,
     block: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
     async *cat(cid, path, { span }) {
       const { offset, length } = span ?? { offset: 0, length: Infinity };

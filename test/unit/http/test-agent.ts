@@ -107,10 +107,10 @@ const queryOf =
     (await agent().query(name, args, local)).value;
 
 function addingOf(agent: () => TestAgent) {
-  const engine: Pick<ContentEngine, 'add' | 'addCar' | 'releaseAdded'> = {
+  const engine: Pick<ContentEngine, 'add' | 'addCar' | 'unclaimAdded'> = {
     add: (...given) => agent().engine.add(...given),
     addCar: (...given) => agent().engine.addCar(...given),
-    releaseAdded: (roots) => agent().engine.releaseAdded(roots),
+    unclaimAdded: (roots) => agent().engine.unclaimAdded(roots),
   };
   return createAdding({
     engine: engine as ContentEngine,

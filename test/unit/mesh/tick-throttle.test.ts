@@ -10,7 +10,7 @@ test('every piece has a turn of the event loop of its own', async () => {
   });
   const queue = createTickThrottle();
   const pieces = Array.from({ length: 5 }, async () => {
-    await queue.turn();
+    await queue.wait();
     return turn;
   });
   expect(queue.waiting).toBe(5);

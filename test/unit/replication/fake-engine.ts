@@ -67,7 +67,7 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
       set('bafyadded', 'pinned');
       return { cid: 'bafyadded', bytes, blocks: 1, files, isNew };
     },
-    releaseAdded: (cids) => {
+    unclaimAdded: (cids) => {
       for (const cid of cids) if (claimed.includes(cid)) claimed.splice(claimed.indexOf(cid), 1);
     },
     cat: () => {

@@ -39,8 +39,8 @@ export function createBlockRepair(deps: RepairDeps) {
   const oneAtATime = createMutex();
   /** The pin that ended the last repair. Checking it again is cheaper than checking all pins. */
   let obstacle: BrokenPin | null = null;
-  /** The repairs that were waiting when the pins were last found sound share that check. */
-  let soundAtMs = -Infinity;
+  /** The repairs that were waiting when the pins were last found intact share that check. */
+  let intactAtMs = -Infinity;
 
   const inTheWay = ({ pin, block }: BrokenPin): Error =>
     new Error(
@@ -88,9 +88,9 @@ export function createBlockRepair(deps: RepairDeps) {
       return stored !== null && Buffer.compare(stored, bytes) === 0;
     };
     if (await isStored()) return;
-    if (soundAtMs < askedMs) {
+    if (intactAtMs < askedMs) {
       await removeBrokenPins();
-      soundAtMs = performance.now();
+      intactAtMs = performance.now();
     }
     const command = await kubo.pinningCommand(longCommandMs);
     if (command !== null)

@@ -74,7 +74,7 @@ export function createKuboDamage(deps: DamageDeps) {
       expectRepair(key);
     },
     /** kubo has returned the right bytes of this block. */
-    onSound: (key: BlockKey): void => {
+    onIntact: (key: BlockKey): void => {
       const detail = `block ${key} was replaced in kubo and read back`;
       if (unrepaired.delete(key))
         deps.onBackend({ type: 'damage-repaired', what: 'block', detail });

@@ -23,7 +23,7 @@ import type { Pull } from '../dag-fetch.ts';
 const bytesMin = 1024 * 1024;
 const stallMs: Ms = 2000;
 /** After a stall, kubo's peers are probably not the holders. They are not tried for this long. */
-const restMs: Ms = 30_000;
+const pauseMs: Ms = 30_000;
 const askedMax = 16;
 const pollMs: Ms = 20;
 
@@ -46,14 +46,14 @@ export interface PullDeps {
   readonly pinName: string;
   readonly bytesFree: () => number;
   /** Enters a block that kubo has in the table. */
-  readonly adopt: (holder: number, key: BlockKey, bytes: number) => Promise<void>;
+  readonly adopt: (gcLease: number, key: BlockKey, bytes: number) => Promise<void>;
 }
 
 export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: PullDeps) {
-  /** For each holder, the dag-pb blocks that are known to have no links. */
+  /** For each GC lease, the dag-pb blocks that are known to have no links. */
   const leaves = new Map<number, Set<BlockKey>>();
   let bytesUnderWay = 0;
-  let restEndsMs = 0;
+  let pauseEndsMs = 0;
 
   /** Null if kubo lacks the block. Unless `isSure`, also if only its file is missing. */
   async function inspect(cid: CID, isSure = false): Promise<Hashed | null> {
@@ -115,11 +115,11 @@ export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: Pull
 
   async function enter(entries: readonly Entry[], how: PullOptions): Promise<void> {
     const own = new Set<BlockKey>();
-    leaves.set(how.holder, own);
+    leaves.set(how.gcLease, own);
     const pace = createPace(how.signal);
     for (const { key, size, isLeaf } of entries) {
       await pace();
-      await adopt(how.holder, key, size);
+      await adopt(how.gcLease, key, size);
       if (isLeaf) own.add(key);
       how.onProgress(null);
     }
@@ -143,25 +143,25 @@ export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: Pull
   }
 
   const pull: Pull = async (root, how) => {
-    const { bytesTotal, isLocal, holder } = how;
+    const { bytesTotal, isLocal, gcLease } = how;
     const link = kubo.link();
-    const mayAsk = link.state === 'up' && link.hasPeers && performance.now() >= restEndsMs;
+    const mayAsk = link.state === 'up' && link.hasPeers && performance.now() >= pauseEndsMs;
     if (!(isLocal || mayAsk) || bytesTotal < bytesMin) return false;
     if (bytesUnderWay + bytesTotal > bytesFree()) return false;
     bytesUnderWay += bytesTotal;
     // The usual fetch meets any lasting cause of a failure again, and reports it.
     const isWhole = await pinAndEnter(root, how).catch(() => {
-      if (!how.signal.aborted) restEndsMs = performance.now() + restMs;
+      if (!how.signal.aborted) pauseEndsMs = performance.now() + pauseMs;
       return false;
     });
     bytesUnderWay -= bytesTotal;
-    if (!isWhole) leaves.delete(holder);
+    if (!isWhole) leaves.delete(gcLease);
     return isWhole;
   };
 
   return {
     pull,
     isLeaf: (key: BlockKey): boolean => [...leaves.values()].some((own) => own.has(key)),
-    forget: (holder: number): void => void leaves.delete(holder),
+    forget: (gcLease: number): void => void leaves.delete(gcLease),
   };
 }

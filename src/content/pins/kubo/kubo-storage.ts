@@ -60,7 +60,7 @@ export function openKuboStorage(
             damage.onCorrupt(key);
             return repair(key, bytes);
           },
-          onWritten: (key): void => damage.onSound(key),
+          onWritten: (key): void => damage.onIntact(key),
           onMissing: (key): Promise<void> => damage.onMissing(key),
         });
         return made;
@@ -111,36 +111,36 @@ export function openKuboStorage(
   const { requeue } = damage;
   const repair = createBlockRepair({ ...inner, kubo, keeper, pinName, holds, queries, requeue });
 
-  function hold(holder: number, key: BlockKey): void {
-    if (ended.has(holder)) return;
-    inner.store.hold(holder, key);
+  function hold(gcLease: number, key: BlockKey): void {
+    if (ended.has(gcLease)) return;
+    inner.store.hold(gcLease, key);
     sweeper.used(key);
   }
 
-  async function adopt(holder: number, key: BlockKey, bytes: number): Promise<void> {
-    hold(holder, key);
-    if (!blocks.whileFound(key, bytes, () => inner.store.adopt(holder, key))) return;
-    damage.onSound(key);
+  async function adopt(gcLease: number, key: BlockKey, bytes: number): Promise<void> {
+    hold(gcLease, key);
+    if (!blocks.whileFound(key, bytes, () => inner.store.adopt(gcLease, key))) return;
+    damage.onIntact(key);
     adopted += 1;
-    if (adopted % adoptedMax === 0) await inner.store.flush(holder);
+    if (adopted % adoptedMax === 0) await inner.store.flush(gcLease);
   }
 
   const pulls = createKuboPull({ kubo, keeper, pinName, bytesFree, adopt });
 
-  const put: BlockStore['put'] = (holder, key, bytes) =>
+  const put: BlockStore['put'] = (gcLease, key, bytes) =>
     sweeper.writing(async (hasWaited) => {
       kubo.assertUp();
       if (!space.isMeasured()) await space.measure();
-      if (ended.has(holder)) return;
-      // Adds have negative holders. Unlike a pin, an add can't fetch its blocks again.
-      if (holder < 0) holds.noteAdded(holder, key);
+      if (ended.has(gcLease)) return;
+      // Adds have negative GC leases. Unlike a pin, an add can't fetch its blocks again.
+      if (gcLease < 0) holds.noteAdded(gcLease, key);
       const { storeBytesMax = null } = options;
       const fits = inner.store.totals().bytes + bytes.length <= (storeBytesMax ?? Infinity);
-      if (fits && isInStore(bytes) && !hasWaited) return adopt(holder, key, bytes.length);
+      if (fits && isInStore(bytes) && !hasWaited) return adopt(gcLease, key, bytes.length);
       const newBytes = inner.store.has(key) ? 0 : bytes.length;
       space.assertBelowLimit(newBytes);
       sweeper.used(key);
-      await inner.store.put(holder, key, bytes);
+      await inner.store.put(gcLease, key, bytes);
       space.wrote(newBytes);
     });
 
@@ -170,12 +170,12 @@ export function openKuboStorage(
       for (const key of keys) sweeper.dropped(inner.store.bytesOf(key) ?? 0);
       return inner.store.remove(keys);
     },
-    release: (holder) => {
+    endGcLease: (gcLease) => {
       if (ended.size >= endedMax) ended.clear();
-      if (holder < 0) ended.add(holder);
-      holds.endAdd(holder);
-      pulls.forget(holder);
-      inner.store.release(holder);
+      if (gcLease < 0) ended.add(gcLease);
+      holds.endAdd(gcLease);
+      pulls.forget(gcLease);
+      inner.store.endGcLease(gcLease);
     },
   };
 

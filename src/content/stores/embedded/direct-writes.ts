@@ -25,7 +25,7 @@ export function createDirectWrites(): WriteDirect {
   /** Resizable buffers, because V8 maps those at the start of a page. */
   const spares: ArrayBuffer[] = [];
   let isSupported = O_DIRECT !== undefined;
-  const release = setTimeout(() => {
+  const idleTimer = setTimeout(() => {
     for (const buffer of spares.splice(0)) buffer.resize(0);
   }, sparesKeptMs).unref();
 
@@ -39,7 +39,7 @@ export function createDirectWrites(): WriteDirect {
       return (await write(fd, aligned)).bytesWritten === bytes.length;
     } finally {
       spares.push(buffer);
-      release.refresh();
+      idleTimer.refresh();
     }
   }
 

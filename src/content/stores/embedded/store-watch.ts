@@ -67,7 +67,7 @@ export const hasGap = (db: ContentDb, { sizeOf }: Pick<LocalBlocks, 'sizeOf'>): 
 /** The blocks that were found missing at a start. */
 export interface LostBlocks {
   readonly count: number;
-  /** Where the first of them were. */
+  /** Where the first missing blocks had been stored. */
   readonly places: ReadonlyMap<BlockKey, string>;
 }
 

@@ -27,7 +27,7 @@ export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
     keep: async (root, how) => {
       if (!(await isKept(root))) await kubo.addPin(wrapperOf(root), pinName, how);
     },
-    release: own.release,
+    unpin: own.unpin,
     tidy: async (pinned) => {
       const root = rootOf(pinned);
       if (!root.equals(pinned.toV1()) && (await peerHas(root))) await kubo.removePin(pinned);

@@ -123,15 +123,15 @@ export function createKuboHolds({ kubo, pinName, queries, settle, onFailure }: H
     for (const [cid] of unused) await remove(cid);
   }
 
-  function noteAdded(holder: number, key: BlockKey): void {
+  function noteAdded(gcLease: number, key: BlockKey): void {
     const nowMs = performance.now();
-    const add: RunningAdd = adds.get(holder) ?? {
+    const add: RunningAdd = adds.get(gcLease) ?? {
       begunMs: nowMs,
       keys: new Set(),
       holds: [],
       timer: null,
     };
-    adds.set(holder, add);
+    adds.set(gcLease, add);
     add.keys.add(key);
     const delayMs = Math.min(addDelayMsMax, Math.max(addDelayMsMin, (nowMs - add.begunMs) / 10));
     add.timer ??= setTimeout(() => {
@@ -146,10 +146,10 @@ export function createKuboHolds({ kubo, pinName, queries, settle, onFailure }: H
     }, delayMs).unref();
   }
 
-  async function endAdd(holder: number): Promise<void> {
-    const add = adds.get(holder);
+  async function endAdd(gcLease: number): Promise<void> {
+    const add = adds.get(gcLease);
     if (add === undefined) return;
-    adds.delete(holder);
+    adds.delete(gcLease);
     if (add.timer !== null) clearTimeout(add.timer);
     leave(add.holds);
     for (const hold of add.holds) await remove(`${await hold.cid}`);
@@ -161,6 +161,6 @@ export function createKuboHolds({ kubo, pinName, queries, settle, onFailure }: H
     rebuild: (more: KeyPages = []): Promise<void> => rebuilding(() => rebuild(more)),
     /** Holds a block of a running add soon. */
     noteAdded,
-    endAdd: (holder: number): void => void endAdd(holder).catch(onFailure),
+    endAdd: (gcLease: number): void => void endAdd(gcLease).catch(onFailure),
   };
 }

@@ -21,9 +21,9 @@ import type { KeyPages } from './table-queries.ts';
 
 const writeWaitsMsMax: Ms = 2000;
 /** The pause after a collection is this multiple of its duration, unless it was brief. */
-const restShare = 20;
+const pauseFactor = 20;
 const briefMs: Ms = 1000;
-const failedRestMsMax: Ms = 600_000;
+const failedPauseMsMax: Ms = 600_000;
 /** What kubo caches for its own readers is collected too: daily, or hourly if space is short. */
 const cacheEveryMs: Ms = 86_400_000;
 const tightEveryMs: Ms = 3_600_000;
@@ -72,10 +72,10 @@ export function createKuboSweeper(deps: SweeperDeps) {
   let garbageBytes: number | null = null;
   let sweptMs = performance.now();
   let triedMs = -Infinity;
-  let restEndsMs = 0;
+  let pauseEndsMs = 0;
   let failures = 0;
   let wasCancelled = false;
-  /** What kubo has deleted in all collections, and had when the table's last one began. */
+  /** The total that kubo's collections have deleted. `freedBefore` is where a report starts. */
   let freed = { blocks: 0, bytes: 0 };
   let freedBefore = freed;
 
@@ -142,7 +142,7 @@ export function createKuboSweeper(deps: SweeperDeps) {
     const link = kubo.link();
     const nowMs = performance.now();
     if (link.state !== 'up' || !link.ownsRepo || current !== null) return false;
-    if (nowMs < restEndsMs || nowMs < triedMs + apartMs) return false;
+    if (nowMs < pauseEndsMs || nowMs < triedMs + apartMs) return false;
     if (wasCancelled && !isUrgent && (writes > 0 || nowMs < wroteMs + deps.quietMs)) return false;
     const everyMs = deps.space.isTight() ? tightEveryMs : cacheEveryMs;
     return garbageBytes !== null || nowMs >= sweptMs + everyMs;
@@ -202,7 +202,7 @@ export function createKuboSweeper(deps: SweeperDeps) {
     } catch (thrown) {
       if (!mine.abort.signal.aborted) {
         failures += 1;
-        restEndsMs = performance.now() + Math.min(failedRestMsMax, deps.quietMs * 2 ** failures);
+        pauseEndsMs = performance.now() + Math.min(failedPauseMsMax, deps.quietMs * 2 ** failures);
         throw thrown;
       }
     } finally {
@@ -217,7 +217,7 @@ export function createKuboSweeper(deps: SweeperDeps) {
     const tookMs = triedMs - begunMs;
     failures = 0;
     sweptMs = triedMs;
-    if (tookMs > briefMs) restEndsMs = triedMs + Math.min(tightEveryMs, restShare * tookMs);
+    if (tookMs > briefMs) pauseEndsMs = triedMs + Math.min(tightEveryMs, pauseFactor * tookMs);
     await deps.space.measure();
     return true;
   }

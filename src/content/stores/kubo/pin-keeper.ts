@@ -19,7 +19,7 @@ export interface PinKeeper {
   /** Pins the root, whose blocks must be in kubo, unless it is kept already. */
   keep(root: CID, how: Pinning): Promise<void>;
   /** Removes our pins of the root. */
-  release(root: CID): Promise<void>;
+  unpin(root: CID): Promise<void>;
   /** Called for each of our pins that an audit finds. */
   tidy?(pinned: CID): Promise<void>;
 }
@@ -52,7 +52,7 @@ export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
       const cid = await target(root);
       if (cid !== null) await kubo.addPin(cid, pinName, how);
     },
-    release: async (root) => {
+    unpin: async (root) => {
       for (const { cid, pin } of await pinsOf(root))
         if (pin?.name === pinName) await kubo.removePin(cid);
     },

@@ -35,7 +35,7 @@ export async function answerMember(
 export function createMemberKubos(
   requests: BlockRequests,
   reach: Reach,
-  isSound: (cid: CID, bytes: Uint8Array) => Promise<boolean>,
+  matchesCid: (cid: CID, bytes: Uint8Array) => Promise<boolean>,
 ): BlockSource {
   /** The member that had the last block. It probably has the next one too. */
   let last: string | null = null;
@@ -45,8 +45,8 @@ export function createMemberKubos(
     const send = (own: AbortSignal) => requests.ask(peer, request, own);
     const answer = await withDeadline(answerMsMax[reach], peer, send, signal);
     const block = answer.subarray(1);
-    // A corrupt block of one member must not hide the sound one of another.
-    if (answer[0] !== 1 || !(await isSound(cid, block))) throw new Error(`${peer} lacks ${cid}`);
+    // A corrupt block of one member must not hide the intact one of another.
+    if (answer[0] !== 1 || !(await matchesCid(cid, block))) throw new Error(`${peer} lacks ${cid}`);
     last = peer;
     return block;
   }

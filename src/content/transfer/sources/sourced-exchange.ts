@@ -41,7 +41,7 @@ interface Search {
   readonly asked?: BlockSource | undefined;
 }
 
-export const isSound = (cid: CID, bytes: Uint8Array): Promise<boolean> =>
+export const matchesCid = (cid: CID, bytes: Uint8Array): Promise<boolean> =>
   matchesKey(blockKey(cid), bytes);
 
 /** Returns the verified block, or notes the reason and returns null. */
@@ -51,7 +51,7 @@ async function askOne(source: BlockSource, search: Search, msMax: Ms): Promise<F
   try {
     const bytes = await withDeadline(msMax, 'it', get, search.signal);
     if (bytes === null) reasons.push(`not in ${source.name}`);
-    else if (!(await isSound(cid, bytes)))
+    else if (!(await matchesCid(cid, bytes)))
       reasons.push(`${source.name} sent a block that does not match its hash`);
     else {
       if (source.isStore) markInStore(bytes);

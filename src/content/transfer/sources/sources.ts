@@ -12,7 +12,7 @@ import type { BlockRequests } from '../transport.ts';
 import { createGatewaySource } from './gateway-source.ts';
 import { answerMember, createMemberKubos } from './member-kubos.ts';
 import { createQuickLimit, createSlowLimit } from './search-limits.ts';
-import { isSound, withSources } from './sourced-exchange.ts';
+import { matchesCid, withSources } from './sourced-exchange.ts';
 
 export interface OldBlocks extends Pick<BlockStore, 'bytesOf' | 'get'> {
   isOpen(): boolean;
@@ -59,9 +59,12 @@ export function createSources({ kubo, isStore, old }: SourcesDeps, urls: readonl
       ];
       const near = [
         { sources: isStore ? [] : local, limit: createQuickLimit() },
-        { sources: [createMemberKubos(requests, 'repo', isSound)], limit: createQuickLimit() },
+        { sources: [createMemberKubos(requests, 'repo', matchesCid)], limit: createQuickLimit() },
       ];
-      const networks = [own?.network ?? [], createMemberKubos(requests, 'network', isSound)].flat();
+      const networks = [
+        own?.network ?? [],
+        createMemberKubos(requests, 'network', matchesCid),
+      ].flat();
       const far = { sources: [...gateways, ...networks], limit: createSlowLimit() };
       return {
         forPins: withSources(members, { before, after: [...near, far] }),

@@ -28,7 +28,7 @@ const triesMax = 4;
 
 export interface IssuedCertificates {
   readonly certificates: readonly CertificateRecord[];
-  /** Of former members too. */
+  /** The highest generation ever issued, including those of former members. */
   readonly highest: number;
 }
 

@@ -42,7 +42,7 @@ export interface CertificatePolicyDeps {
   readonly clusterId: ClusterId;
   readonly wallMs: () => Ms;
   readonly keys: KeyOrder;
-  /** By the log, as far as this node has it. */
+  /** Whether the peer is a member, according to this node's copy of the log. */
   readonly isMember: (peer: PeerId) => boolean;
   readonly own: Shown;
 }

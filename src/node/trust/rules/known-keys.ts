@@ -11,7 +11,7 @@ import type { AuthorityKey } from './authority-log.ts';
 export interface OfferedKey {
   /** The key that it follows. */
   readonly from: string;
-  /** What proves it. */
+  /** The signed statement that proves this key. */
   readonly text: string;
 }
 
@@ -29,7 +29,7 @@ export interface KnownKeys {
 export const logDecides = ({ logged, trusted }: KnownKeys): boolean =>
   logged.some(({ x }) => x === trusted.at(-1));
 
-/** All that were ever known, oldest first. */
+/** All CA keys that this node has known, oldest first. */
 export const allKeys = ({ root, logged, trusted, offered }: KnownKeys): string[] => [
   ...new Set([root, ...logged.map(({ x }) => x), ...trusted, ...offered.keys()]),
 ];

@@ -49,8 +49,8 @@ async function* car(roots: readonly Block[], blocks: readonly Block[]): AsyncGen
 
 function openSound() {
   const { db, store, table } = openStorage({}, { dir });
-  const sound = createVerifiedBlocks({ table, store, onLost: () => undefined });
-  return { db, table, sound };
+  const verifiedBlocks = createVerifiedBlocks({ table, store, onLost: () => undefined });
+  return { db, table, verifiedBlocks };
 }
 
 const ignore = async (): Promise<void> => undefined;
@@ -63,13 +63,14 @@ test('blocks come back whole, pinned, and go out again the same', async () => {
     blocks: 3,
     bytes: root.bytes.length + 6,
   });
-  const { db, table, sound } = openSound();
+  const { db, table, verifiedBlocks } = openSound();
   try {
     expect(table.page(null, 10)).toMatchObject([
       { cid: cidText(root.cid), state: 'pinned', blocks: 3 },
     ]);
     const kept = new Map<string, Uint8Array>();
-    const load: BlockLoader = async (cid) => present(await sound.read(blockKey(cid)), 'a block');
+    const load: BlockLoader = async (cid) =>
+      present(await verifiedBlocks.read(blockKey(cid)), 'a block');
     const out = carOf([root.cid], () => load);
     const again = await readCar(out, async (key, bytes) => {
       kept.set(key, bytes);

@@ -30,7 +30,7 @@ async function* entriesOf(paths: readonly string[]): AsyncGenerator<ImportEntry>
 
 async function stored(paths: readonly string[]) {
   const blocks = new Map<BlockKey, Uint8Array>();
-  const sound = {
+  const verifiedBlocks = {
     read: async (key: BlockKey) => blocks.get(key) ?? null,
   } as unknown as VerifiedBlocks;
   const put: PutBlock = async (cid, block) => void blocks.set(blockKey(cid), block);
@@ -38,7 +38,7 @@ async function stored(paths: readonly string[]) {
   const bytesOf = (key: BlockKey): number | null => blocks.get(key)?.length ?? null;
   const store = { has: () => true, bytesOf } as unknown as BlockStore;
   const exchange = {} as BlockExchange;
-  const deps = { sound, store, exchange, ...createSharedByReads() };
+  const deps = { verifiedBlocks, store, exchange, ...createSharedByReads() };
   const options = { timeoutMs: 60_000, signal: new AbortController().signal };
   const listed = await listingOf((onPage) =>
     listTree(deps, { cid: cidText(root), path: '' }, options, onPage),

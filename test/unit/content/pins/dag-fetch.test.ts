@@ -73,8 +73,8 @@ function openStore(unreadable = new Set<string>(), diskFree = () => 1e9) {
   const store = createBlockStore(deps, { reserveBytes: () => 0, storeBytesMax: null });
   opened.push(store);
   const table = createPinTable(db);
-  const sound = createVerifiedBlocks({ table, store, onLost: () => undefined });
-  return { store, table, sound, pushed: { adopt: () => false, bytes: () => 0 } };
+  const verifiedBlocks = createVerifiedBlocks({ table, store, onLost: () => undefined });
+  return { store, table, verifiedBlocks, pushed: { adopt: () => false, bytes: () => 0 } };
 }
 
 type Fetch = (cid: CID) => Promise<Uint8Array>;
@@ -105,7 +105,7 @@ function exchangeOf(fetch: Fetch): BlockExchange {
 }
 
 const options = (stallMs = 10_000) => ({
-  holder: 1,
+  gcLease: 1,
   session: { peers: new Set<string>() },
   stallMs,
   signal: new AbortController().signal,
@@ -119,7 +119,9 @@ test('what is whole here needs no room', async () => {
   await fetchDag({ ...before, exchange }, root, options());
   const full = openStore(undefined, () => 0);
   const none = exchangeOf(async () => Promise.reject(new Error('asked')));
-  expect(await fetchDag({ ...full, exchange: none }, root, { ...options(), holder: 2 })).toBe(true);
+  expect(await fetchDag({ ...full, exchange: none }, root, { ...options(), gcLease: 2 })).toBe(
+    true,
+  );
 });
 
 test('a failure among many blocks that arrive in the same turn is never lost', async () => {
@@ -215,11 +217,11 @@ test('a block that the disk fails to read stays until its bytes come from elsewh
   const key = blockKey(cids[1] ?? root);
   unreadable.add(key);
   isAlone = true;
-  expect(await opened.sound.inspect(key)).toContain('EIO');
+  expect(await opened.verifiedBlocks.inspect(key)).toContain('EIO');
   expect(opened.table.find('cid')?.state).toBe('queued'); // no copy to count on
   await expect(fetchAll()).rejects.toMatchObject({ code: 'unavailable' });
   unreadable.clear(); // the disk was only away for a while
-  expect(await opened.sound.inspect(key)).toEqual(new Uint8Array(blocks.get(key) ?? []));
+  expect(await opened.verifiedBlocks.inspect(key)).toEqual(new Uint8Array(blocks.get(key) ?? []));
 
   unreadable.add(key);
   isAlone = false;

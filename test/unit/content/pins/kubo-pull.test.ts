@@ -44,7 +44,7 @@ async function startPull() {
     adopt: async (_holder, key) => void adopted.push(key),
   });
   const isWhole = pull(root.cid, {
-    holder: 1,
+    gcLease: 1,
     bytesTotal: 2 ** 20,
     isLocal: false,
     signal: new AbortController().signal,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { openStorage } from '../../../../src/content/pins/content-storage.ts';
 import { collectGarbage } from '../../../../src/content/pins/gc.ts';
-import { adoptOrphans, releaseOrphans } from '../../../../src/content/pins/orphan-blocks.ts';
+import { adoptOrphans, endOrphansGcLease } from '../../../../src/content/pins/orphan-blocks.ts';
 
 const day = 86_400_000;
 const key = 'BCIQFOUND';
@@ -23,7 +23,7 @@ afterEach(() => {
 });
 
 async function collectAt(nowMs: number, upMs = day): Promise<number> {
-  releaseOrphans(storage.db, { nowMs, upMs });
+  endOrphansGcLease(storage.db, { nowMs, upMs });
   return (await collectGarbage(storage)).blocks;
 }
 

@@ -35,7 +35,7 @@ function openRunner(exchange: Partial<BlockExchange>, deps: Partial<PinRunnerDep
     {
       table: createPinTable(db),
       store: { has: () => false, adopt: () => false, bytesOf: () => null } as unknown as BlockStore,
-      sound: {} as VerifiedBlocks,
+      verifiedBlocks: {} as VerifiedBlocks,
       exchange: exchange as BlockExchange,
       pushed: { takeSmallFile: () => null, adopt: () => false, bytes: () => 0 },
       wallMs: Date.now,
@@ -125,7 +125,7 @@ test.each([
     },
     {
       store: store as unknown as BlockStore,
-      sound: { put: async () => undefined } as unknown as VerifiedBlocks,
+      verifiedBlocks: { put: async () => undefined } as unknown as VerifiedBlocks,
       onChange: ({ cid, state }) => states.set(cid, state),
     },
   );

@@ -54,14 +54,14 @@ async function openPinned() {
     onDamage: (one: string) => damage.push(one),
     onRepair: (one: string) => repairs.push(one),
   };
-  const sound = createVerifiedBlocks(deps);
+  const verifiedBlocks = createVerifiedBlocks(deps);
   for (const block of [root, first, last, other])
-    await sound.put(1, blockKey(block.cid), block.bytes);
+    await verifiedBlocks.put(1, blockKey(block.cid), block.bytes);
   await store.flush(1);
   const { id } = present(table.ensure([cid], 0)[0], 'the pin');
   const complete = (): Promise<void> => table.complete(id, keys, 0, 1);
   await complete();
-  const { verify } = createPossession({ ...deps, sound });
+  const { verify } = createPossession({ ...deps, verifiedBlocks });
 
   /** Starts a verification, and holds it at its last block. */
   async function begin() {
@@ -71,7 +71,7 @@ async function openPinned() {
     await expect.poll(() => disk.reads).toEqual(keys);
     return { verifying, resume: resolve };
   }
-  return { dir, disk, table, sound, damage, repairs, complete, verify, begin };
+  return { dir, disk, table, verifiedBlocks, damage, repairs, complete, verify, begin };
 }
 
 test('a second verification joins the one that is running', async () => {
@@ -86,10 +86,10 @@ test('a second verification joins the one that is running', async () => {
 });
 
 test('a verification does not join one that began before damage was found', async () => {
-  const { dir, sound, verify, begin } = await openPinned();
+  const { dir, verifiedBlocks, verify, begin } = await openPinned();
   const { verifying, resume } = await begin();
   for (const block of [first, other]) embeddedBlocks(dir).overwrite(block.cid, 'rot');
-  await sound.read(blockKey(other.cid));
+  await verifiedBlocks.read(blockKey(other.cid));
   const second = verify(cid);
   resume();
   await Promise.allSettled([verifying, second]);
@@ -97,34 +97,36 @@ test('a verification does not join one that began before damage was found', asyn
 });
 
 test('a verification fails if a block that it has passed is found damaged', async () => {
-  const { dir, sound, begin } = await openPinned();
+  const { dir, verifiedBlocks, begin } = await openPinned();
   const { verifying, resume } = await begin();
   embeddedBlocks(dir).overwrite(first.cid, 'rot');
-  await sound.read(blockKey(first.cid));
+  await verifiedBlocks.read(blockKey(first.cid));
   resume();
   await expect(verifying).rejects.toMatchObject({ code: 'damaged' });
 });
 
 test('a pin does not complete with a block that was lost after it was hashed', async () => {
-  const { dir, table, sound, complete } = await openPinned();
+  const { dir, table, verifiedBlocks, complete } = await openPinned();
   embeddedBlocks(dir).overwrite(first.cid, 'rot');
-  await sound.read(blockKey(first.cid));
+  await verifiedBlocks.read(blockKey(first.cid));
   await expect(complete()).rejects.toMatchObject({ code: 'damaged' });
   expect(table.find(cid)?.state).toBe('queued');
 });
 
 test('an unreadable block is reported once, and keeps its pin from being a copy', async () => {
-  const { disk, table, sound, damage, complete } = await openPinned();
+  const { disk, table, verifiedBlocks, damage, complete } = await openPinned();
   disk.unreadable.add(blockKey(first.cid));
-  for (let i = 0; i < 3; i++) expect(await sound.read(blockKey(first.cid))).toBeNull();
+  for (let i = 0; i < 3; i++) expect(await verifiedBlocks.read(blockKey(first.cid))).toBeNull();
   expect(damage).toHaveLength(1);
-  await expect(sound.whileSound(keys, complete)).rejects.toMatchObject({ code: 'damaged' });
+  await expect(verifiedBlocks.whileIntact(keys, complete)).rejects.toMatchObject({
+    code: 'damaged',
+  });
   expect(table.find(cid)?.state).toBe('queued');
 });
 
 test('a repair counts only if it can be read back', async () => {
-  const { dir, disk, sound, damage, repairs } = await openPinned();
-  const repair = (): Promise<void> => sound.put(1, blockKey(first.cid), first.bytes);
+  const { dir, disk, verifiedBlocks, damage, repairs } = await openPinned();
+  const repair = (): Promise<void> => verifiedBlocks.put(1, blockKey(first.cid), first.bytes);
   embeddedBlocks(dir).overwrite(first.cid, 'rot');
   disk.garblesWrites = true;
   for (let i = 0; i < 2; i++) await expect(repair()).rejects.toMatchObject({ code: 'damaged' });
@@ -133,6 +135,6 @@ test('a repair counts only if it can be read back', async () => {
   await repair();
   expect(repairs).toHaveLength(1);
   embeddedBlocks(dir).overwrite(first.cid, 'rot');
-  await sound.read(blockKey(first.cid));
+  await verifiedBlocks.read(blockKey(first.cid));
   expect(damage).toHaveLength(2);
 });

@@ -5,33 +5,33 @@ import type { BlockStore } from '../../../../src/content/stores/block-store.ts';
 import { smallFileAdd } from '../../../../src/content/transfer/transport.ts';
 
 function setUp(roomBytes = 1e9) {
-  const state = { nowMs: 0, damageCount: 0, abandoned: 0, lastHolder: 0, roomBytes };
-  const holderOf = new Map<string, number>();
+  const state = { nowMs: 0, damageCount: 0, abandoned: 0, lastGcLease: 0, roomBytes };
+  const leaseOf = new Map<string, number>();
   const store: Partial<BlockStore> = {
-    has: (key) => holderOf.has(key),
+    has: (key) => leaseOf.has(key),
     bytesFree: () => state.roomBytes,
     settle: async () => undefined,
-    release: (holder) => {
-      for (const [key, its] of holderOf) if (its === holder) holderOf.delete(key);
+    endGcLease: (gcLease) => {
+      for (const [key, its] of leaseOf) if (its === gcLease) leaseOf.delete(key);
     },
   };
-  const sound: Partial<VerifiedBlocks> = {
+  const verifiedBlocks: Partial<VerifiedBlocks> = {
     damageCount: () => state.damageCount,
-    put: async (holder, key, bytes) => {
-      holderOf.set(key, holder);
+    put: async (gcLease, key, bytes) => {
+      leaseOf.set(key, gcLease);
       state.roomBytes -= bytes.length;
     },
   };
   const pushed = createPushedBlocks({
     store: store as BlockStore,
-    sound: sound as VerifiedBlocks,
+    verifiedBlocks: verifiedBlocks as VerifiedBlocks,
     monoMs: () => state.nowMs,
-    newHolder: () => --state.lastHolder,
+    newGcLease: () => --state.lastGcLease,
     onAbandoned: () => state.abandoned++,
   });
   const push = (add: number, key: string, size = 100) =>
     pushed.take('member', { add, key, bytes: new Uint8Array(size) });
-  return { state, pushed, push, held: () => [...holderOf.keys()] };
+  return { state, pushed, push, held: () => [...leaseOf.keys()] };
 }
 
 test('blocks are held while their add goes on, and given up when it has gone quiet', async () => {

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { collectGarbage, discardHolder } from '../../../../src/content/pins/gc.ts';
+import { collectGarbage, discardGcLease } from '../../../../src/content/pins/gc.ts';
 import { createPinTable } from '../../../../src/content/pins/pin-table.ts';
 import { type BlockStore, createBlockStore } from '../../../../src/content/stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../../../../src/content/stores/content-db.ts';
@@ -103,7 +103,7 @@ describe('a disk that fails', () => {
     expect(store.totals().blocks).toBe(0);
   });
 
-  test('another error fails the flush of the holder that wrote, and of no other', async () => {
+  test('another error fails the flush of the GC lease that wrote, and of no other', async () => {
     const { store } = openStore({ wrap: failing('EIO') });
     const work = store.put(-1, key(1), block(1)).then(() => store.flush(-1));
     await expect(work).rejects.toThrow('EIO');
@@ -163,8 +163,8 @@ describe('collection', () => {
     await store.flush(3);
     const [pin] = table.ensure(['cid'], 0);
     await table.complete(pin?.id ?? 0, [key(2)], 1000, 0);
-    store.release(2);
-    store.release(3);
+    store.endGcLease(2);
+    store.endGcLease(3);
     await store.put(4, key(4), block(4)); // not flushed yet
     expect(await collectGarbage({ table, store })).toEqual({ blocks: 1, bytes: 1000 });
     await store.flush(4);
@@ -175,7 +175,7 @@ describe('collection', () => {
     const { store, table } = openStore();
     await store.put(1, key(1), block(1));
     await store.flush(1);
-    store.release(1);
+    store.endGcLease(1);
     const collecting = collectGarbage({ table, store });
     const again = (async () => {
       for (let i = 0; i < 50; i++) await store.put(2, key(1), block(1));
@@ -190,7 +190,7 @@ describe('collection', () => {
     const { store, table } = openStore();
     for (const n of [1, 2, 3, 4]) await store.put(-1, key(n), block(n));
     await store.flush(-1);
-    store.release(-1);
+    store.endGcLease(-1);
     const [pin] = table.ensure(['cid'], 0);
     const collected = await collectGarbage({ table, store }, async () => {
       await table.complete(pin?.id ?? 0, [key(1)], 1000, 0);
@@ -202,13 +202,13 @@ describe('collection', () => {
     expect([1, 2, 3, 4].map((n) => store.has(key(n)))).toEqual([true, true, true, false]);
   });
 
-  test('a discarded holder takes only what nobody else holds', async () => {
+  test('a discarded GC lease takes only what nobody else holds', async () => {
     const { store, table } = openStore();
     await store.put(-1, key(1), block(1));
     await store.put(-1, key(2), block(2));
     await store.put(7, key(2), block(2));
     await store.flush(-1);
-    await discardHolder({ table, store }, -1);
+    await discardGcLease({ table, store }, -1);
     expect([store.has(key(1)), store.has(key(2))]).toEqual([false, true]);
   });
 

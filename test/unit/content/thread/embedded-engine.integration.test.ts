@@ -174,7 +174,7 @@ test('what is taken away and pinned again at once is whole, though its blocks we
     Array.from({ length: 3000 }, (_, i) => [`d/${i}`, bytesOf(i, 9)]),
   );
   const item = await engine.add(entriesOf(files), noProgress);
-  engine.releaseAdded([item.cid]);
+  engine.unclaimAdded([item.cid]);
   await engine.unpin(item.cid);
   const done = pinStatus(engine, item.cid, ({ state }) => state === 'pinned');
   engine.pin(item.cid);
@@ -208,7 +208,7 @@ test('blocks of which a pin could be made are told, until a pin needs them or th
   const dagCbor = 'bafyreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku';
   const cids = [whole.cid, part.cid, nobodysCid(1), dagCbor];
   expect(await engine.abandoned(cids)).toEqual([]);
-  engine.releaseAdded([whole.cid, part.cid]);
+  engine.unclaimAdded([whole.cid, part.cid]);
   await engine.unpin(part.cid);
   expect(await engine.abandoned(cids)).toEqual([]);
   await engine.unpin(whole.cid);
@@ -226,7 +226,7 @@ test('an export has all blocks of its pins, also of those that are removed meanw
   const two = await engine.add(oneFile(8, 2), noProgress);
   const cids = [one.cid, nobodysCid(1), two.cid];
   const held = [one.cid, two.cid];
-  engine.releaseAdded(held);
+  engine.unclaimAdded(held);
   const car = exported(engine, cids);
   async function* removing(): AsyncGenerator<Uint8Array> {
     let isFirst = true;

@@ -168,12 +168,12 @@ describe('a collection that cannot remove rows', () => {
 
   async function openWithGarbage(blocks: readonly Block[]) {
     const opened = reopen();
-    const collector = createCollector({ ...opened, newHolder: () => -2 });
+    const collector = createCollector({ ...opened, newGcLease: () => -2 });
     const { local, store } = opened;
     const addGarbage = async (): Promise<void> => {
       for (const { cid, bytes } of blocks) await store.put(-1, keyOf(cid), bytes);
       await store.flush(-1);
-      store.release(-1);
+      store.endGcLease(-1);
     };
     const { remove } = present(local, 'the local blocks');
     const failRows = () =>
@@ -314,8 +314,8 @@ describe('a file of 300 rows', () => {
     const opened = reopen();
     overwrite(at - (at % 4096), 4096);
     expect(opened.local?.findDamage()).toBeNull();
-    const sound = createVerifiedBlocks({ ...opened, onLost: () => undefined });
-    expect(await sound.read(keyOf(victim.cid))).toBeNull();
+    const verifiedBlocks = createVerifiedBlocks({ ...opened, onLost: () => undefined });
+    expect(await verifiedBlocks.read(keyOf(victim.cid))).toBeNull();
     expect(opened.table.find(`${victim.cid}`)?.state).toBe('queued');
     expect(opened.local?.findDamage()).toContain('damaged');
     await expectRecovery(295, 299);
@@ -392,8 +392,8 @@ describe('a process that writes rows', () => {
     expect(acknowledged.length).toBeGreaterThanOrEqual(1500);
     const opened = reopen();
     expect(opened.damage).toEqual([]);
-    const sound = createVerifiedBlocks({ ...opened, onLost: () => undefined });
-    for (const key of acknowledged) expect(await sound.read(key)).not.toBeNull();
+    const verifiedBlocks = createVerifiedBlocks({ ...opened, onLost: () => undefined });
+    for (const key of acknowledged) expect(await verifiedBlocks.read(key)).not.toBeNull();
   });
 
   test('is refused by a full disk, loses nothing and goes on when there is room', async (context) => {

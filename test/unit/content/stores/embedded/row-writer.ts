@@ -24,7 +24,7 @@ async function pinOne(): Promise<void> {
   await store.put(id, key, bytes);
   await store.flush(id);
   await table.complete(id, [key], bytes.length, 0);
-  store.release(id);
+  store.endGcLease(id);
   acknowledged.push(key);
   process.stdout.write(`${key}\n`);
 }
@@ -41,7 +41,7 @@ const refusals = new Set(await Promise.all(Array.from({ length: 16 }, pinUntilRe
 rmSync(join(dir, 'blocks/ballast'));
 await pinOne();
 db.close();
-const sound = createVerifiedBlocks({ ...open(), onLost: () => undefined });
-const read = await Promise.all(acknowledged.map((key) => sound.read(key)));
+const verifiedBlocks = createVerifiedBlocks({ ...open(), onLost: () => undefined });
+const read = await Promise.all(acknowledged.map((key) => verifiedBlocks.read(key)));
 const intact = read.filter((bytes) => bytes !== null);
 process.stdout.write(`${[...refusals].join()}; ${intact.length} blocks are intact\n`);

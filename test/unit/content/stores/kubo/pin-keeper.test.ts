@@ -53,7 +53,7 @@ test.each<[string, CID, CID[], CID]>([
     expect(pins).toEqual(new Map([...theirs, [`${expected}`, ours]]));
     expect([await keeper.isKept(cid), await keeper.target(cid)]).toEqual([true, null]);
 
-    await keeper.release(cid);
+    await keeper.unpin(cid);
     expect(pins).toEqual(theirs);
     expect(await keeper.isKept(cid)).toBe(false);
   }
@@ -67,7 +67,7 @@ test('nothing is replaced if others hold every form of the root', async () => {
 
 test('a release removes all our pins of the root, and none of another root', async () => {
   const { pins, keeper } = keeperWith([root, ours], [wrapperOf(root), ours], [leaf, ours]);
-  await keeper.release(root);
+  await keeper.unpin(root);
   expect([...pins.keys()]).toEqual([`${leaf}`]);
 });
 

@@ -8,7 +8,7 @@ import type { Ms } from '../base/brand.ts';
 /** Queueing that a heartbeat may find before it. */
 const queueMsMax: Ms = 20;
 
-export interface Pace {
+export interface SendWindow {
   /** Another chunk may be sent now. One always may when nothing is in flight. */
   ready(): boolean;
   sent(bytes: number, nowMs: Ms): void;
@@ -18,7 +18,7 @@ export interface Pace {
   readonly bytesInFlight: number;
 }
 
-export function createPace(options: { chunkBytes: number; bytesMax: number }): Pace {
+export function createSendWindow(options: { chunkBytes: number; bytesMax: number }): SendWindow {
   const { chunkBytes, bytesMax } = options;
   const flight: { bytes: number; atMs: Ms }[] = [];
   let allowed = Math.min(bytesMax, 2 * chunkBytes);

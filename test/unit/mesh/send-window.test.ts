@@ -1,27 +1,27 @@
 import { expect, test } from 'vitest';
-import { createPace } from '../../../src/mesh/pace.ts';
+import { createSendWindow } from '../../../src/mesh/send-window.ts';
 
 /** A line of `bytesPerMs` with `delayMs` one way: sends as allowed, for `chunks` chunks. */
 function run(bytesPerMs: number, delayMs: number, chunks: number) {
   const chunkBytes = 32 * 1024;
-  const pace = createPace({ chunkBytes, bytesMax: 256 * 1024 });
+  const window = createSendWindow({ chunkBytes, bytesMax: 256 * 1024 });
   const acks: number[] = [];
   let nowMs = 0;
   let lineFreeMs = 0;
   let queuedMsMax = 0;
   for (let sent = 0; sent < chunks; ) {
-    if (pace.ready()) {
-      pace.sent(chunkBytes, nowMs);
+    if (window.ready()) {
+      window.sent(chunkBytes, nowMs);
       lineFreeMs = Math.max(lineFreeMs, nowMs) + chunkBytes / bytesPerMs;
       if (sent > chunks / 2) queuedMsMax = Math.max(queuedMsMax, lineFreeMs - nowMs);
       acks.push(lineFreeMs + 2 * delayMs);
       sent += 1;
     } else {
       nowMs = Math.max(nowMs, acks.shift() ?? nowMs);
-      pace.acknowledged(nowMs);
+      window.acknowledged(nowMs);
     }
   }
-  return { queuedMsMax, bytesPerMs: (chunks * chunkBytes) / lineFreeMs, pace };
+  return { queuedMsMax, bytesPerMs: (chunks * chunkBytes) / lineFreeMs, window };
 }
 
 test.each([
@@ -36,14 +36,14 @@ test.each([
 });
 
 test('one chunk may always go, and the allowance has its bounds', () => {
-  const pace = createPace({ chunkBytes: 10, bytesMax: 40 });
+  const window = createSendWindow({ chunkBytes: 10, bytesMax: 40 });
   for (let i = 0; i < 100; i++) {
-    expect(pace.ready()).toBe(true);
-    pace.sent(10, i * 100);
-    pace.acknowledged(i * 100 + (i % 2 ? 90 : 1));
-    expect(pace.bytesAllowed).toBeGreaterThanOrEqual(10);
-    expect(pace.bytesAllowed).toBeLessThanOrEqual(40);
+    expect(window.ready()).toBe(true);
+    window.sent(10, i * 100);
+    window.acknowledged(i * 100 + (i % 2 ? 90 : 1));
+    expect(window.bytesAllowed).toBeGreaterThanOrEqual(10);
+    expect(window.bytesAllowed).toBeLessThanOrEqual(40);
   }
-  pace.acknowledged(0);
-  expect(pace.bytesInFlight).toBe(0);
+  window.acknowledged(0);
+  expect(window.bytesInFlight).toBe(0);
 });
