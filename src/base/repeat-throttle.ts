@@ -2,6 +2,7 @@
  * Limits how often the same kind of event is recorded: the first one at once, repeats after growing
  * pauses. The event history is bounded, so a fault that lasts for days must not fill it.
  */
+import { LRUCache } from 'lru-cache';
 import type { Ms } from './brand.ts';
 
 const pauseGrowth = 4;
@@ -20,16 +21,13 @@ export type RepeatThrottle = (kind: string, nowMs: Ms, admit?: () => boolean) =>
 
 export function createRepeatThrottle(options: RepeatThrottleOptions): RepeatThrottle {
   const { pauseMsMin, pauseMsMax, resetMs, kindsMax } = options;
-  const recorded = new Map<string, { readonly untilMs: Ms; readonly pauseMs: Ms }>();
+  const recorded = new LRUCache<string, { untilMs: Ms; pauseMs: Ms }>({ max: kindsMax });
   return (kind, nowMs, admit = () => true) => {
-    const last = recorded.get(kind);
+    const last = recorded.peek(kind);
     if ((last !== undefined && nowMs < last.untilMs) || !admit()) return false;
     const repeats = last !== undefined && nowMs - last.untilMs < (resetMs ?? last.pauseMs);
     const pauseMs = repeats ? Math.min(pauseMsMax, last.pauseMs * pauseGrowth) : pauseMsMin;
-    recorded.delete(kind);
     recorded.set(kind, { untilMs: nowMs + pauseMs, pauseMs });
-    const [oldest] = recorded.keys();
-    if (recorded.size > kindsMax && oldest !== undefined) recorded.delete(oldest);
     return true;
   };
 }

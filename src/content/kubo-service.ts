@@ -3,13 +3,15 @@
  * measurement of free space, and the state of the copies while kubo is down. They are then reported
  * as unavailable, and the table is left as it is.
  */
+
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
-import { type PinStatus, pinPageMax } from './api.ts';
+import type { PinStatus } from './api.ts';
 import { cidText, parseCid } from './formats/cid-text.ts';
 import type { KuboStorage } from './pins/kubo/kubo-storage.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
+import { pinPages } from './pins/pin-table.ts';
 import type { ContentService } from './service-api.ts';
 import type { KuboApi } from './stores/kubo/kubo-api.ts';
 import { collectedError } from './stores/kubo/kubo-blocks.ts';
@@ -52,11 +54,10 @@ export function withKubo(
   async function reportAll(): Promise<void> {
     changes += 1;
     const mine = changes;
-    for (let after: CidText | null = null; mine === changes; await new Promise(setImmediate)) {
-      const page: PinStatus[] = table.page(after, pinPageMax);
+    for (const page of pinPages(table)) {
       for (const status of page) if (status.state === 'pinned') deps.onPinChange(shown(status));
-      after = page.at(-1)?.cid ?? null;
-      if (after === null) return;
+      await new Promise(setImmediate);
+      if (mine !== changes) return;
     }
   }
 

@@ -4,9 +4,11 @@
  * the new one has been read back. All state is in the two pin tables, so a crash loses nothing and
  * the next start continues.
  */
+
 import type { CidText, Ms } from '../base/brand.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import type { PinTable } from './pins/pin-table.ts';
+import { pinPages } from './pins/pin-table.ts';
 import type { ContentService } from './service-api.ts';
 
 const roundMs: Ms = 1000;
@@ -60,10 +62,10 @@ export function withMove(service: ContentService, deps: MoveDeps): ContentServic
   async function round(): Promise<Ms> {
     if (closing !== null || !old.isReady()) return 0;
     const begunMs = performance.now();
-    for (let page = old.table.page(null, pageLimit); page.length > 0 && !isStopping; ) {
+    for (const page of pinPages(old.table, pageLimit)) {
+      if (isStopping) break;
       await movePage(page.map(({ cid }) => cid));
       await new Promise(setImmediate);
-      page = old.table.page(page.at(-1)?.cid ?? null, pageLimit);
     }
     if (isStopping) return 0;
     const isEmpty = old.table.page(null, 1).length === 0;

@@ -3,13 +3,15 @@
  * Frames wait in a bounded queue until it is open, so a caller may send as soon as the link is
  * reported.
  */
+
 import type { Connection, Stream } from '@libp2p/interface';
+import { type Backoff, backoffMs } from '../base/backoff.ts';
 import { createStreamWriter } from './stream-writer.ts';
 
 const openTimeoutMs = 5000;
 /** Reopening: at once, then with growing gaps; a peer that always resets costs little. */
-const reopenMsMin = 20;
-const reopenMsMax = 2000;
+/** Applies from the second failure on. The first is retried at once. */
+const reopenBackoff: Backoff = { firstMs: 80, maxMs: 2000 };
 
 export interface Channel {
   /** False when the queue is full or there is no connection; the frame is dropped. */
@@ -50,7 +52,7 @@ export function createChannel(
   function later(): void {
     if (closed || timer !== null || deps.connection() === null) return;
     failures += 1;
-    const waitMs = failures === 1 ? 0 : Math.min(reopenMsMax, reopenMsMin * 2 ** failures);
+    const waitMs = failures === 1 ? 0 : backoffMs(reopenBackoff, failures - 1);
     timer = setTimeout(() => {
       timer = null;
       refresh();

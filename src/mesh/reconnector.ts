@@ -5,14 +5,14 @@
  * dead.
  */
 
+import { type Backoff, backoffMs } from '../base/backoff.ts';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import { refill, type TokenBucket } from '../base/token-bucket.ts';
 
 /** Two immediate redials after a close, the second of them this much after the first failed. */
 const fastRedials = 2;
-const backoffMsMin = 100;
-const backoffMsMax = 5000;
+const backoff: Backoff = { firstMs: 100, maxMs: 5000 };
 /** A link that closes younger than this is flapping: it gets few immediate redials. */
 const steadyMs = 1000;
 /** A link that closes sooner gets its fast redials this often, then once per `msPerFlap`. */
@@ -62,9 +62,8 @@ interface Target {
 }
 
 /** The wait before dial number `failures` + 1: doubling, capped, spread by half. */
-export function backoffMs(failures: number, prng: Prng): Ms {
-  const base = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(failures, 16));
-  return base * prng.range(0.5, 1);
+export function redialMs(failures: number, prng: Prng): Ms {
+  return backoffMs(backoff, failures + 1) * prng.range(0.5, 1);
 }
 
 export function createReconnector(deps: ReconnectorDeps): Reconnector {
@@ -95,7 +94,7 @@ export function createReconnector(deps: ReconnectorDeps): Reconnector {
     if (urgent) target.fast -= 1;
     else if (!takeToken()) {
       counts.dials_deferred_total += 1;
-      schedule(peer, target, deps.prng.range(backoffMsMax / 2, backoffMsMax));
+      schedule(peer, target, deps.prng.range(backoff.maxMs / 2, backoff.maxMs));
       return;
     }
     target.dialing = true;
@@ -111,7 +110,7 @@ export function createReconnector(deps: ReconnectorDeps): Reconnector {
     deps.onFailed(peer);
     if (targets.get(peer) !== target) return;
     if (target.fast > 0) attempt(peer, target);
-    else schedule(peer, target, backoffMs(target.failures, deps.prng));
+    else schedule(peer, target, redialMs(target.failures, deps.prng));
   }
 
   function hurry(peer: PeerId): void {
@@ -169,7 +168,7 @@ export function createReconnector(deps: ReconnectorDeps): Reconnector {
         attempt(peer, target);
       } else {
         target.failures += 1;
-        schedule(peer, target, backoffMs(target.failures, deps.prng));
+        schedule(peer, target, redialMs(target.failures, deps.prng));
       }
     },
     stop() {

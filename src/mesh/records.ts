@@ -7,8 +7,10 @@
  * store does not accept a stale one. Because wall clocks may be wrong, it is also accepted if two
  * relays offer it: each relays only what was renewed recently by its monotonic clock.
  */
+
 import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
+import { LRUCache } from 'lru-cache';
 import type { Ms, PeerId } from '../base/brand.ts';
 import {
   compareAge,
@@ -63,7 +65,7 @@ const vouchersMax = 4096;
 
 export function createRecords(deps: RecordsDeps): Records {
   const store = createRecordStore(deps);
-  const vouchers = new Map<string, PeerId>();
+  const vouchers = new LRUCache<string, PeerId>({ max: vouchersMax });
   const { summary, digest, newerThan, missing, pick } = store;
   let seq = 0;
 
@@ -89,8 +91,6 @@ export function createRecords(deps: RecordsDeps): Records {
     vouchers.delete(key);
     if (first !== by) return true;
     vouchers.set(key, by);
-    const [oldest] = vouchers.keys();
-    if (vouchers.size > vouchersMax && oldest !== undefined) vouchers.delete(oldest);
     return false;
   }
 

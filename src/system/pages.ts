@@ -1,4 +1,4 @@
-/** Reads a listing that comes in pages, each of which names where the next one begins. */
+/** Reads listings that come in pages. */
 
 /** `read` gets null for the first page. The page whose `next` is null is the last. */
 export async function* pagesOf<Page extends { readonly next: Cursor | null }, Cursor = string>(
@@ -10,4 +10,12 @@ export async function* pagesOf<Page extends { readonly next: Cursor | null }, Cu
     yield page;
     after = page.next;
   } while (after !== null);
+}
+
+/**
+ * The same for a local table, where a page begins after the last item of the one before and an
+ * empty page ends the listing. It does not wait, so a page is current when the caller gets it.
+ */
+export function* pagesAfter<Item>(read: (last: Item | null) => Item[]): Generator<Item[]> {
+  for (let page = read(null); page.length > 0; page = read(page.at(-1) ?? null)) yield page;
 }

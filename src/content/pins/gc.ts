@@ -9,13 +9,15 @@
  * example if the pin was removed and added again. A collection therefore first holds the blocks of
  * unfinished pins. Other nodes may be collecting the same content at the same time.
  */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { base32upper } from 'multiformats/bases/base32';
 import { CID } from 'multiformats/cid';
 import { decode as decodeMultihash } from 'multiformats/hashes/digest';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { AgentError } from '../../base/error.ts';
-import type { LooseRoots } from '../api.ts';
+import { pagesAfter } from '../../system/pages.ts';
+import type { BlockCount, LooseRoots } from '../api.ts';
 import { type BlockKey, cidText, codecs, wantedCid } from '../formats/cid-text.ts';
 import { holdPart } from '../formats/dag.ts';
 import type { BlockStore } from '../stores/block-store.ts';
@@ -28,11 +30,6 @@ const batchMax = 256;
 const pageLimit = 1000;
 /** A little less than a day, so that each daily collection scans the files. */
 const filesEveryMs = 23 * 3_600_000;
-
-export interface Collected {
-  readonly blocks: number;
-  readonly bytes: number;
-}
 
 export interface GarbageDeps {
   readonly table: PinTable;
@@ -51,7 +48,7 @@ export interface Collector {
   /** Protects pins that were just added or removed from a collection in progress. */
   arrived(cids: readonly CidText[]): void;
   /** Runs a collection that keeps the DAGs of `spared`. */
-  collect(spared: readonly CidText[]): Promise<Collected>;
+  collect(spared: readonly CidText[]): Promise<BlockCount>;
   /** The first page waits until the orphans have their rows. */
   looseRoots(after: number): Promise<LooseRoots>;
 }
@@ -98,18 +95,15 @@ export function createCollector(deps: CollectorDeps): Collector {
     }
   }
 
-  async function collect(spared: readonly CidText[]): Promise<Collected> {
+  async function collect(spared: readonly CidText[]): Promise<BlockCount> {
     const gcLease = deps.newGcLease();
     const come: CidText[] = [...spared];
     changedPins = come;
     try {
       await scanned(Infinity);
-      for (let after: CidText | null = null; ; ) {
-        const page: CidText[] = table.unfinished(after, pageLimit);
+      for (const page of pagesAfter<CidText>((after) => table.unfinished(after, pageLimit))) {
         await holdAll(page, gcLease);
         await nextTurn();
-        after = page.at(-1) ?? null;
-        if (after === null) break;
       }
       return await collectGarbage(deps, async () => {
         while (come.length > 0) await holdAll(come.splice(0), gcLease);
@@ -143,7 +137,7 @@ async function removeGarbage(
   { table, store }: GarbageDeps,
   candidates: readonly BlockKey[],
   before: () => Promise<void> = async () => undefined,
-): Promise<Collected> {
+): Promise<BlockCount> {
   await store.checked();
   await before();
   // A pin may have claimed a block since it was listed, so ask again.
@@ -157,7 +151,7 @@ async function removeGarbage(
 export async function collectGarbage(
   deps: GarbageDeps,
   before?: () => Promise<void>,
-): Promise<Collected> {
+): Promise<BlockCount> {
   let blocks = 0;
   let bytes = 0;
   let full: AgentError | null = null;

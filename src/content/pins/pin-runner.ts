@@ -6,7 +6,9 @@
  * are retried forever with jittered backoff. The runner is level-triggered: it reads all state from
  * the table, so a lost event costs one tick.
  */
+
 import type { CID } from 'multiformats/cid';
+import { backoffMs } from '../../base/backoff.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { type AgentError, asAgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
@@ -36,7 +38,7 @@ const wakeMsMax: Ms = 1000;
 const runsApartMs: Ms = 40;
 /** In a crowded lane a failed retry keeps its slot this long, which bounds the rate of retries. */
 const failedSlotMs: Ms = 1000;
-const backoffMsMin: Ms = 300;
+const backoffMsFirst: Ms = 600;
 const pauseMsMax: Ms = 30_000; // short, so that pins resume soon after space is freed
 const hurrySpreadMs: Ms = 500;
 
@@ -107,8 +109,8 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
 
   const isCrowded = (): boolean => running.tried > lookupsMax.tried / 2;
   const spread = (ms: Ms): Ms => ms * (0.5 + deps.random());
-  const backoffMs = (failures: number, msMax: Ms): Ms =>
-    spread(Math.min(msMax, backoffMsMin * 2 ** Math.min(failures, 20)));
+  const retryMs = (failures: number, maxMs: Ms): Ms =>
+    spread(backoffMs({ firstMs: backoffMsFirst, maxMs }, failures));
 
   function report(job: Job, attempts: number, lastError: string | null): void {
     job.reportedMs = wallMs();
@@ -220,7 +222,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       if (error.code === 'disk-full') await deps.discard(job.row.id);
       const state = error.code === 'unavailable' ? 'unavailable' : 'failed';
       const attempts = job.row.attempts + 1;
-      save(job, state, { attempts, error, waitMs: backoffMs(attempts, options.backoffMsMax) });
+      save(job, state, { attempts, error, waitMs: retryMs(attempts, options.backoffMsMax) });
     }
   }
 
@@ -255,7 +257,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
         pauseTimer = null;
         kick();
       },
-      backoffMs(pausesInRow, pauseMsMax),
+      retryMs(pausesInRow, pauseMsMax),
     );
   }
 

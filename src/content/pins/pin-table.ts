@@ -6,9 +6,12 @@
  * Invariant: `pinned` is committed with the end of the list, after the blocks are durable. An
  * unfinished pin keeps its partial blocks through holds.
  */
+
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { pagesAfter } from '../../system/pages.ts';
 import type { PinState, PinStatus } from '../api.ts';
+import { pinPageMax } from '../api.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
 import type { ContentDb } from '../stores/content-db.ts';
 
@@ -354,3 +357,9 @@ export function createPinTable(db: ContentDb): PinTable {
     heldOnlyBy: (gcLease) => (q.heldOnly.all(gcLease) as { key: string }[]).map((row) => row.key),
   };
 }
+
+/** All pins of the table, in CID order. */
+export const pinPages = (
+  table: Pick<PinTable, 'page'>,
+  limit = pinPageMax,
+): Iterable<PinStatus[]> => pagesAfter<PinStatus>((last) => table.page(last?.cid ?? null, limit));

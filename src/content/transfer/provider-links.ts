@@ -7,6 +7,7 @@
 
 import { isIP } from 'node:net';
 import { isPrivateIp } from '@libp2p/utils';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
@@ -16,8 +17,7 @@ import type { Provider } from '../api.ts';
 const providersMax = 1000;
 const dialsMax = 16;
 const dialTimeoutMs: Ms = 5000;
-const backoffMsMin: Ms = 250;
-const backoffMsMax: Ms = 30_000;
+const dialBackoff: Backoff = { firstMs: 250, maxMs: 30_000 };
 /** Up to this many providers keep a full mesh. Its links grow quadratically. */
 const allLinkedMax = 32;
 
@@ -99,9 +99,9 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
       link.failures = 0;
       link.lastError = null;
     } catch (thrown) {
-      const base = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(link.failures, 16));
       link.failures += 1;
-      link.notBeforeMs = deps.monoMs() + base * (0.5 + deps.random());
+      link.notBeforeMs =
+        deps.monoMs() + backoffMs(dialBackoff, link.failures) * (0.5 + deps.random());
       link.lastError = errorText(thrown);
     } finally {
       link.dialing = false;

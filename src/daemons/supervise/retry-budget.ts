@@ -4,7 +4,9 @@
  *
  * Invariant: no window of one cool-down contains more than `startsMax` automatic starts.
  */
+
 import { assert } from '../../base/assert.ts';
+import { backoffMs } from '../../base/backoff.ts';
 import type { Ms } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import { type Cause, isCold, type SupervisePolicy, type SuperviseRecord } from './api.ts';
@@ -60,8 +62,8 @@ export function createRetryBudget(
     },
     dueAtMs: (cause, wasReady, nowMs) => {
       if (isCold(cause) || loops()) return coolFrom(nowMs);
-      const growthMs = policy.backoffMsMin * 2 ** Math.min(failures - 1, 30);
-      const pauseMs = Math.min(growthMs, policy.backoffMsMax) * prng.range(0.5, 1);
+      const backoff = { firstMs: policy.backoffMsMin, maxMs: policy.backoffMsMax };
+      const pauseMs = backoffMs(backoff, failures) * prng.range(0.5, 1);
       const cooledMs = wasReady && lastHealMs !== null ? coolFrom(lastHealMs) : nowMs;
       return Math.max(nowMs + pauseMs, cooledMs, freeMs(nowMs));
     },

@@ -2,6 +2,7 @@
  * The CA's signature on admin tokens. Every voter can write a token's row, and an admin token can
  * make a master admit another master. Without the signature a stolen worker could become one.
  */
+import { LRUCache } from 'lru-cache';
 import { AgentError } from '../../base/error.ts';
 import type { ApiTokenRow } from '../../wire/api-token.ts';
 import type { TrustAnchors } from '../trust/trust-anchors.ts';
@@ -26,7 +27,9 @@ export interface AdminSignatureDeps {
 const claimsOf = ({ sha256, expiresAtMs }: Claims): Claims => ({ sha256, expiresAtMs });
 
 export function createAdminSignatures(deps: AdminSignatureDeps): AdminSignatures {
-  const verified = new Map<string, { readonly by: string; readonly payload: Uint8Array }>();
+  const verified = new LRUCache<string, { by: string; payload: Uint8Array }>({
+    max: rememberedMax,
+  });
   return {
     sign: (row) => deps.sign(claimsOf(row)),
     async signerOf({ signature = '', ...row }) {
@@ -34,7 +37,6 @@ export function createAdminSignatures(deps: AdminSignatureDeps): AdminSignatures
       try {
         const found =
           verified.get(signature) ?? (await keys.verifier().verify('api-token', signature));
-        if (verified.size >= rememberedMax) verified.clear();
         verified.set(signature, found);
         const isForRow = JSON.stringify(claimsOf(row)) === Buffer.from(found.payload).toString();
         if (!isForRow || keys.refusal(found.by) !== null) return null;

@@ -8,8 +8,8 @@ import type { LogIndex, Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
 import { refill } from '../../base/token-bucket.ts';
-import type { IndexRecord } from '../../catalog/query-index.ts';
-import type { IndexedQuery, IndexedResult } from '../../store/api.ts';
+import type { IndexedQuery } from '../../store/api.ts';
+import { pagesOf } from '../../system/pages.ts';
 import {
   type ApiTokenRow,
   apiTokenRow,
@@ -17,8 +17,9 @@ import {
   apiTokenText,
   idInToken,
 } from '../../wire/api-token.ts';
-import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { Command, CommandResult } from '../../wire/command.ts';
 import type { EmitEvent } from '../../wire/event.ts';
+import { defineRow, type Row } from '../../wire/row.ts';
 import type { AdminSignatures } from './admin-signatures.ts';
 import type { ApiToken, ApiTokens, Caller } from './api.ts';
 
@@ -41,25 +42,14 @@ export interface ApiTokenDeps {
   readonly event: EmitEvent;
 }
 
-interface Stored {
-  readonly id: string;
-  readonly row: ApiTokenRow;
-  readonly version: LogIndex;
-}
+type Stored = Row<ApiTokenRow>;
 
-const { index, prefix } = apiTokenRows;
-const placeOf = (id: string) => ({ index, key: `${prefix}${id}` });
+/** A row that this release cannot read grants nothing. */
+const tokenRows = defineRow(apiTokenRows.prefix, apiTokenRow);
 const timeOf = (wallMs: Ms): string => new Date(wallMs).toISOString();
 const refusal = (why: string): AgentError => new AgentError('unauthorized', why);
 
-/** A row that this release cannot read grants nothing. */
-function storedOf(record: IndexRecord | null): Stored | null {
-  const { data: row } = apiTokenRow.safeParse(record?.value);
-  if (record === null || row === undefined) return null;
-  return { id: record.key.slice(prefix.length), row, version: record.version };
-}
-
-function describe({ id, row }: Omit<Stored, 'version'>, wallMs: Ms): ApiToken {
+function describe({ id, value: row }: Omit<Stored, 'version'>, wallMs: Ms): ApiToken {
   const { name, scope, createdBy, revokedBy, expiresAtMs, revokedAtMs } = row;
   const unrevoked = expiresAtMs !== null && expiresAtMs <= wallMs ? 'expired' : 'active';
   return {
@@ -85,8 +75,8 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
   async function read(id: string): Promise<Stored | null> {
     const cached = cache.get(id);
     if (cached !== undefined && cached.readIndex >= deps.appliedIndex()) return cached;
-    const { value, appliedIndex } = await deps.query('index.get', placeOf(id));
-    const stored = storedOf(value);
+    const { value, appliedIndex } = await deps.query('index.get', tokenRows.at(id));
+    const stored = tokenRows.read(value);
     if (stored === null) cache.delete(id);
     else cache.set(id, { ...stored, readIndex: appliedIndex });
     return stored;
@@ -95,24 +85,19 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
   /** Newest first. */
   async function readAll(): Promise<Stored[]> {
     const all: Stored[] = [];
-    let after: string | null = null;
-    do {
-      const page: IndexedResult<'index.list'> = await deps.query('index.list', {
-        index,
-        prefix,
-        after,
-        limit: 1000,
-      });
-      all.push(...page.value.entries.flatMap((entry) => storedOf(entry) ?? []));
-      after = page.value.next;
-    } while (after !== null);
-    return all.sort((a, b) => b.row.createdAtMs - a.row.createdAtMs);
+    const pages = pagesOf(async (after: string | null) => {
+      const { value } = await deps.query('index.list', { ...tokenRows.range, after, limit: 1000 });
+      return value;
+    });
+    for await (const { entries } of pages)
+      all.push(...entries.flatMap((entry) => tokenRows.read(entry) ?? []));
+    return all.sort((a, b) => b.value.createdAtMs - a.value.createdAtMs);
   }
 
   async function shown(stored: Stored): Promise<ApiToken> {
     const token = describe(stored, clock.wallMs());
     if (token.scope !== 'admin' || token.state !== 'active') return token;
-    return (await signatures.signerOf(stored.row)) ? token : { ...token, state: 'unsigned' };
+    return (await signatures.signerOf(stored.value)) ? token : { ...token, state: 'unsigned' };
   }
 
   function mayAskForUnknown(): boolean {
@@ -122,7 +107,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     return true;
   }
 
-  async function commit(command: Command, timeoutMs: Ms): Promise<void> {
+  async function write(command: Command, timeoutMs: Ms): Promise<void> {
     const result = await deps.propose(command, timeoutMs);
     if (!result.ok) throw new AgentError(result.code, result.detail);
     if (deps.appliedIndex() < result.index) await tryCatchUp();
@@ -133,7 +118,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     if (id === null) throw refusal('the API token is truncated or mistyped');
     const digest = hash('sha256', text, 'buffer');
     const matches = (stored: Stored | null): stored is Stored =>
-      stored !== null && timingSafeEqual(digest, Buffer.from(stored.row.sha256, 'hex'));
+      stored !== null && timingSafeEqual(digest, Buffer.from(stored.value.sha256, 'hex'));
     const known = cache.get(id) ?? (await read(id));
     // A token that was created on another node a moment ago may not have arrived yet.
     if (known === null ? mayAskForUnknown() : isChange && matches(known)) await tryCatchUp();
@@ -175,20 +160,13 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
         revokedBy: null,
       };
       if (scope === 'admin') row.signature = await signatures.sign(row);
-      await commit(
-        { type: 'index.put', ...placeOf(id), value: row, expectedVersion: 0 },
-        timeoutMs,
-      );
-      const commands = ended
-        .slice(endedMax)
-        .map(
-          (old): SimpleCommand => ({ type: 'index.rm', ...placeOf(old.id), expectedVersion: null }),
-        );
+      await write(tokenRows.put(id, row, 0), timeoutMs);
+      const commands = ended.slice(endedMax).map((old) => tokenRows.remove(old.id));
       // If this fails, the next creation removes them.
       if (commands.length > 0)
         deps.propose({ type: 'batch', commands }, timeoutMs).catch(() => undefined);
       event('api-token-created', { id, name, scope, by: by.id });
-      return { ...describe({ id, row }, nowMs), token };
+      return { ...describe({ id, value: row }, nowMs), token };
     },
 
     async list() {
@@ -204,26 +182,20 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
           'not-found',
           `no API token ${id}; 'bellwether api-token ls' lists them`,
         );
-      if (stored.row.revokedAtMs !== null) return shown(stored);
-      const row = { ...stored.row, revokedAtMs: clock.wallMs(), revokedBy: by.id };
-      await commit(
-        { type: 'index.put', ...placeOf(id), value: row, expectedVersion: null },
-        timeoutMs,
-      );
+      if (stored.value.revokedAtMs !== null) return shown(stored);
+      const row = { ...stored.value, revokedAtMs: clock.wallMs(), revokedBy: by.id };
+      await write(tokenRows.put(id, row), timeoutMs);
       event('api-token-revoked', { id, name: row.name, scope: row.scope, by: by.id });
-      return describe({ id, row }, clock.wallMs());
+      return describe({ id, value: row }, clock.wallMs());
     },
 
     async signAnew(timeoutMs) {
       await deps.catchUp(timeoutMs);
-      for (const { id, row, version } of await readAll()) {
+      for (const { id, value: row, version } of await readAll()) {
         if (row.revokedAtMs !== null || (await signatures.signerOf(row)) !== 'former') continue;
         const value = { ...row, signature: await signatures.sign(row) };
         // The version protects a revocation that comes in between.
-        await commit(
-          { type: 'index.put', ...placeOf(id), value, expectedVersion: version },
-          timeoutMs,
-        );
+        await write(tokenRows.put(id, value, version), timeoutMs);
       }
     },
   };

@@ -4,6 +4,7 @@
  * for each kind of entry: a burst, then one at a time. A peer that repeats its latest report gets
  * it in eventually.
  */
+import { LRUCache } from 'lru-cache';
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
@@ -35,16 +36,13 @@ interface Account {
 }
 
 export function createProposalLimiter({ clock, onHeldBack }: ProposalLimiterDeps): ProposalLimiter {
-  const accounts = new Map<string, Account>();
+  const accounts = new LRUCache<string, Account>({ max: accountsMax });
 
   function accountOf(key: string, nowMs: Ms): Account {
     const known = accounts.get(key);
     const account =
       known !== undefined && known.evenMs > nowMs ? known : { evenMs: nowMs, reported: false };
-    accounts.delete(key);
     accounts.set(key, account);
-    const [oldest] = accounts.keys();
-    if (accounts.size > accountsMax && oldest !== undefined) accounts.delete(oldest);
     return account;
   }
 

@@ -3,6 +3,7 @@
  * operator has to see them. Only the newest few are kept. A node that rejoined and has met nobody
  * in its epoch may have been given a wrong epoch id, and the strays then show the right one.
  */
+import { LRUCache } from 'lru-cache';
 import type { EpochId, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Certificate } from '../../wire/member.ts';
@@ -31,7 +32,7 @@ export function createStrays(
   folder: Pick<DataFolder, 'path' | 'node'>,
   onFailure: (text: string, error: unknown) => void,
 ): Strays {
-  const seen = new Map<string, { readonly stray: Stray; readonly atMs: Ms }>();
+  const seen = new LRUCache<string, { stray: Stray; atMs: Ms }>({ max: straysMax });
 
   function suggestRejoin(name: string, epoch: EpochId): void {
     const own = folder.node();
@@ -50,17 +51,16 @@ export function createStrays(
       seen.delete(peerId);
       if (epoch === null) return;
       suggestRejoin(name, epoch);
-      const oldest = seen.keys().next();
-      if (seen.size >= straysMax && oldest.done === false) seen.delete(oldest.value);
       const stray = { name, epochId: epoch, epoch: epochNumber, parentEpochId: parentEpoch };
       seen.set(peerId, { stray, atMs: nowMs });
     },
     returned: (peer) => {
       seen.delete(peer);
     },
-    list: (nowMs) => {
-      for (const [peer, { atMs }] of seen) if (nowMs - atMs > forgetMs) seen.delete(peer);
-      return [...seen.values()].map(({ stray }) => stray);
-    },
+    list: (nowMs) =>
+      [...seen.values()]
+        .reverse()
+        .filter(({ atMs }) => nowMs - atMs <= forgetMs)
+        .map(({ stray }) => stray),
   };
 }

@@ -4,6 +4,7 @@
  * cached, so memory is bounded however large the catalog is.
  */
 
+import { LRUCache } from 'lru-cache';
 import type { LogIndex } from '../../base/brand.ts';
 import type { QueryResult } from '../../catalog/queries.ts';
 import type { CatalogQuery, CatalogStore } from '../../store/api.ts';
@@ -25,7 +26,7 @@ function isShort(value: unknown): boolean {
 export function createCachedQuery(
   catalog: Pick<CatalogStore, 'appliedIndex' | 'query'>,
 ): CatalogQuery {
-  const kept = new Map<string, Kept>();
+  const kept = new LRUCache<string, Kept>({ max: answersMax });
   return async (name, args) => {
     const key = `${name} ${JSON.stringify(args)}`;
     const known = kept.get(key);
@@ -34,8 +35,6 @@ export function createCachedQuery(
     kept.delete(key);
     const answer = await catalog.query(name, args);
     if (isShort(answer.value)) kept.set(key, answer);
-    const [oldest] = kept.keys();
-    if (kept.size > answersMax && oldest !== undefined) kept.delete(oldest);
     return answer.value;
   };
 }

@@ -3,6 +3,7 @@
  * winner's ballot, at most one per term. Repeated ballots of a node without a majority are
  * throttled, so that they don't push their cause out of the event history.
  */
+import { LRUCache } from 'lru-cache';
 import type { PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ConsensusEvent } from '../../consensus/api.ts';
@@ -30,14 +31,13 @@ export interface ConsensusEventSinkDeps {
  * thirty times a second for days.
  */
 function createRepeats(clock: Clock): (kind: readonly unknown[]) => boolean {
-  const logged = new Map<string, { readonly count: number; readonly atMs: number }>();
+  const logged = new LRUCache<string, { count: number; atMs: number }>({ max: kindsMax });
   return (parts) => {
     const kind = JSON.stringify(parts);
     const atMs = clock.now().monoMs;
     const last = logged.get(kind);
     const count = last !== undefined && atMs - last.atMs < sameMs ? last.count : 0;
     if (count >= sameMax) return false;
-    if (logged.size >= kindsMax) logged.clear();
     logged.set(kind, { count: count + 1, atMs });
     return true;
   };

@@ -7,17 +7,16 @@
 
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, systemCode } from '../../base/error.ts';
 import type { LogStore } from '../../store/api.ts';
 import { createDisk, diskFreeBytesMin } from '../../store/disk.ts';
 import { freeBytesOf } from '../../system/disk-space.ts';
 
-const probeMsMin: Ms = 5000;
-const probeMsMax: Ms = 60_000;
+const probeBackoff: Backoff = { firstMs: 5000, maxMs: 60_000 };
 /** Backoff between restarts. A run that lasted for the maximum resets it. */
-const apartMsMin: Ms = 300_000;
-const apartMsMax: Ms = 3_600_000;
+const restartBackoff: Backoff = { firstMs: 300_000, maxMs: 3_600_000 };
 
 /** About one log segment, on top of the free space below which a disk counts as full. */
 const probeBytes = 16 * 1024 * 1024;
@@ -31,7 +30,7 @@ export const mayPass = ({ code, cause }: AgentError): boolean =>
 
 /** How many earlier restarts still count when the store fails after `ranMs`. */
 export const startsInRow = (before: number, ranMs: Ms): number =>
-  ranMs >= apartMsMax ? 0 : before;
+  ranMs >= restartBackoff.maxMs ? 0 : before;
 
 export interface FailedStore {
   /** Failed probes since the store failed. */
@@ -44,8 +43,8 @@ export interface FailedStore {
 
 /** The delay until the next probe. A successful probe leads to a restart. */
 export function nextProbeMs({ probes, starts, ranMs }: FailedStore): Ms {
-  const pauseMs = Math.min(probeMsMax, probeMsMin * 2 ** probes);
-  const apartMs = starts === 0 ? 0 : Math.min(apartMsMax, apartMsMin * 2 ** (starts - 1));
+  const pauseMs = backoffMs(probeBackoff, probes + 1);
+  const apartMs = starts === 0 ? 0 : backoffMs(restartBackoff, starts);
   return Math.max(pauseMs, apartMs - ranMs);
 }
 

@@ -1,4 +1,5 @@
 /** One span for each attempt to fetch a pin. The first attempt includes its wait in the queue. */
+import { LRUCache } from 'lru-cache';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { ContentEngine } from '../../content/api.ts';
 import { isTracing, startSpan } from './tracing.ts';
@@ -9,12 +10,8 @@ const openMax = 10_000;
 /** Returns the engine itself while tracing is off. */
 export function withFetchSpans(engine: ContentEngine): ContentEngine {
   if (!isTracing()) return engine;
-  const begun = new Map<CidText, Ms>();
-  const begin = (cid: CidText, wallMs: Ms): void => {
-    begun.set(cid, begun.get(cid) ?? wallMs);
-    const [oldest = cid] = begun.keys();
-    if (begun.size > openMax) begun.delete(oldest);
-  };
+  const begun = new LRUCache<CidText, Ms>({ max: openMax });
+  const begin = (cid: CidText, wallMs: Ms): void => void begun.set(cid, begun.get(cid) ?? wallMs);
   engine.onPinChange(({ cid, state, sinceMs, attempts, bytesDone, blocks, lastError }) => {
     if (state === 'queued' || state === 'fetching') return begin(cid, sinceMs);
     const startMs = begun.get(cid);

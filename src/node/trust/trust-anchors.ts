@@ -3,6 +3,7 @@
  * log and from peers are verified here. The folder stores the proofs and not just the keys, so a
  * key has the same trust after a restart as before.
  */
+import { LRUCache } from 'lru-cache';
 import { AgentError } from '../../base/error.ts';
 import type { LoggedStatement } from '../../catalog/query-identity.ts';
 import { createMutex } from '../../system/mutex.ts';
@@ -43,7 +44,7 @@ export async function openTrustAnchors(folder: PublicAuthority): Promise<TrustAn
   const root = folder.root ?? folder.trusted[0] ?? '';
   const follower = createFollower(clusterId, root);
   /** Chains verified since the log last changed. Most peers present the same one. */
-  const shown = new Set<string>();
+  const shown = new LRUCache<string, true>({ max: offeredMax });
   let keys: KnownKeys = { root, logged: [], trusted: known.trusted, offered: new Map() };
   let credentials: PublicAuthority = known;
   let followed: Followed | null = null;
@@ -85,8 +86,7 @@ export async function openTrustAnchors(folder: PublicAuthority): Promise<TrustAn
   async function offer(chain: readonly string[]): Promise<void> {
     const text = chain.join(' ');
     if (shown.has(text)) return;
-    if (shown.size >= offeredMax) shown.clear();
-    shown.add(text);
+    shown.set(text, true);
     await prove(acceptedKeys(keys), chain);
     await refresh();
   }

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { createPrng } from '../../../src/base/prng.ts';
-import { backoffMs, createReconnector } from '../../../src/mesh/reconnector.ts';
+import { createReconnector, redialMs } from '../../../src/mesh/reconnector.ts';
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -131,7 +131,7 @@ test('the smaller id dials first; the other waits a little', async () => {
 test('the back-off doubles, spreads and ends at its cap', () => {
   const prng = createPrng(1);
   for (let failures = 1; failures < 40; failures++) {
-    const wait = backoffMs(failures, prng);
+    const wait = redialMs(failures, prng);
     const base = Math.min(5000, 100 * 2 ** Math.min(failures, 16));
     expect(wait).toBeGreaterThanOrEqual(base / 2);
     expect(wait).toBeLessThan(base + 1);

@@ -3,14 +3,15 @@
  * again. One of our pins that the table lacks is entered there, so that the catalog decides about
  * it. An incomplete list changes nothing, and each difference is confirmed before it counts.
  */
+
 import { CID } from 'multiformats/cid';
 import type { CidText } from '../../../base/brand.ts';
 import { rootOf } from '../../../daemons/kubo/agent-pins.ts';
-import { pinPageMax } from '../../api.ts';
 import { cidText, parseCid, wantedCid } from '../../formats/cid-text.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
 import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import type { PinTable } from '../pin-table.ts';
+import { pinPages } from '../pin-table.ts';
 
 /** The most pins that one audit enters or tidies. */
 const changesMax = 10_000;
@@ -40,14 +41,13 @@ export async function auditPins(deps: AuditDeps): Promise<void> {
     if (row === null) strays.push(cid);
     else if (keeper.tidy !== undefined) untidy.push(pinned);
   });
-  for (let page = table.page(null, pinPageMax); page.length > 0; ) {
+  for (const page of pinPages(table)) {
     for (const { cid } of page) {
       const row = table.find(cid);
       if (row?.state !== 'pinned' || kept.has(row.id)) continue;
       if (!(await keeper.isKept(parseCid(cid, 'cid')))) deps.onVanished(cid);
     }
     await new Promise(setImmediate);
-    page = table.page(page.at(-1)?.cid ?? null, pinPageMax);
   }
   for (const cid of strays) if (wantedCid(cid) !== null) await deps.onStray(cid);
   for (const pinned of untidy) await keeper.tidy?.(pinned);

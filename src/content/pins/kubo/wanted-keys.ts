@@ -2,8 +2,11 @@
  * Finds the blocks in kubo that unfinished pins need. The block table may not have them yet: a user
  * may have put them there, or kubo may have fetched a part of the DAG.
  */
+
 import type { CID } from 'multiformats/cid';
+import type { CidText } from '../../../base/brand.ts';
 import { asAgentError } from '../../../base/error.ts';
+import { pagesAfter } from '../../../system/pages.ts';
 import { pinPageMax } from '../../api.ts';
 import { type BlockKey, blockKey, matchesKey, rawCode, wantedCid } from '../../formats/cid-text.ts';
 import { linksOf } from '../../formats/dag.ts';
@@ -27,7 +30,7 @@ export async function* wantedKeys(
   signal: AbortSignal,
 ): AsyncGenerator<BlockKey[]> {
   const keys: BlockKey[] = [];
-  for (let page = table.unfinished(null, pinPageMax); page.length > 0; ) {
+  for (const page of pagesAfter<CidText>((after) => table.unfinished(after, pinPageMax))) {
     for (const root of page.flatMap((cid) => wantedCid(cid) ?? [])) {
       const walk = createDagWalk(root);
       try {
@@ -43,7 +46,6 @@ export async function* wantedKeys(
         if (asAgentError(thrown).code !== 'too-large') throw thrown;
       }
     }
-    page = table.unfinished(page.at(-1) ?? null, pinPageMax);
   }
   yield keys;
 }

@@ -7,10 +7,12 @@
  *
  * Removing a block does nothing here. Other pins may need it, and only kubo's collection knows.
  */
+
 import { base32upper } from 'multiformats/bases/base32';
 import { CID } from 'multiformats/cid';
 import { decode } from 'multiformats/hashes/digest';
 import { AgentError } from '../../../base/error.ts';
+import { pagesAfter } from '../../../system/pages.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
 import { type BlockKey, rawCode } from '../../formats/cid-text.ts';
 import type { ContentDb } from '../content-db.ts';
@@ -87,10 +89,10 @@ export function createKuboBlocks({ kubo, db, ...deps }: KuboBlocksDeps): KuboBlo
   }
 
   async function* keys(): AsyncGenerator<BlockKey> {
-    for (let after: BlockKey | undefined = ''; after !== undefined; ) {
-      const rows = page.all(after, pageLimit) as { key: BlockKey }[];
-      for (const { key } of rows) yield key;
-      after = rows.at(-1)?.key;
+    const read = (after: BlockKey | null): BlockKey[] =>
+      page.all(after ?? '', pageLimit).map(({ key }) => String(key));
+    for (const found of pagesAfter(read)) {
+      yield* found;
       await new Promise(setImmediate);
     }
   }

@@ -9,6 +9,7 @@
  * quiet. That holds for a collection on demand too. Only if space is short and the garbage exceeds
  * it does a collection run to its end while writes wait.
  */
+import { backoffMs } from '../../../base/backoff.ts';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { pause } from '../../../system/deadline.ts';
@@ -202,7 +203,8 @@ export function createKuboSweeper(deps: SweeperDeps) {
     } catch (thrown) {
       if (!mine.abort.signal.aborted) {
         failures += 1;
-        pauseEndsMs = performance.now() + Math.min(failedPauseMsMax, deps.quietMs * 2 ** failures);
+        const backoff = { firstMs: 2 * deps.quietMs, maxMs: failedPauseMsMax };
+        pauseEndsMs = performance.now() + backoffMs(backoff, failures);
         throw thrown;
       }
     } finally {

@@ -14,6 +14,7 @@ import type { Claims } from '../../../wire/certificate.ts';
 import type { Command, CommandResult } from '../../../wire/command.ts';
 import type { EmitEvent } from '../../../wire/event.ts';
 import type { Certificate, Role } from '../../../wire/member.ts';
+import { commit } from '../../replica/commit.ts';
 import type { RoleSet } from '../api.ts';
 import { claimsFor } from '../credentials.ts';
 import { inRole, whyNotRole } from '../rules/role-rules.ts';
@@ -23,8 +24,6 @@ import type { CaKeyHolders } from './key-store.ts';
 const proposeTimeoutMs: Ms = 10_000;
 /** Longer than a change of voters waits for its majority. */
 const reconfigureTimeoutMs: Ms = 15_000;
-/** Two masters may pick the same generation at once. The loser retries with the next. */
-const triesMax = 4;
 
 export interface IssuedCertificates {
   readonly certificates: readonly CertificateRecord[];
@@ -64,19 +63,21 @@ const isSame = (a: Certificate, b: Certificate): boolean =>
 export function createRoles(deps: RolesDeps): Roles {
   const { trust, clock } = deps;
 
-  /** Issues and commits a certificate with a generation above all earlier ones. */
-  async function certify(claims: Claims): Promise<string> {
-    for (let tries = 1; ; tries++) {
-      const { highest } = await deps.issued();
-      const gen = Math.max(highest, claims.gen) + 1;
-      const certificate = await deps.issue({ ...claims, gen });
-      const command = { type: 'certificate.put', peer: claims.sub, generation: gen } as const;
-      const result = await deps.propose({ ...command, certificate }, proposeTimeoutMs);
-      if (result.ok) return certificate;
-      if (result.code !== 'conflict' || tries === triesMax)
-        throw new AgentError(result.code, result.detail);
-    }
-  }
+  /**
+   * Issues and commits a certificate with a generation above all earlier ones. Two masters may pick
+   * the same generation at once. The loser retries with the next.
+   */
+  const certify = (claims: Claims): Promise<string> =>
+    commit(
+      (command) => deps.propose(command, proposeTimeoutMs),
+      async () => {
+        const { highest } = await deps.issued();
+        const gen = Math.max(highest, claims.gen) + 1;
+        const certificate = await deps.issue({ ...claims, gen });
+        const command = { type: 'certificate.put', peer: claims.sub, generation: gen } as const;
+        return { commands: [{ ...command, certificate }], result: () => certificate };
+      },
+    );
 
   /** Whether the newest certificate already matches. */
   async function isCertified(next: Certificate): Promise<boolean> {

@@ -3,6 +3,7 @@
  * as it likes, so a guess is refused from the local catalog and never becomes a log entry. For an
  * address with too many wrong tokens, this node does not even catch up with the leader first.
  */
+import { LRUCache } from 'lru-cache';
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { AgentError } from '../../../base/error.ts';
@@ -41,7 +42,7 @@ export interface TokenCheckDeps {
 
 export function createTokenCheck(deps: TokenCheckDeps): TokenCheck {
   const { clock } = deps;
-  const wrong = new Map<string, { count: number; readonly sinceMs: Ms }>();
+  const wrong = new LRUCache<string, { count: number; sinceMs: Ms }>({ max: addressesMax });
   const sourceOf = (peer: PeerId): string => withoutPort(deps.addressOf(peer) ?? peer);
 
   function wrongOf(source: string): number {
@@ -76,7 +77,6 @@ export function createTokenCheck(deps: TokenCheckDeps): TokenCheck {
       });
       const source = sourceOf(peer);
       const count = wrongOf(source) + 1;
-      if (!wrong.has(source) && wrong.size >= addressesMax) wrong.clear();
       wrong.set(source, { count, sinceMs: wrong.get(source)?.sinceMs ?? clock.now().monoMs });
     },
   };

@@ -4,23 +4,24 @@
  * encrypted with a key derived from the CA's secret. A rotation adds a copy for the next CA key
  * before that takes over. A restored cluster has a new CA, and begins a new vault key.
  */
+
 import { hkdfSync, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import type { LogIndex } from '../../../base/brand.ts';
-import { AgentError } from '../../../base/error.ts';
 import { decrypt, encrypt } from '../../../system/sealing.ts';
 import type { Command, CommandResult } from '../../../wire/command.ts';
 import type { AuthorityPair } from '../../../wire/enrolment.ts';
 import { reservedPrefix } from '../../../wire/reserved-keys.ts';
+import { defineRow } from '../../../wire/row.ts';
+import { commit } from '../../replica/commit.ts';
 import type { Vault } from '../api.ts';
-
-export const vaultRow = { index: 'content_metadata', key: `${reservedPrefix}vault` } as const;
 
 /** Rotations that began at the same time each need their copy, so a few are kept. */
 const copiesMax = 16;
-const attemptsMax = 5;
 
 const rowSchema = z.object({ copies: z.array(z.string()) }).catch({ copies: [] });
+const vaultRows = defineRow(`${reservedPrefix}vault`, rowSchema);
+export const vaultRow = vaultRows.at();
 
 export interface VaultDeps {
   /** Throws where this node does not hold the current CA key. */
@@ -58,24 +59,18 @@ export function createVault(
   }
 
   /** The vault's key. It is made if this CA can read none, and is also stored for `next`. */
-  async function keyFor(next: AuthorityPair | null): Promise<Buffer> {
-    for (let attempt = 1; ; attempt++) {
-      const { own, key: found, others, version } = await read();
-      if (found !== null && next === null) return found;
-      const key = found ?? randomBytes(32);
-      const added = (next === null ? [own] : [own, keyOf(next)]).map((one) => encrypt(one, key));
-      const value = { copies: [...others, ...added].slice(-copiesMax) };
-      const result = await deps.propose({
-        type: 'index.put',
-        ...vaultRow,
-        value,
-        expectedVersion: version,
-      });
-      if (result.ok) return key;
-      if (result.code !== 'conflict' || attempt === attemptsMax)
-        throw new AgentError(result.code, result.detail);
-    }
-  }
+  const keyFor = (next: AuthorityPair | null): Promise<Buffer> =>
+    commit(
+      (command) => deps.propose(command),
+      async () => {
+        const { own, key: found, others, version } = await read();
+        if (found !== null && next === null) return { commands: [], result: () => found };
+        const key = found ?? randomBytes(32);
+        const added = (next === null ? [own] : [own, keyOf(next)]).map((one) => encrypt(one, key));
+        const value = { copies: [...others, ...added].slice(-copiesMax) };
+        return { commands: [vaultRows.put('', value, version)], result: () => key };
+      },
+    );
 
   return {
     seal: async (secret) => encrypt(await keyFor(null), secret),

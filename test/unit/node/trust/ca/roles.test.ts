@@ -133,8 +133,8 @@ test('two masters that certify at once take different generations', async () => 
   state.races = 2;
   await set('l', 'worker');
   expect(state.steps).toEqual(['certify l 4', 'record l worker']);
-  state.races = 9;
-  await expect(set('l', 'leecher')).rejects.toMatchObject({ code: 'conflict' });
+  state.races = 20;
+  await expect(set('l', 'leecher')).rejects.toMatchObject({ code: 'overloaded' });
 });
 
 test('who is unknown or would be missed is refused before anything changes', async () => {
