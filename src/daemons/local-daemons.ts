@@ -10,13 +10,13 @@ import { AgentError } from '../base/error.ts';
 import { createPrng } from '../base/prng.ts';
 import { type DaemonType, daemonTypes } from '../wire/enums.ts';
 import type { EmitEvent } from '../wire/event.ts';
+import { type Role, rightsOf } from '../wire/member.ts';
 import { type AdapterDeps, adapterFor } from './adapters.ts';
 import type { Daemon, DaemonView } from './api.ts';
 import { createExternalDaemon } from './external-daemon.ts';
 import { createManagedDaemon } from './managed-daemon.ts';
 import { createOffDaemon } from './off-daemon.ts';
-import type { DaemonsConfig } from './options.ts';
-import { modeOfRole } from './role-mode.ts';
+import type { DaemonMode, DaemonsConfig } from './options.ts';
 import type { SupervisePolicy } from './supervise/api.ts';
 import { type DaemonTimeouts, timeoutsOf } from './timeouts.ts';
 
@@ -56,6 +56,22 @@ export function policyOf(
     failuresMax: 4,
     startsMax: 5,
   };
+}
+
+/**
+ * Resolves `mode: by-role`. A node that may lead runs ipfs-cluster-service, because peers trust
+ * only the services of such nodes. Other nodes run a follower. A witness stores no content and runs
+ * neither.
+ */
+export function modeOfRole(
+  type: DaemonType,
+  mode: DaemonMode,
+  node: { readonly role: Role; readonly workersMayLead: boolean },
+): Exclude<DaemonMode, 'by-role'> {
+  if (mode !== 'by-role') return mode;
+  const { leads } = rightsOf(node.role, node.workersMayLead);
+  const follows = !leads && node.role !== 'witness';
+  return (type === 'ipfs_cluster_service' ? leads : follows) ? 'managed' : 'off';
 }
 
 export function createDaemons(deps: DaemonsDeps): Daemons {

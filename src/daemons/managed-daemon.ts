@@ -31,7 +31,6 @@ import { createSupervisor } from './supervise/supervisor.ts';
 import { createSupervisionFile } from './supervision-file.ts';
 import { timeoutsOf, unansweredStopMs } from './timeouts.ts';
 import { socketExists, viewOf } from './view.ts';
-import { createWatchers } from './watchers.ts';
 
 const tickMs = 200;
 /** A starting daemon is probed more often, so that readiness is reported promptly. */
@@ -63,6 +62,34 @@ export interface ManagedDeps {
 
 export interface ManagedDaemon extends Daemon {
   readonly ports: () => Readonly<Record<string, number>>;
+}
+
+interface Watchers {
+  stepped(): void;
+  /** Resolves when `done` returns true or the timeout expires. */
+  until(done: (view: DaemonView) => boolean, timeoutMs: Ms): Promise<void>;
+}
+
+/** Lets callers wait for a daemon to reach a state. It rechecks after every supervisor step. */
+function createWatchers(view: () => DaemonView): Watchers {
+  const watchers = new Set<() => void>();
+  return {
+    stepped: () => {
+      for (const watcher of watchers) watcher();
+    },
+    until: async (done, timeoutMs) => {
+      if (done(view())) return;
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const watcher = (): void => {
+        if (done(view())) resolve();
+      };
+      watchers.add(watcher);
+      const late = setTimeout(resolve, timeoutMs);
+      await promise;
+      clearTimeout(late);
+      watchers.delete(watcher);
+    },
+  };
 }
 
 export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {

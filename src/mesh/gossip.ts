@@ -25,7 +25,6 @@ import { pushedMembersMax, republishMsMax } from '../wire/gossip-pace.ts';
 import type { Host } from './host.ts';
 import { differing } from './record-buckets.ts';
 import type { Records, Verdict } from './records.ts';
-import { createTickThrottle } from './tick-throttle.ts';
 
 /** One exchange with one random connected peer this often, spread by half. */
 const exchangeMs: Ms = 4000;
@@ -81,6 +80,37 @@ export interface GossiperDeps {
   readonly members: () => number;
   readonly request: (to: PeerId, name: string, body: Uint8Array, t: Ms) => Promise<Uint8Array>;
   readonly deliver: (record: GossipRecord) => void;
+}
+
+interface TickThrottle {
+  /** Resolves when the caller may run. */
+  wait(): Promise<void>;
+  /** How many wait. */
+  readonly waiting: number;
+}
+
+/**
+ * Runs one queued job per event-loop iteration, so that a burst of input does not delay the
+ * heartbeats behind it.
+ */
+export function createTickThrottle(): TickThrottle {
+  const waiting: (() => void)[] = [];
+
+  function next(): void {
+    waiting.shift()?.();
+    if (waiting.length > 0) setImmediate(next);
+  }
+
+  return {
+    wait: () =>
+      new Promise((resolve) => {
+        waiting.push(resolve);
+        if (waiting.length === 1) setImmediate(next);
+      }),
+    get waiting() {
+      return waiting.length;
+    },
+  };
 }
 
 export function createGossiper(deps: GossiperDeps): Gossiper {

@@ -5,9 +5,9 @@
 import type { Connection } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import type { Ms, PeerId } from '../base/brand.ts';
-import type { MeshHandlers } from './api.ts';
+import type { MeshHandlers, MeshLink } from './api.ts';
 import type { Host } from './host.ts';
-import { expired, unauthenticatedMax } from './unauthenticated-peers.ts';
+import { hostOf } from './pnet/handshake-limiter.ts';
 
 export interface LinkState {
   readonly connections: readonly Connection[];
@@ -140,5 +140,74 @@ export function createLinks(deps: LinksDeps): Links {
     },
     all,
     sendAway,
+  };
+}
+
+export function listLinks(options: {
+  readonly links: Links;
+  readonly peers: ReadonlySet<PeerId>;
+  readonly self: PeerId;
+  readonly wanted: readonly PeerId[];
+  readonly oneSided: ReadonlySet<PeerId>;
+  readonly isSilent: (peer: PeerId) => boolean;
+}): MeshLink[] {
+  const { links } = options;
+  const wanted = new Set(options.wanted);
+  return [...options.peers]
+    .filter((peer) => peer !== options.self)
+    .map((peerId) => {
+      const state = links.state(peerId);
+      const connections = state?.connections ?? [];
+      const directions = new Set(connections.map((connection) => connection.direction));
+      const one = directions.has('inbound') ? 'in' : 'out';
+      return {
+        peerId,
+        connected: connections.length > 0,
+        direction: directions.size === 2 ? 'both' : directions.size === 1 ? one : 'none',
+        rttMs: connections.length > 0 ? (state?.rttMs ?? null) : null,
+        remoteAddress: connections[0]?.remoteAddr.toString() ?? null,
+        sinceMs: state?.sinceMs ?? 0,
+        wanted: wanted.has(peerId),
+        oneSided: connections.length > 0 && options.oneSided.has(peerId),
+        silent: connections.length > 0 && options.isSilent(peerId),
+      };
+    });
+}
+
+export const unauthenticatedMax = 64;
+/** Joining asks twice, and waits up to 15 seconds for each answer. */
+const visitMsMax: Ms = 40_000;
+
+export type UnauthenticatedPeer = Pick<Connection, 'remoteAddr' | 'timeline'>;
+
+/**
+ * Decides which connections without a member's certificate must be closed. A joining machine has
+ * only the network key, so such connections are allowed, but only for as long as a join takes and
+ * up to a small total. Members can therefore always connect. Over the limit, the address with the
+ * most connections loses one first. Which of these connections end now.
+ */
+export function expired<T extends UnauthenticatedPeer>(strangers: readonly T[], wallMs: Ms): T[] {
+  const isLate = ({ timeline }: T): boolean => wallMs - timeline.open > visitMsMax;
+  const leaving = strangers.filter(isLate);
+  const byHost = Map.groupBy(
+    strangers.filter((one) => !isLate(one)).sort((a, b) => a.timeline.open - b.timeline.open),
+    hostOf,
+  );
+  for (let over = strangers.length - leaving.length - unauthenticatedMax; over > 0; over--) {
+    const crowds = [...byHost.values()];
+    const largest = crowds.reduce((a, b) => (b.length > a.length ? b : a));
+    leaving.push(...largest.splice(0, 1));
+  }
+  return leaving;
+}
+
+export function countStreams(links: Links): Record<string, number> {
+  const connections = links.all();
+  const streams = connections.flatMap((connection) => connection.streams);
+  return {
+    peers_connected: links.peers().length,
+    connections: connections.length,
+    streams: streams.length,
+    streams_outbound: streams.filter((stream) => stream.direction === 'outbound').length,
   };
 }

@@ -8,22 +8,22 @@ import type { Clock } from '../base/clock.ts';
 import { AgentError, asAgentError, errorText } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
-import type { Mesh, MeshHandlers, MeshPeer } from './api.ts';
+import type { Mesh, MeshHandlers, MeshHealing, MeshPeer } from './api.ts';
 import { sendBytes } from './byte-stream.ts';
 import { awayFrom, dialAddress, dialPeer, probePorts, reachesPeer } from './dialer.ts';
+import type { Gossiper } from './gossip.ts';
 import { createGossiper } from './gossip.ts';
-import { healMesh } from './heal.ts';
 import { createHost, type Host } from './host.ts';
 import { loadIdentity, nextIncarnation } from './identity.ts';
 import { askOverConnection, createInstances } from './instances.ts';
+import type { Upkeep } from './link-maintenance.ts';
 import { createUpkeep } from './link-maintenance.ts';
-import { countStreams, listLinks } from './link-table.ts';
-import { createLinks, type Links } from './links.ts';
+import { countStreams, createLinks, type Links, listLinks } from './links.ts';
 import { chooseNeighbours, handfulSize } from './neighbours.ts';
 import { createNewerIncarnations } from './newer-incarnations.ts';
-import { createOnDemandLinks } from './on-demand-links.ts';
 import { bytesProtocol, createPeerStreams, type PeerStreams } from './peer-streams.ts';
 import { createSilenceWatch } from './pnet/silence-watch.ts';
+import type { Reconnector } from './reconnector.ts';
 import { createReconnector } from './reconnector.ts';
 import { createRecords } from './records.ts';
 import { serve } from './serving.ts';
@@ -61,6 +61,68 @@ export interface MeshOptions {
   readonly networkKey: string | (() => NetworkKeys);
   /** Gossip of other clusters is refused; null, or a function answering null, while unknown. */
   readonly clusterId?: ClusterId | null | (() => ClusterId | null);
+}
+
+/**
+ * Runs all of the mesh's periodic repairs at once: dials missing links, exchanges records with a
+ * few peers (which also brings addresses), and reopens gossip streams.
+ */
+async function healMesh(parts: {
+  readonly reconnector: Pick<Reconnector, 'hurryAll'>;
+  readonly upkeep: Pick<Upkeep, 'repairGossip'>;
+  readonly gossip: Pick<Gossiper, 'catchUp'>;
+}): Promise<MeshHealing> {
+  const redialled = parts.reconnector.hurryAll();
+  const [rejoined, asked] = await Promise.all([
+    parts.upkeep.repairGossip(),
+    parts.gossip.catchUp(),
+  ]);
+  return { redialled, asked, rejoined };
+}
+
+const pauseMs: Ms = 1000;
+
+interface OnDemandLinks {
+  /** Resolves when there is a link, when dialling has failed or would be too early, or in time. */
+  to(peer: PeerId, timeoutMs: Ms): Promise<void>;
+}
+
+/**
+ * Dials a member when there is something to send and no link. In a large cluster a non-voter has
+ * only a few links, and the leader may not be among them. There is one dial per peer at a time,
+ * with a pause after a failure.
+ */
+export function createOnDemandLinks(deps: {
+  readonly monoMs: () => Ms;
+  readonly connected: (peer: PeerId) => boolean;
+  /** Settles when the dial is over. */
+  readonly dial: (peer: PeerId) => Promise<void>;
+}): OnDemandLinks {
+  const under = new Map<PeerId, Promise<void>>();
+  const failedMs = new Map<PeerId, Ms>();
+  function begin(peer: PeerId): Promise<void> {
+    const visit = deps.dial(peer).then(() => {
+      under.delete(peer);
+      if (deps.connected(peer)) failedMs.delete(peer);
+      else failedMs.set(peer, deps.monoMs());
+    });
+    under.set(peer, visit);
+    return visit;
+  }
+
+  return {
+    async to(peer, timeoutMs) {
+      if (deps.connected(peer)) return;
+      const sinceFailedMs = deps.monoMs() - (failedMs.get(peer) ?? Number.NEGATIVE_INFINITY);
+      if (sinceFailedMs < pauseMs) return;
+      const visit = under.get(peer) ?? begin(peer);
+      let timer: NodeJS.Timeout | undefined;
+      const late = new Promise<void>((resolve) => {
+        timer = setTimeout(resolve, timeoutMs);
+      });
+      await Promise.race([visit, late]).finally(() => clearTimeout(timer));
+    },
+  };
 }
 
 /** Loads or makes the identity and prepares a mesh that is not started. */

@@ -5,16 +5,13 @@
  * exponential backoff.
  */
 
-import {
-  MessageChannel,
-  type MessagePort,
-  type Transferable,
-  type Worker,
-} from 'node:worker_threads';
+import { setFlagsFromString } from 'node:v8';
+import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
+import { workerFile } from '../../base/worker-file.ts';
 import { deserializeError } from '../../system/call-protocol.ts';
 import { type Caller, createCaller } from '../../system/caller.ts';
 import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
@@ -34,7 +31,6 @@ import type { ByteStreams } from '../service-api.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
-import { spawnContentWorker } from './content-thread.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
 import { createStreamSlots } from './stream-slots.ts';
@@ -100,6 +96,30 @@ function entriesIn(page: Uint8Array): Listing[] {
 
 async function* asEntry(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddEntry> {
   yield { path: '', content };
+}
+
+/** Heap and buffers may grow to about this many MB before the first full collection. */
+const heapMbFirst = 64;
+
+/**
+ * Starts the content thread with tuned heap settings. The thread has few objects but many block
+ * buffers outside the heap. By default V8 runs a full collection for every 64 MB of such buffers,
+ * which takes a third of the CPU time of replication.
+ */
+export function spawnContentWorker(options: EmbeddedOptions): Worker {
+  // V8 reads these flags when it creates a heap, so they do not affect the main thread's.
+  setFlagsFromString('--external-memory-accounted-in-global-limit');
+  setFlagsFromString(`--initial-heap-size=${heapMbFirst}`);
+  const worker = new Worker(workerFile('content-worker', import.meta.url), {
+    workerData: options,
+    name: 'content',
+    execArgv: [],
+    // A small nursery: blocks are large and outside the heap, and it saves 35 MB when idle.
+    resourceLimits: { maxYoungGenerationSizeMb: 4 },
+  });
+  // The catalog's reader threads start later, and each would keep as much garbage.
+  worker.once('online', () => setFlagsFromString('--initial-heap-size=0'));
+  return worker;
 }
 
 export function createEmbeddedEngine(

@@ -7,6 +7,11 @@ import type { Socket } from 'node:net';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
+import {
+  createSilenceWatch,
+  type SilenceWatch,
+  silentMsMin,
+} from '../../mesh/pnet/silence-watch.ts';
 import type { Provider } from '../api.ts';
 import { createAdmission } from './admission.ts';
 import {
@@ -15,7 +20,6 @@ import {
   type PortOptions,
   remoteAddressOf,
 } from './content-port.ts';
-import { watchSilentPeers } from './silent-peers.ts';
 import { createTlsTransport, type TlsTransport } from './tls/tls-transport.ts';
 import type { BlockRequests, Transport, TransportDeps } from './transport.ts';
 
@@ -27,6 +31,36 @@ export interface ContentHost
   addresses(): string[];
   /** Sets the content hosts of certified members and disconnects all other peers. */
   setMembers(members: readonly Pick<Provider, 'peerId' | 'tls'>[]): void;
+}
+
+interface SilentPeersDeps {
+  readonly members: () => Iterable<string>;
+  /** Called every second for each silent peer that has no connection left. */
+  readonly redial: (peer: string) => void;
+  readonly onChange: (silent: readonly string[]) => void;
+}
+
+/**
+ * Watches the content connections of both protocols, and keeps the list of silent peers. A peer is
+ * silent from its unanswered probe until a connection to it advances again, so it stays listed
+ * while no new connection comes about.
+ */
+function watchSilentPeers({ members, redial, onChange }: SilentPeersDeps): SilenceWatch {
+  let silent: ReadonlySet<string> = new Set();
+
+  function update(): void {
+    const before = silent;
+    const now = [...members()].filter((peer) => {
+      const quietMs = watch.quietMsOf(peer);
+      return quietMs === null ? before.has(peer) : quietMs >= silentMsMin;
+    });
+    silent = new Set(now);
+    if (now.length !== before.size || now.some((peer) => !before.has(peer))) onChange(now);
+    for (const peer of now) if (watch.quietMsOf(peer) === null) redial(peer);
+  }
+
+  const watch = createSilenceWatch(update);
+  return watch;
 }
 
 export function createContentHost(

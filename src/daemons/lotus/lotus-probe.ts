@@ -1,7 +1,6 @@
 /** Probes a Filecoin node with concurrent RPC calls, each of which fills its own fields. */
 import { z } from 'zod';
 import type { Finding } from '../api.ts';
-import { filText } from './fil.ts';
 import { type LotusRpc, type RpcAnswer, resultOf } from './lotus-rpc.ts';
 import { type SyncView, syncViewOf } from './sync-status.ts';
 
@@ -175,6 +174,20 @@ function whyBehind({ download, height }: LotusProbe, { nodeType }: LotusStock): 
   if (download !== null) return `; it is downloading a snapshot: ${download}`;
   if (nodeType === 'forest' || height !== 0) return '';
   return '; it is at genesis and needs a snapshot (daemons.lotus.snapshot, if it is managed)';
+}
+
+const attoPerFil = 10n ** 18n;
+
+/**
+ * Formats attoFIL balances as FIL, without floating-point arithmetic. `1500000000000000000` is `1.5
+ * FIL`; null if it is no whole number.
+ */
+export function filText(atto: string): string | null {
+  if (!/^-?\d{1,60}$/.test(atto)) return null;
+  const value = BigInt(atto);
+  const size = value < 0n ? -value : value;
+  const rest = (size % attoPerFil).toString().padStart(18, '0').replace(/0+$/, '');
+  return `${value < 0n ? '-' : ''}${size / attoPerFil}${rest === '' ? '' : `.${rest}`} FIL`;
 }
 
 export function lotusFinding(probe: LotusProbe, stock: LotusStock, apiAddress: string): Finding {

@@ -7,9 +7,10 @@
  * send queue shrinks. So a slow link is not cut, however long an answer waits in its queue.
  * Time is counted in ticks of a timer, so a stall of this process counts against no peer.
  */
+
+import { readFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import type { Ms } from '../../base/brand.ts';
-import { portsOf, readSendQueues } from './send-queues.ts';
 
 const tickMs: Ms = 1000;
 /** A peer is probed after this long without traffic in one of the two directions. */
@@ -54,6 +55,30 @@ interface Progress {
   queued: number;
   quietMs: Ms;
   unsentMs: Ms;
+}
+
+/** The local port, the remote port and the send queue of an established connection, in hex. */
+const rowPattern = /^ *\d+: \w+:(\w{4}) \w+:(\w{4}) 01 (\w{8}):/gm;
+
+const portsOf = (socket: Pick<Socket, 'localPort' | 'remotePort'>): string =>
+  `${socket.localPort} ${socket.remotePort}`;
+
+/**
+ * Reads how many bytes of each TCP connection the peer has not acknowledged. The kernel takes
+ * megabytes at once, so a write that has ended says little about a slow link. Only Linux tells. The
+ * bytes by `portsOf`. It never rejects, and is empty where the system does not tell.
+ */
+async function readSendQueues(): Promise<ReadonlyMap<string, number>> {
+  const queues = new Map<string, number>();
+  for (const file of ['/proc/net/tcp', '/proc/net/tcp6']) {
+    const text = await readFile(file, 'latin1').catch(() => '');
+    for (const [, ...fields] of text.matchAll(rowPattern)) {
+      const [localPort, remotePort, bytes = 0] = fields.map((hex) => Number.parseInt(hex, 16));
+      const ports = portsOf({ localPort, remotePort });
+      queues.set(ports, (queues.get(ports) ?? 0) + bytes);
+    }
+  }
+  return queues;
 }
 
 export function createSilenceWatch(onTick?: () => void, sendQueues = readSendQueues): SilenceWatch {

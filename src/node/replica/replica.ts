@@ -32,10 +32,9 @@ import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createCompaction } from './compaction.ts';
 import { createRecoveryWatch, type DiskRecovery } from './disk-recovery.ts';
 import { createEventLoop } from './event-loop.ts';
-import { createFolderWatch } from './folder-watch.ts';
 import { createProposer, type Proposer } from './proposer.ts';
 import { createSnapshots, type Snapshots } from './snapshot-transfer.ts';
-import { createStorageQueues, type StorageQueues } from './storage-queues.ts';
+import { createFolderWatch, createStorageQueues, type StorageQueues } from './storage-queues.ts';
 import { createUnpinGuard } from './unpin-guard.ts';
 import { createWaiters, type Waiters } from './waiters.ts';
 

@@ -5,7 +5,7 @@
  * the log drops the entries that it covers. After a failed write nothing more is written, because
  * the kernel may have discarded the dirty pages.
  */
-import type { LogIndex } from '../../base/brand.ts';
+import type { LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { AppliedResult } from '../../catalog/api.ts';
 import type { PersistJob, SnapshotMeta } from '../../consensus/api.ts';
@@ -250,5 +250,42 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
         await Promise.all([persisting, appliedAll(), compacting]);
     },
     failure: () => failed,
+  };
+}
+
+const checkMs: Ms = 1000;
+
+interface FolderWatch {
+  start(): void;
+  stop(): Promise<void>;
+}
+
+/**
+ * Checks every second that the log is still at the path where it was opened. If the folder is
+ * removed or replaced under a running agent, its open files still accept writes and syncs, but
+ * their contents are lost when the process exits.
+ */
+export function createFolderWatch(deps: {
+  readonly storage: Pick<StorageQueues, 'checkFolder'>;
+  readonly onFailure: (text: string, error: unknown) => void;
+}): FolderWatch {
+  let timer: NodeJS.Timeout | null = null;
+  let checking: Promise<void> | null = null;
+  const check = (): void => {
+    checking ??= deps.storage
+      .checkFolder()
+      .catch((error: unknown) => deps.onFailure('the log folder could not be checked', error))
+      .finally(() => {
+        checking = null;
+      });
+  };
+  return {
+    start: () => {
+      timer = setInterval(check, checkMs);
+    },
+    stop: async () => {
+      if (timer !== null) clearInterval(timer);
+      await checking;
+    },
   };
 }

@@ -4,11 +4,11 @@
  */
 import { write, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
+import { styleText } from 'node:util';
 import pino, { type Logger } from 'pino';
 import { eventText } from '../../wire/event-text.ts';
 import type { Config } from '../config/config.ts';
 import type { EventLog } from './event-log.ts';
-import { readableLine } from './readable-log.ts';
 
 const bytesWaitingMax = 1024 * 1024;
 const stderr = 2;
@@ -92,6 +92,33 @@ function createOutput(fd: number): { write(line: string): void } {
       if (writing.length === 0) next();
     },
   };
+}
+
+const levelStyles = new Map<unknown, readonly [string, 'dim' | 'green' | 'yellow' | 'red']>([
+  [10, ['trace', 'dim']],
+  [20, ['debug', 'dim']],
+  [30, ['info', 'green']],
+  [40, ['warn', 'yellow']],
+  [50, ['error', 'red']],
+  [60, ['fatal', 'red']],
+]);
+
+/** Peers choose some of the text, and must not control the terminal. */
+const printable = (text: string): string => text.replace(/\p{Cc}|\p{Cf}/gu, '?');
+
+/** Turns a JSON line of the agent's log into a line for a person at a terminal. */
+function readableLine(json: string, hasColour: boolean): string {
+  const { level, time, node: _, msg, err, ...fields } = JSON.parse(json);
+  const [name, colour] = levelStyles.get(level) ?? ['log', 'dim'];
+  const label = name.padEnd(5);
+  const pairs = Object.entries(fields).map(([key, value]) => `${key}=${JSON.stringify(value)}`);
+  const head = [
+    new Date(time).toTimeString().slice(0, 8),
+    hasColour ? styleText(colour, label, { validateStream: false }) : label,
+    printable([msg, ...pairs].join(' ')),
+  ];
+  const stack = typeof err?.stack === 'string' ? err.stack.split('\n').map(printable) : [];
+  return `${[head.join(' '), ...stack].join('\n')}\n`;
 }
 
 export function createAgentLog(config: Config, events: EventLog): Logger {

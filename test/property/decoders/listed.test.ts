@@ -117,7 +117,7 @@ const own: Readonly<Record<string, string>> = {
   'content/formats/scoped-car.ts': 'CIDs that it has encoded itself',
   'content/formats/folder-entries.ts': 'CIDs that the exporter has decoded',
   'http/gateway/file-type.ts': 'only whether the first bytes of a file are text',
-  'content/formats/cid-version.ts': 'a verified block that linksOf has decoded before',
+  'content/stores/kubo/pin-keeper.ts': 'a verified block that linksOf has decoded before',
   'content/pins/kubo/pin-audit.ts': "CIDs of the local kubo's pins; an error only ends the audit",
   'content/stores/kubo/kubo-api.ts': "CIDs of the local kubo's pins; an error only ends a repair",
   'content/stores/kubo/repo-files.ts': "the local kubo's own files, parsed under a catch",
@@ -131,7 +131,7 @@ const own: Readonly<Record<string, string>> = {
   'replication/plan/placement.ts': 'a hash that was computed here',
   'store/catalog-protocol.ts': 'results of a thread of this process',
   'store/hard-state.ts': 'a mark with a sum over it, of fixed length',
-  'node/telemetry/readable-log.ts': 'a line that its own logger has just made',
+  'node/telemetry/logger.ts': 'a line that its own logger has just made',
 };
 
 test('files that read foreign bytes are fuzzed, or say whose bytes they are', () => {

@@ -10,10 +10,10 @@ import type { ContentEngine, Damage, PinStatus, Provider } from '../../../src/co
 import { openContentService } from '../../../src/content/content-service.ts';
 import type { ContentService } from '../../../src/content/service-api.ts';
 import type { EmbeddedOptions } from '../../../src/content/stores/options.ts';
-import { spawnContentWorker } from '../../../src/content/thread/content-thread.ts';
 import {
   createEmbeddedEngine,
   type EngineEvent,
+  spawnContentWorker,
 } from '../../../src/content/thread/embedded-engine.ts';
 import type { RefusedPeer } from '../../../src/content/transfer/transport.ts';
 import { listingOf } from '../../conformance/content.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { modeOfRole } from '../../../src/daemons/local-daemons.ts';
 import { daemonIssues } from '../../../src/daemons/options.ts';
-import { modeOfRole } from '../../../src/daemons/role-mode.ts';
 import type { Role } from '../../../src/wire/member.ts';
 
 const service = 'ipfs_cluster_service';

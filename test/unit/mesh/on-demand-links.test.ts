@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { createOnDemandLinks } from '../../../src/mesh/on-demand-links.ts';
+import { createOnDemandLinks } from '../../../src/mesh/mesh.ts';
 import { type Cluster, createCluster, peerOf, until } from './cluster.ts';
 
 describe('dialling on demand', () => {

@@ -1,6 +1,6 @@
 /** Work that came in one mass leaves the event loop to others between its pieces. */
 import { expect, test } from 'vitest';
-import { createTickThrottle } from '../../../src/mesh/tick-throttle.ts';
+import { createTickThrottle } from '../../../src/mesh/gossip.ts';
 
 test('every piece has a turn of the event loop of its own', async () => {
   let turn = 0;

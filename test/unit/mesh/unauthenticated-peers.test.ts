@@ -5,12 +5,12 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, test } from 'vitest';
 import type { Host } from '../../../src/mesh/host.ts';
-import { createLinks } from '../../../src/mesh/links.ts';
 import {
+  createLinks,
   expired,
   type UnauthenticatedPeer,
   unauthenticatedMax,
-} from '../../../src/mesh/unauthenticated-peers.ts';
+} from '../../../src/mesh/links.ts';
 
 const visitor = (host: string, open: number, port = 4001): UnauthenticatedPeer => ({
   remoteAddr: multiaddr(`/ip4/${host}/tcp/${port}`),

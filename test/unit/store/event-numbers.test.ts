@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openEventNumbers } from '../../../src/store/event-numbers.ts';
+import { openEventNumbers } from '../../../src/store/event-store.ts';
 import { withFolder } from './log-fixture.ts';
 
 test('a limit is durable with the name of its file, whose folder is synced until that succeeds', () =>

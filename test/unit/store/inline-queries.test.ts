@@ -1,6 +1,6 @@
 /** Who answers a brief question, with a writer that says how much it has to do. */
 import { expect, test } from 'vitest';
-import { createInlineQueries } from '../../../src/store/inline-queries.ts';
+import { createInlineQueries } from '../../../src/store/catalog-store.ts';
 
 const stats = { name: 'stats', args: {} } as const;
 

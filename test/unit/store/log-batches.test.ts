@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { batchesOf, bytesOf } from '../../../src/store/log-batches.ts';
+import { batchesOf, bytesOf } from '../../../src/store/log-writer.ts';
 import { entries, hardState, job } from './log-fixture.ts';
 
 const max = 2000;

@@ -4,10 +4,11 @@
  * under another name is never replaced or removed. If the CID is taken, ours goes on its other
  * version, or on a wrapper: an inline dag-cbor list with one link to the root.
  */
+
+import { decode } from '@ipld/dag-pb';
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
 import { formsOf, hasVersion0 } from '../../../daemons/kubo/agent-pins.ts';
-import { isVersion0Block } from '../../formats/cid-version.ts';
 import type { KuboApi, Pinning } from './kubo-api.ts';
 
 export interface PinKeeper {
@@ -22,6 +23,15 @@ export interface PinKeeper {
   unpin(root: CID): Promise<void>;
   /** Called for each of our pins that an audit finds. */
   tidy?(pinned: CID): Promise<void>;
+}
+
+/** The UnixFS data of a dag-pb node starts with its type: field 1, and 2 for a file. */
+const isFile = (data: Uint8Array | undefined): boolean => data?.[0] === 0x08 && data[1] === 0x02;
+
+/** Whether this dag-pb block links with CIDv0, or is a file that CIDv1 would store raw. */
+function isVersion0Block(bytes: Uint8Array): boolean {
+  const { Data, Links } = decode(bytes);
+  return Links.length === 0 ? isFile(Data) : Links.every(({ Hash }) => Hash.version === 0);
 }
 
 export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {

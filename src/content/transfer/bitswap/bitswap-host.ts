@@ -11,7 +11,7 @@ import type { Server, Socket } from 'node:net';
 import { yamux } from '@chainsafe/libp2p-yamux';
 import { type BitswapComponents, createBitswap } from '@helia/bitswap';
 import { type Identify, identify } from '@libp2p/identify';
-import type { Connection, Libp2p, Listener, PeerId } from '@libp2p/interface';
+import type { Connection, Libp2p, Listener, PeerId, Stream } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { tcp } from '@libp2p/tcp';
 import type { AbstractStream } from '@libp2p/utils';
@@ -19,6 +19,7 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import type { CID } from 'multiformats/cid';
 import { assert } from '../../../base/assert.ts';
+import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-options.ts';
 import { createHandshakeLimiter } from '../../../mesh/pnet/handshake-limiter.ts';
@@ -32,8 +33,8 @@ import { hasherOf } from '../../formats/hashers.ts';
 import type { HostHandlers, ServedBlocks, Transport, TransportDeps, Want } from '../transport.ts';
 import { createBlockRequests } from './block-requests.ts';
 import type { WireBlock } from './block-sender.ts';
+import { bitswapProtocol } from './block-sender.ts';
 import { type BlockServer, createBlockServer } from './block-server.ts';
-import { reusingStreams } from './stream-reuse.ts';
 
 const connectionsMax = 2 * membersMax; // a root lookup asks every member
 const inboundPerSecondMax = 1000; // agents behind one address are not an attack
@@ -208,6 +209,48 @@ async function activate(listener: Listener): Promise<ListenerInside> {
   await listener.listen(multiaddr('/ip4/127.0.0.1/tcp/0'));
   inside.server.close();
   return inside;
+}
+
+/** A stream is closed at this age, long before an idle one would time out at its receiver. */
+const ageMsMax: Ms = 2000;
+
+type Dial = Libp2p['dialProtocol'];
+
+/**
+ * Lets bitswap messages share streams. Bitswap opens a stream for each message, and negotiating it
+ * costs far more than a small message does. A receiver reads a stream to its end, so a stream whose
+ * sender has finished can carry the next message to that peer. Wraps `dial`. Closing a bitswap
+ * stream then returns it for reuse.
+ */
+export function reusingStreams(dial: Dial): Dial {
+  const idle = new Map<string, Stream>();
+
+  function makeReusable(stream: Stream, peer: string): void {
+    const close = stream.close.bind(stream);
+    let isOld = false;
+    stream.close = async (options) => {
+      const isSpare = isOld || idle.has(peer) || stream.writeBufferLength > 0;
+      if (isSpare) await close(options);
+      else idle.set(peer, stream);
+    };
+    setTimeout(() => {
+      isOld = true;
+      if (idle.get(peer) !== stream) return;
+      idle.delete(peer);
+      close({ signal: AbortSignal.timeout(ageMsMax) }).catch((error: Error) => stream.abort(error));
+    }, ageMsMax).unref();
+  }
+
+  return async (target, protocols, options) => {
+    if (protocols !== bitswapProtocol) return dial(target, protocols, options);
+    const peer = target.toString();
+    const kept = idle.get(peer);
+    idle.delete(peer);
+    if (kept?.status === 'open' && kept.writeStatus === 'writable') return kept;
+    const stream = await dial(target, protocols, options);
+    makeReusable(stream, peer);
+    return stream;
+  };
 }
 
 export async function startBitswapTransport(deps: TransportDeps): Promise<Transport> {
