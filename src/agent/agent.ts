@@ -8,7 +8,7 @@ import type { Ms } from '../base/brand.ts';
 import type { Config } from '../node/config/config.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { startCatalogChecks } from '../node/replica/catalog-check.ts';
-import { startTracing } from '../node/telemetry/tracing.ts';
+import { startTracing } from '../node/telemetry/start-tracing.ts';
 import { createPinset } from '../pinset/pinset.ts';
 import { openEventStore } from '../store/event-store.ts';
 import { version } from '../system/version.ts';

@@ -32,7 +32,8 @@ import type { PinTable } from './pins/pin-table.ts';
 import { createStallGuard } from './pins/stall-guard.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { BlockStore } from './stores/block-store.ts';
-import type { BlockExchange, FetchSession } from './transfer/block-exchange.ts';
+import type { BlockExchange } from './transfer/block-exchange.ts';
+import type { FetchSession } from './transfer/lookups.ts';
 
 /** Each read has a cache of its own. */
 const nodeBytesMax = 1024 * 1024;

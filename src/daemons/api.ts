@@ -8,22 +8,11 @@
 import type { Ms } from '../base/brand.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { DaemonType } from '../wire/enums.ts';
-import type { DaemonClient } from './daemon-client.ts';
+import type { DaemonClient, Endpoint } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
 import type { OutputLog } from './output-log.ts';
 import type { Ask, Cause } from './supervise/api.ts';
 import type { DaemonTimeouts } from './timeouts.ts';
-
-/** The base URL of a daemon's API and the credentials that it requires. */
-export interface Endpoint {
-  /** Without a slash at its end, such as http://127.0.0.1:5001. */
-  readonly url: string;
-  /** Value of the `Authorization` header, or null. */
-  readonly authorization: string | null;
-  readonly tls: { readonly ca: string | null; readonly serverName: string | null } | null;
-  /** Somebody else's server, such as a gateway, and so reached through the proxy if one is set. */
-  readonly isOutside?: boolean;
-}
 
 /** The context passed to an adapter. Its ports are already chosen and free. */
 export interface DaemonContext {

@@ -2,7 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { AgentError, errorText } from '../base/error.ts';
 import type { DaemonType } from '../wire/enums.ts';
-import type { Endpoint, Finding } from './api.ts';
+import type { Finding } from './api.ts';
+import type { Endpoint } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
 
 export function readSecret(file: string): string {

@@ -13,13 +13,23 @@ import { AgentError, errorText } from '../base/error.ts';
 import { hideQuoted, secretsIn } from '../base/secrets.ts';
 import { createHttpClient, type HttpResponse } from '../system/http-client.ts';
 import { briefly } from '../wire/decode-checked.ts';
-import type { Endpoint } from './api.ts';
 
 const bytesMaxDefault = 8 * 1024 * 1024;
 const linesMax = 1_000_000;
 const connectionsMax = 16;
 const shownMax = 300;
 const turnBytes = 64 * 1024;
+
+/** The base URL of a daemon's API and the credentials that it requires. */
+export interface Endpoint {
+  /** Without a slash at its end, such as http://127.0.0.1:5001. */
+  readonly url: string;
+  /** Value of the `Authorization` header, or null. */
+  readonly authorization: string | null;
+  readonly tls: { readonly ca: string | null; readonly serverName: string | null } | null;
+  /** Somebody else's server, such as a gateway, and so reached through the proxy if one is set. */
+  readonly isOutside?: boolean;
+}
 
 export interface Ask {
   /** @default GET */

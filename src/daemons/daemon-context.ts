@@ -3,7 +3,8 @@ import { dirname, join, resolve, sep } from 'node:path';
 import type { Ms } from '../base/brand.ts';
 import { run } from '../system/run.ts';
 import type { DaemonType } from '../wire/enums.ts';
-import type { DaemonContext, DaemonHome, Endpoint } from './api.ts';
+import type { DaemonContext, DaemonHome } from './api.ts';
+import type { Endpoint } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
 
 const runMsUsual: Ms = 60_000;

@@ -5,7 +5,8 @@
 import type { Ms } from '../base/brand.ts';
 import { errorText } from '../base/error.ts';
 import { withDeadline } from '../system/deadline.ts';
-import type { DaemonAdapter, DaemonContext, Endpoint, Finding } from './api.ts';
+import type { DaemonAdapter, DaemonContext, Finding } from './api.ts';
+import type { Endpoint } from './daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from './daemon-client.ts';
 import type { limitHitBy } from './limits.ts';
 

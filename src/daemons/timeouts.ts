@@ -3,7 +3,6 @@
  * start, to answer while busy and to close its store.
  */
 import type { Ms } from '../base/brand.ts';
-import type { DaemonAdapter } from './api.ts';
 
 export interface DaemonTimeouts {
   /** A running daemon may be silent for at least this long before it counts as hung. */
@@ -24,7 +23,11 @@ export const filecoinStopMs: Ms = 300_000;
 /** A process that never answered has no work to finish, so it gets no more than the usual time. */
 export const unansweredStopMs: Ms = usual.stopMs;
 
-export const timeoutsOf = ({ timeouts }: Pick<DaemonAdapter, 'timeouts'>): DaemonTimeouts => ({
+export const timeoutsOf = ({
+  timeouts,
+}: {
+  readonly timeouts?: Partial<DaemonTimeouts>;
+}): DaemonTimeouts => ({
   ...usual,
   ...timeouts,
 });

@@ -184,7 +184,7 @@ export type UnauthenticatedPeer = Pick<Connection, 'remoteAddr' | 'timeline'>;
  * Decides which connections without a member's certificate must be closed. A joining machine has
  * only the network key, so such connections are allowed, but only for as long as a join takes and
  * up to a small total. Members can therefore always connect. Over the limit, the address with the
- * most connections loses one first. Which of these connections end now.
+ * most connections loses one first.
  */
 export function expired<T extends UnauthenticatedPeer>(strangers: readonly T[], wallMs: Ms): T[] {
   const isLate = ({ timeline }: T): boolean => wallMs - timeline.open > visitMsMax;

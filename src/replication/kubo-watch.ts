@@ -5,7 +5,8 @@
 import type { Ms } from '../base/brand.ts';
 import { errorText } from '../base/error.ts';
 import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
-import type { Daemon, Endpoint } from '../daemons/api.ts';
+import type { Daemon } from '../daemons/api.ts';
+import type { Endpoint } from '../daemons/daemon-client.ts';
 import { createDaemonClient } from '../daemons/daemon-client.ts';
 import { type Claim, claimKubo } from '../daemons/kubo/kubo-claim.ts';
 import { withDeadline } from '../system/deadline.ts';

@@ -131,10 +131,7 @@ const proxySettingsOf = (env: Env): ProxySettings => ({
   noProxy: variable(env, 'NO_PROXY'),
 });
 
-/**
- * Reads the proxy variables, and decides which hosts are reached without the proxy. The exceptions
- * that undici does not make by itself: loopback, and networks in `NO_PROXY`.
- */
+/** The exceptions that undici does not make by itself: loopback, and networks in `NO_PROXY`. */
 function isNeverProxied(host: string, env: Env): boolean {
   if (isLoopback(host)) return true;
   const family = isIP(host);

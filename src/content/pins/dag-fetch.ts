@@ -11,11 +11,8 @@ import { createDagWalk } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
 import { isInStore } from '../stores/block-source.ts';
 import type { BlockStore } from '../stores/block-store.ts';
-import {
-  type BlockExchange,
-  blockBytesGuess,
-  type FetchSession,
-} from '../transfer/block-exchange.ts';
+import { type BlockExchange, blockBytesGuess } from '../transfer/block-exchange.ts';
+import type { FetchSession } from '../transfer/lookups.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
 import { createStallGuard, type StallGuard } from './stall-guard.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';

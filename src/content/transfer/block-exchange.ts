@@ -8,13 +8,14 @@
  * or an abort. It is then cancelled at the provider. One that speaks bitswap would otherwise
  * remember it and not answer a second time.
  */
+
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Provider } from '../api.ts';
 import { type BlockKey, blockKey, cidText, inlineBytes, rawCode } from '../formats/cid-text.ts';
 import type { ContentHost } from './content-host.ts';
-import { createLookups, type Lookups } from './lookups.ts';
+import { createLookups, type FetchSession, type Lookups } from './lookups.ts';
 import { createProviderLinks, type ProviderLinks } from './provider-links.ts';
 import type { HostHandlers } from './transport.ts';
 import { createWantOutbox, type WantOutbox } from './want-outbox.ts';
@@ -37,11 +38,6 @@ const unansweredMsMax: Ms = 100_000;
 const unwantedBytesMax = 4 * windowBytesMax;
 const tickMs: Ms = 250;
 const keepLinkedMs: Ms = 10_000;
-
-/** The providers that have all or part of one DAG. It grows as lookup answers arrive. */
-export interface FetchSession {
-  readonly peers: Set<string>;
-}
 
 export interface FetchOptions {
   /** The block's size according to its parent. */

@@ -8,7 +8,6 @@ import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
-import type { FetchSession } from './block-exchange.ts';
 import type { ProviderLinks } from './provider-links.ts';
 import type { WantOutbox } from './want-outbox.ts';
 
@@ -26,6 +25,11 @@ interface Lookup {
   readonly asked: Set<string>;
   readonly open: Set<string>;
   readonly waiters: Set<{ resolve(session: FetchSession): void; reject(reason: unknown): void }>;
+}
+
+/** The providers that have all or part of one DAG. It grows as lookup answers arrive. */
+export interface FetchSession {
+  readonly peers: Set<string>;
 }
 
 export interface Lookups {

@@ -6,8 +6,8 @@
 import { readFileSync } from 'node:fs';
 import { z } from 'zod';
 import { errorText } from '../../base/error.ts';
-import type { Endpoint } from '../api.ts';
 import { CauseError } from '../cause.ts';
+import type { Endpoint } from '../daemon-client.ts';
 import { createDaemonClient } from '../daemon-client.ts';
 import { type Foreign, peerIdOf } from './foreign.ts';
 

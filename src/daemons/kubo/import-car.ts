@@ -1,7 +1,7 @@
 /** Imports the blocks of a CAR stream into kubo without pinning them. */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
-import type { Endpoint } from '../api.ts';
+import type { Endpoint } from '../daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../daemon-client.ts';
 
 const lineSchema = z.looseObject({

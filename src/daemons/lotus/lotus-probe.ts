@@ -178,10 +178,7 @@ function whyBehind({ download, height }: LotusProbe, { nodeType }: LotusStock): 
 
 const attoPerFil = 10n ** 18n;
 
-/**
- * Formats attoFIL balances as FIL, without floating-point arithmetic. `1500000000000000000` is `1.5
- * FIL`; null if it is no whole number.
- */
+/** Formats attoFIL as FIL, without floating-point arithmetic; null if it is no whole number. */
 export function filText(atto: string): string | null {
   if (!/^-?\d{1,60}$/.test(atto)) return null;
   const value = BigInt(atto);

@@ -2,7 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode } from '../../base/error.ts';
-import type { DaemonContext, Endpoint } from '../api.ts';
+import type { DaemonContext } from '../api.ts';
+import type { Endpoint } from '../daemon-client.ts';
 import type { Program } from './settings.ts';
 
 /** The agent overwrites Forest's configuration, so it uses a file name of its own. */

@@ -13,7 +13,6 @@ import { writeDurablySync } from '../../system/durable-file.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { type EngineName, engines } from '../../wire/enums.ts';
 import { isSection } from './as-typed.ts';
-import type { Warning } from './warnings.ts';
 
 const engineFile = (data: string): string => join(data, 'engine');
 
@@ -81,27 +80,4 @@ export function engineIssues(engine: EngineName, daemons: DaemonsOptions): strin
         'external',
     );
   return issues;
-}
-
-/** `kuboDown` says why this machine's kubo can't be used, or is null. */
-export function engineWarnings(
-  { content, daemons }: { content: { engine: EngineName }; daemons: DaemonsOptions },
-  kuboDown: string | null,
-): Warning[] {
-  if (content.engine === 'embedded' && runsFederation(daemons))
-    return [
-      {
-        code: 'stored-twice',
-        detail: "content is stored twice: by the embedded engine, and in ipfs-cluster's kubo",
-        remedy: 'start the agent with --engine ipfs-cluster to keep only the copy in kubo',
-      },
-    ];
-  if (content.engine === 'embedded' || kuboDown === null) return [];
-  return [
-    {
-      code: 'store-unavailable',
-      detail: `this node's copies are unavailable: ${kuboDown}`,
-      remedy: 'see `daemon status ipfs`; each node needs a running kubo of its own',
-    },
-  ];
 }

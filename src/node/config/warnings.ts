@@ -2,8 +2,12 @@
  * Warnings about a setup that works today but will not survive a likely event. `status` and
  * `doctor` show them, each with a remedy.
  */
+
+import type { DaemonsOptions } from '../../daemons/options.ts';
+import type { EngineName } from '../../wire/enums.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { Config } from './config.ts';
+import { runsFederation } from './engine.ts';
 
 export interface Warning {
   readonly code:
@@ -109,3 +113,26 @@ export const warningsOf = (
   ...contentWarnings(config),
   ...zoneWarnings(config, members, zone),
 ];
+
+/** `kuboDown` says why this machine's kubo can't be used, or is null. */
+export function engineWarnings(
+  { content, daemons }: { content: { engine: EngineName }; daemons: DaemonsOptions },
+  kuboDown: string | null,
+): Warning[] {
+  if (content.engine === 'embedded' && runsFederation(daemons))
+    return [
+      {
+        code: 'stored-twice',
+        detail: "content is stored twice: by the embedded engine, and in ipfs-cluster's kubo",
+        remedy: 'start the agent with --engine ipfs-cluster to keep only the copy in kubo',
+      },
+    ];
+  if (content.engine === 'embedded' || kuboDown === null) return [];
+  return [
+    {
+      code: 'store-unavailable',
+      detail: `this node's copies are unavailable: ${kuboDown}`,
+      remedy: 'see `daemon status ipfs`; each node needs a running kubo of its own',
+    },
+  ];
+}

@@ -4,7 +4,6 @@
  */
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
-import type { Config } from '../config/config.ts';
 
 export type Attributes = Readonly<Record<string, string | number | boolean | undefined>>;
 
@@ -54,18 +53,7 @@ export function traced<T>(
   return running;
 }
 
-/** Starts tracing if a collector is configured. Returns the function that stops it. */
-export async function startTracing(
-  { tracing, nodeId }: Pick<Config, 'tracing' | 'nodeId'>,
-  onFailure: (text: string, error: unknown) => void,
-): Promise<() => Promise<void>> {
-  const { endpoint, sampleRatio } = tracing;
-  if (endpoint === null) return async () => undefined;
-  const { createOtlpTracer } = await import('./otlp-tracer.ts');
-  const started = createOtlpTracer({ endpoint, sampleRatio, nodeId, onFailure });
-  tracer = started;
-  return () => {
-    tracer = null;
-    return started.stop();
-  };
+/** null turns tracing off. */
+export function setTracer(next: Tracer | null): void {
+  tracer = next;
 }

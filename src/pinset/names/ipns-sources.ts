@@ -4,7 +4,7 @@ import { resolveTxt } from 'node:dns/promises';
 import { Readable } from 'node:stream';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { Endpoint } from '../../daemons/api.ts';
+import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { type Ask, createDaemonClient } from '../../daemons/daemon-client.ts';
 import type { PinsetDeps } from '../api.ts';
 

@@ -8,7 +8,6 @@ import { LRUCache } from 'lru-cache';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { Endpoint } from '../../daemons/api.ts';
 import {
   allocatablePeers,
   allocation,
@@ -23,7 +22,7 @@ import {
   repin,
   unpin,
 } from '../../daemons/cluster/rest.ts';
-import type { DaemonClient } from '../../daemons/daemon-client.ts';
+import type { DaemonClient, Endpoint } from '../../daemons/daemon-client.ts';
 import { hasBlock, importCar } from '../../daemons/kubo/import-car.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';

@@ -6,8 +6,8 @@
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { Endpoint } from '../../daemons/api.ts';
 import { ownState } from '../../daemons/cluster/rest.ts';
+import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { addPin, findPin, listPins, shield, unshield } from '../../daemons/kubo/kubo-pins.ts';

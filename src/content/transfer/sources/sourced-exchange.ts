@@ -10,7 +10,8 @@ import { AgentError, asAgentError, errorText } from '../../../base/error.ts';
 import { withDeadline } from '../../../system/deadline.ts';
 import { blockKey, matchesKey } from '../../formats/cid-text.ts';
 import { type BlockSource, markInStore } from '../../stores/block-source.ts';
-import type { BlockExchange, FetchSession } from '../block-exchange.ts';
+import type { BlockExchange } from '../block-exchange.ts';
+import type { FetchSession } from '../lookups.ts';
 import type { SearchLimit } from './search-limits.ts';
 
 const blockMsMax: Ms = 60_000;

@@ -2,7 +2,8 @@
  * The backend and daemon names of the compatibility API, and what its routes need from the agent.
  */
 import { z } from 'zod';
-import type { DaemonView, Endpoint } from '../../../daemons/api.ts';
+import type { DaemonView } from '../../../daemons/api.ts';
+import type { Endpoint } from '../../../daemons/daemon-client.ts';
 import type { MeshReport } from '../../../health/api.ts';
 import type { MeshHealing } from '../../../mesh/api.ts';
 import type { SearchApi } from '../../../search/api.ts';

@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { loadConfig } from '../../../../src/node/config/config.ts';
-import { engineWarnings, rememberEngine } from '../../../../src/node/config/engine.ts';
+import { rememberEngine } from '../../../../src/node/config/engine.ts';
+import { engineWarnings } from '../../../../src/node/config/warnings.ts';
 
 let data: string;
 beforeEach(() => {
