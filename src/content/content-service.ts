@@ -14,7 +14,7 @@ import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats
 import { createAddedRoots } from './pins/added-roots.ts';
 import { createCopySizes } from './pins/copy-sizes.ts';
 import { createCollector, discardGcLease } from './pins/gc.ts';
-import { createListAudit } from './pins/list-audit.ts';
+import { createListAudit } from './pins/legacy/list-audit.ts';
 import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
 import { createPinRunner } from './pins/pin-runner.ts';
 import { statusOf } from './pins/pin-table.ts';

@@ -92,7 +92,7 @@ export function createContentHost(
 
   function loadBitswap(): Promise<Transport> {
     const { shared } = present(started, 'a started host');
-    bitswap ??= import('./bitswap/bitswap-host.ts')
+    bitswap ??= import('./legacy/bitswap-host.ts')
       .then(({ startBitswapTransport }) => startBitswapTransport(shared))
       .then(
         (transport) => {

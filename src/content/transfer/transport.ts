@@ -1,4 +1,4 @@
-/** What the block exchange needs of a protocol between members: `tls/`, or `bitswap/`. */
+/** What the block exchange needs of a protocol between members: `tls/`, or `legacy/` (bitswap). */
 import type { Socket } from 'node:net';
 import type { PrivateKey } from '@libp2p/interface';
 import type { CID } from 'multiformats/cid';

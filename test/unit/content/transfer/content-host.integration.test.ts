@@ -10,11 +10,11 @@ import { sha256 } from 'multiformats/hashes/sha2';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type BlockKey, blockKey, rawCode } from '../../../../src/content/formats/cid-text.ts';
 import type { BlockStore } from '../../../../src/content/stores/block-store.ts';
-import { noticeBytes } from '../../../../src/content/transfer/bitswap/bitswap-host.ts';
 import {
   type ContentHost,
   createContentHost,
 } from '../../../../src/content/transfer/content-host.ts';
+import { noticeBytes } from '../../../../src/content/transfer/legacy/bitswap-host.ts';
 import type { Want } from '../../../../src/content/transfer/transport.ts';
 import { encodeGossip } from '../../../../src/wire/gossip.ts';
 import { onlyNetworkKey } from '../../../../src/wire/network-key.ts';

@@ -5,11 +5,11 @@
  * missing and stores a new list. Nothing may be deleted until every list is checked.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { AgentError } from '../../base/error.ts';
-import { rawCode, wantedCid } from '../formats/cid-text.ts';
-import { holdPart, listDag } from '../formats/dag.ts';
-import { type PinRow, statusOf } from './pin-table.ts';
-import type { VerifiedBlocks, VerifiedBlocksDeps } from './verified-blocks.ts';
+import { AgentError } from '../../../base/error.ts';
+import { rawCode, wantedCid } from '../../formats/cid-text.ts';
+import { holdPart, listDag } from '../../formats/dag.ts';
+import { type PinRow, statusOf } from '../pin-table.ts';
+import type { VerifiedBlocks, VerifiedBlocksDeps } from '../verified-blocks.ts';
 
 const pageLimit = 500;
 /** These errors concern the DAG. Any other says nothing about the list. */

@@ -1,8 +1,8 @@
 /** Which bitswap messages share a stream. */
 import type { PeerId, Stream } from '@libp2p/interface';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { reusingStreams } from '../../../../../src/content/transfer/bitswap/bitswap-host.ts';
-import { bitswapProtocol } from '../../../../../src/content/transfer/bitswap/block-sender.ts';
+import { reusingStreams } from '../../../../../src/content/transfer/legacy/bitswap-host.ts';
+import { bitswapProtocol } from '../../../../../src/content/transfer/legacy/block-sender.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

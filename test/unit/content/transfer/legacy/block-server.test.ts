@@ -5,8 +5,8 @@ import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test } from 'vitest';
 import { rawCode } from '../../../../../src/content/formats/cid-text.ts';
-import type { WireBlock } from '../../../../../src/content/transfer/bitswap/block-sender.ts';
-import { createBlockServer } from '../../../../../src/content/transfer/bitswap/block-server.ts';
+import type { WireBlock } from '../../../../../src/content/transfer/legacy/block-sender.ts';
+import { createBlockServer } from '../../../../../src/content/transfer/legacy/block-server.ts';
 import { dialling, SlowStream } from '../../slow-stream.ts';
 
 const prefix = new Uint8Array(4);

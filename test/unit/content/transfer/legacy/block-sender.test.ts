@@ -1,7 +1,7 @@
 /** How blocks go into a connection that takes them slowly, or not at all. */
 import type { PeerId } from '@libp2p/interface';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { sendBlocks } from '../../../../../src/content/transfer/bitswap/block-sender.ts';
+import { sendBlocks } from '../../../../../src/content/transfer/legacy/block-sender.ts';
 import { dialling, SlowStream } from '../../slow-stream.ts';
 
 function sendOver(stream: SlowStream, count: number): Promise<void> {
