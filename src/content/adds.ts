@@ -2,6 +2,7 @@
  * Imports files and CARs into the store, and pins their roots here. Blocks go to the other holders
  * as they are cut. A failed import leaves no block behind on this node.
  */
+
 import type { CID } from 'multiformats/cid';
 import { present } from '../base/assert.ts';
 import type { ContentEngine, CopyTo, PinStatus, SmallFile, StoredItem } from './api.ts';
@@ -10,7 +11,12 @@ import { readWholeCar } from './formats/car-import.ts';
 import { type BlockKey, blockKey, cidText, parseCid, rawCidOf } from './formats/cid-text.ts';
 import { listDag } from './formats/dag.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
-import { importSmallFile, importUnixfs, type PutBlock } from './formats/unixfs-import.ts';
+import {
+  type Imported,
+  importSmallFile,
+  importUnixfs,
+  type PutBlock,
+} from './formats/unixfs-import.ts';
 import type { AddedRoots } from './pins/added-roots.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import { type PinTable, statusOf } from './pins/pin-table.ts';
@@ -94,17 +100,17 @@ export function createAdds(deps: AddsDeps): Adds {
     };
   }
 
+  /** Makes an import durable, and pins its root. */
+  async function pinImported(gcLease: number, { root, ...sizes }: Imported): Promise<StoredItem> {
+    await store.flush(gcLease);
+    const [item] = await pinStored([root]);
+    return { ...present(item, 'the added root'), ...sizes };
+  }
+
   const add: Adds['add'] = (entries, onProgress, profile, copyTo = []) =>
     holding(async (gcLease) => {
-      const { root, ...sizes } = await importUnixfs(
-        putterOf(gcLease, copyTo),
-        entries,
-        onProgress,
-        profile,
-      );
-      await store.flush(gcLease);
-      const [item] = await pinStored([root]);
-      return { ...present(item, 'the added root'), ...sizes };
+      const put = putterOf(gcLease, copyTo);
+      return pinImported(gcLease, await importUnixfs(put, entries, onProgress, profile));
     });
 
   const addSmall: Adds['addSmall'] = (file, profile, copyTo = []) =>
@@ -112,10 +118,7 @@ export function createAdds(deps: AddsDeps): Adds {
       // Only a raw block is known to be a whole file.
       const isRaw = profile !== 'unixfs-v0-2015' && file.bytes.length > 0;
       const put = putterOf(gcLease, copyTo, isRaw ? smallFileAdd : undefined);
-      const { root, ...sizes } = await importSmallFile(put, file, profile);
-      await store.flush(gcLease);
-      const [item] = await pinStored([root]);
-      return { ...present(item, 'the added root'), ...sizes };
+      return pinImported(gcLease, await importSmallFile(put, file, profile));
     });
 
   /** Makes sure that a block of `base` is here and intact. Its holders need no push. */

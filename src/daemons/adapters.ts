@@ -1,8 +1,4 @@
-/**
- * Maps each daemon type to its adapter. An adapter is created once per agent from `AdapterDeps`.
- * Configuring a type that has no adapter is an error.
- */
-import { AgentError } from '../base/error.ts';
+/** Maps each daemon type to its adapter, which is created once per agent from `AdapterDeps`. */
 import type { DaemonType } from '../wire/enums.ts';
 import type { Role } from '../wire/member.ts';
 import type { DaemonAdapter } from './api.ts';
@@ -27,26 +23,10 @@ export interface AdapterDeps {
   readonly wallMs: () => number;
 }
 
-type AdapterFactory = (deps: AdapterDeps) => DaemonAdapter;
-
-const factories: Readonly<Record<DaemonType, AdapterFactory | null>> = {
-  ipfs: createKubo,
-  ipfs_cluster_service: createClusterServiceAdapter,
-  ipfs_cluster_follow: createClusterFollowAdapter,
-  lotus: createLotus,
-};
-
-/** The adapter of a kind; null where there is none and none is configured. */
-export function adapterFor(
-  type: DaemonType,
-  mode: 'managed' | 'external' | 'off',
-  deps: AdapterDeps,
-): DaemonAdapter | null {
-  const make = factories[type];
-  if (make === null && mode !== 'off')
-    throw new AgentError(
-      'not-built',
-      `daemons.${type}: this agent does not support this daemon yet`,
-    );
-  return make?.(deps) ?? null;
-}
+export const adapterFactories: Readonly<Record<DaemonType, (deps: AdapterDeps) => DaemonAdapter>> =
+  {
+    ipfs: createKubo,
+    ipfs_cluster_service: createClusterServiceAdapter,
+    ipfs_cluster_follow: createClusterFollowAdapter,
+    lotus: createLotus,
+  };

@@ -11,7 +11,7 @@ import { createPrng } from '../base/prng.ts';
 import { type DaemonType, daemonTypes } from '../wire/enums.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { type Role, rightsOf } from '../wire/member.ts';
-import { type AdapterDeps, adapterFor } from './adapters.ts';
+import { type AdapterDeps, adapterFactories } from './adapters.ts';
 import type { Daemon, DaemonView } from './api.ts';
 import { createExternalDaemon } from './external-daemon.ts';
 import { createManagedDaemon } from './managed-daemon.ts';
@@ -84,8 +84,8 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
     const options = config.daemons[type] ?? {};
     const node = { role: deps.adapters.role, workersMayLead: config.workersMayLead };
     const mode = modeOfRole(type, options.mode ?? 'off', node);
-    const adapter = adapterFor(type, mode, deps.adapters);
-    if (adapter === null || mode === 'off') return createOffDaemon(type, adapter);
+    const adapter = adapterFactories[type](deps.adapters);
+    if (mode === 'off') return createOffDaemon(type, adapter);
     const common = {
       adapter,
       options,

@@ -34,8 +34,7 @@ export const offView = (type: DaemonType): DaemonView => ({
   notes: [],
 });
 
-/** Without an adapter no command line can be matched, so no process is counted. */
-export function createOffDaemon(type: DaemonType, adapter: DaemonAdapter | null): Daemon {
+export function createOffDaemon(type: DaemonType, adapter: DaemonAdapter): Daemon {
   const refuse = (): never => {
     throw new AgentError(
       'daemon-off',
@@ -52,7 +51,7 @@ export function createOffDaemon(type: DaemonType, adapter: DaemonAdapter | null)
     stop: async () => undefined,
     check: async () => offView(type),
     look: async () => ({
-      pids: adapter === null ? [] : (await findProcesses(adapter.matches)).map(({ pid }) => pid),
+      pids: (await findProcesses(adapter.matches)).map(({ pid }) => pid),
       running: false,
       socketExists: false,
     }),

@@ -17,6 +17,7 @@ import { AgentError, asAgentError } from '../base/error.ts';
 import { inlineIfSmall, inlineQueries, lookups } from '../catalog/inline-queries.ts';
 import type { QueryName, QueryRequest } from '../catalog/queries.ts';
 import { transferOf } from '../system/call-protocol.ts';
+import { createMutex } from '../system/mutex.ts';
 import type { CatalogStore, IndexedResult, LogStore } from './api.ts';
 import { packRun, unpackResults } from './catalog-protocol.ts';
 import { createCatalogReaders } from './catalog-readers.ts';
@@ -102,21 +103,15 @@ async function openCurrent(dir: string): Promise<RedundantFile<Current>> {
 
 /** Runs calls one after the other; at most `queuedMax` may wait. */
 function createBoundedMutex() {
-  let tail: Promise<unknown> = Promise.resolve();
+  const exclusive = createMutex();
   let waiting = 0;
   return async <T>(work: () => Promise<T>): Promise<T> => {
     if (waiting >= queuedMax)
       throw new AgentError('overloaded', `${waiting} calls wait for the catalog's writer`);
     waiting += 1;
-    const mine = tail.then(work).finally(() => {
+    return exclusive(work).finally(() => {
       waiting -= 1;
     });
-    // The caller sees the error; the next one only waits for the end.
-    tail = mine.then(
-      () => undefined,
-      () => undefined,
-    );
-    return mine;
   };
 }
 

@@ -54,16 +54,6 @@ const segmentBytesDefault = 8 * 1024 * 1024;
 const hardStateName = 'hard-state';
 const startName = 'start';
 
-/** The header of the log in `dir`, or null if there is no log. */
-export async function readStoreHeader(
-  dir: string,
-  disk: Disk = createDisk(),
-): Promise<StoreHeader | null> {
-  const found = await openRedundantFile({ disk, dir, name: headerName }, parseHeader);
-  await found?.file.close();
-  return found?.file.value() ?? null;
-}
-
 /** The initial state of a new log: empty, or the state of an existing catalog. */
 export interface LogSeed {
   readonly meta: SnapshotMeta | null;

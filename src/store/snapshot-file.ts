@@ -10,7 +10,6 @@ import {
   closeSync,
   fdatasyncSync,
   fstatSync,
-  fsyncSync,
   openSync,
   readSync,
   renameSync,
@@ -21,6 +20,7 @@ import { dirname } from 'node:path';
 import type { LogIndex } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { freeBytesOfSync } from '../system/disk-space.ts';
+import { syncPathSync } from '../system/durable-file.ts';
 import { diskError, diskFreeBytesMin } from './disk.ts';
 
 const magic = Buffer.from('BWSNAP1\n', 'latin1');
@@ -36,15 +36,6 @@ export interface SnapshotStats {
   readonly bytes: number;
   /** The hash of the whole file, including its footer. */
   readonly sha256: string;
-}
-
-export function syncPath(path: string): void {
-  const file = openSync(path, 'r');
-  try {
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
 }
 
 function writeAll(file: number, bytes: Uint8Array): void {
@@ -111,7 +102,7 @@ export function writeSnapshot(
     closeSync(file);
   }
   renameSync(tempPath, path);
-  syncPath(dirname(path));
+  syncPathSync(dirname(path));
   return { path, index, bytes, sha256: hash.digest('hex') };
 }
 

@@ -4,16 +4,8 @@
  * last when a log is created; without it, the log does not exist yet.
  */
 import { z } from 'zod';
-import type { ClusterId, EpochId, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { firstIssues } from '../wire/decode-checked.ts';
-
-export interface StoreHeader {
-  readonly format: 1;
-  readonly clusterId: ClusterId;
-  readonly epoch: EpochId;
-  readonly identity: PeerId;
-}
 
 export const headerName = 'header';
 
@@ -23,6 +15,7 @@ const schema = z.object({
   epoch: z.string(),
   identity: z.string(),
 });
+export type StoreHeader = Readonly<z.infer<typeof schema>>;
 
 export function parseHeader(value: unknown): StoreHeader {
   const parsed = schema.safeParse(value);

@@ -3,6 +3,7 @@
  * owns all folders (a demo, a test bed), further members under the same CA without join tokens.
  * Nothing here uses the network.
  */
+
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { ClusterId, PeerId } from '../../base/brand.ts';
@@ -21,19 +22,14 @@ import {
 import {
   claimsFor,
   type PublicAuthority,
+  type Subject,
   signCertificate,
   writeCredentials,
 } from './credentials.ts';
 import { networkKeyFile } from './network-key-ring.ts';
 import { generateAuthority } from './signatures.ts';
 
-export interface NewMember {
-  readonly name: string;
-  readonly role: Role;
-  readonly zone: string;
-  readonly rank: number;
-  readonly workersMayLead: boolean;
-}
+export type NewMember = Omit<Subject, 'peerId'>;
 
 export interface Bootstrapped {
   readonly clusterId: ClusterId;

@@ -3,7 +3,8 @@ import { cp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { createDisk, type Disk, type DiskFile } from '../../../src/store/disk.ts';
-import { readStoreHeader } from '../../../src/store/log-store.ts';
+import { openRedundantFile } from '../../../src/store/redundant-file.ts';
+import { headerName, parseHeader } from '../../../src/store/store-header.ts';
 import type { Entry } from '../../../src/wire/entry.ts';
 import {
   clusterId,
@@ -262,7 +263,10 @@ describe('refusals', () => {
   test('the log of another identity, cluster or epoch, naming both', () =>
     withFolder(async (dir) => {
       await (await openAt(dir)).close();
-      expect(await readStoreHeader(join(dir, 'log'))).toEqual({
+      const place = { disk: createDisk(), dir: join(dir, 'log'), name: headerName };
+      const header = await openRedundantFile(place, parseHeader);
+      await header?.file.close();
+      expect(header?.file.value()).toEqual({
         format: 1,
         clusterId,
         epoch,
