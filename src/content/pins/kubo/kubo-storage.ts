@@ -12,7 +12,6 @@ import { AgentError } from '../../../base/error.ts';
 import { type BlockKey, parseCid } from '../../formats/cid-text.ts';
 import { isInStore } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
-import { createClusterKeeper } from '../../stores/kubo/cluster-keeper.ts';
 import { keepStored } from '../../stores/kubo/keep-stored.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
 import {
@@ -24,7 +23,7 @@ import { createKuboHolds } from '../../stores/kubo/kubo-holds.ts';
 import { auditMsDefault, type KuboOptions, kuboFolder } from '../../stores/kubo/kubo-link.ts';
 import { createKuboSpace } from '../../stores/kubo/kubo-space.ts';
 import { createKuboSweeper } from '../../stores/kubo/kubo-sweeper.ts';
-import { createPinKeeper } from '../../stores/kubo/pin-keeper.ts';
+import { createClusterKeeper, createPinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import { createTableQueries } from '../../stores/kubo/table-queries.ts';
 import type { EmbeddedOptions } from '../../stores/options.ts';
 import { openStorage, type StorageDeps } from '../content-storage.ts';
