@@ -5,7 +5,7 @@ import type { LeaderReport, WhyNot } from '../consensus/explain-election.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { Updates } from './update/api.ts';
 
-export type { ElectionReport, LeaderReport, WhyNot } from '../consensus/explain-election.ts';
+export type { LeaderReport, WhyNot } from '../consensus/explain-election.ts';
 
 export type TermReport = Answer<'TermReport'>;
 export type Candidate = Answer<'Candidate'>;

@@ -12,7 +12,7 @@ import type { Daemons } from '../../daemons/local-daemons.ts';
 import { carryOut, type DaemonAnswer } from '../../daemons/requests.ts';
 import type { AuditLog } from '../../node/access/api.ts';
 import type { Node } from '../../node/node.ts';
-import * as schemas from '../../wire/answers/daemons.ts';
+import { Daemon, DaemonList, DaemonLogs } from '../../wire/answers/daemons.ts';
 import { covers } from '../../wire/api-token.ts';
 import { encode } from '../../wire/cbor.ts';
 import { type DaemonRequest, daemonRequestSchema } from '../../wire/daemon-message.ts';
@@ -23,11 +23,11 @@ import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts
 const transitMs: Ms = 5000;
 
 const answerSchemas: Readonly<Record<DaemonRequest['type'], z.ZodType>> = {
-  list: schemas.DaemonList,
-  status: schemas.Daemon,
-  logs: schemas.DaemonLogs,
-  heal: schemas.Daemon,
-  act: schemas.Daemon,
+  list: DaemonList,
+  status: Daemon,
+  logs: DaemonLogs,
+  heal: Daemon,
+  act: Daemon,
 };
 
 type Change = Extract<DaemonRequest, { type: 'heal' | 'act' }>;
