@@ -13,9 +13,9 @@ import { readNameKey, verifyRecord } from '../../../src/content/ipns/records.ts'
 import { filesOf } from '../../../src/http/compat/multipart.ts';
 import { negotiate } from '../../../src/http/gateway/formats.ts';
 import { parseRedirects, ruleFor } from '../../../src/http/gateway/redirects-file.ts';
-import { contentCidOf } from '../../../src/http/server/fields.ts';
 import { isTooDeep, lossOf } from '../../../src/http/server/json-body.ts';
 import { createHttpServer } from '../../../src/http/server/server.ts';
+import { targetOf } from '../../../src/pinset/references.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import { decodeText } from '../../../src/search/extract/decode-text.ts';
 import { extract } from '../../../src/search/extract/extract-text.ts';
@@ -74,7 +74,7 @@ export const fromPeople: Decoders = {
   readContent: contentOf,
   decodeJoinToken: asText(decodeJoinToken),
   parseNetworkKey: asText(parseNetworkKey),
-  parseCid: asText(contentCidOf),
+  parseCid: asText(targetOf),
   readPinLine: asText((line) => readPinLine(line, 1)),
   readPinList: (bytes) => Readable.from(pinItems(Readable.from([bytes]))).toArray(),
   transcodeNode: (bytes) => transcode(bytes, codecOf('dag-json'), codecOf('dag-cbor')),

@@ -51,7 +51,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'daemons/kubo/kubo-config.ts': 'readKuboConfig',
   'daemons/process.ts': 'readProcessNote',
   'content/formats/cid-reference.ts': 'parseCid',
-  'http/compat/cluster-config.ts': 'readClusterConfig',
+  'http/compat/dashboard/cluster-config.ts': 'readClusterConfig',
   'http/gateway/gateway.ts': 'parseCid',
   'http/compat/pinning/schemas.ts': 'answerRequest',
   'http/server/json-body.ts': 'readJsonBody',
@@ -126,7 +126,7 @@ const own: Readonly<Record<string, string>> = {
   'daemons/kubo/agent-pins.ts': "CIDs of kubo's pins, decoded under a catch",
   'content/transfer/sources/member-kubos.ts':
     "a member's CID of at most 256 bytes, decoded under a catch",
-  'http/compat/backends.ts': 'facts that an adapter wrote',
+  'http/compat/dashboard/backends.ts': 'facts that an adapter wrote',
   'replication/adoption/hand-over.ts': 'CIDs of this catalog',
   'replication/plan/placement.ts': 'a hash that was computed here',
   'store/catalog-protocol.ts': 'results of a thread of this process',

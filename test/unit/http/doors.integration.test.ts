@@ -19,7 +19,7 @@ afterAll(() => place.close());
 
 const members = [{ disk: 'ssd' }, {}, {}].map((tags, at) => {
   const name = `n${at + 1}`;
-  return { name, peerId: `peer-${name}`, role: 'master', zone: 'z', tags: tags as never };
+  return { name, peerId: `peer-${name}`, role: 'master', zone: 'z', tags };
 });
 
 interface Setting {

@@ -36,7 +36,7 @@ export interface Door {
 
 function queryOf(pairs: Record<string, unknown>): string {
   const given = Object.entries(pairs).filter(([, value]) => value !== undefined);
-  return `${new URLSearchParams(given.map(([key, value]) => [key, `${value}`]))}`;
+  return `${new URLSearchParams(given.map(([key, value]): [string, string] => [key, `${value}`]))}`;
 }
 
 /** ipfs-cluster names nodes by their peer ids, and has no tags. */

@@ -3,6 +3,7 @@
  * reports are the real code; the rest is fixed answers. Its members call each other through the
  * agent, so a test may replace any of them.
  */
+
 import type { Facade } from '../../../src/agent/api.ts';
 import { AgentError } from '../../../src/base/error.ts';
 import { queries } from '../../../src/catalog/queries.ts';
@@ -16,7 +17,6 @@ import { createUnpinGuard } from '../../../src/node/replica/unpin-guard.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
 import { createPinset } from '../../../src/pinset/pinset.ts';
 import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
-
 import { createPinReports } from '../../../src/replication/pin-reports.ts';
 import { createTasks } from '../../../src/replication/tasks.ts';
 import type { SearchApi } from '../../../src/search/api.ts';
@@ -26,6 +26,7 @@ import { type Command, encodeEnvelope } from '../../../src/wire/command.ts';
 import { type DaemonType, daemonTypes } from '../../../src/wire/enums.ts';
 import type { Role } from '../../../src/wire/member.ts';
 import { createBench, sessionA } from '../catalog/log-writer.ts';
+import { pinStatus } from '../replication/fake-engine.ts';
 import { createFakeDaemons } from './compat/dashboard/fake-daemons.ts';
 import { createFakeOperations, type FakeOperations } from './fake-operations.ts';
 import { createMemoryContent, type Stored, type TestEngine } from './memory-content.ts';
@@ -46,11 +47,11 @@ export interface TaggedMember {
   readonly peerId: string;
   readonly role: string;
   readonly zone: string;
-  readonly tags: Readonly<Record<string, string>>;
+  readonly tags: Readonly<Record<string, string | undefined>>;
 }
 
 export interface TestAgentOptions {
-  readonly role?: Role;
+  readonly role?: Role | undefined;
   /** Agents with the same catalog are one cluster. */
   readonly bench?: Bench;
 }
@@ -131,7 +132,7 @@ function reportsOf(agent: () => TestAgent) {
   const copiesOf = (cid: string) =>
     Array.from({ length: agent().verifiedCopiesOf(cid) }, (_, at) => ({
       peerId: `peer-${at + 1}`,
-      status: null,
+      status: pinStatus(cid),
       verified: true,
       unasked: false,
       ageMs: 0,

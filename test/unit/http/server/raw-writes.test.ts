@@ -1,9 +1,11 @@
 /** Index writes over a raw socket: bad bodies, split and pipelined requests, half-closed clients. */
+
 import { connect } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { createHttpServer, type HttpServer } from '../../../../src/http/server/server.ts';
+import type { Role } from '../../../../src/wire/member.ts';
 import { createTestAgent, type TestAgent, token } from '../test-agent.ts';
 
 const opened: HttpServer[] = [];
@@ -11,7 +13,7 @@ afterEach(async () => {
   for (const port of opened.splice(0)) await port.close();
 });
 
-async function open(role?: Parameters<typeof createTestAgent>[0]) {
+async function open(role?: Role) {
   const agent: TestAgent = createTestAgent({ role });
   const bugs: unknown[] = [];
   const onBug = (error: unknown): void => void bugs.push(error);

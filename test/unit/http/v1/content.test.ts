@@ -11,8 +11,8 @@ import { AgentError } from '../../../../src/base/error.ts';
 import type { AddEntry } from '../../../../src/content/api.ts';
 import { pathInside, readTar, writeTar } from '../../../../src/content/formats/tar-folder.ts';
 import { importUnixfs } from '../../../../src/content/formats/unixfs-import.ts';
-import type { Agent } from '../../../../src/http/agent.ts';
 import { openPorts } from '../open-ports.ts';
+import type { TestAgent } from '../test-agent.ts';
 import { token } from '../test-agent.ts';
 
 const portOf = openPorts();
@@ -422,7 +422,7 @@ describe('over HTTP', () => {
   const refuse = (): never => {
     throw new AgentError('disk-full', 'no room');
   };
-  test.each<[string, number, string, Partial<Agent>]>([
+  test.each<[string, number, string, Partial<TestAgent>]>([
     ['for what is in it', 400, 'application/x-tar', {}],
     [
       'midway',
@@ -459,9 +459,9 @@ describe('over HTTP', () => {
     const caller = connect(number, '127.0.0.1');
     const { add } = agent;
     const ended = new Promise((resolve) => {
-      agent.add = (entries, options) => {
+      agent.add = (entries, options, plan) => {
         caller.destroy();
-        const adding = left.then(() => add(entries, options));
+        const adding = left.then(() => add(entries, options, plan));
         resolve(adding.catch((thrown: unknown) => thrown));
         return adding;
       };

@@ -6,9 +6,9 @@ import { AgentError } from '../../../../../src/base/error.ts';
 import type { IndexRecord } from '../../../../../src/catalog/query-index.ts';
 import type { PinRecord } from '../../../../../src/catalog/query-pins.ts';
 import type { PinState } from '../../../../../src/content/api.ts';
-import type { PinStatus } from '../../../../../src/http/compat/pinning/schemas.ts';
 import { supersedes } from '../../../../../src/pinset/pins/rules.ts';
 import { releaseReplacedPins } from '../../../../../src/pinset/releases.ts';
+import type { RequestStatus } from '../../../../../src/pinset/requests/listing.ts';
 import { progressOf } from '../../../../../src/pinset/requests/rules.ts';
 import type { PinReport } from '../../../../../src/replication/pin-reports.ts';
 import type { Scope } from '../../../../../src/wire/api-token.ts';
@@ -68,7 +68,7 @@ function setUp(bench = createBench()) {
       headers: { authorization: `Bearer ${token}` },
       ...(payload && { payload }),
     });
-  async function request(pin: object, replaced?: PinStatus): Promise<PinStatus> {
+  async function request(pin: object, replaced?: RequestStatus): Promise<RequestStatus> {
     const answer = await call(
       'POST',
       `/pinning/pins${replaced ? `/${replaced.requestid}` : ''}`,
@@ -77,7 +77,7 @@ function setUp(bench = createBench()) {
     expect(answer.statusCode, answer.body).toBe(202);
     return answer.json();
   }
-  const remove = async ({ requestid }: PinStatus) =>
+  const remove = async ({ requestid }: RequestStatus) =>
     (await call('DELETE', `/pinning/pins/${requestid}`)).statusCode;
   /** Runs the leader's round, and returns those of the CIDs that are pinned afterwards. */
   async function pinnedOf(...cids: string[]): Promise<string[]> {
@@ -102,9 +102,10 @@ test('a pin goes with the last of its requests, also if two nodes take them at o
   expect(new Set([last, ...others].map((each) => each?.created)).size).toBe(4);
   await Promise.all(others.map((each, i) => (i % 2 ? one : two).remove(each)));
   expect(one.pinOf(a)).not.toBeNull();
-  expect([await two.remove(last as PinStatus), await one.remove(last as PinStatus)]).toEqual([
-    202, 404,
-  ]);
+  expect([
+    await two.remove(last as RequestStatus),
+    await one.remove(last as RequestStatus),
+  ]).toEqual([202, 404]);
   expect(one.pinOf(a)).toBeNull();
   expect(
     ask(one.bench.db, 'index.list', { index: 'content_metadata', derived: true }),
@@ -236,7 +237,7 @@ test('a listing is newest first, counts beyond its limit and takes every filter'
   await request({ cid: a, name: 'new' });
   const names = async (query: string) => {
     const { count, results } = (await call('GET', `/pinning/pins?${query}`)).json();
-    return [count, ...results.map(({ pin }: PinStatus) => pin.name)];
+    return [count, ...results.map(({ pin }: RequestStatus) => pin.name)];
   };
   const all = 'status=pinned,pinning';
   expect(await names('')).toEqual([2, 'new', 'Old']);
@@ -349,7 +350,7 @@ test("of kubo's many origins 20 are kept, and loopback ones are dropped first", 
 
 test('paging asks for each status at most twice, and leaves out what was removed meanwhile', async () => {
   const { agent, call, request, remove } = setUp();
-  const made: PinStatus[] = [];
+  const made: RequestStatus[] = [];
   for (let i = 0; i < 60; i++) made.unshift(await request({ cid: i % 3 === 0 ? b : a }));
   const pinned = made.filter(({ status }) => status === 'pinned');
   const { pin } = agent;
@@ -358,14 +359,14 @@ test('paging asks for each status at most twice, and leaves out what was removed
     asks += 1;
     return pin(cid);
   };
-  const listed: PinStatus[] = [];
+  const listed: RequestStatus[] = [];
   const counts: number[] = [];
   for (let query = ''; ; query = `?before=${listed.at(-1)?.created}`) {
     const { count, results } = (await call('GET', `/pinning/pins${query}`)).json();
     listed.push(...results);
     counts.push(count);
     if (count === results.length) break;
-    if (query === '') await remove(pinned.splice(15, 1)[0] as PinStatus);
+    if (query === '') await remove(pinned.splice(15, 1)[0] as RequestStatus);
   }
   expect(listed).toEqual(pinned);
   expect(counts).toEqual([40, 29, 19, 9]);
