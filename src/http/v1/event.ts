@@ -2,14 +2,16 @@
  * This node's events, as a list or as server-sent events. A client that does not read is
  * disconnected at a fixed backlog, and resumes with `Last-Event-ID`.
  */
+
 import { PassThrough } from 'node:stream';
 import { z } from 'zod';
+import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { AgentEvent } from '../../node/telemetry/event-log.ts';
+import { within } from '../../system/deadline.ts';
 import type { Agent } from '../agent.ts';
 import { limit, wholeNumber } from '../server/fields.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
-import { namesIn } from './event-names.ts';
 
 const followersMax = 64;
 const backlogBytesMax = 256 * 1024;
@@ -35,9 +37,35 @@ const restartOf = (after: number): AgentEvent => ({
   data: { after },
 });
 
-export function createEventRoutes(
-  agent: Pick<Agent, 'events' | 'eventsSince' | 'nextEvent' | 'onEvent' | 'query' | 'status'>,
-): Route[] {
+type Deps = Pick<Agent, 'events' | 'eventsSince' | 'nextEvent' | 'onEvent' | 'query' | 'status'>;
+
+/** Events explain a hung catalog or a failed join, so they do not wait long for names. */
+const lookupMsMax: Ms = 500;
+
+interface EventNames {
+  readonly node?: string;
+  readonly names: Record<string, string>;
+}
+
+/** Looks up the names of the members and pins that events mention by peer id or CID. */
+async function lookUp(agent: Deps, events: readonly AgentEvent[]): Promise<EventNames> {
+  const { node, members, departed } = await agent.status();
+  const mentioned = new Set(JSON.stringify(events).match(/\w{40,}/g));
+  const peers = [...departed, ...members].filter(({ peerId }) => mentioned.has(peerId));
+  const cids = [...new Set(events.flatMap(({ data }) => ('cid' in data ? data.cid : [])))];
+  const how = { consistency: 'local', timeoutMs: lookupMsMax } as const;
+  const pins = cids.length > 0 ? (await agent.query('pins.getMany', { cids }, how)).value.pins : [];
+  const names = Object.fromEntries([
+    ...peers.map(({ peerId, name }) => [peerId, name]),
+    ...pins.flatMap((pin) => (pin?.name ? [[pin.cid, pin.name]] : [])),
+  ]);
+  return { node: node.name, names };
+}
+
+const namesIn = (agent: Deps, events: readonly AgentEvent[]): Promise<EventNames> =>
+  within(lookupMsMax, 'names', lookUp(agent, events)).catch(() => ({ names: {} }));
+
+export function createEventRoutes(agent: Deps): Route[] {
   let followers = 0;
 
   /** The number is from another history: this node was set up anew since. */

@@ -1,19 +1,15 @@
 /** The routes that tell what the loss of some members would do, or a new one. */
+
 import { z } from 'zod';
 import { wrongField } from '../../base/problem-error.ts';
 import { listOf } from '../../node/config/as-typed.ts';
 import { tagsSchema } from '../../wire/pin-rule.ts';
 import type { Agent } from '../agent.ts';
 import { wholeNumber } from '../server/fields.ts';
-import { type Exchange, type Route, route } from '../server/route.ts';
+import { whenGone } from '../server/request-body.ts';
+import { type Route, route } from '../server/route.ts';
 
 const repeatable = z.union([z.string(), z.array(z.string())]).optional();
-
-function closed(reply: Exchange['reply']): AbortSignal {
-  const gone = new AbortController();
-  reply.raw.once('close', () => gone.abort());
-  return gone.signal;
-}
 
 export function createWhatIfRoutes(agent: Pick<Agent, 'whatIf'>): Route[] {
   return [
@@ -32,7 +28,7 @@ export function createWhatIfRoutes(agent: Pick<Agent, 'whatIf'>): Route[] {
         const loss = { names: [lose ?? []].flat().flatMap(listOf), zones: [zone ?? []].flat() };
         if (loss.names.length + loss.zones.length === 0)
           throw wrongField('query.lose', lose, 'It takes names of members, or give query.zone');
-        return agent.whatIf().lose(loss, closed(reply));
+        return agent.whatIf().lose(loss, whenGone(reply));
       },
     }),
     route({
@@ -53,7 +49,7 @@ export function createWhatIfRoutes(agent: Pick<Agent, 'whatIf'>): Route[] {
         const terms = [tag].flat().flatMap(listOf);
         const tags = tagsSchema.safeParse(Object.fromEntries(terms.map((term) => term.split('='))));
         if (!tags.success) throw wrongField('query.tag', tag, 'It takes KEY=VALUE');
-        return agent.whatIf().add({ bytes, zone, tags: tags.data }, closed(reply));
+        return agent.whatIf().add({ bytes, zone, tags: tags.data }, whenGone(reply));
       },
     }),
   ];

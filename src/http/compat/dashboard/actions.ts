@@ -2,10 +2,10 @@
  * Start, stop and restart in the format of the compatibility API. The result is derived from the
  * daemon's state afterwards. A refusal (external, cooling down) stays an error.
  */
-import type { DaemonView } from '../../../daemons/api.ts';
+import type { Daemon, DaemonView } from '../../../daemons/api.ts';
 import type { ActionAnswer } from './answer-types.ts';
 import { asOf, isResponsive } from './backends.ts';
-import { type ApiDaemon, type CompatDeps, nowText } from './names.ts';
+import { type CompatDeps, nowText } from './names.ts';
 import { clusterOf } from './overview.ts';
 
 const actMsMax = 60_000;
@@ -50,7 +50,7 @@ function stopResult(before: DaemonView, after: DaemonView) {
   };
 }
 
-async function act(daemon: ApiDaemon, action: DaemonAction, force: boolean) {
+async function act(daemon: Daemon, action: DaemonAction, force: boolean) {
   const before = daemon.view();
   if (action === 'status') {
     const look = await daemon.look();

@@ -2,11 +2,12 @@
  * Builds the compatibility API's backend objects from state that the agent already has. Fields of a
  * stopped daemon are `unavailable`, 0 or null, as callers expect, and are never left out.
  */
+
 import type { DaemonView } from '../../../daemons/api.ts';
 import { gradeOf, healthyFrom } from '../../../health/rules/grade.ts';
+import type { StatusPage } from '../../../status/status-document.ts';
 import type { Backend } from './answer-types.ts';
 import { type BackendName, type CompatDeps, daemonOf } from './names.ts';
-import type { Page } from './page.ts';
 import { unavailableInfo } from './unavailable-info.ts';
 
 const titles: Readonly<Record<BackendName, string>> = {
@@ -138,7 +139,7 @@ function followInfo(view: DaemonView, told: Record<string, unknown>): Record<str
 }
 
 /** An unresponsive daemon is never healthy, and a stopped one scores 0. */
-function scoreOf(view: DaemonView, page: Page): number | null {
+function scoreOf(view: DaemonView, page: StatusPage): number | null {
   const told = page.daemons[view.type]?.score ?? null;
   if (view.mode === 'off') return null;
   if (view.state === 'stopped' || view.state === 'stopping') return 0;
@@ -151,7 +152,7 @@ function healthOf(view: DaemonView, score: number | null): Health {
   return gradeOf(score);
 }
 
-function daemonBackend(name: BackendName, view: DaemonView, page: Page): Backend {
+function daemonBackend(name: BackendName, view: DaemonView, page: StatusPage): Backend {
   const score = scoreOf(view, page);
   const info = infoOf(view);
   return {
@@ -169,7 +170,7 @@ function daemonBackend(name: BackendName, view: DaemonView, page: Page): Backend
   };
 }
 
-function embeddedBackend(page: Page, nowText: string): Backend {
+function embeddedBackend(page: StatusPage, nowText: string): Backend {
   const configured = page.content.engine === 'embedded';
   const agent = page.health.components.find(({ name }) => name === 'agent');
   const down = page.health.reasons.some(({ code }) => code === 'content-down');
@@ -194,7 +195,7 @@ function embeddedBackend(page: Page, nowText: string): Backend {
   };
 }
 
-function libp2pBackend(deps: CompatDeps, page: Page, nowText: string): Backend {
+function libp2pBackend(deps: CompatDeps, page: StatusPage, nowText: string): Backend {
   const mesh = deps.mesh();
   const score = page.health.components.find(({ name }) => name === 'mesh')?.score ?? null;
   const healed = mesh?.lastHealAt ?? null;
@@ -248,7 +249,7 @@ function libp2pBackend(deps: CompatDeps, page: Page, nowText: string): Backend {
 export function backendOf(
   name: BackendName,
   deps: CompatDeps,
-  page: Page,
+  page: StatusPage,
   nowText: string,
 ): Backend {
   if (name === 'embedded') return embeddedBackend(page, nowText);

@@ -13,7 +13,7 @@ import {
   type Which,
   which,
 } from './cluster-reads.ts';
-import type { CompatDeps } from './names.ts';
+import { type CompatDeps, enveloped } from './names.ts';
 
 const params = z.object({ which });
 const fresh = 'What the daemon answers within a moment, else its last answer and the time of it';
@@ -28,15 +28,9 @@ function createReadRoutes(reads: ClusterReads): Route[] {
       access: 'read',
       params,
       answers: {
-        200: {
-          description: fresh,
-          schema: 'CompatClusterStatus',
-        },
+        200: { description: fresh, schema: 'CompatClusterStatus' },
       },
-      handle: async ({ params: { which: name } }) => {
-        const data = await reads.id(name);
-        return { success: data.success, data };
-      },
+      handle: ({ params: { which: name } }) => reads.id(name).then(enveloped),
     }),
     route({
       operationId: 'compatListClusterPeers',
@@ -46,10 +40,7 @@ function createReadRoutes(reads: ClusterReads): Route[] {
       access: 'read',
       params,
       answers: { 200: { description: fresh, schema: 'CompatClusterPeers' } },
-      handle: async ({ params: { which: name } }) => {
-        const data = await reads.peers(name);
-        return { success: data.success, data };
-      },
+      handle: ({ params: { which: name } }) => reads.peers(name).then(enveloped),
     }),
     route({
       operationId: 'compatListClusterPins',
@@ -63,10 +54,7 @@ function createReadRoutes(reads: ClusterReads): Route[] {
         limit: z.coerce.number().int().min(1).max(pinsPageMax).default(pinsPageMax),
       }),
       answers: { 200: { description: fresh, schema: 'CompatClusterPins' } },
-      handle: async ({ params: { which: name }, query }) => {
-        const data = await reads.pins(name, query);
-        return { success: data.success, data };
-      },
+      handle: ({ params: { which: name }, query }) => reads.pins(name, query).then(enveloped),
     }),
   ];
 }
@@ -82,15 +70,10 @@ function createSettings(deps: CompatDeps): Route[] {
       access: 'read',
       params,
       answers: {
-        200: {
-          description: 'Settings',
-          schema: 'CompatClusterConfig',
-        },
+        200: { description: 'Settings', schema: 'CompatClusterConfig' },
       },
-      handle: async ({ params: { which: name } }) => {
-        const data = await readConfig(viewOf(name), deps.daemons.follows());
-        return { success: data.success, data };
-      },
+      handle: ({ params: { which: name } }) =>
+        readConfig(viewOf(name), deps.daemons.follows()).then(enveloped),
     }),
     route({
       operationId: 'compatUpdateClusterConfig',
@@ -106,10 +89,8 @@ function createSettings(deps: CompatDeps): Route[] {
           schema: 'CompatClusterConfigUpdate',
         },
       },
-      handle: async ({ params: { which: name }, body }) => {
-        const data = await updateConfig(viewOf(name), deps.daemons.follows(), body);
-        return { success: data.success, data };
-      },
+      handle: ({ params: { which: name }, body }) =>
+        updateConfig(viewOf(name), deps.daemons.follows(), body).then(enveloped),
     }),
     route({
       operationId: 'compatCreateClusterConfig',
@@ -124,19 +105,14 @@ function createSettings(deps: CompatDeps): Route[] {
         overwrite: z.boolean().default(false),
       }),
       answers: {
-        200: {
-          description: 'Made',
-          schema: 'CompatClusterConfigCreation',
-        },
+        200: { description: 'Made', schema: 'CompatClusterConfigCreation' },
       },
-      handle: async ({ body }) => {
-        const data = await createConfig(viewOf(body.service_type), deps.daemons.follows(), {
+      handle: ({ body }) =>
+        createConfig(viewOf(body.service_type), deps.daemons.follows(), {
           overwrite: body.overwrite,
           clusterName: body.cluster_name ?? undefined,
           bootstrapPeer: body.bootstrap_peer ?? undefined,
-        });
-        return { success: data.success, data };
-      },
+        }).then(enveloped),
     }),
   ];
 }

@@ -5,11 +5,11 @@
  */
 import { randomUUID } from 'node:crypto';
 import { asAgentError } from '../../../base/error.ts';
-import type { DaemonView } from '../../../daemons/api.ts';
+import type { Daemon, DaemonView } from '../../../daemons/api.ts';
 import { isRequired } from '../../../health/daemon-health.ts';
 import { type DaemonType, daemonTypes } from '../../../wire/enums.ts';
 import type { DaemonStatus, DaemonStatusAnswer } from './answer-types.ts';
-import type { ApiDaemon, CompatDeps } from './names.ts';
+import type { CompatDeps } from './names.ts';
 
 export interface StatusRequest {
   readonly type: DaemonType | null;
@@ -21,7 +21,7 @@ export interface StatusRequest {
 type Outcome = { readonly status: DaemonStatus; readonly error: Error | null };
 
 async function probeStatus(
-  daemon: ApiDaemon,
+  daemon: Daemon,
   request: StatusRequest,
   correlationId: string,
 ): Promise<Omit<DaemonStatus, 'required'>> {

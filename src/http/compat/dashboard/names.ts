@@ -1,16 +1,10 @@
 /**
  * The backend and daemon names of the compatibility API, and what its routes need from the agent.
  */
+
 import { z } from 'zod';
-import type { DaemonView } from '../../../daemons/api.ts';
-import type { Endpoint } from '../../../daemons/daemon-client.ts';
-import type { MeshReport } from '../../../health/api.ts';
-import type { MeshHealing } from '../../../mesh/api.ts';
-import type { SearchApi } from '../../../search/api.ts';
-import type { StatusPage } from '../../../status/status-document.ts';
 import { type DaemonType, daemonTypes } from '../../../wire/enums.ts';
-import type { Resources } from '../../../wire/health-record.ts';
-import type { Role } from '../../../wire/member.ts';
+import type { Agent } from '../../agent.ts';
 
 export const backendNames = [
   'embedded',
@@ -39,46 +33,15 @@ export const daemonOf: Readonly<Record<BackendName, DaemonType | null>> = {
   libp2p: null,
 };
 
-/** What of a daemon the routes ask for and act on. */
-export interface ApiDaemon {
-  view(): DaemonView;
-  check(timeoutMs: number): Promise<DaemonView>;
-  look(): Promise<{
-    readonly pids: readonly number[];
-    readonly running: boolean;
-    readonly socketExists: boolean;
-  }>;
-  ask(
-    what: 'start' | 'stop' | 'restart',
-    options: { readonly force: boolean; readonly timeoutMs: number },
-  ): Promise<DaemonView>;
-  setAutoHeal(on: boolean): Promise<DaemonView>;
-  endpoint(): Endpoint | null;
-  readonly output: { tail(lines: number): Promise<{ readonly lines: readonly string[] }> } | null;
-}
-
-export interface CompatDeps {
-  readonly role: Role;
-  status(): Promise<StatusPage>;
-  search(): Pick<SearchApi, 'totals'>;
-  resources(): Resources | null;
-  /** null before the node has joined. */
-  mesh(): MeshReport | null;
-  healMesh(why: string): Promise<MeshHealing>;
-  readonly daemons: {
-    views(): readonly DaemonView[];
-    one(type: string): ApiDaemon;
-    /** Whom a follower of this node follows; the URL may carry a token. */
-    follows(): { readonly clusterName: string; readonly url: string };
-  };
-  events(
-    after: number,
-    limit: number,
-  ): readonly {
-    readonly at: string;
-    readonly type: string;
-    readonly data: Record<string, unknown>;
-  }[];
-}
+export type CompatDeps = Pick<
+  Agent,
+  'role' | 'status' | 'search' | 'resources' | 'mesh' | 'healMesh' | 'daemons' | 'events'
+>;
 
 export const nowText = (): string => new Date().toISOString();
+
+/** The envelope of an answer that says whether it succeeded. */
+export const enveloped = <Data extends { readonly success: boolean }>(data: Data) => ({
+  success: data.success,
+  data,
+});

@@ -2,16 +2,17 @@
  * Builds the overview and real-time documents of the compatibility API from one snapshot of the
  * agent's state.
  */
+
 import type { DaemonView } from '../../../daemons/api.ts';
 import { holdersOf, listeningPorts } from '../../../daemons/port-table.ts';
 import type { IndexTotals } from '../../../search/api.ts';
+import type { StatusPage } from '../../../status/status-document.ts';
 import type { Alert, Backend, Cluster, Overview, Realtime } from './answer-types.ts';
 import { asOf, backendOf, isResponsive, statusOf } from './backends.ts';
 import { type BackendName, backendNames, type CompatDeps } from './names.ts';
-import { type Page, pageOf } from './page.ts';
 
 export interface Snapshot {
-  readonly page: Page;
+  readonly page: StatusPage;
   readonly at: string;
   readonly backends: Readonly<Record<BackendName, Backend>>;
   /** The cluster service, for the parts that are about it alone. */
@@ -52,7 +53,7 @@ export function clusterOf(view: DaemonView): Cluster {
 }
 
 export async function takeSnapshot(deps: CompatDeps): Promise<Snapshot> {
-  const page = pageOf(await deps.status());
+  const page = await deps.status();
   const at = new Date().toISOString();
   const backends = Object.fromEntries(
     backendNames.map((name) => [name, backendOf(name, deps, page, at)]),
@@ -110,7 +111,9 @@ function alertsOf({ backends, page, at }: Snapshot): Alert[] {
 }
 
 /** Only the leader knows all copies; until it has reported, every figure is null. */
-function pinFigures(told: Page['replication']): Omit<Overview['replication'], 'backend_usage'> {
+function pinFigures(
+  told: StatusPage['replication'],
+): Omit<Overview['replication'], 'backend_usage'> {
   if (told === null) {
     const counts = { total_pins: null, under_replicated: null, over_replicated: null };
     return { ...counts, healthy_pins: null, replication_efficiency: null };

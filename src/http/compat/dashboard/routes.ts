@@ -18,6 +18,7 @@ import {
   type CompatDeps,
   daemonName,
   daemonOf,
+  enveloped,
   nowText,
 } from './names.ts';
 import { isConfigured, overviewOf, realtimeOf, takeSnapshot } from './overview.ts';
@@ -104,7 +105,7 @@ function createReads(deps: CompatDeps): Route[] {
       answers: answer('The overview', 'CompatOverview'),
       handle: async () => {
         const snapshot = await takeSnapshot(deps);
-        const { index, indexing } = await deps.status();
+        const { index, indexing } = snapshot.page;
         // An agent with nothing to search starts no index for this page.
         const isEmpty = !index.embeddings && !index.knowledge_graph && indexing.indexed === 0;
         const totals = isEmpty
@@ -247,10 +248,7 @@ function createActs(deps: CompatDeps, reads: ClusterReads): Route[] {
       access: 'local-write',
       params: z.object({ name: backendName }),
       answers: answer('What came of it', 'CompatAction'),
-      handle: async ({ params: { name } }) => {
-        const data = await restartBackend(deps, name);
-        return { success: data.success, data };
-      },
+      handle: ({ params: { name } }) => restartBackend(deps, name).then(enveloped),
     }),
   ];
 }

@@ -2,10 +2,10 @@
  * Working daemons in memory: they start, stop, refuse and hang as a test sets them, and their views
  * are made by the same rules as those of real ones.
  */
+
 import { AgentError } from '../../../../../src/base/error.ts';
-import type { DaemonView } from '../../../../../src/daemons/api.ts';
+import type { Daemon, DaemonView } from '../../../../../src/daemons/api.ts';
 import { offView } from '../../../../../src/daemons/off-daemon.ts';
-import type { ApiDaemon } from '../../../../../src/http/compat/dashboard/names.ts';
 import { type DaemonType, daemonTypes } from '../../../../../src/wire/enums.ts';
 
 const at = '2026-01-01T00:00:00.000Z';
@@ -19,7 +19,9 @@ export const finding = (facts: Record<string, string | number | boolean | null> 
   problems: [],
 });
 
-export interface FakeDaemon extends ApiDaemon {
+export interface FakeDaemon
+  extends Pick<Daemon, 'view' | 'check' | 'look' | 'ask' | 'setAutoHeal' | 'endpoint'> {
+  readonly output: { tail(lines: number): Promise<{ readonly lines: readonly string[] }> } | null;
   set(change: Partial<DaemonView>): void;
   /** New looks taken. */
   checks: number;
