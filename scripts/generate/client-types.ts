@@ -2,6 +2,7 @@
  * Generates src/client/generated/ from the OpenAPI document: `npm run docs`. A test keeps it
  * current.
  */
+
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -9,6 +10,7 @@ import { compile } from 'json-schema-to-typescript';
 import type { Operation } from '../../src/client/request.ts';
 import { createHttpServer } from '../../src/http/server/server.ts';
 import { createTestAgent } from '../../test/unit/http/test-agent.ts';
+import { shareShapes } from './shared-shapes.ts';
 
 type Schema = Record<string, unknown>;
 type Content = Readonly<Record<string, { readonly schema: Schema }>>;
@@ -149,12 +151,17 @@ export async function clientFiles({
       operation: operationOf(path, method, described),
     })),
   );
+  const ofOperations = Object.fromEntries(all.map(({ id, type }) => [id, type]));
+  const text = JSON.stringify([components.schemas, ofOperations], adapted);
+  const [named, byId] = JSON.parse(text.replaceAll('#/components/schemas/', '#/$defs/'));
+  const shapes = shareShapes(named, byId);
   const root = {
-    ...objectOf(Object.fromEntries(all.map(({ id, type }) => [id, type]))),
-    $defs: components.schemas,
+    ...objectOf(shapes.operations),
+    $defs: { ...shapes.components, ...shapes.shared },
   };
-  const schema = JSON.stringify(root, adapted).replaceAll('#/components/schemas/', '#/$defs/');
-  const types = await compile(JSON.parse(schema), 'Operations', {
+  // As aliases, they stay assignable to records and need no export to be named in a declaration.
+  const shared = new RegExp(`export interface (${Object.keys(shapes.shared).join('|')}) `, 'g');
+  const types = await compile(JSON.parse(JSON.stringify(root)), 'Operations', {
     additionalProperties: false,
     bannerComment: '',
     format: false,
@@ -166,6 +173,7 @@ export async function clientFiles({
       'types.ts',
       'The types of /openapi.json.',
       types
+        .replace(shared, 'type $1 = ')
         .replace(/^( \*\n)? \* This interface was referenced by .*\n.*\n/gm, '')
         .replaceAll(' *\n */', ' */')
         .replaceAll('/**\n */\n', '')

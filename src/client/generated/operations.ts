@@ -178,6 +178,7 @@ export const operations = {
   startDaemon: { method: 'POST', path: '/v1/daemons/{type}/start', effect: 'node' },
   stopDaemon: { method: 'POST', path: '/v1/daemons/{type}/stop', effect: 'node' },
   restartDaemon: { method: 'POST', path: '/v1/daemons/{type}/restart', effect: 'node' },
+  getFollowerConfig: { method: 'GET', path: '/v1/federation/service.json', effect: 'none' },
   compatGetOverview: { method: 'GET', path: '/api/dashboard/status', effect: 'none' },
   compatGetRealtimeMetrics: {
     method: 'GET',
@@ -229,7 +230,6 @@ export const operations = {
     path: '/api/dashboard/cluster/config/create',
     effect: 'node',
   },
-  getFollowerConfig: { method: 'GET', path: '/v1/federation/service.json', effect: 'none' },
   getAdoption: { method: 'GET', path: '/v1/adoption', effect: 'none' },
   adoptPeers: { method: 'POST', path: '/v1/adoption/peers', effect: 'cluster' },
   adoptPins: { method: 'POST', path: '/v1/adoption/pins', effect: 'cluster' },

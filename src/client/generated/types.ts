@@ -6,10 +6,11 @@ export type Health = 'healthy' | 'degraded' | 'unhealthy' | 'unknown';
  * A newer agent may send more types
  *
  */
-export type AgentEvent =
+export type AgentEvent = {
+  seq: number;
+  at: string;
+} & (
   | {
-      seq: number;
-      at: string;
       type: 'started';
       data: {
         name: string;
@@ -18,16 +19,12 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'stopping';
       data: {
         reason: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'failure';
       data: {
         what: string;
@@ -36,16 +33,12 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'history-restarted';
       data: {
         after: number;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'damage-found';
       data: {
         what: 'block';
@@ -53,8 +46,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'damage-repaired';
       data: {
         what: 'log' | 'block' | 'host-key';
@@ -62,24 +53,18 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'log-note';
       data: {
         note: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'event-store-note';
       data: {
         note: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'state-changed';
       data: {
         state: string;
@@ -89,8 +74,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'acting-changed';
       data: {
         acting: boolean;
@@ -100,8 +83,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'configuration-changed';
       data: {
         index: number;
@@ -111,24 +92,14 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'member-joined';
-      data: {
-        name: string;
-        peer: string;
-        role: Role;
-      };
+      data: MemberJoinedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'ballot';
       data: Ballot;
     }
   | {
-      seq: number;
-      at: string;
       type: 'takeover';
       data: {
         type: 'takeover';
@@ -138,8 +109,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'resigned';
       data: {
         term: number;
@@ -148,8 +117,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'leader-degraded';
       data: {
         term: number;
@@ -157,16 +124,12 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'corruption';
       data: {
         detail: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'log-went-backwards';
       data: {
         name: string;
@@ -175,8 +138,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'clocks-apart';
       data: {
         aheadMs: number;
@@ -184,48 +145,22 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'frame-refused';
-      data: {
-        peer: string;
-        code: string;
-        detail: string;
-      };
+      data: FrameRefusedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'gossip-refused';
-      data: {
-        peer: string;
-        code: string;
-        detail: string;
-      };
+      data: FrameRefusedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'hello-failed';
-      data: {
-        peer: string;
-        code: string;
-        detail: string;
-      };
+      data: FrameRefusedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'token-refused';
-      data: {
-        peer: string;
-        code: string;
-        detail: string;
-      };
+      data: FrameRefusedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'peer-refused';
       data: {
         peer: string;
@@ -236,8 +171,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'message-refused';
       data: {
         node: string;
@@ -247,8 +180,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'connection-refused';
       data: {
         peer: string | null;
@@ -259,8 +190,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'entries-held-back';
       data: {
         peer: string;
@@ -268,24 +197,18 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'authority-changed';
       data: {
         authority: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'authority-received';
       data: {
         authority: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'authority-deleted';
       data: {
         [k: string]: {
@@ -294,8 +217,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'authority-given';
       data: {
         name: string;
@@ -303,8 +224,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'authority-held';
       data: {
         authority: string;
@@ -312,8 +231,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'authority-retired';
       data: {
         authority: string;
@@ -321,8 +238,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'authority-rotated';
       data: {
         authority: string;
@@ -330,18 +245,10 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'certificate-issued';
-      data: {
-        name: string;
-        peer: string;
-        role: Role;
-      };
+      data: MemberJoinedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'certificate-renewed';
       data: {
         name: string;
@@ -349,8 +256,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'certificate-revoked';
       data: {
         name: string;
@@ -359,8 +264,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'own-certificate-renewed';
       data: {
         name: string;
@@ -368,8 +271,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'role-changed';
       data: {
         from: Role;
@@ -377,8 +278,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'role-set';
       data: {
         name: string;
@@ -389,8 +288,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'token-created';
       data: {
         id: string;
@@ -399,8 +296,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'identity-clash';
       data:
         | {
@@ -417,8 +312,6 @@ export type AgentEvent =
           };
     }
   | {
-      seq: number;
-      at: string;
       type: 'network-key-added';
       data: {
         fingerprint: string;
@@ -426,8 +319,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'network-key-switched';
       data: {
         fingerprint: string;
@@ -436,8 +327,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'network-keys-changed';
       data: {
         accepts: string[];
@@ -445,8 +334,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'network-keys-retired';
       data: {
         dropped: string[];
@@ -456,30 +343,14 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'api-token-created';
-      data: {
-        id: string;
-        name: string | null;
-        scope: string;
-        by: string;
-      };
+      data: ApiTokenCreatedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'api-token-revoked';
-      data: {
-        id: string;
-        name: string | null;
-        scope: string;
-        by: string;
-      };
+      data: ApiTokenCreatedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'tls-certificate-reloaded';
       data: {
         fingerprint: string;
@@ -487,68 +358,28 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'tls-certificate-refused';
       data: {
         detail: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'member-alive';
-      data: {
-        name: string;
-        peer: string;
-        from: string;
-        why: string;
-        by: string[];
-        doubt: number;
-      };
+      data: MemberAliveData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'member-suspect';
-      data: {
-        name: string;
-        peer: string;
-        from: string;
-        why: string;
-        by: string[];
-        doubt: number;
-      };
+      data: MemberAliveData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'member-failed';
-      data: {
-        name: string;
-        peer: string;
-        from: string;
-        why: string;
-        by: string[];
-        doubt: number;
-      };
+      data: MemberAliveData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'member-left';
-      data: {
-        name: string;
-        peer: string;
-        from: string;
-        why: string;
-        by: string[];
-        doubt: number;
-      };
+      data: MemberAliveData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'health-changed';
       data: {
         from: string;
@@ -558,8 +389,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'dialable';
       data: {
         dialable: boolean | null;
@@ -567,8 +396,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'mesh-healed';
       data: {
         why: string;
@@ -578,8 +405,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'drain.set';
       data: {
         type: 'drain.set';
@@ -589,8 +414,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'drain.clear';
       data: {
         type: 'drain.clear';
@@ -598,8 +421,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'pause.set';
       data: {
         type: 'pause.set';
@@ -609,16 +430,12 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'pause.clear';
       data: {
         type: 'pause.clear';
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'stop.release';
       data: {
         type: 'stop.release';
@@ -626,8 +443,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'standing';
       data: {
         draining: boolean;
@@ -636,8 +451,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'member-removed';
       data: {
         node: string;
@@ -647,161 +460,38 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'updated';
-      data: {
-        release: string | null;
-        version: string | null;
-        from: string;
-        detail: string;
-      };
+      data: UpdatedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'update-rolled-back';
-      data: {
-        release: string | null;
-        version: string | null;
-        from: string;
-        detail: string;
-      };
+      data: UpdatedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'update-failed';
-      data: {
-        release: string | null;
-        version: string | null;
-        from: string;
-        detail: string;
-      };
+      data: UpdatedData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'plan-allocate';
-      data: {
-        cid: string;
-        /** In a burst, `cid` is the first of these */
-        count?: number;
-        peers?: string[];
-        reason: {
-          code: string;
-          wanted?: number;
-          standing?: number;
-          lost?: {
-            peer: string;
-            code: string;
-            goneForMs: number | null;
-          }[];
-          max?: number;
-          expiredAtMs?: number;
-        };
-        ok: boolean;
-      };
+      data: PlanAllocateData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'plan-reallocate';
-      data: {
-        cid: string;
-        /** In a burst, `cid` is the first of these */
-        count?: number;
-        peers?: string[];
-        reason: {
-          code: string;
-          wanted?: number;
-          standing?: number;
-          lost?: {
-            peer: string;
-            code: string;
-            goneForMs: number | null;
-          }[];
-          max?: number;
-          expiredAtMs?: number;
-        };
-        ok: boolean;
-      };
+      data: PlanAllocateData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'plan-trim';
-      data: {
-        cid: string;
-        /** In a burst, `cid` is the first of these */
-        count?: number;
-        peers?: string[];
-        reason: {
-          code: string;
-          wanted?: number;
-          standing?: number;
-          lost?: {
-            peer: string;
-            code: string;
-            goneForMs: number | null;
-          }[];
-          max?: number;
-          expiredAtMs?: number;
-        };
-        ok: boolean;
-      };
+      data: PlanAllocateData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'plan-release';
-      data: {
-        cid: string;
-        /** In a burst, `cid` is the first of these */
-        count?: number;
-        peers?: string[];
-        reason: {
-          code: string;
-          wanted?: number;
-          standing?: number;
-          lost?: {
-            peer: string;
-            code: string;
-            goneForMs: number | null;
-          }[];
-          max?: number;
-          expiredAtMs?: number;
-        };
-        ok: boolean;
-      };
+      data: PlanAllocateData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'plan-expire';
-      data: {
-        cid: string;
-        /** In a burst, `cid` is the first of these */
-        count?: number;
-        peers?: string[];
-        reason: {
-          code: string;
-          wanted?: number;
-          standing?: number;
-          lost?: {
-            peer: string;
-            code: string;
-            goneForMs: number | null;
-          }[];
-          max?: number;
-          expiredAtMs?: number;
-        };
-        ok: boolean;
-      };
+      data: PlanAllocateData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'copies-short';
       data: {
         pins: number;
@@ -817,8 +507,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'copy-forgotten';
       data: {
         cid: string;
@@ -828,8 +516,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'possession-failed';
       data: {
         cid: string;
@@ -838,8 +524,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'order-executed';
       data: {
         from: string;
@@ -850,8 +534,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'order-refused';
       data: {
         from: string;
@@ -861,8 +543,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'content-died';
       data: {
         error: string;
@@ -870,48 +550,36 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'content-refused';
       data: {
         error: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'content-pin-lost';
       data: {
         cid: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'content-engine-changed';
       data: {
         copies: number;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'content-failure';
       data: {
         error: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'content-found';
       data: {
         blocks: number;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'content-restarted';
       data: {
         provider: {
@@ -921,8 +589,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'content-moved';
       data: {
         provider: {
@@ -932,8 +598,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'content-not-announced';
       data: {
         detail: string;
@@ -941,28 +605,14 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'mirror-waits';
-      data: {
-        code: string | null;
-        detail: string | null;
-        queued: number;
-      };
+      data: MirrorWaitsData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'mirror-recovered';
-      data: {
-        code: string | null;
-        detail: string | null;
-        queued: number;
-      };
+      data: MirrorWaitsData;
     }
   | {
-      seq: number;
-      at: string;
       type: 'cluster-pin';
       data: {
         cid: string;
@@ -971,32 +621,24 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'cluster-unpin';
       data: {
         cid: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'cluster-refill';
       data: {
         cid: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'kubo-pin-restored';
       data: {
         cid: string;
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'indexing-failed';
       data: {
         cid: string;
@@ -1004,8 +646,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'alert-firing';
       data: {
         rule: string;
@@ -1015,8 +655,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'alert-resolved';
       data: {
         rule: string;
@@ -1024,8 +662,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'alert-delivery-failed';
       data: {
         receiver: string;
@@ -1034,8 +670,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'setting-changed';
       data: {
         key: string;
@@ -1044,8 +678,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-adopted';
       data: {
         daemon: string;
@@ -1053,8 +685,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-starting';
       data: {
         daemon: string;
@@ -1062,8 +692,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-ready';
       data: {
         daemon: string;
@@ -1072,8 +700,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-unresponsive';
       data: {
         daemon: string;
@@ -1083,8 +709,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-recovered';
       data: {
         daemon: string;
@@ -1092,8 +716,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-stopped';
       data: {
         daemon: string;
@@ -1102,8 +724,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-failed';
       data: {
         daemon: string;
@@ -1115,8 +735,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-waits';
       data: {
         daemon: string;
@@ -1124,8 +742,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-alert';
       data: {
         daemon: string;
@@ -1134,8 +750,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-auto-heal';
       data: {
         daemon: string;
@@ -1143,8 +757,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-deaf';
       data: {
         daemon: string;
@@ -1152,8 +764,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-not-stored';
       data: {
         daemon: string;
@@ -1161,8 +771,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-refused';
       data: {
         daemon: string;
@@ -1170,8 +778,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-port';
       data: {
         daemon: string;
@@ -1179,8 +785,6 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-renewed';
       data: {
         daemon: string;
@@ -1188,15 +792,14 @@ export type AgentEvent =
       };
     }
   | {
-      seq: number;
-      at: string;
       type: 'daemon-external-state';
       data: {
         daemon: string;
         state: string;
         detail: string;
       };
-    };
+    }
+);
 
 export interface Operations {
   /** Tells a page of any origin whether this is the member with that peer id */
@@ -1397,19 +1000,7 @@ export interface Operations {
       expectedVersion?: number;
       confirmMany?: boolean;
       index?: boolean;
-      body: {
-        cid: string;
-        name?: string;
-        min?: number;
-        max?: number;
-        on?: string[];
-        everywhere?: boolean;
-        labels?: {
-          [k: string]: string;
-        };
-        expiresAt?: string | null;
-        expiresInMs?: number;
-      };
+      body: AddPinBody;
     };
     answer: PinWritten;
   };
@@ -1459,22 +1050,7 @@ export interface Operations {
       timeoutMs?: number;
       confirmMany?: boolean;
       body: {
-        pin?: (
-          | string
-          | {
-              cid: string;
-              name?: string;
-              min?: number;
-              max?: number;
-              on?: string[];
-              everywhere?: boolean;
-              labels?: {
-                [k: string]: string;
-              };
-              expiresAt?: string | null;
-              expiresInMs?: number;
-            }
-        )[];
+        pin?: (string | AddPinBody)[];
         unpin?: string[];
       };
     };
@@ -1492,11 +1068,7 @@ export interface Operations {
   };
   /** A name's current version */
   getName: {
-    input: {
-      name: string;
-      consistency?: 'local' | 'linearizable';
-      timeoutMs?: number;
-    };
+    input: GetNameInput;
     answer: FreshName;
   };
   /** Points a name to a CID, and pins that */
@@ -1526,11 +1098,7 @@ export interface Operations {
   };
   /** The versions that a name keeps pinned */
   getNameHistory: {
-    input: {
-      name: string;
-      consistency?: 'local' | 'linearizable';
-      timeoutMs?: number;
-    };
+    input: GetNameInput;
     answer: NameHistory;
   };
   /** The paths that differ between two versions, by default the last two */
@@ -1723,14 +1291,7 @@ export interface Operations {
   /** Pinning Service API: requests a pin */
   addPinRequest: {
     input: {
-      body: {
-        cid: string;
-        name?: string;
-        origins?: string[];
-        meta?: {
-          [k: string]: string;
-        };
-      };
+      body: PinRequestStatusPin;
     };
     answer: PinRequestStatus;
   };
@@ -1745,14 +1306,7 @@ export interface Operations {
   replacePinRequest: {
     input: {
       requestid: string;
-      body: {
-        cid: string;
-        name?: string;
-        origins?: string[];
-        meta?: {
-          [k: string]: string;
-        };
-      };
+      body: PinRequestStatusPin;
     };
     answer: PinRequestStatus;
   };
@@ -2017,17 +1571,7 @@ export interface Operations {
   listApiTokens: {
     input: Record<string, never>;
     answer: {
-      tokens: {
-        id: string;
-        name: string | null;
-        scope: 'read' | 'write' | 'admin';
-        state: 'active' | 'expired' | 'revoked' | 'unsigned';
-        createdAt: string;
-        createdBy: string;
-        expiresAt: string | null;
-        revokedAt: string | null;
-        revokedBy: string | null;
-      }[];
+      tokens: ListApiTokensTokens[];
     };
   };
   /** Revokes an API token on every node */
@@ -2036,17 +1580,7 @@ export interface Operations {
       id: string;
       timeoutMs?: number;
     };
-    answer: {
-      id: string;
-      name: string | null;
-      scope: 'read' | 'write' | 'admin';
-      state: 'active' | 'expired' | 'revoked' | 'unsigned';
-      createdAt: string;
-      createdBy: string;
-      expiresAt: string | null;
-      revokedAt: string | null;
-      revokedBy: string | null;
-    };
+    answer: ListApiTokensTokens;
   };
   /** The changes that were requested from this node, each with its token */
   listAuditEntries: {
@@ -2543,42 +2077,23 @@ export interface Operations {
   };
   /** Starts the daemon; `force` does not wait for a cool-down and restarts what runs */
   startDaemon: {
-    input: {
-      type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
-      /** The member to ask; by default this one */
-      node?: string;
-      body?: {
-        force?: boolean;
-        timeoutMs?: number;
-      } | null;
-    };
+    input: StartDaemonInput;
     answer: Daemon;
   };
   /** Stops the daemon; remembered and not healed until a start */
   stopDaemon: {
-    input: {
-      type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
-      /** The member to ask; by default this one */
-      node?: string;
-      body?: {
-        force?: boolean;
-        timeoutMs?: number;
-      } | null;
-    };
+    input: StartDaemonInput;
     answer: Daemon;
   };
   /** Restarts the daemon; `force` does not wait for a cool-down */
   restartDaemon: {
-    input: {
-      type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
-      /** The member to ask; by default this one */
-      node?: string;
-      body?: {
-        force?: boolean;
-        timeoutMs?: number;
-      } | null;
-    };
+    input: StartDaemonInput;
     answer: Daemon;
+  };
+  /** What `ipfs-cluster-follow NAME init URL` takes: peers, trusted peers, secret */
+  getFollowerConfig: {
+    input: Record<string, never>;
+    answer: FollowerConfig;
   };
   /** Everything the dashboard shows */
   compatGetOverview: {
@@ -2746,11 +2261,6 @@ export interface Operations {
       };
     };
     answer: CompatClusterConfigCreation;
-  };
-  /** What `ipfs-cluster-follow NAME init URL` takes: peers, trusted peers, secret */
-  getFollowerConfig: {
-    input: Record<string, never>;
-    answer: FollowerConfig;
   };
   /** The ipfs-cluster that is being adopted */
   getAdoption: {
@@ -3143,32 +2653,7 @@ export interface MemberList {
   /** Time since this node was known to have every entry */
   staleMs: number | null;
 }
-export interface MemberDetail {
-  name: string;
-  peerId: string;
-  role: Role;
-  zone: string;
-  addresses: string[];
-  statusUrl: string | null;
-  version: string | null;
-  /** The commit or checksum of an automatic update */
-  release: string | null;
-  capabilities: string[];
-  state: MemberState;
-  health: Health;
-  score: number | null;
-  /** Age of its last message */
-  lastSeenMs: number | null;
-  draining: boolean;
-  flapping: boolean;
-  alarms: string[];
-  dialable: boolean | null;
-  notDialledBy: string[];
-  incarnation: number | null;
-  /** Of the daemons that it uses, by type; null unless its report is current */
-  daemonStates: {
-    [k: string]: string;
-  } | null;
+export interface MemberDetail extends Member {
   /** It is down or its record is overdue, so the figures describe the past */
   stale: boolean;
   healthReasons: HealthReason[];
@@ -3309,12 +2794,7 @@ export interface FilePage {
   /** Time since this node was known to have every entry */
   staleMs: number | null;
 }
-export interface FileEntry {
-  name: string;
-  cid: string;
-  type: 'file' | 'directory' | 'symlink' | 'object';
-  /** In a listing, a folder has the size of all its blocks */
-  bytes: number | null;
+export interface FileEntry extends FolderEntry {
   path: string;
   pinName: string | null;
   mediaType: string | null;
@@ -3399,38 +2879,7 @@ export interface PinWritten {
   /** After a removal: the names that keep the pin for now */
   keptFor?: string[];
 }
-export interface FreshPin {
-  cid: string;
-  /** The CID as it was written when the pin was made */
-  given: string;
-  name: string;
-  bytes: number | null;
-  blocks: number | null;
-  min: number;
-  max: number;
-  /** The node names and tags that it is limited to */
-  on?: string[];
-  labels: {
-    [k: string]: string;
-  };
-  expiresAt: string | null;
-  createdAt: string;
-  version: number;
-  /** Whether it is a public pin, or a public name's current version */
-  public: boolean;
-  allocations: string[];
-  /** null while no leader knows */
-  verified: number | null;
-  checking: number | null;
-  /** Why it lacks copies, in a sentence */
-  why?: string;
-  copies: Copy[];
-  /** Copies on ipfs-cluster followers, which are not counted. Listings omit them */
-  followerCopies?: {
-    node: string;
-    state: string;
-    bytes: number | null;
-  }[];
+export interface FreshPin extends Pin {
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */
@@ -3484,30 +2933,7 @@ export interface Name {
   /** Why the last check of that name failed */
   followError: string | null;
 }
-export interface FreshName {
-  name: string;
-  cid: string;
-  /** The log index of the move to this CID */
-  version: number;
-  /** Its IPNS name, once it has been public or was given a key */
-  ipns: string | null;
-  /** A restore left the key out, so no new records are signed */
-  ipnsKeyMissing: boolean;
-  /** Whether the public gateway serves its current version */
-  public: boolean;
-  /** Whether its CID is public: by any name, or as a pin */
-  cidPublic: boolean;
-  /** A host name of its own at the public gateway */
-  domain: string | null;
-  /** At this node's public gateway, if it has one and this is public */
-  url: string | null;
-  /** The number of versions that stay pinned */
-  keep: number;
-  updatedAt: string;
-  /** The IPNS or DNSLink name that moves it */
-  follows: string | null;
-  /** Why the last check of that name failed */
-  followError: string | null;
+export interface FreshName extends Name {
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */
@@ -3619,14 +3045,7 @@ export interface PinRequestStatus {
   requestid: string;
   status: 'queued' | 'pinning' | 'pinned' | 'failed';
   created: string;
-  pin: {
-    cid: string;
-    name?: string;
-    origins?: string[];
-    meta?: {
-      [k: string]: string;
-    };
-  };
+  pin: PinRequestStatusPin;
   delegates: string[];
   info: {
     [k: string]: string;
@@ -3657,13 +3076,7 @@ export interface IndexBatchResult {
     versions: (number | null)[];
   };
 }
-export interface FreshIndexEntry {
-  key: string;
-  value: {
-    [k: string]: unknown;
-  };
-  version: number;
-  updatedAtMs: number;
+export interface FreshIndexEntry extends IndexEntry {
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */
@@ -3753,21 +3166,7 @@ export interface GraphPath {
   staleMs: number | null;
   notice: string | null;
 }
-export interface IndexingReport {
-  /** Pins whose text or embeddings are not done */
-  pending: number;
-  /** Files that can be found */
-  indexed: number;
-  failed: number;
-  /** Indexed files that gave no text, and are found only by their path */
-  withoutText: number;
-  /** Why the pending pins are not being indexed */
-  waiting: string | null;
-  embedder: {
-    name: string | null;
-    state: 'off' | 'idle' | 'loading' | 'ready' | 'unavailable';
-    detail: string | null;
-  };
+export interface IndexingReport extends IndexingProgress {
   failures: IndexingProblem[];
   retrying: IndexingProblem[];
   filesWithoutText: {
@@ -4123,13 +3522,7 @@ export interface CollectedGarbage {
     unfinished?: boolean;
   }[];
 }
-export interface Transfer {
-  /** This node leads and acts right now */
-  acting: boolean;
-  leader: LeaderNode | null;
-  term: number;
-  since: string | null;
-  reason: string | null;
+export interface Transfer extends Leadership {
   moved: boolean;
   from: string;
   to: string | null;
@@ -4297,6 +3690,32 @@ export interface DaemonLogs {
   lines: string[];
   cursor: string;
 }
+export interface FollowerConfig {
+  cluster: {
+    secret: string;
+    peer_addresses: string[];
+    listen_multiaddress: string[];
+    mdns_interval: string;
+    monitor_ping_interval: string;
+  };
+  consensus: {
+    crdt: {
+      cluster_name: string;
+      trusted_peers: string[];
+    };
+  };
+  datastore: {
+    pebble: {
+      [k: string]: string | number | boolean;
+    };
+  };
+  informer: {
+    disk: {
+      metric_ttl: string;
+      metric_type: string;
+    };
+  };
+}
 export interface CompatOverview {
   success: boolean;
   data: {
@@ -4449,15 +3868,7 @@ export interface CompatBackendInfo {
   errors?: string[];
   cluster_peers?: number | string;
   port_status?: {
-    [k: string]: {
-      port: number;
-      in_use: boolean;
-      processes: {
-        pid: number;
-        name: string;
-        cmdline: string;
-      }[];
-    };
+    [k: string]: CompatBackendInfoPortStatus;
   };
   pinset?: {
     expected: number | null;
@@ -4510,33 +3921,9 @@ export interface CompatCluster {
   version: string | null;
   peer_count: number;
   port_status: {
-    api: {
-      port: number;
-      in_use: boolean;
-      processes: {
-        pid: number;
-        name: string;
-        cmdline: string;
-      }[];
-    };
-    proxy: {
-      port: number;
-      in_use: boolean;
-      processes: {
-        pid: number;
-        name: string;
-        cmdline: string;
-      }[];
-    };
-    cluster: {
-      port: number;
-      in_use: boolean;
-      processes: {
-        pid: number;
-        name: string;
-        cmdline: string;
-      }[];
-    };
+    api: CompatBackendInfoPortStatus;
+    proxy: CompatBackendInfoPortStatus;
+    cluster: CompatBackendInfoPortStatus;
   };
   config_valid: boolean;
   last_check: string | null;
@@ -4689,44 +4076,12 @@ export interface CompatAction {
     action: string;
     timestamp: string;
     details:
+      | CompatActionDetails
+      | CompatActionDetails2
       | {
           success: boolean;
-          status: string;
-          pid: number | null;
-          api_responsive: boolean;
-          errors: string[];
-          bootstrap_peer?: string | number | boolean | null;
-          leader_connected?: boolean;
-        }
-      | {
-          success: boolean;
-          status: string;
-          processes_stopped: {
-            pid: number;
-            method: string;
-          }[];
-          errors: string[];
-        }
-      | {
-          success: boolean;
-          stop_result: {
-            success: boolean;
-            status: string;
-            processes_stopped: {
-              pid: number;
-              method: string;
-            }[];
-            errors: string[];
-          };
-          start_result: {
-            success: boolean;
-            status: string;
-            pid: number | null;
-            api_responsive: boolean;
-            errors: string[];
-            bootstrap_peer?: string | number | boolean | null;
-            leader_connected?: boolean;
-          };
+          stop_result: CompatActionDetails2;
+          start_result: CompatActionDetails;
         }
       | {
           success: boolean;
@@ -4854,32 +4209,6 @@ export interface CompatClusterConfigCreation {
     } | null;
   };
 }
-export interface FollowerConfig {
-  cluster: {
-    secret: string;
-    peer_addresses: string[];
-    listen_multiaddress: string[];
-    mdns_interval: string;
-    monitor_ping_interval: string;
-  };
-  consensus: {
-    crdt: {
-      cluster_name: string;
-      trusted_peers: string[];
-    };
-  };
-  datastore: {
-    pebble: {
-      [k: string]: string | number | boolean;
-    };
-  };
-  informer: {
-    disk: {
-      metric_ttl: string;
-      metric_type: string;
-    };
-  };
-}
 export interface Adoption {
   peers: AdoptionPeer[];
   isFinishing: boolean;
@@ -4963,3 +4292,130 @@ export interface Problem {
   /** Why a transfer of leadership failed */
   candidates?: Candidate[];
 }
+type MemberJoinedData = {
+  name: string;
+  peer: string;
+  role: Role;
+};
+type FrameRefusedData = {
+  peer: string;
+  code: string;
+  detail: string;
+};
+type ApiTokenCreatedData = {
+  id: string;
+  name: string | null;
+  scope: string;
+  by: string;
+};
+type MemberAliveData = {
+  name: string;
+  peer: string;
+  from: string;
+  why: string;
+  by: string[];
+  doubt: number;
+};
+type UpdatedData = {
+  release: string | null;
+  version: string | null;
+  from: string;
+  detail: string;
+};
+type PlanAllocateData = {
+  cid: string;
+  /** In a burst, `cid` is the first of these */
+  count?: number;
+  peers?: string[];
+  reason: {
+    code: string;
+    wanted?: number;
+    standing?: number;
+    lost?: {
+      peer: string;
+      code: string;
+      goneForMs: number | null;
+    }[];
+    max?: number;
+    expiredAtMs?: number;
+  };
+  ok: boolean;
+};
+type MirrorWaitsData = {
+  code: string | null;
+  detail: string | null;
+  queued: number;
+};
+type CompatActionDetails = {
+  success: boolean;
+  status: string;
+  pid: number | null;
+  api_responsive: boolean;
+  errors: string[];
+  bootstrap_peer?: string | number | boolean | null;
+  leader_connected?: boolean;
+};
+type CompatActionDetails2 = {
+  success: boolean;
+  status: string;
+  processes_stopped: {
+    pid: number;
+    method: string;
+  }[];
+  errors: string[];
+};
+type CompatBackendInfoPortStatus = {
+  port: number;
+  in_use: boolean;
+  processes: {
+    pid: number;
+    name: string;
+    cmdline: string;
+  }[];
+};
+type PinRequestStatusPin = {
+  cid: string;
+  name?: string;
+  origins?: string[];
+  meta?: {
+    [k: string]: string;
+  };
+};
+type AddPinBody = {
+  cid: string;
+  name?: string;
+  min?: number;
+  max?: number;
+  on?: string[];
+  everywhere?: boolean;
+  labels?: {
+    [k: string]: string;
+  };
+  expiresAt?: string | null;
+  expiresInMs?: number;
+};
+type GetNameInput = {
+  name: string;
+  consistency?: 'local' | 'linearizable';
+  timeoutMs?: number;
+};
+type ListApiTokensTokens = {
+  id: string;
+  name: string | null;
+  scope: 'read' | 'write' | 'admin';
+  state: 'active' | 'expired' | 'revoked' | 'unsigned';
+  createdAt: string;
+  createdBy: string;
+  expiresAt: string | null;
+  revokedAt: string | null;
+  revokedBy: string | null;
+};
+type StartDaemonInput = {
+  type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
+  /** The member to ask; by default this one */
+  node?: string;
+  body?: {
+    force?: boolean;
+    timeoutMs?: number;
+  } | null;
+};
