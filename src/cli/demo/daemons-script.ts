@@ -4,14 +4,13 @@
  * follower's default port. It prints the measurements as one JSON object.
  */
 
-import type { AgentEvent, Daemon } from '../../client/index.ts';
+import type { Daemon } from '../../client/index.ts';
 import type { DaemonType } from '../../wire/enums.ts';
-import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import { addParts, partsOf, waitForPins } from './content.ts';
+import { addParts, type Part, partsOf, waitForPins } from './content.ts';
 import { createForeign, type Foreign, foreignPort } from './external-cluster.ts';
 import type { DemoOptions } from './harness.ts';
-import { onStage, type Stage } from './harness.ts';
+import { onStage, reportScript, type Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';
 import { asked, until } from './wait.ts';
 
@@ -20,8 +19,6 @@ const healthyMsMax = 120_000;
 const syncMsMax = 120_000;
 const healMsMax = 120_000;
 const probeEveryMs = 25;
-
-const rounded = (ms: number): number => Math.round(ms);
 
 async function daemonsOf(node: LocalNode): Promise<Daemon[] | null> {
   const page = await asked(() => node.client().listDaemons());
@@ -77,9 +74,9 @@ async function killOne(node: LocalNode, type: DaemonType) {
     { node, type },
     ({ pid }) => pid !== before.pid,
   );
-  const noticedMs = rounded(performance.now() - atMs);
+  const noticedMs = Math.round(performance.now() - atMs);
   const after = await working(node, type, ({ pid }) => pid !== before.pid);
-  const healthyMs = rounded(performance.now() - atMs);
+  const healthyMs = Math.round(performance.now() - atMs);
   return {
     cause: after.lastFailure?.cause ?? noticed.lastFailure?.cause ?? null,
     told: { node: node.name, daemon: type, noticedMs, healthyMs },
@@ -98,8 +95,8 @@ async function killAgain(node: LocalNode, type: DaemonType) {
   );
   await working(node, type, ({ pid }) => pid !== before.pid);
   return {
-    waitedMs: rounded(performance.now() - atMs),
-    announcedMs: rounded(cooling.cooldownMsRemaining),
+    waitedMs: Math.round(performance.now() - atMs),
+    announcedMs: Math.round(cooling.cooldownMsRemaining),
   };
 }
 
@@ -113,9 +110,9 @@ async function freeze(node: LocalNode, type: DaemonType) {
     { node, type },
     ({ state, pid }) => state === 'unresponsive' || pid !== before.pid,
   );
-  const unresponsiveMs = rounded(performance.now() - atMs);
+  const unresponsiveMs = Math.round(performance.now() - atMs);
   const after = await working(node, type, ({ pid }) => pid !== before.pid);
-  const healedMs = rounded(performance.now() - atMs);
+  const healedMs = Math.round(performance.now() - atMs);
   return { daemon: type, unresponsiveMs, healedMs, cause: after.lastFailure?.cause ?? null };
 }
 
@@ -155,12 +152,6 @@ async function followers(stage: Stage, pins: number) {
   };
 }
 
-async function eventsOf(node: LocalNode): Promise<AgentEvent[]> {
-  const query = { after: 0, limit: 1000 };
-  const page = await node.client().listEvents(query);
-  return page.events;
-}
-
 /** The unrelated service must be neither mistaken for a follower nor stopped. */
 async function checkForeign(node: LocalNode, foreign: Foreign) {
   const follower = await working(node, 'ipfs_cluster_follow', () => true);
@@ -175,13 +166,13 @@ async function checkForeign(node: LocalNode, foreign: Foreign) {
 async function perform(
   stage: Stage,
   foreign: Foreign,
-  parts: Awaited<ReturnType<typeof partsOf>>,
+  parts: readonly Part[],
   say: (text: string) => void,
 ) {
   const { cluster } = stage;
   const startedMs = performance.now();
   const daemons = await Promise.all(cluster.nodes.map(allWork));
-  const allHealthyMs = rounded(performance.now() - startedMs);
+  const allHealthyMs = Math.round(performance.now() - startedMs);
   say(`all daemons work after ${allHealthyMs} ms`);
   const nodes = cluster.nodes.map(({ name, role }, i) => ({
     name,
@@ -215,7 +206,8 @@ async function perform(
   say(`the second kill waited ${cooldown.waitedMs} ms`);
   const unresponsive = await freeze(cluster.node('leecher-1'), 'ipfs');
   say(`frozen kubo healed after ${unresponsive.healedMs} ms`);
-  const told = (await eventsOf(worker)).some(({ type }) => type === 'daemon-failed');
+  const { events } = await worker.client().listEvents({ after: 0, limit: 1000 });
+  const told = events.some(({ type }) => type === 'daemon-failed');
   const adopted = await adopt(stage, cluster.node('worker-2'));
   return {
     nodes,
@@ -262,19 +254,9 @@ export async function runDaemonsScript(options: DemoOptions, io: Io): Promise<nu
   const say = (text: string): void => io.err(`${text}\n`);
   const foreign = await createForeign();
   try {
-    const place = {
-      keep: options.keep,
-      engine: options.engine,
-      bytes,
-      usualPorts: false,
-      daemons: true,
-      say,
-    };
+    const place = { ...options, bytes, usualPorts: false, daemons: true, say };
     const told = await onStage(place, io, (stage) => perform(stage, foreign, parts, say));
-    const ok = holds(told);
-    const all = { ok, ...told };
-    io.out(options.json ? `${JSON.stringify(all)}\n` : `${JSON.stringify(all, null, 2)}\n`);
-    return ok ? exitCodes.ok : exitCodes.failure;
+    return reportScript({ ok: holds(told), ...told }, options, io);
   } finally {
     await foreign.end();
   }

@@ -10,7 +10,7 @@ import { execa } from 'execa';
 import { findBinary } from '../../daemons/binaries.ts';
 import { run } from '../../system/run.ts';
 import { ExitError } from '../exit-code.ts';
-import { asked, until } from './wait.ts';
+import { until } from './wait.ts';
 
 /** The default port of its pinning API. */
 export const foreignPort = 9097;
@@ -22,12 +22,9 @@ export interface Foreign {
 }
 
 async function pinningAnswers(): Promise<true | null> {
-  const answer = await asked(() =>
-    fetch(`http://127.0.0.1:${foreignPort}/health`, { signal: AbortSignal.timeout(2000) }).catch(
-      (cause: unknown) => {
-        throw new ExitError('failure', 'nobody answers yet', { cause });
-      },
-    ),
+  const signal = AbortSignal.timeout(2000);
+  const answer = await fetch(`http://127.0.0.1:${foreignPort}/health`, { signal }).catch(
+    () => null,
   );
   return answer?.status === 204 ? true : null;
 }

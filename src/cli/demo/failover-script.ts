@@ -6,10 +6,9 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Client } from '../../client/index.ts';
-import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { sizeOf } from '../table.ts';
-import { addParts, type PinnedPart, partsOf, sameBack, waitForPins } from './content.ts';
+import { addParts, type Part, type PinnedPart, partsOf, sameBack, waitForPins } from './content.ts';
 import { allWork } from './daemons-script.ts';
 import {
   createScene,
@@ -20,7 +19,7 @@ import {
   takeBack,
 } from './failover-steps.ts';
 import type { DemoOptions } from './harness.ts';
-import { nodeRows, onStage, type Stage } from './harness.ts';
+import { nodeRows, onStage, reportScript, type Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';
 import { asked, pageOf, until } from './wait.ts';
 import { createWriter, type Writer } from './writer.ts';
@@ -31,7 +30,7 @@ const caughtUpMsMax = 20_000;
 
 const rounded = (ms: number): number => Math.round(ms * 10) / 10;
 
-async function replicate(stage: Stage, parts: Awaited<ReturnType<typeof partsOf>>) {
+async function replicate(stage: Stage, parts: readonly Part[]) {
   const leader = stage.cluster.node(stage.leader.name);
   const { pins, acceptedMs } = await addParts(leader.client(), parts, copies);
   const cids = pins.map(({ cid }) => cid);
@@ -103,7 +102,7 @@ async function checkLeecher(
 /** Runs the script on a cluster that has a leader; the container testbed uses it too. */
 export async function performFailover(
   stage: Stage,
-  parts: Awaited<ReturnType<typeof partsOf>>,
+  parts: readonly Part[],
   say: (text: string) => void,
 ) {
   const { pins, told: replication } = await replicate(stage, parts);
@@ -176,14 +175,10 @@ export async function runFailoverScript(options: DemoOptions, io: Io): Promise<n
   const parts = await partsOf(options.files, io);
   const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
   const say = (text: string): void => io.err(`${text}\n`);
-  const { keep, engine } = options;
-  const place = { keep, bytes, usualPorts: false, daemons: false, engine, say };
+  const place = { ...options, bytes, usualPorts: false, daemons: false, say };
   const told = await onStage(place, io, async (stage) => {
-    if (engine !== 'embedded') await Promise.all(stage.cluster.nodes.map(allWork));
+    if (options.engine !== 'embedded') await Promise.all(stage.cluster.nodes.map(allWork));
     return performFailover(stage, parts, say);
   });
-  const ok = failoverHolds(told);
-  const all = { ok, ...told };
-  io.out(options.json ? `${JSON.stringify(all)}\n` : `${JSON.stringify(all, null, 2)}\n`);
-  return ok ? exitCodes.ok : exitCodes.failure;
+  return reportScript({ ok: failoverHolds(told), ...told }, options, io);
 }

@@ -109,29 +109,36 @@ async function secureCopies(scene: Scene, leader: LocalNode, victim: string): Pr
   return raised;
 }
 
+/** Waits for an acting leader that `isIt` accepts. */
+function untilLeader(
+  { stage }: Scene,
+  what: string,
+  deadlineMs: number,
+  isIt: (leader: Leader) => boolean,
+): Promise<Leader> {
+  async function probe(): Promise<Leader | null> {
+    const leader = await actingLeader(stage.cluster);
+    return leader !== null && isIt(leader) ? leader : null;
+  }
+  return until(what, deadlineMs, probe, pollMs);
+}
+
 const otherLeader = (scene: Scene, not: string): Promise<Leader> =>
-  until(
-    `a leader other than ${not}`,
-    leaderMsMax,
-    async () => {
-      const leader = await actingLeader(scene.stage.cluster);
-      return leader !== null && leader.name !== not ? leader : null;
-    },
-    pollMs,
-  );
+  untilLeader(scene, `a leader other than ${not}`, leaderMsMax, ({ name }) => name !== not);
 
 /**
  * Waits for a master to lead. On a busy machine a worker may win the election first, and the master
  * takes over after the hold time.
  */
-async function highestRank({ stage }: Scene, first: Leader): Promise<Leader> {
-  const hasMaster = stage.cluster.living().some(({ role }) => role === 'master');
+async function highestRank(scene: Scene, first: Leader): Promise<Leader> {
+  const hasMaster = scene.stage.cluster.living().some(({ role }) => role === 'master');
   if (first.role === 'master' || !hasMaster) return first;
-  const master = async () => {
-    const leader = await actingLeader(stage.cluster);
-    return leader?.role === 'master' ? leader : null;
-  };
-  return until('the living master leads', takeBackMsMax, master, pollMs);
+  return untilLeader(
+    scene,
+    'the living master leads',
+    takeBackMsMax,
+    ({ role }) => role === 'master',
+  );
 }
 
 /** Kills the leader and measures until the next one serves and acts. */
@@ -166,17 +173,9 @@ export async function killLeader(scene: Scene, victim: Leader): Promise<Killed> 
 
 /** Restarts a master and waits until it has taken over from the worker. */
 export async function takeBack(scene: Scene, name: string, from: Leader) {
-  const { cluster } = scene.stage;
-  cluster.start(name);
-  const leader = await until(
-    `${name} leads again`,
-    takeBackMsMax,
-    async () => {
-      const now = await actingLeader(cluster);
-      return now?.name === name ? now : null;
-    },
-    pollMs,
-  );
+  scene.stage.cluster.start(name);
+  const isBack = (now: Leader): boolean => now.name === name;
+  const leader = await untilLeader(scene, `${name} leads again`, takeBackMsMax, isBack);
   const atMs = performance.now();
   const after = scene.writer.acknowledged();
   await until('writes under the new leader', leaderMsMax, async () =>

@@ -2,16 +2,16 @@
  * The set-up and clean-up of every demo: prepare a workspace, start five agents, wait for a leader,
  * run the work, and stop everything after success, failure or an interrupt.
  */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { EngineName } from '../../wire/enums.ts';
-import type { Role } from '../../wire/member.ts';
-import { ExitError } from '../exit-code.ts';
+import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import { createLocalCluster, type LocalCluster, type LocalNode } from './local-cluster.ts';
 import { actingLeader, allThere, type Leader, leaderOf, settleVoters, until } from './wait.ts';
-import { prepareWorkspace } from './workspace.ts';
+import { prepareWorkspace, type WorkspaceOptions } from './workspace.ts';
 
 /** Long enough for a slow machine; on a usual one a leader is there in less than 3 s. */
 const leaderMsMax = 30_000;
@@ -38,31 +38,12 @@ export interface Stage {
   readonly untilInterrupted: () => Promise<string>;
 }
 
-export interface DemoOptions {
-  readonly files: string;
-  /** Folder that keeps the data for the next start; null: a new one, removed at the end. */
-  readonly keep: string | null;
-  readonly json: boolean;
-  /** Real kubo and ipfs-cluster on every node. */
-  readonly daemons: boolean;
-  readonly engine: EngineName;
-}
-
-export interface StageOptions {
-  readonly keep: string | null;
-  readonly bytes: number;
-  readonly usualPorts: boolean;
-  readonly daemons: boolean;
+export interface StageOptions extends WorkspaceOptions {
   readonly engine: EngineName;
   readonly say: (text: string) => void;
 }
 
-export interface NodeRow {
-  readonly name: string;
-  readonly role: Role;
-  readonly statusUrl: string;
-  readonly pid: number;
-}
+type NodeRow = Pick<LocalNode, 'name' | 'role' | 'statusUrl'> & { readonly pid: number };
 
 export const nodeRows = (cluster: LocalCluster): NodeRow[] =>
   cluster.nodes.map((node) => ({
@@ -84,6 +65,19 @@ function watchSignals(): { interrupted: Promise<string>; unwatch: () => void } {
   };
 }
 
+/** Starts an agent, and waits until it answers or has exited. */
+function startOne(
+  cluster: LocalCluster,
+  name: string,
+  lost: ReadonlyMap<string, string>,
+  everyMs?: number,
+): Promise<true> {
+  cluster.start(name);
+  const listens = async () =>
+    lost.has(name) || (await leaderOf(cluster.node(name))) !== null || null;
+  return until(`an answer of ${name}`, leaderMsMax, listens, everyMs);
+}
+
 /**
  * Starts all agents. In a new cluster the founder starts first, since the others cannot join before
  * it listens and would only compete for CPU.
@@ -93,12 +87,7 @@ async function startAll(
   founder: string | null,
   lost: ReadonlyMap<string, string>,
 ): Promise<void> {
-  if (founder !== null) {
-    const node = cluster.node(founder);
-    cluster.start(founder);
-    const listens = async () => lost.has(founder) || (await leaderOf(node)) !== null || null;
-    await until(`an answer of ${founder}`, leaderMsMax, listens, founderPollMs);
-  }
+  if (founder !== null) await startOne(cluster, founder, lost, founderPollMs);
   for (const { name } of cluster.nodes) if (name !== founder) cluster.start(name);
 }
 
@@ -122,9 +111,7 @@ async function revive(cluster: LocalCluster, lost: Map<string, string>, say: Sta
   );
   const start = async (node: LocalNode): Promise<void> => {
     lost.delete(node.name);
-    cluster.start(node.name);
-    const listens = async () => lost.has(node.name) || (await leaderOf(node)) !== null || null;
-    await until(`an answer of ${node.name}`, leaderMsMax, listens).catch(() =>
+    await startOne(cluster, node.name, lost).catch(() =>
       say(`the daemons of ${node.name} may still be running`),
     );
   };
@@ -183,4 +170,14 @@ export async function onStage<T>(
     else io.err(`bellwether: what the agents logged is in ${place.folder}\n`);
     unwatch();
   }
+}
+
+/** Prints a script's measurements, and returns its exit code. */
+export function reportScript(
+  report: { readonly ok: boolean },
+  { json }: DemoOptions,
+  io: Io,
+): number {
+  io.out(`${JSON.stringify(report, null, json ? 0 : 2)}\n`);
+  return report.ok ? exitCodes.ok : exitCodes.failure;
 }

@@ -7,7 +7,6 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
 import { execa } from 'execa';
 import { connect } from '../../client/connect.ts';
 import type { Client } from '../../client/index.ts';
@@ -153,14 +152,9 @@ function createNode(plan: NodePlan, first: NodePlan, options: LocalClusterOption
       ending = true;
       const gone = once(running(), 'exit');
       running().kill('SIGTERM');
-      const slow = new AbortController();
-      const killed = wait(stopMsMax, undefined, { signal: slow.signal }).then(
-        () => running().kill('SIGKILL'),
-        (reason: Error) => reason.name === 'AbortError',
-      );
+      const slow = setTimeout(() => running().kill('SIGKILL'), stopMsMax);
       await gone;
-      slow.abort();
-      await killed;
+      clearTimeout(slow);
     },
   };
 }
