@@ -14,6 +14,7 @@ import {
 } from '../../client/index.ts';
 import { explained } from '../client/failure.ts';
 import type { Finding } from './machine.ts';
+import { fine, problem } from './machine.ts';
 
 /** Older refusals remain on the status page but are not reported here. */
 const refusedRecentMs = 10 * 60_000;
@@ -27,13 +28,6 @@ export type Page = Pick<Status, 'mode' | 'degradedReason'> & {
   readonly trust?: Partial<Trust>;
 };
 type Links = Pick<MemberDetail, 'name' | 'unreachable'>;
-
-const problem = (what: string, detail: string, remedy: string): Finding => ({
-  state: 'problem',
-  what,
-  detail,
-  remedy,
-});
 
 const corruptRemedy =
   'stop its agent and save its data folder first: it may be the only one with the right data, if ' +
@@ -130,12 +124,7 @@ export function findingsOf(
   wallMs: number,
 ): readonly Finding[] {
   const { node, mode, degradedReason, health } = page;
-  const up: Finding = {
-    state: 'ok',
-    what: 'agent',
-    detail: `${node.name} answers`,
-    remedy: null,
-  };
+  const up = fine('agent', `${node.name} answers`);
   const remedy =
     remedies[degradedReason ?? ''] ??
     'bring back members that are failed below, and free disk space on unhealthy ones; ' +

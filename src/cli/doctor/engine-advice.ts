@@ -1,6 +1,8 @@
 /** Proposes the storage engine that fits the daemons which this machine already has. */
+
 import type { DaemonType, EngineName } from '../../wire/enums.ts';
 import type { Finding } from './machine.ts';
+import { fine } from './machine.ts';
 
 export interface EngineAdvice {
   readonly engine: EngineName;
@@ -20,13 +22,11 @@ export function engineFor(installs: readonly { readonly type: DaemonType }[]): E
 export function engineFinding({ engine, why }: EngineAdvice, used: string | null): Finding {
   const what = 'storage engine';
   if (engine === 'embedded' || (used !== null && used !== 'embedded'))
-    return { state: 'ok', what, detail: used ?? `embedded fits: ${why}`, remedy: null };
-  return {
-    state: 'ok',
+    return fine(what, used ?? `embedded fits: ${why}`);
+  return fine(
     what,
-    detail: `${used === null ? '' : `${used} is in use; `}${engine} fits the daemons found here`,
-    remedy:
-      `with content.engine ${engine} (agent --engine ${engine}), ${why}. ` +
+    `${used === null ? '' : `${used} is in use; `}${engine} fits the daemons found here`,
+    `with content.engine ${engine} (agent --engine ${engine}), ${why}. ` +
       'doctor --adopt prints the configuration; see docs/kubo.md',
-  };
+  );
 }

@@ -10,6 +10,7 @@ import { ownerOf, type Protocol } from '../../daemons/proc.ts';
 import { freeBytesOf } from '../../system/disk-space.ts';
 import { run } from '../../system/run.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
+import type { Io } from '../io.ts';
 
 const versionMsMax = 10_000;
 const bytesLow = 2 * 1024 ** 3;
@@ -22,6 +23,20 @@ export interface Finding {
   /** What to do about it; null where there is nothing to do. */
   readonly remedy: string | null;
 }
+
+export const fine = (what: string, detail: string, remedy: string | null = null): Finding => ({
+  state: 'ok',
+  what,
+  detail,
+  remedy,
+});
+
+export const problem = (what: string, detail: string, remedy: string): Finding => ({
+  state: 'problem',
+  what,
+  detail,
+  remedy,
+});
 
 export const programs: Readonly<Record<DaemonType, readonly string[]>> = {
   ipfs: ['ipfs'],
@@ -54,7 +69,6 @@ export const usualPorts: readonly UsualPort[] = [
 
 /** Ports in use, as `listeningPorts` finds them. */
 export type Listening = Readonly<Record<Protocol, ReadonlySet<number>>>;
-type Env = Readonly<Record<string, string | undefined>>;
 
 function isDivergingCluster(type: DaemonType, version: string): boolean {
   const number = /\d+\.\d+\.\d+/.exec(version)?.[0];
@@ -62,7 +76,7 @@ function isDivergingCluster(type: DaemonType, version: string): boolean {
   return number.localeCompare('1.1.2', 'en', { numeric: true }) < 0;
 }
 
-async function programFinding(type: DaemonType, env: Env): Promise<Finding> {
+async function programFinding(type: DaemonType, env: Io['env']): Promise<Finding> {
   const what = `program ${programs[type].join(' or ')}`;
   let path: string;
   try {
@@ -76,16 +90,14 @@ async function programFinding(type: DaemonType, env: Env): Promise<Finding> {
     const stdout = await run(path, ['--version'], { timeoutMs: versionMsMax });
     const version = stdout.trim().split('\n')[0] ?? '';
     const detail = `${path}: ${version}`;
-    if (!isDivergingCluster(type, version)) return { state: 'ok', what, detail, remedy: null };
-    return {
-      state: 'problem',
+    if (!isDivergingCluster(type, version)) return fine(what, detail);
+    return problem(
       what,
-      detail: `${detail}; before 1.1.2, pinsets can diverge when a pin is removed and added again`,
-      remedy: `${installAdvice('--no-path')}, then restart the daemon`,
-    };
+      `${detail}; before 1.1.2, pinsets can diverge when a pin is removed and added again`,
+      `${installAdvice('--no-path')}, then restart the daemon`,
+    );
   } catch (thrown) {
-    const detail = errorText(thrown);
-    return { state: 'problem', what, detail, remedy: 'reinstall it, or remove it from PATH' };
+    return problem(what, errorText(thrown), 'reinstall it, or remove it from PATH');
   }
 }
 
@@ -94,53 +106,45 @@ async function portFinding(
   listening: Listening,
 ): Promise<Finding> {
   const what = `port ${port}${protocol === 'udp' ? '/udp' : ''} (${user})`;
-  if (!listening[protocol].has(port)) return { state: 'ok', what, detail: 'free', remedy: null };
+  if (!listening[protocol].has(port)) return fine(what, 'free');
   const listener = await ownerOf(port, protocol);
   // A service may run as root, whose processes this user cannot inspect.
   if (listener === null && user === 'agent') {
     const detail = 'taken by a process of another user: the agent, if it runs as a service';
-    const remedy = `if no agent runs here, choose another port: ${setting}`;
-    return { state: 'ok', what, detail, remedy };
+    return fine(what, detail, `if no agent runs here, choose another port: ${setting}`);
   }
   if (listener === null)
-    return {
-      state: 'problem',
+    return problem(
       what,
-      detail: 'taken by a process of another user',
-      remedy: `find the process as root, or choose another port: ${setting}`,
-    };
+      'taken by a process of another user',
+      `find the process as root, or choose another port: ${setting}`,
+    );
   const { pid, argv } = listener;
   const command = argv.join(' ').slice(0, 120);
   const name = basename(argv[0] ?? '');
   const daemon = user !== 'agent' && programs[user].includes(name);
-  if (user === 'agent' ? /bellwether|src\/cli\/main/.test(command) : daemon)
-    return {
-      state: 'ok',
-      what,
-      detail: `taken by process ${pid}: ${command}`,
-      remedy: daemon
-        ? `if no agent manages it: doctor --adopt proposes how to take it over, or ${setting}`
-        : null,
-    };
+  const detail = `taken by process ${pid}: ${command}`;
+  const adopt = `if no agent manages it: doctor --adopt proposes how to take it over, or ${setting}`;
+  if (daemon) return fine(what, detail, adopt);
+  if (user === 'agent' && /bellwether|src\/cli\/main/.test(command)) return fine(what, detail);
   const managed = user === 'agent' ? '' : '; a managed daemon takes the next free one by itself';
-  return {
-    state: 'problem',
+  return problem(
     what,
-    detail: `taken by process ${pid}: ${command}`,
-    remedy: `end it if it is not wanted, or choose another: ${setting}${managed}`,
-  };
+    detail,
+    `end it if it is not wanted, or choose another: ${setting}${managed}`,
+  );
 }
 
 async function freeSpaceFinding(folder: string): Promise<Finding> {
   const free = await freeBytesOf(folder);
   const what = 'room on the disk';
   const detail = `${(free / 1e9).toFixed(1)} GB free in ${folder}`;
-  if (free >= bytesLow) return { state: 'ok', what, detail, remedy: null };
-  return { state: 'problem', what, detail, remedy: 'free some, or set data to another disk' };
+  if (free >= bytesLow) return fine(what, detail);
+  return problem(what, detail, 'free some, or set data to another disk');
 }
 
 export async function checkMachine(options: {
-  readonly env: Env;
+  readonly env: Io['env'];
   readonly folder: string;
   readonly listening: Listening;
 }): Promise<Finding[]> {
@@ -149,10 +153,8 @@ export async function checkMachine(options: {
   // The manual is located because other remedies refer to its pages.
   const manual = shippedFile('docs');
   return Promise.all([
-    { state: 'ok', what: 'Node', detail: node, remedy: null } as const,
-    ...(manual === null
-      ? []
-      : [{ state: 'ok', what: 'manual', detail: manual, remedy: null } as const]),
+    fine('Node', node),
+    ...(manual === null ? [] : [fine('manual', manual)]),
     freeSpaceFinding(folder),
     ...daemonTypes.map((type) => programFinding(type, env)),
     ...usualPorts.map((port) => portFinding(port, listening)),

@@ -1,5 +1,7 @@
 /** Checks that search's native libraries load on this machine, and says what is lost otherwise. */
+
 import type { Finding } from './machine.ts';
+import { fine } from './machine.ts';
 
 interface Library {
   readonly name: string;
@@ -36,8 +38,7 @@ export async function checkNativeLibraries(data: string): Promise<Finding[]> {
   async function findingOf({ name, load, loss, remedy }: Library): Promise<Finding> {
     try {
       await load();
-      const detail = `loads on ${process.platform} ${process.arch}`;
-      return { state: 'ok', what: name, detail, remedy: null };
+      return fine(name, `loads on ${process.platform} ${process.arch}`);
     } catch (thrown) {
       return {
         state: 'missing',
