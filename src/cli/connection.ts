@@ -193,6 +193,15 @@ export function clientOf(options: ConnectionOptions, io: Io): Client {
   return connect(...urlsOf(options, io.env).map(addressOf));
 }
 
+export async function withClient<T>(
+  options: ConnectionOptions,
+  io: Io,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  const client = clientOf(options, io);
+  return work(client).finally(() => client.close());
+}
+
 /** Names the owner of a file that this user may not access, as a start with sudo leaves them. */
 function ownerText(thrown: unknown): string {
   if (!(thrown instanceof Error)) return '';
@@ -239,7 +248,7 @@ interface Outcome {
 export async function runAndReport(
   io: Io,
   exit: (code: number) => void,
-  json: boolean,
+  { json = false }: Pick<ConnectionOptions, 'json'>,
   work: () => Promise<Outcome>,
 ): Promise<void> {
   try {
@@ -253,4 +262,16 @@ export async function runAndReport(
   } catch (thrown) {
     exit(reportError(thrown, io, json));
   }
+}
+
+/** Reports how the work ended, and ends the process: library threads and sockets may linger. */
+export async function runAndExit(
+  io: Io,
+  exit: (code: number) => void,
+  json: boolean,
+  work: Promise<number>,
+): Promise<void> {
+  const code = await work.catch((thrown: unknown) => reportError(thrown, io, json));
+  exit(code);
+  setImmediate(() => process.exit(code));
 }

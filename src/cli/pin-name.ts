@@ -1,5 +1,6 @@
 /** Lets a pin's name, optionally with a path, stand where a command takes a CID. */
-import type { Client } from '../client/index.ts';
+
+import type { Client, Download } from '../client/index.ts';
 import { cidReferenceOf } from '../content/formats/cid-reference.ts';
 import { isNameReference } from '../content/formats/name-reference.ts';
 import { ExitError } from './exit-code.ts';
@@ -51,3 +52,7 @@ export async function withPinResolved(client: Client, text: string): Promise<str
   });
   return place === null ? text : [place.cid, place.path].filter(Boolean).join('/');
 }
+
+/** Downloads what is at a place or, with `list`, the listing of all that is below it. */
+export const contentAt = (client: Client, { cid, path }: Place, list?: true): Promise<Download> =>
+  path === '' ? client.getContent({ cid, list }) : client.getContentPath({ cid, path, list });

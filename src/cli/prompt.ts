@@ -29,3 +29,12 @@ export async function askUnseen(io: Io, questions: readonly string[]): Promise<s
   lines.close();
   return answers;
 }
+
+/** The next line of standard input, trimmed; null if the input ends. It needs no terminal. */
+export async function askLine(io: Io, question: string): Promise<string | null> {
+  io.err(question);
+  const lines = createInterface({ input: process.stdin });
+  const { done, value } = await lines[Symbol.asyncIterator]().next();
+  lines.close();
+  return done ? null : value.trim();
+}

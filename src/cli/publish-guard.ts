@@ -1,4 +1,5 @@
 /** Stops a command before it makes something public that the user may not mean to publish. */
+
 import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { buffer, json } from 'node:stream/consumers';
@@ -13,7 +14,7 @@ import { isList, spellingsOf } from './exclude.ts';
 import { ExitError } from './exit-code.ts';
 import type { Tree } from './local-tree.ts';
 import { repeated } from './option-values.ts';
-import { cidPlaceOf } from './pin-name.ts';
+import { cidPlaceOf, contentAt } from './pin-name.ts';
 import { type Examined, headBytes, secretIn, suspectsAmong } from './secrets.ts';
 import { unreadable } from './stable-file.ts';
 import { clean } from './table.ts';
@@ -121,8 +122,7 @@ async function secretsIn(context: Context, listing: ContentListing) {
   async function examine(inner: string): Promise<void> {
     const { cid } = listing;
     const path = [listing.path, inner].filter(Boolean).join('/');
-    const read = path === '' ? client.getContent({ cid }) : client.getContentPath({ cid, path });
-    const answer = await read.catch(unlessAbsent);
+    const answer = await contentAt(client, { cid, path }).catch(unlessAbsent);
     if (answer !== null) secrets.set(inner, secretIn(await buffer(answer.body)));
   }
   const first = small.slice(0, storedReadsMax);
@@ -137,15 +137,13 @@ async function entriesOf(context: Context, target: string): Promise<Examined[] |
   const { client } = context;
   const place = isNameReference(target) ? { cid: target, path: '' } : cidPlaceOf(target);
   if (place === null) return [];
-  const { cid, path } = place;
+  const { cid } = place;
   const pin = await client.getPin({ cid }).catch(asMissing);
   const isPinned = !('detail' in pin);
   if (isPinned && pin.public) return [];
   // A listing would wait for blocks that no node has yet.
   if (isPinned && pin.bytes === null && !pin.verified) return null;
-  const { body } = await (path === ''
-    ? client.getContent({ cid, list: true })
-    : client.getContentPath({ cid, path, list: true }));
+  const { body } = await contentAt(client, place, true);
   const listing = (await json(body)) as ContentListing;
   const name = basename(listing.path || (isPinned ? pin.name : ''));
   const secrets = await secretsIn(context, listing);

@@ -126,3 +126,13 @@ export function ageOf(ms: number | null | undefined): string {
 /** The age of a node's replica; null if it has not caught up since the start. */
 export const asOf = (staleMs: number | null): string =>
   staleMs === null ? 'age unknown' : `as of ${ageOf(staleMs)} ago`;
+
+/** `a, b and 3 more`. */
+export function firstOf(names: readonly string[], shownMax: number): string {
+  const more = names.length - shownMax;
+  return names.slice(0, shownMax).join(', ') + (more > 0 ? ` and ${more} more` : '');
+}
+
+/** The tables that have rows. */
+export const filledTables = (...tables: Parameters<typeof tableOf>[]): string[] =>
+  tables.filter(([, rows]) => rows.length > 0).map((table) => tableOf(...table));

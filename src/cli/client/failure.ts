@@ -47,3 +47,9 @@ export function asMissing(thrown: unknown): Missing {
   if (problem?.code !== 'not-found' || problem.appliedIndex === undefined) throw thrown;
   return { ...problem, appliedIndex: problem.appliedIndex };
 }
+
+/** For `catch`: returns null for `not-found`, and rethrows any other error. */
+export function nullIfMissing(thrown: unknown): null {
+  if (thrown instanceof ClientError && thrown.problem?.code === 'not-found') return null;
+  throw thrown;
+}

@@ -1,4 +1,5 @@
 /** The `agent` command. It runs an agent until a signal, a fatal error or its parent's exit. */
+
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
 import type { PortOptions } from '../../agent/api.ts';
@@ -16,7 +17,7 @@ import { trialVariable } from '../../operations/update/state.ts';
 import { saveMemoryWhenIdle } from '../../system/memory-saver.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
-import { reportError } from '../connection.ts';
+import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { repeated } from '../option-values.ts';
@@ -282,10 +283,11 @@ export function addAgentCommand(program: Command, io: Io, exit: Run): void {
     .option('--start-cluster', 'as a master with an empty data folder, create a new cluster first');
   withAgentOptions(command).action(async (options: ServiceFlags & Options) => {
     const isService = options.service === true || options.user !== undefined;
-    const run = async () => (isService ? installAgent(options, io) : runAgent(options, io));
-    const code = await run().catch((thrown) => reportError(thrown, io, false));
-    exit(code);
-    // Library threads and sockets may linger; all data has been written.
-    setImmediate(() => process.exit(code));
+    await runAndExit(
+      io,
+      exit,
+      false,
+      isService ? installAgent(options, io) : runAgent(options, io),
+    );
   });
 }

@@ -1,17 +1,17 @@
 /** The `alerts` commands. */
 
-import { Argument, type Command } from 'commander';
+import { Argument, type Command, Option } from 'commander';
 import type { AlertReport, InputOf } from '../../client/index.ts';
 import { ruleNames } from '../../wire/alert-rules.ts';
 import type { Act, Context } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
-import { ageOf, tableOf } from '../table.ts';
+import { ageOf, filledTables, tableOf } from '../table.ts';
 
 const agoOf = (time: string): string => `${ageOf(Math.max(0, Date.now() - Date.parse(time)))} ago`;
 
 function alertsText({ alerts, silences, deliveries, receivers }: AlertReport): string {
-  const tables: Parameters<typeof tableOf>[] = [
+  const tables = filledTables(
     [
       ['RULE', 'STATE', 'SEVERITY', 'NODE', 'BEGAN', 'DETAIL'],
       alerts.map(({ rule, state, silenced, severity, node, since, detail }) => {
@@ -29,10 +29,10 @@ function alertsText({ alerts, silences, deliveries, receivers }: AlertReport): s
         return [receiver, type, `${ok ? 'ok' : 'failed'}, ${agoOf(at)}`, node, detail];
       }),
     ],
-  ];
+  );
   return [
     ...(alerts.length === 0 ? ['no alerts\n'] : []),
-    ...tables.filter(([, rows]) => rows.length > 0).map((table) => tableOf(...table)),
+    ...tables,
     ...(receivers.length === 0 ? ['this node has no alerts.receivers, so it sends nothing\n'] : []),
   ].join('\n');
 }
@@ -73,10 +73,7 @@ export function addAlertCommands(program: Command, act: Act): void {
     .addArgument(new Argument('<rule>', 'the rule').choices(ruleNames))
     .option('--node <name>', 'only for this node (default: all)')
     .addOption(
-      alerts
-        .createOption('--for <duration>', 'how long')
-        .argParser(durationMs)
-        .default(3_600_000, '1h'),
+      new Option('--for <duration>', 'how long').argParser(durationMs).default(3_600_000, '1h'),
     )
     .option('--reason <text>', 'shown with the silence')
     .action(act(silence));

@@ -13,8 +13,9 @@ import type { Secrets } from '../../operations/recovery/name-keys.ts';
 import type { BackupInfo, ReadBackup, Restored } from '../../operations/recovery/restore.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import { intoFile, writeAtomically } from '../atomic-output.ts';
+import { nullIfMissing } from '../client/failure.ts';
 import type { Run } from '../command.ts';
-import { clientOf, runAndReport, withConnection } from '../connection.ts';
+import { runAndReport, withClient, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf, withPassphraseOptions } from '../passphrase.ts';
@@ -122,23 +123,19 @@ const keysAbsent = ({ ipnsKeys }: BackupInfo, passphrase?: Uint8Array): string |
 /** The keys that the agent can give. A backup without some is better than none in an outage. */
 async function secretsOf(client: Client): Promise<Secrets> {
   const secrets = new Map<string, Uint8Array>();
-  const codeOf = (thrown: unknown): string => (thrown instanceof ClientError ? thrown.code : '');
   try {
     for (const { name, ipns } of (await namesIn(client, 'linearizable')).names) {
       if (ipns === null) continue;
-      const key = await client
-        .exportNameKey({ name })
-        .catch((thrown: unknown) =>
-          codeOf(thrown) === 'not-found' ? null : Promise.reject(thrown),
-        );
+      const key = await client.exportNameKey({ name }).catch(nullIfMissing);
       if (key !== null) secrets.set(key.ipns, Buffer.from(key.secret, 'base64'));
     }
   } catch (cause) {
-    if (cause instanceof ClientError && cause.code === 'forbidden') {
+    if (!(cause instanceof ClientError)) throw cause;
+    if (cause.code === 'forbidden') {
       const text = `a backup with IPNS keys needs a master and an admin token: ${cause.message}`;
       throw new ExitError('refused', text, { cause });
     }
-    if (!['not-leader', 'no-quorum', 'timeout'].includes(codeOf(cause))) throw cause;
+    if (!['not-leader', 'no-quorum', 'timeout'].includes(cause.code)) throw cause;
   }
   return secrets;
 }
@@ -158,8 +155,7 @@ async function download(
 async function makeBackup(file: string, options: Options, io: Io) {
   const path = targetOf(file);
   const passphrase = await passphraseOf(options, io, { isNew: true });
-  const client = clientOf(options, io);
-  const make = async (draft: string) => {
+  const make = async (client: Client, draft: string) => {
     await intoFile(draft, await download(client, options, passphrase), 0o600);
     await syncPath(draft);
     const { readBackup } = await loadRestore();
@@ -177,11 +173,7 @@ async function makeBackup(file: string, options: Options, io: Io) {
       lacks: isBeside ? `${lacks}. ${path} stays as it was` : lacks,
     };
   };
-  try {
-    return await writeAtomically(path, make);
-  } finally {
-    await client.close();
-  }
+  return withClient(options, io, (client) => writeAtomically(path, (draft) => make(client, draft)));
 }
 
 async function verify(file: string, options: Options, io: Io) {
@@ -277,7 +269,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
             'or verify FILE to read one back (./verify is a file of that name)',
         );
       };
-      await runAndReport(io, exit, options.json === true, work);
+      await runAndReport(io, exit, options, work);
     });
   withConnection(withPassphraseOptions(backup, 'seal the IPNS keys, or check them,'));
   const restoreCommand = program
@@ -292,7 +284,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
     .option('--json', 'print the result as JSON')
     .description('create the first master of a new cluster from a backup')
     .action((file: string, options: Options) =>
-      runAndReport(io, exit, options.json === true, () => restore(file, options, io)),
+      runAndReport(io, exit, options, () => restore(file, options, io)),
     );
   withPassphraseOptions(restoreCommand, 'open the IPNS keys');
 }

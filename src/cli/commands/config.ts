@@ -104,8 +104,8 @@ export function addConfigCommands(program: Command, io: Io, exit: Run, act: Act)
     if (['--service', '--user', '--parent-pipe'].includes(option.long ?? ''))
       option.description = 'ignored';
   check.action((file: string | undefined, options: Options) => {
-    const { config: named = null, json = false, parentPipe: _, ...flags } = options;
-    return runAndReport(io, exit, json, async () => {
+    const { config: named = null, json: _json, parentPipe: _, ...flags } = options;
+    return runAndReport(io, exit, options, async () => {
       const checked = checkConfig({ file: file ?? named, env: io.env, flags });
       await loadTls(checked.http.tls);
       const shown = masked('', checked);

@@ -27,12 +27,12 @@ import {
   writeFolderWhole,
 } from '../local-tree.ts';
 import { keyValue, repeated, wholeNumber } from '../option-values.ts';
-import { withPinResolved } from '../pin-name.ts';
+import { contentAt, withPinResolved } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { createProgress } from '../progress.ts';
 import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
 import { watchHead } from '../secrets.ts';
-import { clean, sizeOf } from '../table.ts';
+import { clean, firstOf, sizeOf } from '../table.ts';
 import { columns, widthOf, wrapped } from '../terminal.ts';
 import {
   pinSince,
@@ -55,10 +55,7 @@ const appliedMsMax = 10_000;
 const isLikeKubo = ({ profile }: UploadOptions): boolean =>
   profile !== undefined && profile !== importProfileDefault;
 
-function namesText(paths: readonly string[]): string {
-  const more = paths.length - hiddenShownMax;
-  return clean(paths.slice(0, hiddenShownMax).join(', ')) + (more > 0 ? ` and ${more} more` : '');
-}
+const namesText = (paths: readonly string[]): string => clean(firstOf(paths, hiddenShownMax));
 
 /** Names what the user may not expect to be left out, or to be stored. */
 function tellOf({ io, options }: Context, path: string, tree: Tree): void {
@@ -225,8 +222,7 @@ async function add(context: Context): Promise<void> {
 function download(client: Client, what: string, isCar: boolean): Promise<Download> {
   const { cid, spelling, names } = cidReferenceOf(what);
   const path = names.join('/');
-  if (!isCar)
-    return path === '' ? client.getContent({ cid }) : client.getContentPath({ cid, path });
+  if (!isCar) return contentAt(client, { cid, path });
   const car = { cid: spelling.startsWith('Qm') ? spelling : cid, format: 'car' } as const;
   return path === '' ? client.getGatewayContent(car) : client.getGatewayPath({ ...car, path });
 }

@@ -1,4 +1,5 @@
 /** The `ls`, `cat` and `du` commands. Each takes a CID or a pin's name, optionally with a path. */
+
 import { json } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
@@ -10,7 +11,7 @@ import { asMissing } from '../client/failure.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { wholeNumber } from '../option-values.ts';
-import { cidPlaceOf, namedPlaceOf, type Place } from '../pin-name.ts';
+import { cidPlaceOf, contentAt, namedPlaceOf, type Place } from '../pin-name.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
 const pageSize = 1000;
@@ -105,9 +106,7 @@ async function cat({ client, args }: Context): Promise<void> {
     const { cid, path } = await placeOf(client, text);
     const { type } = await entryAt(client, { cid, path }, 0, 1);
     if (type !== 'file') throw new ExitError('usage', `${text} is a ${type}, not a file`);
-    const { body } = await (path === ''
-      ? client.getContent({ cid })
-      : client.getContentPath({ cid, path }));
+    const { body } = await contentAt(client, { cid, path });
     await pipeline(body, process.stdout, { end: false });
   }
 }
@@ -125,11 +124,7 @@ interface Usage {
 
 /** The bytes of the files below each entry of a folder. */
 async function folderUsage(client: Client, text: string): Promise<Usage> {
-  const { cid, path } = await placeOf(client, text);
-  const list = true;
-  const { body } = await (path === ''
-    ? client.getContent({ cid, list })
-    : client.getContentPath({ cid, path, list }));
+  const { body } = await contentAt(client, await placeOf(client, text), true);
   const { items } = (await json(body)) as ContentListing;
   const sizes = new Map<string, number>();
   for (const item of items) {

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import type { Member, MemberDetail, Resources } from '../../client/index.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import { ageOf, sizeOf, tableOf } from '../table.ts';
+import { ageOf, filledTables, sizeOf, tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
 import { healthCells } from './status.ts';
 
@@ -46,29 +46,23 @@ function oneText(member: MemberDetail): string {
       `reported ${ageOf(healthAgeMs)} ago`,
   ];
   if (resources !== null) lines.push(machineText(resources));
-  const tables: string[] = [];
-  if (member.components.length > 0)
-    tables.push(
-      tableOf(
-        ['COMPONENT', 'SCORE'],
-        member.components.map((one) => [one.name, one.score]),
-      ),
-    );
-  if (member.healthReasons.length > 0)
-    tables.push(
-      tableOf(
-        ['COSTS', 'COMPONENT', 'REASON', 'DETAIL'],
-        member.healthReasons.map((one) => [one.deduction, one.component, one.code, one.detail]),
-      ),
-    );
-  const daemons = Object.entries(member.daemons);
-  if (daemons.length > 0)
-    tables.push(
-      tableOf(
-        ['DAEMON', 'MODE', 'STATE', 'SCORE', 'VERSION'],
-        daemons.map(([type, one]) => [type, one.mode, one.state, one.score, one.version]),
-      ),
-    );
+  const tables = filledTables(
+    [['COMPONENT', 'SCORE'], member.components.map((one) => [one.name, one.score])],
+    [
+      ['COSTS', 'COMPONENT', 'REASON', 'DETAIL'],
+      member.healthReasons.map((one) => [one.deduction, one.component, one.code, one.detail]),
+    ],
+    [
+      ['DAEMON', 'MODE', 'STATE', 'SCORE', 'VERSION'],
+      Object.entries(member.daemons).map(([type, one]) => [
+        type,
+        one.mode,
+        one.state,
+        one.score,
+        one.version,
+      ]),
+    ],
+  );
   return `${lines.join('\n')}\n${tables.map((table) => `\n${table}`).join('')}`;
 }
 

@@ -17,7 +17,7 @@ import { readStored } from '../../system/stored-file.ts';
 import { decodeJoinToken } from '../../wire/join-token.ts';
 import { parseNetworkKey } from '../../wire/network-key.ts';
 import type { Run } from '../command.ts';
-import { reportError } from '../connection.ts';
+import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
@@ -215,13 +215,6 @@ export async function joinAndStart(
 }
 
 export function addJoinCommands(program: Command, io: Io, exit: Run): void {
-  const ended = (run: Promise<number>, json: boolean): Promise<void> =>
-    run
-      .catch((thrown: unknown) => reportError(thrown, io, json))
-      .then((code) => {
-        exit(code);
-        setImmediate(() => process.exit(code));
-      });
   program
     .command('init')
     .description('create a cluster: its keys and the data folder of its first master')
@@ -229,7 +222,9 @@ export function addJoinCommands(program: Command, io: Io, exit: Run): void {
     .option('--zone <zone>', 'failure zone (default: default)')
     .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
     .option('--json', 'print the result as JSON')
-    .action((options: FolderOptions) => ended(init(options, io), options.json === true));
+    .action((options: FolderOptions) =>
+      runAndExit(io, exit, options.json === true, init(options, io)),
+    );
   const command = program
     .command('join <token>')
     .description('join a cluster with a token from `token create`, then run the agent')
@@ -238,6 +233,6 @@ export function addJoinCommands(program: Command, io: Io, exit: Run): void {
     .option('--json', 'print the result as JSON');
   withAgentOptions(command).action(
     (token: string, options: JoinOptions & Readonly<Record<string, unknown>>) =>
-      ended(joinAndStart(token, options, io), options.json === true),
+      runAndExit(io, exit, options.json === true, joinAndStart(token, options, io)),
   );
 }

@@ -3,17 +3,17 @@
  * what may be lost before it acts. `rejoin` and `repair` work on the data folder of a stopped node.
  */
 
-import { createInterface } from 'node:readline/promises';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { errorText } from '../../base/error.ts';
 import { firstAnswering } from '../../client/connect.ts';
 import type { Client, ForcedEpoch, RecoveryPlan } from '../../client/index.ts';
 import type { Run } from '../command.ts';
-import { clientOf, runAndReport, withConnection } from '../connection.ts';
+import { runAndReport, withClient, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
+import { askLine } from '../prompt.ts';
 import { wrapped } from '../terminal.ts';
 
 /** How long the agent may take to stop and to lead in the new epoch. */
@@ -43,13 +43,8 @@ function planText(plan: RecoveryPlan): string {
 /** The old epoch's number, from the flag or from a prompt. */
 async function confirmed(plan: RecoveryPlan, options: Options, io: Io): Promise<number> {
   if (typeof options.yesOldEpoch === 'string') return Number(options.yesOldEpoch);
-  io.err(`Type the number of the old epoch to begin a new one: `);
-  const lines = createInterface({ input: process.stdin });
-  try {
-    for await (const line of lines) return Number(line.trim());
-  } finally {
-    lines.close();
-  }
+  const line = await askLine(io, 'Type the number of the old epoch to begin a new one: ');
+  if (line !== null) return Number(line);
   throw new ExitError('usage', `nothing was typed; --yes-old-epoch ${plan.epoch} confirms as well`);
 }
 
@@ -75,8 +70,7 @@ async function begun(client: Client, forced: ForcedEpoch): Promise<void> {
 async function recover(options: Options, io: Io) {
   if (options.forceNewEpoch !== true)
     throw new ExitError('usage', 'recover: --force-new-epoch is required');
-  const agents = clientOf(options, io);
-  try {
+  return withClient(options, io, async (agents) => {
     const client = await firstAnswering(agents);
     const plan = await client.getRecoveryPlan();
     if (!options.json) io.err(wrapped(planText(plan)));
@@ -95,9 +89,7 @@ async function recover(options: Options, io: Io) {
       'Each of the others, once it is back: stop its agent, then on its machine\n' +
       `  ${programText()} rejoin --accept-epoch ${forced.epochId} --data FOLDER\n`;
     return { value: { plan, ...forced }, text };
-  } finally {
-    await agents.close();
-  }
+  });
 }
 
 async function rejoin(options: Options) {
@@ -137,9 +129,7 @@ export function addRecoveryCommands(program: Command, io: Io, exit: Run): void {
     )
     .option('--force-new-epoch', 'required; confirms that a new epoch is to be forced')
     .option('--yes-old-epoch <number>', 'skip the prompt by giving the number of the old epoch')
-    .action((options: Options) =>
-      runAndReport(io, exit, options.json === true, () => recover(options, io)),
-    );
+    .action((options: Options) => runAndReport(io, exit, options, () => recover(options, io)));
   withConnection(recoverCommand);
   program
     .command('rejoin')
@@ -150,9 +140,7 @@ export function addRecoveryCommands(program: Command, io: Io, exit: Run): void {
     )
     .requiredOption('--data <folder>', 'data folder of the stopped agent')
     .option('--json', 'print the result as JSON')
-    .action((options: Options) =>
-      runAndReport(io, exit, options.json === true, () => rejoin(options)),
-    );
+    .action((options: Options) => runAndReport(io, exit, options, () => rejoin(options)));
   program
     .command('repair')
     .description('repair the store of a stopped node where that is safe; keeps its blocks')
@@ -164,7 +152,5 @@ export function addRecoveryCommands(program: Command, io: Io, exit: Run): void {
     )
     .option('--force', 'with --as-new-node: also reset a healthy node, to join another cluster')
     .option('--json', 'print the result as JSON')
-    .action((options: Options) =>
-      runAndReport(io, exit, options.json === true, () => repairStore(options)),
-    );
+    .action((options: Options) => runAndReport(io, exit, options, () => repairStore(options)));
 }

@@ -8,7 +8,7 @@ import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
 import { withPinResolved } from '../pin-name.ts';
-import { clean, sizeOf, tableOf } from '../table.ts';
+import { clean, filledTables, sizeOf } from '../table.ts';
 import { labelled } from '../terminal.ts';
 
 const placeOf = ({ cid, path }: Pick<FileHit, 'cid' | 'path'>): string =>
@@ -67,7 +67,7 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
     );
   const problems = (list: readonly IndexingProblem[]) =>
     list.map((one) => [placeOf(one), one.error]);
-  const tables: Parameters<typeof tableOf>[] = [
+  const filled = filledTables(
     [
       ['COLLECTION', 'DIMENSIONS', 'VECTORS'],
       totals?.collections.map(({ name, dimensions, vectors }) => [name, dimensions, vectors]) ?? [],
@@ -80,8 +80,7 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
       report.filesWithoutText?.map((one) => [placeOf(one), one.reason]) ?? [],
     ],
     [['UNUSABLE VECTOR', 'WHY'], totals?.unusable.rows.map(({ key, error }) => [key, error]) ?? []],
-  ];
-  const filled = tables.filter(([, rows]) => rows.length > 0).map((table) => tableOf(...table));
+  );
   return [`${lines.join('\n')}\n`, ...filled].join('\n');
 }
 

@@ -12,7 +12,7 @@ import { repeated, wholeNumber } from '../option-values.ts';
 import { keepOption, waitOption } from '../pin-options.ts';
 import { withSecretOption } from '../publish-guard.ts';
 import type { Listing } from '../sync/local-dag.ts';
-import { clean } from '../table.ts';
+import { clean, firstOf } from '../table.ts';
 
 const leftOutShownMax = 20;
 
@@ -23,10 +23,7 @@ function listerOf({ io, options }: Context, folder: string): () => Promise<Listi
   function tell(paths: readonly string[], why: string): void {
     const fresh = paths.filter((path) => !told.has(path));
     if (fresh.length === 0) return;
-    const more = fresh.length - leftOutShownMax;
-    const names =
-      fresh.slice(0, leftOutShownMax).join(', ') + (more > 0 ? ` and ${more} more` : '');
-    io.err(`bellwether: left out ${clean(names)}: ${why}\n`);
+    io.err(`bellwether: left out ${clean(firstOf(fresh, leftOutShownMax))}: ${why}\n`);
   }
   return async () => {
     const listedMs = Date.now();

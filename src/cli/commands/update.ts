@@ -25,7 +25,7 @@ export function addUpdateCommand(program: Command, io: Io, exit: Run): void {
     .option('--json', 'print the result as JSON')
     .addHelpText('after', exitHelp)
     .action((options: UpdateOptions & { json?: boolean }) =>
-      runAndReport(io, exit, options.json === true, async () => {
+      runAndReport(io, exit, options, async () => {
         const { runUpdate } = await import('../update/run-update.ts');
         return runUpdate(options, io);
       }),

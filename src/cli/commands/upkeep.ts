@@ -1,5 +1,5 @@
 /** The `usage`, `gc`, `pin verify`, `pin retry` and `pin reencode` commands. */
-import { createInterface } from 'node:readline/promises';
+
 import type { Command } from 'commander';
 import { listOf, plural, spanOf } from '../../base/words.ts';
 import type { CollectedGarbage, Member, NodeUsage, Status, Usage } from '../../client/index.ts';
@@ -11,6 +11,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
 import { wholeNumber } from '../option-values.ts';
 import { withPinResolved } from '../pin-name.ts';
+import { askLine } from '../prompt.ts';
 import { sizeOf, tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
 
@@ -74,16 +75,8 @@ function usageText({ nodes, labels }: Usage, { members, replication }: Status): 
   return `${table}\n${tableOf(['LABEL', 'PINS', 'SIZE', 'WITH COPIES'], rows)}`;
 }
 
-async function agrees({ io }: Context, question: string): Promise<boolean> {
-  io.err(wrapped(`${question} [y/N] `));
-  const lines = createInterface({ input: process.stdin });
-  try {
-    for await (const line of lines) return /^y(es)?$/i.test(line.trim());
-  } finally {
-    lines.close();
-  }
-  return false;
-}
+const agrees = async ({ io }: Context, question: string): Promise<boolean> =>
+  /^y(es)?$/i.test((await askLine(io, wrapped(`${question} [y/N] `))) ?? '');
 
 type Collected = CollectedGarbage['nodes'][number];
 

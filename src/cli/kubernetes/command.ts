@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import { loadConfig } from '../../node/config/config.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context, Run } from '../command.ts';
-import { reportError, withConnection } from '../connection.ts';
+import { runAndExit, withConnection } from '../connection.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { durationMs } from '../option-values.ts';
@@ -55,12 +55,7 @@ export function addKubernetesCommands(program: Command, io: Io, exit: Run, act: 
     .description("create or join the namespace's cluster, unless this volume has already")
     .requiredOption('--role <role>', 'the role of this pod')
     .option('--config <file>', 'YAML configuration file')
-    .action(async (options: PrepareOptions) => {
-      const code = await prepare(options, io).catch((thrown) => reportError(thrown, io, false));
-      exit(code);
-      // Library sockets may linger after a join.
-      setImmediate(() => process.exit(code));
-    });
+    .action((options: PrepareOptions) => runAndExit(io, exit, false, prepare(options, io)));
   const hook = group
     .command('pre-stop')
     .description('wait until this pod may stop, then transfer leadership if it leads')

@@ -10,8 +10,10 @@ import { type Client, ClientError, type FilePage, type NameHistory } from '../..
 import type { BlockLoader } from '../../content/formats/car-file.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import { type MendedDag, mendedDagOf } from '../../content/formats/legacy/mended-dag.ts';
+import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Finding } from '../doctor/machine.ts';
+import { firstOf } from '../table.ts';
 
 export const pinsPerPage = 1000;
 const pinsAtOnce = 8;
@@ -28,11 +30,6 @@ export interface MalformedPin extends ListedPin {
 export interface Scan {
   readonly malformed: MalformedPin[];
   readonly failed: { readonly cid: string; readonly detail: string }[];
-}
-
-export function nullIfMissing(thrown: unknown): null {
-  if (thrown instanceof ClientError && thrown.problem?.code === 'not-found') return null;
-  throw thrown;
 }
 
 export async function scanPins(
@@ -85,8 +82,7 @@ export function usesOf({ cid }: ListedPin, histories: readonly NameHistory[]): U
 }
 
 function findingOf({ given, name, dag: { paths } }: MalformedPin): Finding {
-  const more = paths.length > pathsShownMax ? ` and ${paths.length - pathsShownMax} more` : '';
-  const files = paths[0] === '' ? 'it' : `${paths.slice(0, pathsShownMax).join(', ')}${more}`;
+  const files = paths[0] === '' ? 'it' : firstOf(paths, pathsShownMax);
   return {
     state: 'problem',
     what: `pin ${given}`,

@@ -12,6 +12,7 @@ import { carType } from '../../content/formats/media-type.ts';
 import { cidOrName } from '../../content/formats/name-reference.ts';
 import { keepMax } from '../../pinset/names/rules.ts';
 import { indexingKinds, prefixOf } from '../../wire/reserved-keys.ts';
+import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Context } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
@@ -20,7 +21,6 @@ import { clean } from '../table.ts';
 import {
   type ListedPin,
   type MalformedPin,
-  nullIfMissing,
   ownHistories,
   pinsPerPage,
   type Scan,

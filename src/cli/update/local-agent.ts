@@ -1,30 +1,23 @@
 /** The calls that an update makes to the agent of its data folder. */
-import { AgentError, errorText } from '../../base/error.ts';
+
+import { errorText } from '../../base/error.ts';
 import type { Client } from '../../client/index.ts';
 import type { Reason } from '../../operations/api.ts';
 import type { UpdateRequest, UpdateStatus } from '../../operations/update/api.ts';
 import { within } from '../../system/deadline.ts';
-import { clientOf } from '../connection.ts';
+import { nullIfMissing } from '../client/failure.ts';
+import { withClient } from '../connection.ts';
 import { processIo } from '../io.ts';
 
 const probeTimeoutMs = 5000;
 
 /** Each call finds the agent anew, since its port may change. BELLWETHER_URL does not apply. */
-async function ask<T>(data: string, call: (client: Client) => Promise<T>): Promise<T> {
-  const client = clientOf({ data }, { ...processIo, env: {} });
-  try {
-    return await call(client);
-  } finally {
-    await client.close();
-  }
-}
+const ask = <T>(data: string, call: (client: Client) => Promise<T>): Promise<T> =>
+  withClient({ data }, { ...processIo, env: {} }, call);
 
 /** null if the agent's version has no automatic updates. */
 const statusOf = (client: Client): Promise<UpdateStatus | null> =>
-  client.getUpdateStatus().catch((thrown: unknown) => {
-    if (thrown instanceof AgentError && thrown.code === 'not-found') return null;
-    throw thrown;
-  });
+  client.getUpdateStatus().catch(nullIfMissing);
 
 export const updateStatus = (data: string): Promise<UpdateStatus | null> => ask(data, statusOf);
 
