@@ -4,17 +4,12 @@
  */
 
 import type { Ms, PeerId } from '../base/brand.ts';
-import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
-import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
-import type { LeaderAnswer } from '../node/replica/leadership.ts';
-import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { Replication } from '../replication/api.ts';
-import type { EmitEvent } from '../wire/event.ts';
 import type { Operations } from './api.ts';
 import { createImpairment } from './leader-impairment.ts';
 import { createMaintenanceState, type MaintenanceState } from './maintenance-state.ts';
@@ -24,26 +19,20 @@ import { createUpdates, type UpdatesDeps } from './update/updates.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
 
-export interface MaintenanceDeps {
+export interface MaintenanceDeps
+  extends Pick<OperationsDeps, 'config' | 'clock' | 'leader' | 'event' | 'events' | 'onFailure'> {
   readonly node: OperationsDeps['node'] & Pick<Node, 'trust' | 'networkKeys' | 'syncCatalog'>;
-  readonly config: Config;
-  readonly clock: Clock;
   readonly folder: DataFolder;
   /** null while content is not there yet. */
   readonly replication: () => Replication | null;
   readonly need: () => Replication;
-  readonly leader: () => LeaderAnswer;
   readonly health: HealthWatch;
-  readonly event: EmitEvent;
-  /** The newest events of this node, oldest first. */
-  readonly events: () => readonly AgentEvent[];
   /** Suspends the healing of daemons for this reason; null resumes it. */
   readonly suspend: (reason: string | null) => void;
   /** This node has left its cluster: the process should end. */
   readonly onLeft: () => void;
   readonly updateHooks: UpdatesDeps['hooks'];
   readonly readiness: UpdatesDeps['readiness'];
-  readonly onFailure: (text: string, error: unknown) => void;
 }
 
 export interface Maintenance {
@@ -54,7 +43,7 @@ export interface Maintenance {
 }
 
 export function createMaintenance(deps: MaintenanceDeps): Maintenance {
-  const { node, config, clock, folder, event } = deps;
+  const { node, clock, folder, event } = deps;
   const query = createCachedQuery(node.stores.catalog);
   const maintenanceState = createMaintenanceState({
     self: node.self,
@@ -89,18 +78,12 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
   const isAlive = (peer: PeerId): boolean =>
     ['alive', 'suspect'].includes(deps.health.of(peer).state);
   const operations = createOperations({
-    node,
-    config,
-    clock,
+    ...deps,
     maintenanceState,
-    event,
     onLeft,
     adding,
-    onFailure: deps.onFailure,
     replication: deps.need,
     isAlive,
-    leader: deps.leader,
-    events: deps.events,
   });
   const proposeOptions = { idempotency: null, timeoutMs: proposeTimeoutMs };
   const networkKeys = createNetworkKeys({

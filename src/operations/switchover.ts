@@ -2,13 +2,13 @@
  * Transfers leadership on request. Every candidate is asked at that moment whether it can lead, and
  * if not, why. The transfer counts as done only when the new leader itself confirms it.
  */
+import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { Node } from '../node/node.ts';
-import { pause } from '../system/deadline.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { type Electable, electableSchema } from '../wire/operation-message.ts';
-import type { Candidate } from './api.ts';
+import type { Candidate, SwitchoverAnswer } from './api.ts';
 
 const askTimeoutMs: Ms = 1000;
 const transferTimeoutMs: Ms = 2000;
@@ -17,13 +17,7 @@ const verifyEveryMs: Ms = 5;
 /** A target that lags further would block writes for longer than a transfer may take. */
 const behindMax = 1024;
 
-export interface Outcome {
-  readonly moved: boolean;
-  readonly from: string;
-  readonly to: string | null;
-  readonly refused: string | null;
-  readonly candidates: readonly Candidate[];
-}
+export type Outcome = Pick<SwitchoverAnswer, 'moved' | 'from' | 'to' | 'refused' | 'candidates'>;
 
 export interface Switchover {
   run(how: { to: string | null; dryRun: boolean }): Promise<Outcome>;
@@ -80,7 +74,6 @@ export function createSwitchover(
 
   /** Waits until a new leader confirms that it leads. Returns null on timeout. */
   async function verified(before: PeerId, wanted: PeerId | null): Promise<PeerId | null> {
-    const { signal } = new AbortController();
     const endMs = performance.now() + verifyMs;
     for (;;) {
       const { leader } = leadership.view();
@@ -88,7 +81,7 @@ export function createSwitchover(
       // Ask the new leader itself instead of trusting the local view.
       if (done && (await askElectable(leader).catch(() => null))?.leader === leader) return leader;
       if (performance.now() >= endMs) return null;
-      await pause(verifyEveryMs, signal);
+      await wait(verifyEveryMs);
     }
   }
 

@@ -74,10 +74,8 @@ const canDecide = ({ configuration, livenessOf, isMute }: ModeInput): boolean =>
 
 function reasonOf(input: ModeInput): DegradedReason | null {
   const { configuration, leader, cannotLeadReason, staleMs } = input;
-  if (cannotLeadReason === 'store-failed') return 'store-failed';
-  if (cannotLeadReason === 'corrupt') return 'corrupt';
-  if (cannotLeadReason === 'identity-clash') return 'identity-clash';
-  if (cannotLeadReason === 'version') return 'version';
+  const halt = still.find((reason) => reason === cannotLeadReason);
+  if (halt) return halt;
   if (!configuration.members.some(({ peerId }) => peerId === input.self)) return 'not-joined';
   if (leader !== null) {
     if (staleMs === null || staleMs > input.silentMsMax) return 'leader-unheard';

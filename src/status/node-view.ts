@@ -81,24 +81,7 @@ export interface NodeView {
   votes(peer: PeerId): boolean;
 }
 
-export function createNodeView(
-  node: Pick<
-    Node,
-    | 'self'
-    | 'replica'
-    | 'directory'
-    | 'leadership'
-    | 'stores'
-    | 'mesh'
-    | 'trust'
-    | 'clashes'
-    | 'refusalLog'
-    | 'member'
-    | 'strays'
-    | 'certificate'
-  >,
-  deps: NodeViewDeps,
-): NodeView {
+export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
   const { replica, directory, leadership, stores } = node;
   const { zone: zoneAtStart } = node.certificate();
   let counts: Readonly<Record<string, number>> = {};

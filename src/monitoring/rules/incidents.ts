@@ -14,22 +14,18 @@ import type { Answer } from '../../wire/answers/answer.ts';
 import { daemonStateText, daemonTitle, relaysDaemons } from '../../wire/daemon-text.ts';
 import { alertText } from '../../wire/event-text.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
-import type { Role } from '../../wire/member.ts';
 import { failingDaemons } from './conditions.ts';
 
 export type Incident = Answer<'Incident'>;
 
-export interface MemberSituation {
-  readonly name: string;
-  readonly role: Role;
-  readonly version: string | null;
-  readonly state: 'alive' | 'suspect' | 'failed' | 'left';
-  readonly lastSeenMs: Ms | null;
+export interface MemberSituation
+  extends Pick<
+    Answer<'Member'>,
+    'name' | 'role' | 'version' | 'state' | 'lastSeenMs' | 'draining' | 'alarms'
+  > {
   readonly isVoter: boolean;
   /** It takes part in decisions now, if it is a voter. */
   readonly canVote: boolean;
-  readonly draining: boolean;
-  readonly alarms: readonly string[];
   /** null unless the record is current. */
   readonly record: Pick<HealthGossip, 'daemons' | 'figures' | 'grade' | 'reasons'> | null;
 }
@@ -86,11 +82,7 @@ interface UnknownCopies {
   readonly overdue: boolean;
 }
 
-interface OpenAlert {
-  readonly rule: string;
-  readonly node: string | null;
-  readonly severity: Severity;
-  readonly detail: string;
+interface OpenAlert extends Pick<Answer<'Alert'>, 'rule' | 'node' | 'severity' | 'detail'> {
   readonly forMs: Ms;
   /** It fires and is not silenced. */
   readonly notifies: boolean;

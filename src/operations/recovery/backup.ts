@@ -12,6 +12,7 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Node } from '../../node/node.ts';
 import type { Replication } from '../../replication/api.ts';
+import type { CatalogStore } from '../../store/api.ts';
 import { type BackupHeader, encodeBackup } from '../../store/backup-file.ts';
 import { pagesOf } from '../../system/pages.ts';
 import { timeText } from '../../system/time-text.ts';
@@ -56,18 +57,17 @@ async function snapshotOf(node: Pick<Node, 'stores' | 'replica'>) {
 const pageLimit = 500;
 
 /** Every pin of the cluster. */
-export async function pinsOf(node: Pick<Node, 'stores'>): Promise<PinRecord[]> {
+export async function pinsOf(catalog: Pick<CatalogStore, 'query'>): Promise<PinRecord[]> {
   const pins: PinRecord[] = [];
   const pages = pagesOf(
-    async (after) =>
-      (await node.stores.catalog.query('pins.list', { after, limit: pageLimit })).value,
+    async (after) => (await catalog.query('pins.list', { after, limit: pageLimit })).value,
   );
   for await (const page of pages) pins.push(...page.pins);
   return pins;
 }
 
 async function blocksOf(deps: BackupDeps): Promise<AsyncIterable<Uint8Array>> {
-  const pins = await pinsOf(deps.node());
+  const pins = await pinsOf(deps.node().stores.catalog);
   return deps.blocks().blocks(pins.map(({ cid }) => cid));
 }
 

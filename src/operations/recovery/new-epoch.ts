@@ -51,7 +51,7 @@ export const isAstray = ({ left = false, pastEpochs, certificate }: MemberFile):
   left || (pastEpochs.length > 0 && certificate === null);
 
 export function openOwnStores(
-  folder: DataFolder,
+  folder: Pick<DataFolder, 'logDir' | 'catalogDir'>,
   member: MemberFile,
   identity: string,
   catalogDir = folder.catalogDir,

@@ -11,6 +11,7 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
 import { spareVoters } from '../../health/failure-tolerance.ts';
 import type { Node } from '../../node/node.ts';
+import { within } from '../../system/deadline.ts';
 import { timeText } from '../../system/time-text.ts';
 import type { ForcedEpoch, Recovery, RecoveryPlan } from './api.ts';
 import { type BackupDeps, openBackup, pinsOf } from './backup.ts';
@@ -36,24 +37,16 @@ export interface RecoveryDeps extends BackupDeps {
 /** Returns null if the peer answers as a member of this epoch, otherwise the error. */
 async function silence(node: Pick<Node, 'self' | 'greet'>, peer: PeerId): Promise<string | null> {
   if (peer === node.self) return null;
-  const late = new AgentError('timeout', `no answer within ${askTimeoutMs} ms`);
-  let timer: NodeJS.Timeout | null = null;
-  try {
-    const deadline = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => reject(late), askTimeoutMs);
-    });
-    await Promise.race([node.greet(peer), deadline]);
-    return null;
-  } catch (thrown) {
-    return asAgentError(thrown).message;
-  } finally {
-    if (timer !== null) clearTimeout(timer);
-  }
+  const greeted = node.greet(peer).then(
+    () => null,
+    (thrown: unknown) => asAgentError(thrown).message,
+  );
+  return within(askTimeoutMs, 'hello', greeted).catch(() => `no answer within ${askTimeoutMs} ms`);
 }
 
 /** Pins none of whose allocations is on a member that answers. */
 async function pinsOnlyOn(node: Pick<Node, 'stores'>, lost: ReadonlySet<PeerId>) {
-  const only = (await pinsOf(node)).filter(
+  const only = (await pinsOf(node.stores.catalog)).filter(
     ({ allocation: { peers } }) => peers.length > 0 && peers.every((peer) => lost.has(peer)),
   );
   const first = only.slice(0, shownMax);

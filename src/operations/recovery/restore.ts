@@ -4,6 +4,7 @@
  * partial one can never start. It shares only the state with the old cluster: cluster id, epoch,
  * identity key, network key and CA are new.
  */
+
 import { randomBytes } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { mkdtemp, readdir, rename, rm } from 'node:fs/promises';
@@ -18,7 +19,6 @@ import { loadIdentity } from '../../mesh/identity.ts';
 import { loadNetworkKey } from '../../mesh/network-key.ts';
 import { configSchema } from '../../node/config/schema.ts';
 import type { MemberFile } from '../../node/datadir/data-folder.ts';
-import { openStores } from '../../node/datadir/stores.ts';
 import { makeAuthority } from '../../node/trust/bootstrap.ts';
 import { type ExtractedBackup, extractBackup } from '../../store/backup-file.ts';
 import { createDisk } from '../../store/disk.ts';
@@ -26,6 +26,7 @@ import { writeDurably } from '../../system/durable-file.ts';
 import { makeFolder } from '../../system/make-folder.ts';
 import { withTempFiles } from '../../system/temp-files.ts';
 import { type KeyReport, keyReportOf, keyRewrites, openKeys, type Secrets } from './name-keys.ts';
+import { openOwnStores } from './new-epoch.ts';
 import {
   type CatalogInfo,
   firstMaster,
@@ -297,16 +298,8 @@ async function finish(
   catalog: CatalogInfo,
   how: { readonly wallMs: number; readonly rewrites: readonly RowRewrite[] },
 ): Promise<Pick<Restored, 'pinsKept' | 'absentInRules'>> {
-  const stores = await openStores({
-    catalogDir: join(dir, 'catalog'),
-    log: {
-      dir: join(dir, 'log'),
-      clusterId: member.clusterId,
-      epoch: member.epoch,
-      identity: member.certificate?.peerId ?? '',
-      mustExist: true,
-    },
-  });
+  const folder = { catalogDir: join(dir, 'catalog'), logDir: join(dir, 'log') };
+  const stores = await openOwnStores(folder, member, member.certificate?.peerId ?? '');
   try {
     const digest = await stores.catalog.digest();
     const index = stores.catalog.appliedIndex();

@@ -15,6 +15,7 @@ import { pagesOf } from '../../system/pages.ts';
 import { timeText } from '../../system/time-text.ts';
 import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
+import { pinsOf } from './backup.ts';
 
 export interface Origin {
   readonly clusterId: string;
@@ -79,18 +80,6 @@ export interface CatalogInfo {
   readonly publicRoots: PublicRoots;
 }
 
-const pageLimit = 500;
-
-async function pinsIn(catalog: CatalogStore): Promise<string[]> {
-  const cids: string[] = [];
-  const pages = pagesOf(
-    async (after) => (await catalog.query('pins.list', { after, limit: pageLimit })).value,
-  );
-  for await (const { pins } of pages)
-    cids.push(...pins.filter((pin) => !isPackPin(pin)).map(({ cid }) => cid));
-  return cids;
-}
-
 async function namesIn(catalog: CatalogStore): Promise<NameRecord[]> {
   const names: NameRecord[] = [];
   const pages = pagesOf(async (after) => (await catalog.query('names.list', { after })).value);
@@ -109,7 +98,7 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
     at = index;
     await catalog.checkpoint();
     await catalog.verify();
-    const pins = await pinsIn(catalog);
+    const pins = (await pinsOf(catalog)).filter((pin) => !isPackPin(pin)).map(({ cid }) => cid);
     const names = await namesIn(catalog);
     const { value: publicRoots } = await catalog.query('public.list', {});
     return { index, digest: await catalog.digest(), pins, names, publicRoots };
