@@ -5,10 +5,14 @@ import { systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
 import { plural } from '../base/words.ts';
 import { cidOrName } from '../content/formats/name-reference.ts';
+import { peek, unpacked } from '../system/byte-streams.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
+import { asUtf8, linesOf } from './lines.ts';
+import { documentItems, isDocument } from './pin-lists/document.ts';
 import type { Item, ListedPin } from './pin-lists/entry.ts';
-import { pinItems } from './pin-lists/items.ts';
+import { itemOf, readPinLine } from './pin-lists/entry.ts';
+import { headerIn, tableItems } from './pin-lists/table.ts';
 import { clean } from './table.ts';
 
 const batchPinsMax = 1000;
@@ -19,6 +23,32 @@ const badKeptMax = 1000;
 const badAtStartMax = 100;
 /** How often progress is printed when standard error is no terminal. */
 const tellEveryMs = 5000;
+
+const lineBytesMax = 100_000;
+const startBytes = 16 * 1024;
+/** A byte order mark, and the comments or Markdown fence above the list. */
+const preamble = /^(\xef\xbb\xbf)?(\s*(#|\/\/|```).*[\r\n])*/;
+const lineEndsOf = (text: string): string => text.replace(/[^\r\n]/g, '');
+
+async function* withoutPreamble(text: AsyncIterable<string>): AsyncGenerator<string> {
+  let isFirst = true;
+  for await (const chunk of text) {
+    yield isFirst ? chunk.replace(preamble, lineEndsOf) : chunk;
+    isFirst = false;
+  }
+}
+
+/** Tells the format of a list of pins from its start, and reads it in bounded memory. */
+export async function* pinItems(source: AsyncIterable<Uint8Array>): AsyncGenerator<Item> {
+  const { head, all } = await peek(unpacked(source), startBytes);
+  let start = '';
+  for await (const chunk of withoutPreamble(asUtf8([head]))) start += chunk;
+  if (isDocument(start)) return yield* documentItems(withoutPreamble(asUtf8(all)));
+  const header = /^\s*\{/.test(start) ? null : headerIn(start);
+  if (header !== null) return yield* tableItems(withoutPreamble(asUtf8(all)), header);
+  for await (const { number: line, text, error } of linesOf(all, lineBytesMax))
+    yield error === null ? itemOf(line, () => readPinLine(text, Date.now())) : { line, error };
+}
 
 async function* fileBytes(path: string): AsyncGenerator<Uint8Array> {
   try {

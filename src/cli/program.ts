@@ -1,6 +1,8 @@
 /** Assembles the commands, runs one, and turns its outcome into output and an exit code. */
 
-import { Command, CommanderError } from 'commander';
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { Command, CommanderError, Option } from 'commander';
 import { type Client, ClientError } from '../client/index.ts';
 import { expandHome } from '../system/home.ts';
 import { version } from '../system/version.ts';
@@ -20,7 +22,6 @@ import { addGraphCommands } from './commands/graph.ts';
 import { addHealthCommand } from './commands/health.ts';
 import { addIdentityCommands } from './commands/identity.ts';
 import { addJoinCommands } from './commands/join.ts';
-import { addMcpCommand } from './commands/mcp.ts';
 import { addNameCommands } from './commands/name.ts';
 import { addNetworkKeyCommands } from './commands/network-key.ts';
 import { addOperationCommands } from './commands/operation.ts';
@@ -29,17 +30,21 @@ import { addPublicCommand } from './commands/public.ts';
 import { addRecoveryCommands } from './commands/recovery.ts';
 import { addSearchCommand } from './commands/search.ts';
 import { addIndexCommands } from './commands/shared-index.ts';
-import { addSimCommand } from './commands/sim.ts';
 import { addStatusCommands } from './commands/status.ts';
 import { addSupportBundleCommand } from './commands/support-bundle.ts';
 import { addSyncCommand } from './commands/sync.ts';
 import { addTopCommand } from './commands/top.ts';
 import { addUiCommand } from './commands/ui.ts';
-import { addUpdateCommand } from './commands/update.ts';
 import { addWhatIfCommand } from './commands/what-if.ts';
 import { addWhyCommands } from './commands/why.ts';
 import { addCompletionCommand } from './completion.ts';
-import { type ConnectionOptions, clientOf, reportError, withConnection } from './connection.ts';
+import {
+  type ConnectionOptions,
+  clientOf,
+  reportError,
+  runAndReport,
+  withConnection,
+} from './connection.ts';
 import { addDemoCommand } from './demo/command.ts';
 import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
@@ -47,9 +52,10 @@ import { arrangeHelp, narrowHelp } from './help.ts';
 import { degradedText } from './incident-text.ts';
 import type { Io } from './io.ts';
 import { addKubernetesCommands } from './kubernetes/command.ts';
-import { durationMs, repeated } from './option-values.ts';
+import { durationMs, repeated, waitMs } from './option-values.ts';
 import { clean } from './table.ts';
 import { columns, linesWithin, useTerminalOf, wrapped } from './terminal.ts';
+import type { UpdateOptions } from './update/run-update.ts';
 import { watch, watchMsDefault } from './watch.ts';
 
 function actFor(io: Io, exit: Run): Act {
@@ -114,6 +120,79 @@ const helpColumnsDefault = 80;
 const exitHelp = Object.entries(exitCodes)
   .map(([name, code]) => `${code} ${name}`)
   .join(', ');
+
+/** The `mcp` command, which serves an agent's MCP tools on standard input and output. */
+function addMcpCommand(program: Command, act: Act): void {
+  program
+    .command('mcp')
+    .description('serve the Model Context Protocol on standard input and output')
+    .action(
+      act(async ({ client }) => {
+        const { serveOnStdio } = await import('../mcp/transports.ts');
+        await serveOnStdio(client);
+      }),
+    );
+}
+
+/** The simulator's script beside this program, if this is a checkout. */
+function scriptNear(file: string): string | null {
+  for (let folder = dirname(file), up = 0; up < 4; folder = dirname(folder), up++) {
+    const script = join(folder, 'scripts/sim.mjs');
+    if (existsSync(script) && existsSync(join(folder, 'src/sim'))) return script;
+  }
+  return null;
+}
+
+/** The `sim` command. The simulator needs the sources, so it runs only from a checkout. */
+function addSimCommand(program: Command, io: Io, exit: Run): void {
+  program
+    .command('sim')
+    .description('run the simulator of elections and faults (needs a checkout)')
+    .argument('[options...]', 'simulator options, such as --seeds 100 or --list-bugs')
+    .allowUnknownOption()
+    .helpOption(false)
+    .action(async (_: unknown, __: unknown, command: Command) => {
+      const script = scriptNear(process.argv[1] ?? '');
+      if (script === null) {
+        io.err(
+          'bellwether: the simulator runs from a checkout of the sources: ' +
+            'npm run sim -- --seeds 100\n',
+        );
+        return exit(exitCodes['not built']);
+      }
+      const { execa } = await import('execa');
+      const options = { stdio: 'inherit', reject: false } as const;
+      const { exitCode } = await execa(process.execPath, [script, ...command.args], options);
+      return exit(exitCode ?? exitCodes.failure);
+    });
+}
+
+const updateExitHelp = `
+Exit codes: 0 updated or nothing to do, 1 failed and the old version runs, 2 no valid source,
+4 rolled back or rejected, 7 outcome unknown, 8 no agent, 9 not now`;
+
+/** The `update` command. Its work is in `update/`, which is loaded on demand. */
+function addUpdateCommand(program: Command, io: Io, exit: Run): void {
+  const retry = new Option('--retry', 'try a release again that was rejected');
+  program
+    .command('update')
+    .description("install the release of update.source and restart this machine's agent in turn")
+    .option('--check', 'only tell whether the source has another release')
+    .option('--dry-run', 'fetch and verify the release, but change nothing')
+    .addOption(retry.conflicts(['check', 'dryRun']))
+    .option('--force', 'go on despite a pause, an unsafe stop or a newer installation by hand')
+    .option('--wait <duration>', 'longest wait for the turn to restart (default: 1h)', waitMs)
+    .option('--data <folder>', 'data folder of the agent (default: ~/.bellwether)')
+    .option('--config <file>', "YAML configuration file (default: the agent's)")
+    .option('--json', 'print the result as JSON')
+    .addHelpText('after', updateExitHelp)
+    .action((options: UpdateOptions & { json?: boolean }) =>
+      runAndReport(io, exit, options, async () => {
+        const { runUpdate } = await import('./update/run-update.ts');
+        return runUpdate(options, io);
+      }),
+    );
+}
 
 export function createProgram(io: Io, exit: Run): Command {
   const program = new Command('bellwether')

@@ -5,10 +5,10 @@
 
 import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
+import { errorText } from '../base/error.ts';
 import type { Address } from './address.ts';
 import type { CallOptions, ClientOptions, Liveness } from './api.ts';
 import { attempt, type Outcome } from './attempt.ts';
-import { type CallLimit, limitCall } from './call-limit.ts';
 import { ClientError, invalid } from './error.ts';
 import {
   asUnknown,
@@ -35,6 +35,45 @@ export interface Failover {
   current(): Address;
   /** Also returns the address that gave the value. */
   call(request: Request, options: CallOptions): Promise<{ value: unknown; address: Address }>;
+}
+
+/** Node's timers take no more. */
+const timeoutMsMax = 2 ** 31 - 1;
+
+interface CallLimit {
+  /** Aborted with a ClientError. */
+  readonly signal: AbortSignal;
+  end(): void;
+}
+
+/** Joins the three things that end a call early: its signal, its timeout, and `close`. */
+function limitCall(
+  closed: AbortSignal,
+  given: AbortSignal | undefined,
+  timeoutMs: number | undefined,
+): CallLimit {
+  if (timeoutMs !== undefined && !(timeoutMs > 0 && timeoutMs <= timeoutMsMax))
+    throw invalid(`timeoutMs: got ${timeoutMs}. It takes 1 to ${timeoutMsMax}`);
+  const limit = new AbortController();
+  const abort = (code: 'timeout' | 'stopped', message: string, cause?: unknown): void =>
+    limit.abort(new ClientError(code, message, { reason: 'aborted', cause }));
+  const onAbort = (): void => {
+    const cause: unknown = closed.aborted ? closed.reason : given?.reason;
+    const isTimeout = cause instanceof Error && cause.name === 'TimeoutError';
+    abort(isTimeout ? 'timeout' : 'stopped', `the call was aborted: ${errorText(cause)}`, cause);
+  };
+  const onTimeout = (): void => abort('timeout', `the call took more than ${timeoutMs} ms`);
+  const timer = timeoutMs === undefined ? undefined : setTimeout(onTimeout, timeoutMs).unref();
+  const signals = given ? [closed, given] : [closed];
+  for (const signal of signals) signal.addEventListener('abort', onAbort);
+  if (signals.some(({ aborted }) => aborted)) onAbort();
+  return {
+    signal: limit.signal,
+    end() {
+      clearTimeout(timer);
+      for (const signal of signals) signal.removeEventListener('abort', onAbort);
+    },
+  };
 }
 
 /** Whether a request that has arrived, and failed like this, must not be sent again. */

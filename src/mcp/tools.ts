@@ -10,7 +10,6 @@ import type { Client } from '../client/index.ts';
 import { directions } from '../search/api.ts';
 import { version } from '../system/version.ts';
 import { daemonTypes, searchModes } from '../wire/enums.ts';
-import { bounded } from './bounded.ts';
 import { addContent, getContent, readBytesMax } from './content-tools.ts';
 import { lenientObject } from './lenient-input.ts';
 
@@ -30,6 +29,27 @@ const copies = {
   max: z.int().min(1).max(100).optional().describe('Copies to make'),
 };
 const daemon = z.enum(daemonTypes);
+
+/** An answer must fit a model's context. */
+export const answerCharactersMax = 100_000;
+
+const textCharactersMax = 2000;
+
+/**
+ * Returns the answer if it fits. Otherwise it shortens long texts and lists until it does, and sets
+ * `truncated`.
+ */
+export function bounded(answer: object): Record<string, unknown> {
+  let json = JSON.stringify(answer);
+  for (let itemsMax = 512; json.length > answerCharactersMax; itemsMax >>= 1) {
+    const shorten = (_key: string, value: unknown): unknown => {
+      if (typeof value === 'string') return value.slice(0, textCharactersMax).toWellFormed();
+      return Array.isArray(value) ? value.slice(0, itemsMax) : value;
+    };
+    json = JSON.stringify({ ...(itemsMax > 0 && answer), truncated: true }, shorten);
+  }
+  return JSON.parse(json) as Record<string, unknown>;
+}
 
 export function createMcpServer(client: Client): McpServer {
   const server = new McpServer({ name: 'bellwether', version });

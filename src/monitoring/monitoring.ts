@@ -217,7 +217,7 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
         return { ...alerting.report(), silences: silences.list() };
       },
       test: async (receiver) => {
-        const { tryReceivers } = await import('./notify/trial.ts');
+        const { tryReceivers } = await import('./notify/send.ts');
         const from = { cluster, sender: config.nodeId, wallMs: wallMs() };
         return tryReceivers(config.alerts.receivers, receiver, from);
       },

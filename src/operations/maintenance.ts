@@ -10,8 +10,9 @@ import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
 import type { Replication } from '../replication/api.ts';
+import { diskFreeBytesMin } from '../store/disk.ts';
+import { freeBytesOf } from '../system/disk-space.ts';
 import type { Operations } from './api.ts';
-import { createImpairment } from './leader-impairment.ts';
 import { createMaintenanceState, type MaintenanceState } from './maintenance-state.ts';
 import { createNetworkKeys } from './network-keys.ts';
 import { createOperations, type OperationsDeps } from './operations.ts';
@@ -40,6 +41,30 @@ export interface Maintenance {
   readonly maintenanceState: MaintenanceState;
   /** Whether this is a new release that has passed its trial, and starts again at once. */
   passedTrial(): boolean;
+}
+
+export interface ImpairmentDeps {
+  readonly folder: string;
+  /** Bytes that may still be written to the folder; for tests. */
+  readonly freeBytes?: (folder: string) => Promise<number>;
+  readonly contentGone: () => boolean;
+  /** Whether the leader reports this node as flapping. */
+  readonly flaps: () => boolean;
+}
+
+/**
+ * Finds out why this node is unfit to lead although its store is still writable: the disk is nearly
+ * full, the content engine is down, or the node is flapping. It returns a reason code or null, and
+ * the consensus core decides what follows. One bad check is enough, because a leader resigns only
+ * if the condition lasts.
+ */
+export function createImpairment(deps: ImpairmentDeps): () => Promise<string | null> {
+  const freeBytes = deps.freeBytes ?? freeBytesOf;
+  return async () => {
+    if ((await freeBytes(deps.folder)) < diskFreeBytesMin) return 'disk-full';
+    if (deps.contentGone()) return 'content-gone';
+    return deps.flaps() ? 'flapping' : null;
+  };
 }
 
 export function createMaintenance(deps: MaintenanceDeps): Maintenance {

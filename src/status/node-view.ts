@@ -3,8 +3,10 @@
  * and one member's details. Everything comes from memory or from the catalog's reader threads. No
  * peer is asked.
  */
+
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
+import type { Status } from '../consensus/api.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Alert } from '../monitoring/api.ts';
@@ -14,17 +16,16 @@ import { engineWarnings, type Warning, warningsOf } from '../node/config/warning
 import type { Node } from '../node/node.ts';
 import { clusterWallMs } from '../node/replica/cluster-clock.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
+import { damageFoundIn } from '../node/telemetry/damage-events.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { FederationPage } from '../operations/daemons/daemon-services.ts';
 import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import { reportClusterMetrics } from './cluster-metrics.ts';
-import { incidentWarnings, revokedWarnings } from './incident-warnings.ts';
 import type { Readiness } from './mode.ts';
 import { type Mode, modeOf, standsStill } from './mode.ts';
 import { createSituationReader } from './situation.ts';
-import { createStatusCache } from './status-cache.ts';
 import type { MemberDetail, StatusPage } from './status-document.ts';
 import {
   currentRecordOf,
@@ -79,6 +80,81 @@ export interface NodeView {
   whyMute(peer: PeerId): string | null;
   /** Whether a voter takes part in decisions. */
   votes(peer: PeerId): boolean;
+}
+
+const shownMs: Ms = 24 * 3_600_000;
+
+/**
+ * Turns recent events about damaged or lost data into warnings of the status page. The agent
+ * recovers from these by itself, so an operator would otherwise not notice a failing disk.
+ */
+export function incidentWarnings(events: readonly AgentEvent[], wallMs: Ms): Warning[] {
+  /** By subject, so that only the newest event of each is shown. */
+  const warnings = new Map<string, Warning>();
+  for (const event of events) {
+    const { type, data, at } = event;
+    if (wallMs - Date.parse(at) >= shownMs) continue;
+    const damage = damageFoundIn(event);
+    if (damage !== null)
+      warnings.set(damage.what, {
+        code: 'damage-repaired',
+        detail: `damaged data was found at ${at}: ${damage.detail}`,
+        remedy: "it is repaired automatically; check this machine's disk",
+      });
+    if (type === 'log-went-backwards')
+      warnings.set(data.peer, {
+        code: type,
+        detail: `at ${at}, ${data.name} had lost log entry ${data.lost}, which it had acknowledged`,
+        remedy: 'never start an agent from an old copy of its data folder; see docs/recovery.md',
+      });
+  }
+  return [...warnings.values()];
+}
+
+/** For a node that is no longer a member: the warning that the others refuse it as revoked. */
+export function revokedWarnings(events: readonly AgentEvent[]): Warning[] {
+  const refused = events.some(
+    ({ type, data }) => type === 'hello-failed' && data.code === 'certificate-revoked',
+  );
+  const detail = "this node's certificate was revoked, and the members refuse it";
+  const remedy = 'see "Rejoin with a new key" in docs/recovery.md';
+  return refused ? [{ code: 'revoked', detail, remedy }] : [];
+}
+
+const ageMsMax: Ms = 100;
+
+type Election = Pick<
+  Status,
+  'term' | 'state' | 'leader' | 'acting' | 'cannotLeadReason' | 'leaseMsRemaining'
+>;
+
+export interface StatusCacheDeps {
+  readonly monoMs: () => Ms;
+  readonly appliedIndex: () => LogIndex;
+  readonly election: () => Election;
+  readonly build: () => Promise<StatusPage>;
+}
+
+/**
+ * Shares one status document between requests for at most 100 ms. A change of the applied index or
+ * of the election state rebuilds it at once, and the remaining lease is always the current one.
+ */
+export function createStatusCache(deps: StatusCacheDeps): () => Promise<StatusPage> {
+  let cached: { key: string; atMs: Ms; page: Promise<StatusPage> } | null = null;
+  return async () => {
+    const { term, state, leader, acting, cannotLeadReason } = deps.election();
+    const key = [deps.appliedIndex(), term, state, leader, acting, cannotLeadReason].join(' ');
+    const nowMs = deps.monoMs();
+    if (cached?.key !== key || nowMs - cached.atMs >= ageMsMax)
+      cached = { key, atMs: nowMs, page: deps.build() };
+    const page = await cached.page;
+    const now = deps.election();
+    const lease = {
+      acting: page.election.acting && now.acting,
+      leaseMsRemaining: Math.round(now.leaseMsRemaining),
+    };
+    return { ...page, election: { ...page.election, ...lease } };
+  };
 }
 
 export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {

@@ -6,14 +6,18 @@
 import { join } from 'node:path';
 import { errorText } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
-import type { Daemon, Pin } from '../../client/index.ts';
+import type { Client, Daemon, Pin } from '../../client/index.ts';
 import { findBinary, shippedFile } from '../../daemons/binaries.ts';
+import type { Context } from '../command.ts';
 import { copiesText, holdersText } from '../commands/pin.ts';
 import { hitsText } from '../commands/search.ts';
 import { signInLink } from '../commands/ui.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
+import { treeOf } from '../local-tree.ts';
 import { programText } from '../program-name.ts';
+import { SecretsError } from '../publish-guard.ts';
+import { createSync } from '../sync/sync-folder.ts';
 import { sizeOf, tableOf } from '../table.ts';
 import type { Part } from './content.ts';
 import { addParts, partsOf, waitForPins } from './content.ts';
@@ -21,7 +25,6 @@ import { allWork } from './daemons-script.ts';
 import type { DemoOptions } from './harness.ts';
 import { nodeRows, onStage, type Stage } from './harness.ts';
 import type { LocalCluster, LocalNode } from './local-cluster.ts';
-import { publishFiles } from './site.ts';
 import { actingLeader, until, votersOf } from './wait.ts';
 import { demoTiming, lockDemo, viewerName } from './workspace.ts';
 
@@ -142,6 +145,48 @@ export function setUpText({ viewer, leader }: Readonly<Record<'viewer' | 'leader
     `  export BELLWETHER_URL=${viewer.statusUrl} BELLWETHER_DATA=${data} ` +
     `LEADER_PID=${leader.pid()}\n`
   );
+}
+
+interface DemoSite {
+  readonly name: string;
+  readonly url: string | null;
+}
+
+interface Files {
+  readonly path: string;
+  /** Any web page may read from a gateway, so a user's own files get a name that none can guess. */
+  readonly areOwn: boolean;
+  readonly cacheFolder: string;
+}
+
+/**
+ * Publishes the files under a name, at the agent's public gateway. Returns null for a single file,
+ * which cannot be synced, and for a folder that seems to hold secrets.
+ */
+async function publishFiles(client: Client, files: Files, io: Io): Promise<DemoSite | null> {
+  const listedMs = Date.now();
+  const tree = await treeOf(files.path, { hidden: false });
+  if (!tree.isFolder) return null;
+  const { id } = (await client.getStatus()).cluster;
+  const name = files.areOwn ? `files-${id.slice(0, 16)}` : 'docs';
+  const context: Context = {
+    client,
+    io: { ...io, env: { XDG_CACHE_HOME: files.cacheFolder } },
+    args: [],
+    // The demo's other pins have put these files into the search index.
+    options: { public: true, index: false, allowEmpty: true },
+    json: false,
+    print: () => undefined,
+    exit: () => undefined,
+  };
+  try {
+    await createSync(context, name)({ folder: files.path, tree, listedMs });
+  } catch (thrown) {
+    if (!(thrown instanceof SecretsError)) throw thrown;
+    io.err('bellwether: the files are not shown as a site, because some look like secrets\n');
+    return null;
+  }
+  return { name, url: (await client.getName({ name })).url };
 }
 
 export async function runDemo(options: DemoOptions, io: Io): Promise<number> {

@@ -2,11 +2,17 @@
  * Sends one notification to one receiver. It is loaded with the first notification. Its errors are
  * shown to users, so they hold neither the URL nor an HTTP answer, which may repeat it.
  */
+import type { Ms } from '../../base/brand.ts';
+import { AgentError, errorText, systemCode } from '../../base/error.ts';
 import type { ReceiverConfig } from '../../node/config/monitoring-schema.ts';
+import { withDeadline } from '../../system/deadline.ts';
 import { withHttpClient } from '../../system/http-client.ts';
+import { timeText } from '../../system/time-text.ts';
 import { version } from '../../system/version.ts';
+import type { Alert, Trials } from '../api.ts';
 import { alertmanagerBodyOf, type Notification, slackMessageOf } from './message.ts';
 import type { Refusal } from './refusal.ts';
+import { refusalText } from './refusal.ts';
 import { type Target, targetOf } from './target.ts';
 
 /** OpenSSL's texts for an unknown CA. Node appends advice that is no use to an operator. */
@@ -57,4 +63,44 @@ export async function send(
     if (problem === undefined) throw cause;
     throw new Error(`${problem}; the receiver's caFile must name the server's CA`, { cause });
   }
+}
+
+/** Somebody waits for the answer. */
+const trialMsMax: Ms = 10_000;
+
+const nameOf = ({ name, url }: ReceiverConfig): string => name ?? new URL(url).host;
+
+/** Sends a notification that stands for no alert, to show whether a receiver works. */
+export async function tryReceivers(
+  all: readonly ReceiverConfig[],
+  wanted: string | null,
+  { cluster, sender, wallMs }: { cluster: string; sender: string; wallMs: Ms },
+): Promise<Trials> {
+  const receivers = all.filter((receiver) => wanted === null || nameOf(receiver) === wanted);
+  if (receivers.length === 0) {
+    const known = all.length === 0 ? 'no alerts.receivers' : `only ${all.map(nameOf).join(', ')}`;
+    throw new AgentError('not-found', `no such receiver: ${sender} has ${known}`);
+  }
+  const alert: Alert = {
+    id: `test-${wallMs}`,
+    rule: 'test',
+    state: 'firing',
+    severity: 'info',
+    node: sender,
+    since: timeText(wallMs),
+    resolvedAt: null,
+    detail: `a test of this receiver from ${sender}; nothing is wrong`,
+    silenced: false,
+  };
+  const trials = receivers.map(async (config) => {
+    const receiver = nameOf(config);
+    const problem = await withDeadline(trialMsMax, receiver, (signal) =>
+      send(config, { alerts: [alert], cluster, sender }, signal),
+    ).then(
+      (refusals) => (refusals.length > 0 ? refusalText(refusals) : null),
+      (thrown: unknown) => errorText(thrown) || systemCode(thrown),
+    );
+    return { receiver, type: config.type, ok: problem === null, detail: problem ?? 'delivered' };
+  });
+  return { trials: await Promise.all(trials) };
 }

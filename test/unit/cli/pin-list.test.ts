@@ -3,8 +3,8 @@ import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
+import { pinItems } from '../../../src/cli/pin-import.ts';
 import { readPinLine } from '../../../src/cli/pin-lists/entry.ts';
-import { pinItems } from '../../../src/cli/pin-lists/items.ts';
 import { holdOf, wrapperOf } from '../../../src/daemons/kubo/agent-pins.ts';
 import { commandLine } from './command-line.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { answerCharactersMax, bounded } from '../../../src/mcp/bounded.ts';
+import { answerCharactersMax, bounded } from '../../../src/mcp/tools.ts';
 
 test('a large answer is cut to fit and says so; a small one stays whole', () => {
   const answer = { leader: 'a', members: Array(5000).fill({ note: 'x'.repeat(3000) }) };

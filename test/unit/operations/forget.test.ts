@@ -1,6 +1,6 @@
 /** Who may be forgotten without force: neither the living nor the last that has the authority key. */
 import { expect, test } from 'vitest';
-import { createForget } from '../../../src/operations/forget.ts';
+import { createForget } from '../../../src/operations/operations.ts';
 
 function setUp() {
   const state = { alive: false, whyLost: null as string | null };

@@ -1,7 +1,7 @@
 /** Trouble is a word for what is wrong, the disk before the engine, and null when nothing is. */
 import { tmpdir } from 'node:os';
 import { expect, test } from 'vitest';
-import { createImpairment } from '../../../src/operations/leader-impairment.ts';
+import { createImpairment } from '../../../src/operations/maintenance.ts';
 import { diskFreeBytesMin } from '../../../src/store/disk.ts';
 
 test.each([

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
-import { incidentWarnings } from '../../../src/status/incident-warnings.ts';
+import { incidentWarnings } from '../../../src/status/node-view.ts';
 
 const at = '2026-01-01T00:00:00.000Z';
 const events: AgentEvent[] = [

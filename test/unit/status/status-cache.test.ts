@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createStatusCache } from '../../../src/status/status-cache.ts';
+import { createStatusCache } from '../../../src/status/node-view.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 
 function setUp() {
