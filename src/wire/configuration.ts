@@ -8,23 +8,8 @@ import type { PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { checked, fromCbor } from './decode-checked.ts';
-import { peerId } from './fields.ts';
-import { type Certificate, certificateSchema, roles } from './member.ts';
-
-/** Members and voters; `outgoing` is the old half while a joint change is under way. */
-export interface Configuration {
-  readonly members: readonly Certificate[];
-  readonly voters: readonly PeerId[];
-  readonly outgoing: readonly PeerId[] | null;
-  /** Members that stop being members when the joint change ends. */
-  readonly leaving?: readonly PeerId[] | undefined;
-  /** Former members, oldest first. Each must join again to be admitted. */
-  readonly departed?: readonly Departure[] | undefined;
-  /** Ends of the keys that departed before those, oldest first; see `departedKeysMax`. */
-  readonly departedKeys?: readonly string[] | undefined;
-  /** Version of the state that the entries from here on make; see `stateVersionOf`. */
-  readonly stateVersion?: number | undefined;
-}
+import { type Declared, peerId } from './fields.ts';
+import { certificateSchema, roles } from './member.ts';
 
 /** The newest state that this program understands. */
 export const stateVersionKnown = 1;
@@ -68,15 +53,23 @@ export const memberBytesMax = 480;
 /** Most voters that a configuration may name in one half. */
 export const votersMax = 15;
 
+const peer: z.ZodType<PeerId> = peerId;
+
 export const configurationSchema = z.looseObject({
   members: z.array(certificateSchema).max(membersMax),
-  voters: z.array(peerId).max(votersMax),
-  outgoing: z.array(peerId).max(votersMax).nullable(),
-  leaving: z.array(peerId).max(votersMax).optional(),
+  voters: z.array(peer).max(votersMax),
+  /** The old half while a joint change is under way. */
+  outgoing: z.array(peer).max(votersMax).nullable(),
+  /** Members that stop being members when the joint change ends. */
+  leaving: z.array(peer).max(votersMax).optional(),
+  /** Former members, oldest first. Each must join again to be admitted. */
   departed: z.array(departureSchema).max(departedMax).optional(),
+  /** Ends of the keys that departed before those, oldest first; see `departedKeysMax`. */
   departedKeys: z.array(z.string().max(12)).max(departedKeysMax).optional(),
+  /** Version of the state that the entries from here on make; see `stateVersionOf`. */
   stateVersion: z.int().min(1).optional(),
 });
+export type Configuration = Declared<z.infer<typeof configurationSchema>>;
 
 export const emptyConfiguration: Configuration = { members: [], voters: [], outgoing: null };
 
@@ -94,38 +87,24 @@ const changeSchema = z.discriminatedUnion('type', [
   z.looseObject({
     type: z.literal('admit'),
     member: certificateSchema,
+    /** It joins anew: that it left or was forgotten before does not count. */
     anew: z.boolean().optional(),
   }),
   z.looseObject({
     type: z.literal('forget'),
-    peerId,
+    peerId: peer,
     how: z.enum(['left', 'forgotten']).optional(),
     atMs: z.number().optional(),
     by: z.string().max(128).optional(),
   }),
-  z.looseObject({ type: z.literal('voters'), voters: z.array(peerId).min(1).max(votersMax) }),
+  /** Voters by hand; the automatic rule makes its own. */
+  z.looseObject({ type: z.literal('voters'), voters: z.array(peer).min(1).max(votersMax) }),
+  /** Another role of a member; who may not vote any more stops being a voter by it. */
   z.looseObject({ type: z.literal('role'), member: certificateSchema }),
 ]);
 
 /** A change of the configuration that somebody asked for. */
-export type ConfigurationChange =
-  | {
-      readonly type: 'admit';
-      readonly member: Certificate;
-      /** It joins anew: that it left or was forgotten before does not count. */
-      readonly anew?: boolean | undefined;
-    }
-  | {
-      readonly type: 'forget';
-      readonly peerId: PeerId;
-      readonly how?: Departure['how'] | undefined;
-      readonly atMs?: number | undefined;
-      readonly by?: string | undefined;
-    }
-  /** Voters by hand; the automatic rule makes its own. */
-  | { readonly type: 'voters'; readonly voters: readonly PeerId[] }
-  /** Another role of a member; who may not vote any more stops being a voter by it. */
-  | { readonly type: 'role'; readonly member: Certificate };
+export type ConfigurationChange = Declared<z.infer<typeof changeSchema>>;
 
 export function encodeChange(change: ConfigurationChange): Uint8Array {
   return encodeCbor(change);

@@ -2,46 +2,61 @@
  * Schemas and limits of the consensus messages. Unknown fields are kept and ignored, so that an
  * older node understands a newer one. Unknown types are refused.
  */
+
 import { z } from 'zod';
+import type { ClusterId, EpochId, LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Entry } from './entry.ts';
 import { peerId } from './fields.ts';
 
 /** Most proposals, answers or read ids in one message. */
 export const itemsMax = 4096;
 
-const index = z.int().min(0);
-const term = z.int().min(0).max(281_474_976_710_655);
-const ms = z.number().min(0).max(86_400_000);
+const index: z.ZodType<LogIndex> = z.int().min(0);
+const term: z.ZodType<Term> = z.int().min(0).max(281_474_976_710_655);
+const ms: z.ZodType<Ms> = z.number().min(0).max(86_400_000);
 const hash = z.string().regex(/^[0-9a-f]{64}$/);
 const text = z.string().max(512);
+const anyMs: z.ZodType<Ms> = z.number();
+const peer: z.ZodType<PeerId> = peerId;
 const id = z.int().min(0);
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const entries = z.custom<readonly Entry[]>((value) => Array.isArray(value));
 
-const head = { v: z.int().min(1), cluster: text, epoch: text, term };
+const head = {
+  v: z.int().min(1),
+  cluster: text as z.ZodType<ClusterId>,
+  epoch: text as z.ZodType<EpochId>,
+  /** The sender's term; in `pre-vote` and `vote` the term that is asked for. */
+  term,
+};
 const end = { lastIndex: index, lastTerm: term };
-const release = z.looseObject({ leader: peerId, term }).nullable();
+/** A leadership that gave its consent: promises to it (and to no other) are released. */
+const release = z.looseObject({ leader: peer, term }).nullable();
 const rank = z.int().min(0).max(3999);
 
 const answer = {
   ...head,
   ...end,
+  /** The term that was asked for. */
   asked: term,
   granted: z.boolean(),
+  /** Why the vote was granted or not; `granted` is the only code of a grant. */
   code: z.enum([
     'granted',
-    'veto',
-    'promise',
-    'leader',
-    'log',
-    'voted',
+    'veto', // a higher rank: not before me
+    'promise', // a promise to a leader runs
+    'leader', // the voter leads itself, with a valid lease
+    'log', // the voter's log is more up to date
+    'voted', // the vote of this term went elsewhere
     'stale-term',
-    'not-a-voter',
-    'not-a-candidate',
+    'not-a-voter', // the voter may not vote
+    'not-a-candidate', // the candidate may not lead
     'corrupt',
   ]),
   rank,
+  /** How much of the longest promise that still binds the voter remains, on its clock. */
   promiseMs: ms,
+  /** Why the voter could not lead itself or should not, or null. */
   cannotLead: text.nullable().optional(),
 };
 
@@ -58,8 +73,10 @@ const votes = [
     type: z.literal('pre-vote-reply'),
     ...answer,
     round: id,
+    /** The sender has already voted durably in that term; see consensus/advance-vote.ts. */
     pledged: z.boolean().optional(),
   }),
+  /** `transfer` is set when the leader itself asked for this election. */
   z.looseObject({ type: z.literal('vote'), ...head, ...end, rank, transfer: release }),
   z.looseObject({ type: z.literal('vote-reply'), ...answer }),
 ] as const;
@@ -71,23 +88,35 @@ const replication = [
     round: id,
     leaseMs: ms,
     commit: index,
+    /** The leader pushes entries to the receiver; otherwise it pulls them from a replica. */
     direct: z.boolean(),
+    /** The leader has committed an entry of its own term. */
     serving: z.boolean(),
     rttMs: ms.nullable(),
     rank,
+    /** Leadership is about to be transferred to the receiver, which now collects advance votes. */
     prepare: z.boolean().optional(),
-    commitAtMs: z.number().nullable().optional(),
+    /**
+     * When `commit` was the cluster's commit index, on the receiver's `clockMs`; null if unknown.
+     * Older versions omit it.
+     */
+    commitAtMs: anyMs.nullable().optional(),
   }),
   z.looseObject({
     type: z.literal('heartbeat-reply'),
     ...head,
     round: id,
+    /** Durable here and known to equal the leader's log. */
     match: index,
+    /** Received and known to equal the leader's log, durable or not. */
     received: index,
     applied: index,
+    /** Why the sender can't lead, or null. */
     cannotLead: text.nullable(),
+    /** Its fsync or apply completes nothing while work waits. */
     stalled: z.boolean(),
-    clockMs: z.number().optional(),
+    /** The sender's clock, by which the leader dates its commit index. Older versions omit it. */
+    clockMs: anyMs.optional(),
   }),
   z.looseObject({
     type: z.literal('append'),
@@ -103,6 +132,7 @@ const replication = [
     ...head,
     ok: z.boolean(),
     match: index,
+    /** When refused: the `prevIndex` that did not fit, and where to try next. */
     refused: index,
     hint: index,
   }),
@@ -140,6 +170,7 @@ const requests = [
     type: z.literal('read-reply'),
     ...head,
     ids: z.array(id).max(itemsMax),
+    /** null: refused, ask the next leader. */
     index: index.nullable(),
   }),
 ] as const;
@@ -150,6 +181,7 @@ const fetching = [
     ...head,
     ...end,
     id,
+    /** `learn` pulls committed entries, `suffix` what a candidate lacks. */
     purpose: z.enum(['learn', 'suffix']),
     commit: index,
   }),
@@ -164,9 +196,14 @@ const fetching = [
     prevHash: hash,
     entries,
     commit: index,
-    leader: peerId.nullable(),
+    leader: peer.nullable(),
+    /** How long ago the sender last heard from that leader; older versions omit it. */
     silentMs: z.number().min(0).optional(),
-    commitAfterMs: z.number().nullable().optional(),
+    /**
+     * When `commit` was the cluster's commit index, counted from the arrival of the request;
+     * negative if earlier, null if unknown. Older versions omit it.
+     */
+    commitAfterMs: anyMs.nullable().optional(),
   }),
   z.looseObject({ type: z.literal('snapshot-request'), ...head, id }),
 ] as const;
@@ -180,6 +217,7 @@ const handover = [
     consent: z.boolean(),
     code: text,
   }),
+  /** The receiver belongs to another cluster or epoch, or speaks another version. */
   z.looseObject({
     type: z.literal('reject'),
     ...head,

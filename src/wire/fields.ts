@@ -17,3 +17,13 @@ export const indexTypes = [
 ] as const;
 
 export type IndexType = (typeof indexTypes)[number];
+
+/**
+ * The fields that a loose schema declares, read-only at every depth. Without the index signature of
+ * `z.infer`, a misspelt field is a type error.
+ */
+export type Declared<T> = T extends string | number | boolean | null | undefined | Uint8Array
+  ? T
+  : T extends readonly (infer Item)[]
+    ? readonly Declared<Item>[]
+    : { readonly [Key in keyof T as string extends Key ? never : Key]: Declared<T[Key]> };

@@ -4,7 +4,6 @@
  * relay it and none can replay it.
  */
 import { z } from 'zod';
-import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { statementCharactersMax } from './certificate.ts';
@@ -82,6 +81,7 @@ const statementSchema = z.object({
   v: z.literal(1),
   topic: z.string().max(32),
   from: peerId,
+  /** Cluster of the publisher, null while it belongs to none. */
   cluster: z.string().max(32).nullable(),
   incarnation: z.int().min(0),
   seq: z.int().min(0),
@@ -90,14 +90,9 @@ const statementSchema = z.object({
   body: z.instanceof(Uint8Array),
 });
 
-export interface GossipRecord {
+export interface GossipRecord
+  extends Readonly<Omit<z.infer<typeof statementSchema>, 'v' | 'body'>> {
   readonly topic: GossipTopic;
-  readonly from: PeerId;
-  /** Cluster of the publisher, null while it belongs to none. */
-  readonly cluster: string | null;
-  readonly incarnation: number;
-  readonly seq: number;
-  readonly atMs: Ms;
   /** An encoded message of the table, already checked. */
   readonly body: Uint8Array;
 }
