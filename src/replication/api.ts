@@ -2,10 +2,10 @@
 
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import type { BlockPlace, ContentEngine, ListedFile, Provider, Span } from '../content/api.ts';
-import type { GapsAnswer, Rebalance } from '../wire/node-message.ts';
+import type { Answer } from '../wire/answers/answer.ts';
+import type { GapsAnswer } from '../wire/node-message.ts';
 import type { Adding } from './add.ts';
 import type { WaitForCopies } from './copy-waits.ts';
-import type { ScrubProgress } from './drivers/holder-driver.ts';
 import type { StopImpact } from './leader/api.ts';
 import type { PinReport } from './pin-reports.ts';
 import type { Rules } from './rules.ts';
@@ -55,30 +55,4 @@ export interface Replication {
   gaps(after: CidText | null): Promise<GapsAnswer | null>;
 }
 
-/** A storing member whose copies are all unknown. */
-export interface UnknownNode {
-  readonly node: string;
-  readonly peerId: PeerId;
-  readonly cause: string;
-  readonly forMs: Ms;
-  /** The grace time has passed, so its copies count as lost. */
-  readonly overdue: boolean;
-}
-
-export interface ReplicationSummary {
-  readonly pins: number;
-  readonly underReplicated: number;
-  /** Pins that are neither verified nor known to be short; null except on the leader. */
-  readonly checking: number | null;
-  readonly overReplicated: number;
-  readonly outsideRule?: number | undefined;
-  readonly fetching: number;
-  readonly failed: number;
-  readonly unknown?: readonly UnknownNode[];
-  /** Absent for the first seconds of a leader, and with one of an older release. */
-  readonly rebalance?: Rebalance | undefined;
-  readonly bytesStored: number;
-  readonly bytesFree: number;
-  /** This node's scrub. */
-  readonly scrub?: ScrubProgress;
-}
+export type ReplicationSummary = Answer<'Replication'>;

@@ -1,9 +1,10 @@
 /** A bounded list of long-running tasks that callers can watch. The oldest finished go first. */
-import { randomUUID } from 'node:crypto';
 
+import { randomUUID } from 'node:crypto';
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import { within } from '../system/deadline.ts';
+import type { Answer } from '../wire/answers/answer.ts';
 
 const tasksMax = 500;
 
@@ -77,14 +78,4 @@ export function createTasks(wallMs: () => Ms): Tasks {
 }
 
 /** Long work that a caller may watch. */
-export interface Task {
-  readonly id: string;
-  readonly kind: 'add' | 'get';
-  readonly state: 'running' | 'done' | 'failed';
-  readonly bytesDone: number;
-  readonly bytesTotal: number | null;
-  readonly startedAt: string;
-  readonly endedAt: string | null;
-  readonly error: string | null;
-  readonly result: unknown;
-}
+export type Task = Omit<Answer<'Task'>, 'result'> & { readonly result: unknown };

@@ -8,6 +8,7 @@ const text = z.string().max(4096);
 const count = z.int().min(0).max(1_000_000);
 const walk = {
   direction: z.enum(['out', 'in', 'both']),
+  /** Follows only edges of this type. */
   type: text.optional(),
   depth: count,
 };
@@ -31,12 +32,14 @@ export const searchQuestionSchema = z.discriminatedUnion('name', [
     within: z.object({ cid, path: text }).optional(),
     allVersions: z.boolean().default(false),
   }),
+  /** `offset` and `length` count UTF-16 code units. */
   asking('text', { cid, path: text, offset: z.int().min(0), length: count }),
   asking('vectors', {
     vector: z.array(z.number()).max(8192),
     collection: text.optional(),
     limit: count,
     exact: z.boolean(),
+    /** Fields of the value, dotted if nested, with what they must equal. */
     filter: z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()])),
   }),
   asking('neighbors', { ...walk, node: text, limit: count }),

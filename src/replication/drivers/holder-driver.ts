@@ -10,6 +10,7 @@ import type { ContentEngine } from '../../content/api.ts';
 import type { CatalogQuery } from '../../store/api.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
+import type { Answer } from '../../wire/answers/answer.ts';
 import type { Report } from '../../wire/node-message.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import {
@@ -32,18 +33,6 @@ export interface HolderPorts {
   readonly report: Handlers<HolderCalls>['report'];
 }
 
-export interface ScrubProgress {
-  readonly periodMs: Ms;
-  /** Whether this pass runs at full speed, because damage was found. */
-  readonly urgent: boolean;
-  /** The copies that this pass has read, of about `total`. */
-  readonly checked: number;
-  readonly total: number;
-  readonly damaged: number;
-  /** When the last whole pass ended, in RFC 3339; null before the first. */
-  readonly finishedAt: string | null;
-}
-
 export interface HolderDriver {
   start(): void;
   stop(): Promise<void>;
@@ -51,7 +40,7 @@ export interface HolderDriver {
   post(event: HolderEvent): void;
   readonly request: Driver<HolderServices, HolderEvent>['request'];
   usage(): Report['usage'] | null;
-  scrub(): ScrubProgress;
+  scrub(): NonNullable<Answer<'Replication'>['scrub']>;
 }
 
 function pinAll(engine: ContentEngine, cids: readonly CidText[]) {

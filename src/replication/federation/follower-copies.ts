@@ -3,6 +3,7 @@
  * restricted to services, whatever the leader's plan says, so these copies are shown but never
  * counted. Only linked members are asked, and one that does not answer is left out.
  */
+
 import { z } from 'zod';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -14,6 +15,7 @@ import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { Answer } from '../../wire/answers/answer.ts';
 import { cid as cidSchema } from '../../wire/fields.ts';
 
 const askMsMax: Ms = 1000;
@@ -26,20 +28,7 @@ const request = 'follower-copies';
 const totalsSchema = z.object({ pins: z.int().min(0), bytes: z.number().min(0) });
 const stateSchema = z.object({ state: z.string().max(64) });
 
-export interface FollowerCopy {
-  readonly node: string;
-  /** ipfs-cluster's state of the pin there, such as `pinned` or `pinning`. */
-  readonly state: string;
-  /** The pin's size once it is pinned, if that is known. */
-  readonly bytes: number | null;
-}
-
-export interface FollowerTotals {
-  readonly node: string;
-  readonly pins: number;
-  /** The size of its kubo's repo. */
-  readonly bytes: number;
-}
+export type FollowerCopy = NonNullable<Answer<'Pin'>['followerCopies']>[number];
 
 export interface FollowerCopiesDeps {
   readonly node: () => Pick<Node, 'self' | 'mesh' | 'peers' | 'directory'> | null;
@@ -49,7 +38,7 @@ export interface FollowerCopiesDeps {
 }
 
 export function createFollowerCopies(deps: FollowerCopiesDeps) {
-  let totals: readonly FollowerTotals[] = [];
+  let totals: Answer<'Federation'>['followers'] = [];
   let dueMs = 0;
 
   function call<T>(type: string, work: (client: DaemonClient, signal: AbortSignal) => Promise<T>) {

@@ -99,6 +99,7 @@ export const Pin = z.object({
   checking: int.nullable(),
   why: text.optional().describe('Why it lacks copies, in a sentence'),
   copies: z.array(Copy),
+  /** `state` is ipfs-cluster's, such as `pinning`. `bytes` is set once pinned, if it is known. */
   followerCopies: z
     .array(z.object({ node: text, state: text, bytes: int.nullable() }))
     .optional()

@@ -24,9 +24,11 @@ const noted = { ...freshness, notice: text.nullable() };
 
 export const FileHit = z.object({
   cid: text,
+  /** Empty for the pin itself. */
   path: text,
   name: text,
   pinName: text,
+  /** null for a pin whose content is not indexed. */
   mediaType: text.nullable(),
   score: number,
   snippet: text,
@@ -34,6 +36,7 @@ export const FileHit = z.object({
     .array(z.object({ start: int, end: int }))
     .describe('The matches in the snippet, in UTF-16 code units'),
 });
+/** `mode` is the one that was used: `text` when the one that was asked for is not possible. */
 export const FileHits = z.object({ mode: z.enum(searchModes), hits: z.array(FileHit), ...noted });
 export const ExtractedText = z.object({
   mediaType: text,
@@ -53,16 +56,19 @@ export const GraphNeighbors = z.object({
   truncated: flag,
   ...noted,
 });
+/** `truncated`: the search gave up at a limit, so there may be a path although none was found. */
 export const GraphPath = z.object({ path: texts.nullable(), truncated: flag, ...noted });
 
 export const IndexingProgress = z.object({
   pending: int.describe('Pins whose text or embeddings are not done'),
   indexed: int.describe('Files that can be found'),
+  /** Files that could not be read or embedded. */
   failed: int,
   withoutText: int.describe('Indexed files that gave no text, and are found only by their path'),
   waiting: text.nullable().describe('Why the pending pins are not being indexed'),
   embedder: z.object({
     name: text.nullable(),
+    /** `idle`: not loaded now, and not known to fail. */
     state: z.enum(['off', 'idle', 'loading', 'ready', 'unavailable']),
     detail: text.nullable(),
   }),
@@ -70,11 +76,14 @@ export const IndexingProgress = z.object({
 export const IndexingProblem = z.object({ cid: text, path: text, error: text });
 export const IndexingReport = IndexingProgress.extend({
   failures: z.array(IndexingProblem),
+  /** Pins whose last attempt failed and that will be tried again. */
   retrying: z.array(IndexingProblem),
   filesWithoutText: z.array(z.object({ cid: text, path: text, reason: text })),
   totals: z
     .object({
+      /** Queries are exact until the approximate index has taken the vectors of `backlog`. */
       collections: z.array(z.object({ name: text, dimensions: int, vectors: int, backlog: int })),
+      /** Rows with a vector that cannot be searched, and the first of them. */
       unusable: z.object({ count: int, rows: z.array(z.object({ key: text, error: text })) }),
       graph: z.object({ nodes: int, edges: int }),
       bytes: int,

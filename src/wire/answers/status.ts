@@ -68,6 +68,7 @@ export const Trust = z.object({
 export const Replication = z.object({
   pins: int,
   underReplicated: int,
+  /** Pins that are neither verified nor known to be short; null except on the leader. */
   checking: int.nullable(),
   overReplicated: int,
   outsideRule: int.optional().describe('Pins whose rule too few nodes match; absent if none'),
@@ -77,16 +78,21 @@ export const Replication = z.object({
     .array(z.object({ node: text, peerId: text, cause: text, forMs: int, overdue: flag }))
     .optional()
     .describe('Storing members whose copies do not count; overdue ones are repaired like a loss'),
+  /** Absent for the first seconds of a leader, and with one of an older release. */
   rebalance: rebalanceSchema.optional(),
   bytesStored: number,
   bytesFree: number,
+  /** This node's scrub. */
   scrub: z
     .object({
       periodMs: number,
+      /** Whether this pass runs at full speed, because damage was found. */
       urgent: flag,
+      /** The copies that this pass has read, of about `total`. */
       checked: int,
       total: int,
       damaged: int,
+      /** When the last whole pass ended; null before the first. */
       finishedAt: time.nullable(),
     })
     .optional(),
@@ -104,7 +110,7 @@ export const Federation = z.object({
     queued: int,
     removalsHeld: int.optional().describe('Pins that ipfs-cluster has dropped and we keep'),
   }),
-  /** What the followers hold besides the planned copies. */
+  /** What the followers hold besides the planned copies. `bytes` is the size of a kubo's repo. */
   followers: z.array(z.object({ node: text, pins: int, bytes: number })),
 });
 
