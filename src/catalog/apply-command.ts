@@ -2,12 +2,12 @@
  * Dispatches one decoded command by type. A batch is applied entirely or not at all. A refusal
  * changes nothing, and is stored like any other result.
  */
+
 import type { DatabaseSync } from 'node:sqlite';
 import { unreachable } from '../base/assert.ts';
-import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { Command, CommandOf, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { IndexWrite, IndexWrites } from '../wire/index-write.ts';
-import { type ApplyContext, done, refused } from './apply-context.ts';
-import { applyFederation, applyFederationPeer } from './apply-federation.ts';
+import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
 import {
   applyAuthority,
   applyCertificate,
@@ -32,6 +32,32 @@ import {
 } from './apply-operations.ts';
 import { applyAllocation, applyPinPut, applyPinRemove } from './apply-pins.ts';
 import { applyBallot, applyTakeover } from './apply-records.ts';
+
+/** The secret is set once, by the first such command in the log. */
+function applyFederation(
+  context: ApplyContext,
+  { secret }: CommandOf<'federation.found'>,
+): CommandResult {
+  const { tables, index } = context;
+  const known = tables.federation.get(1);
+  if (known !== null) return conflict(context, 'the federation', known.at_index);
+  tables.federation.put({ one: 1, secret, at_index: index }, null);
+  return done(context, index);
+}
+
+/** A member's row is removed with the member. */
+function applyFederationPeer(
+  context: ApplyContext,
+  { node, kind, peerId, addresses }: CommandOf<'federation-peer.put'>,
+): CommandResult {
+  const { tables, index } = context;
+  if (tables.members.get(node) === null)
+    return refused(context, 'not-found', `${node} is no member, so it has no cluster daemon`);
+  const old = tables.federationPeers.get(node);
+  const row = { node, kind, peer_id: peerId, addresses: JSON.stringify(addresses) };
+  tables.federationPeers.put({ ...row, at_index: index }, old);
+  return done(context, index);
+}
 
 /** Whether the leader issued the command by itself. A pause refuses these on every replica. */
 const isAutomatic = (command: SimpleCommand): boolean =>

@@ -24,17 +24,10 @@ export function applyIndexPut(
   return put(context, { ...command, value: encodeCbor(command.value) });
 }
 
-export function applyIndexRemove(
-  context: ApplyContext,
-  command: CommandOf<'index.rm'>,
-): CommandResult {
-  return remove(context, command);
-}
-
 /** The same commands, read straight from their entry. */
 export function applyIndexWrite(context: ApplyContext, write: IndexWrite): CommandResult {
   const { value } = write;
-  return value === null ? remove(context, write) : put(context, { ...write, value });
+  return value === null ? applyIndexRemove(context, write) : put(context, { ...write, value });
 }
 
 function put(context: ApplyContext, { index: type, key, value, expectedVersion }: Put) {
@@ -59,7 +52,8 @@ function put(context: ApplyContext, { index: type, key, value, expectedVersion }
   return done(context, index);
 }
 
-function remove(context: ApplyContext, { index: type, key, expectedVersion }: Remove) {
+export function applyIndexRemove(context: ApplyContext, command: Remove): CommandResult {
+  const { index: type, key, expectedVersion } = command;
   const { tables } = context;
   if (type === 'replication_state') return derived(context);
   const old = tables.index.get(type, key);

@@ -7,6 +7,7 @@
  * rolled back. Such an error never becomes a refusal: it may affect only this replica, which would
  * then diverge.
  */
+
 import type { DatabaseSync } from 'node:sqlite';
 import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
@@ -29,11 +30,11 @@ import { applyConfiguration } from './apply-records.ts';
 import { emptyDigest } from './digest.ts';
 import type { Meta } from './dump.ts';
 import { dumpState, restoreState } from './dump.ts';
-import { createIdempotency } from './idempotency.ts';
 import { type CatalogLimits, catalogLimits } from './limits.ts';
 import { packPinIndex } from './packs.ts';
 import { versionIndex } from './query-fleet.ts';
 import { fixUpAfterRestore } from './restore-fixup.ts';
+import type { IdempotencyRow } from './schema.ts';
 import { ensureSchema } from './schema.ts';
 import { createSessions } from './sessions.ts';
 import { createTables, recomputeDigest, type Tables } from './tables.ts';
@@ -185,15 +186,38 @@ function isControl(decoded: Decoded): boolean {
   return members.some(({ type }) => !contentTypes.has(type));
 }
 
-interface ApplyEntry {
-  apply(entry: Entry): Uint8Array;
-  changedIndex(): LogIndex;
-  controlIndex(): LogIndex;
-  flush(): void;
-  reset(): void;
+const droppedPerSweepMax = 256;
+
+/**
+ * One cluster-wide table of HTTP idempotency keys, so that a request repeated through another node
+ * gets its first answer. The same key with another request is a conflict. Bounded, evicted by log
+ * index.
+ */
+function createIdempotency(tables: Tables, limits: CatalogLimits) {
+  const { idempotency, counters } = tables;
+  const oldest = idempotency.select('ORDER BY at_index, key LIMIT 1');
+  const old = idempotency.select('WHERE at_index < ? ORDER BY at_index, key LIMIT ?');
+  const drop = (row: IdempotencyRow): void => {
+    idempotency.remove(row);
+    counters.add('idempotency', -1);
+  };
+  return {
+    find: (key: string) => idempotency.get(key),
+    keep: (row: IdempotencyRow) => {
+      idempotency.put(row, null);
+      counters.add('idempotency', 1);
+      if (counters.get('idempotency') > limits.idempotencyKeysMax)
+        drop(oldest.get() as IdempotencyRow);
+    },
+    sweep: (index: LogIndex) => {
+      if (index <= limits.idempotencyEntriesMax) return;
+      const rows = old.all(index - limits.idempotencyEntriesMax, droppedPerSweepMax);
+      for (const row of rows) drop(row as IdempotencyRow);
+    },
+  };
 }
 
-function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimits): ApplyEntry {
+function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimits) {
   const sessions = createSessions(tables, limits);
   const idempotency = createIdempotency(tables, limits);
   const applyCommand = createApplyCommand(db);
@@ -272,7 +296,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
   };
 
   return {
-    apply: (entry) => {
+    apply: (entry: Entry): Uint8Array => {
       if (entry.index % limits.sweepEntries === 0) {
         sessions.sweep(entry.index);
         idempotency.sweep(entry.index);

@@ -9,7 +9,7 @@ import { defineRow } from '../wire/row.ts';
 import { givenLabel } from './given-cid.ts';
 import { isPackPinSql } from './packs.ts';
 import { pinSizeSql } from './pin-sizes.ts';
-import { defineQuery, pageLimitMax, statement } from './query.ts';
+import { defineQuery, pageLimitMax, rowsOf, statement } from './query.ts';
 import { placementsOf } from './query-placements.ts';
 
 /** Each node keeps its tags in the row of its peer id. */
@@ -56,8 +56,7 @@ export const pinsByLabel = defineQuery(
       FROM pins, json_each(labels) AS label
       WHERE labels <> '{}' AND label.key <> ? AND instr(label.key, ?) <> 1
       GROUP BY 1, 2 ORDER BY 4 DESC, 3 DESC, 1, 2 LIMIT ?`;
-    const rows = statement(db, sql).all(givenLabel, reservedPrefix, limit);
-    return rows.map((row) => ({ ...row }) as unknown as LabelTotal);
+    return rowsOf(db, sql, givenLabel, reservedPrefix, limit);
   },
 );
 

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
 import type { Refusal } from '../wire/certificate.ts';
-import { defineQuery, statement } from './query.ts';
+import { defineQuery, rowsOf, statement } from './query.ts';
 import type { TokenRow } from './schema.ts';
 
 export interface Revocation {
@@ -31,30 +31,18 @@ export interface TokenRecord {
 }
 
 /** All of them: the limits of the catalog bound both lists. */
-export const revocationsList = defineQuery(z.object({}), (db) => ({
-  revocations: statement(db, 'SELECT * FROM revocations ORDER BY peer')
-    .all()
-    .map(
-      (row): Revocation => ({
-        peer: String(row.peer),
-        name: String(row.name),
-        floor: Number(row.floor),
-        reason: String(row.reason),
-        atMs: Number(row.at_ms),
-        atIndex: Number(row.at_index),
-      }),
-    ),
-}));
+export const revocationsList = defineQuery(z.object({}), (db) => {
+  const sql = `SELECT peer, name, floor, reason, at_ms AS atMs, at_index AS atIndex
+    FROM revocations ORDER BY peer`;
+  return { revocations: rowsOf<Revocation>(db, sql) };
+});
 
 /** In the order of the log. */
-export const statementsList = defineQuery(z.object({}), (db) => ({
-  statements: statement(db, 'SELECT * FROM statements ORDER BY at_index, statement')
-    .all()
-    .map((row): LoggedStatement => {
-      const kind = row.kind as LoggedStatement['kind'];
-      return { kind, statement: String(row.statement), atIndex: Number(row.at_index) };
-    }),
-}));
+export const statementsList = defineQuery(z.object({}), (db) => {
+  const sql = `SELECT kind, statement, at_index AS atIndex FROM statements
+    ORDER BY at_index, statement`;
+  return { statements: rowsOf<LoggedStatement>(db, sql) };
+});
 
 export interface CertificateRecord {
   readonly peer: PeerId;
@@ -66,15 +54,9 @@ export interface CertificateRecord {
 
 /** The certificates issued to members after they joined; `highest` includes former members. */
 export const certificatesList = defineQuery(z.object({}), (db) => {
-  const rows = statement(db, 'SELECT * FROM certificates ORDER BY peer').all();
-  const all = rows.map(
-    (row): CertificateRecord => ({
-      peer: String(row.peer),
-      generation: Number(row.generation),
-      certificate: String(row.certificate),
-      atIndex: Number(row.at_index),
-    }),
-  );
+  const sql = `SELECT peer, generation, certificate, at_index AS atIndex FROM certificates
+    ORDER BY peer`;
+  const all = rowsOf<CertificateRecord>(db, sql);
   return {
     certificates: all.filter(({ certificate }) => certificate !== ''),
     highest: all.reduce((most, { generation }) => Math.max(most, generation), 1),
@@ -82,18 +64,11 @@ export const certificatesList = defineQuery(z.object({}), (db) => {
 });
 
 /** Newest first. */
-export const tokensList = defineQuery(z.object({}), (db) => ({
-  tokens: statement(db, 'SELECT * FROM tokens ORDER BY made_index DESC')
-    .all()
-    .map(
-      (row): TokenRecord => ({
-        id: String(row.id),
-        grant: String(row.grant_text),
-        expiresAtMs: Number(row.expires_at_ms),
-        usedBy: row.used_by === null ? null : String(row.used_by),
-      }),
-    ),
-}));
+export const tokensList = defineQuery(z.object({}), (db) => {
+  const sql = `SELECT id, grant_text AS "grant", expires_at_ms AS expiresAtMs, used_by AS usedBy
+    FROM tokens ORDER BY made_index DESC`;
+  return { tokens: rowsOf<TokenRecord>(db, sql) };
+});
 
 const tokenQuestion = z.object({
   id: z.string(),
@@ -137,19 +112,8 @@ export interface NetworkKeyRecord {
 }
 
 /** The keys of any cluster, newest change first; empty if the key was never rotated. */
-export const networkKeysList = defineQuery(z.object({}), (db) => ({
-  keys: statement(db, 'SELECT * FROM network_keys ORDER BY fingerprint')
-    .all()
-    .map(
-      (row): NetworkKeyRecord => ({
-        fingerprint: String(row.fingerprint),
-        key: String(row.key),
-        cluster: String(row.cluster),
-        state: row.state as NetworkKeyRecord['state'],
-        atIndex: Number(row.at_index),
-        sinceMs: Number(row.at_ms),
-        owner: String(row.owner),
-      }),
-    )
-    .sort((a, b) => b.atIndex - a.atIndex),
-}));
+export const networkKeysList = defineQuery(z.object({}), (db) => {
+  const sql = `SELECT fingerprint, key, cluster, state, at_index AS atIndex, at_ms AS sinceMs, owner
+    FROM network_keys ORDER BY fingerprint`;
+  return { keys: rowsOf<NetworkKeyRecord>(db, sql).sort((a, b) => b.atIndex - a.atIndex) };
+});

@@ -1,9 +1,8 @@
 /** Queries drains, the cluster-wide pause and the stop reservation. All are small tables. */
-import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
 import { clusterScope, stopScope } from './apply-operations.ts';
-import { defineQuery, statement } from './query.ts';
+import { defineQuery, rowsOf } from './query.ts';
 
 export interface Drain {
   readonly peer: PeerId;
@@ -38,30 +37,14 @@ export interface OperationRecords {
   readonly stopping: StopReservationRow | null;
 }
 
-function stopReservation(db: DatabaseSync): StopReservationRow | null {
-  const row = statement(db, 'SELECT * FROM pauses WHERE scope = ?').get(stopScope);
-  if (row === undefined) return null;
-  const forMs = Number(row.expires_at_ms) - Number(row.at_ms);
-  return { peer: String(row.owner), version: Number(row.at_index), forMs };
-}
+const drainsSql = 'SELECT peer, owner, reason, at_ms AS sinceMs FROM drains ORDER BY peer';
+const pauseSql = `SELECT owner, reason, at_ms AS sinceMs, expires_at_ms AS expiresAtMs
+  FROM pauses WHERE scope = ?`;
+const stoppingSql = `SELECT owner AS peer, at_index AS version, expires_at_ms - at_ms AS forMs
+  FROM pauses WHERE scope = ?`;
 
 export const operations = defineQuery(z.object({}), (db): OperationRecords => {
-  const drains = statement(db, 'SELECT * FROM drains ORDER BY peer')
-    .all()
-    .map((row) => ({
-      peer: String(row.peer),
-      owner: String(row.owner),
-      reason: String(row.reason),
-      sinceMs: Number(row.at_ms),
-    }));
-  const row = statement(db, 'SELECT * FROM pauses WHERE scope = ?').get(clusterScope);
-  const stopping = stopReservation(db);
-  if (row === undefined) return { drains, pause: null, stopping };
-  const pause = {
-    owner: String(row.owner),
-    reason: String(row.reason),
-    sinceMs: Number(row.at_ms),
-    expiresAtMs: row.expires_at_ms === null ? null : Number(row.expires_at_ms),
-  };
-  return { drains, pause, stopping };
+  const [pause = null] = rowsOf<Pause>(db, pauseSql, clusterScope);
+  const [stopping = null] = rowsOf<StopReservationRow>(db, stoppingSql, stopScope);
+  return { drains: rowsOf<Drain>(db, drainsSql), pause, stopping };
 });

@@ -39,6 +39,12 @@ export function statement(db: DatabaseSync, sql: string): StatementSync {
   return found;
 }
 
+/** All rows as plain objects. The tables are STRICT, so each column has its declared type. */
+export const rowsOf = <Row>(db: DatabaseSync, sql: string, ...args: SQLInputValue[]): Row[] =>
+  statement(db, sql)
+    .all(...args)
+    .map((row) => ({ ...row }) as Row);
+
 export const pageLimitMax = 1000;
 export const pageArgs = {
   after: z.string().max(1024).nullable().default(null),

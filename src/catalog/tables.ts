@@ -7,7 +7,7 @@ import type { PeerId } from '../base/brand.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
 import type { Certificate, Role } from '../wire/member.ts';
 import { type Counters, createCounters } from './counters.ts';
-import { type DeferredPuts, withDeferredPuts } from './deferred-puts.ts';
+import { withDeferredPuts } from './deferred-puts.ts';
 import { createSetDigest, emptyDigest, type SetDigest } from './digest.ts';
 import { createIndexChanges, type IndexChanges } from './index-changes.ts';
 import { createPlacementCounts, type PlacementCounts } from './placement-counts.ts';
@@ -34,26 +34,8 @@ import type {
 import { specs } from './schema.ts';
 import { createTable, type Row, type Table } from './table.ts';
 
-export interface Tables {
-  readonly members: Table<MemberRow>;
+export interface Tables extends Readonly<ReturnType<typeof createStateTables>> {
   readonly roles: MemberRoles;
-  readonly pins: DeferredPuts<PinRow>;
-  readonly tombstones: Table<TombstoneRow>;
-  readonly index: Table<IndexRow>;
-  readonly sessions: Table<SessionRow>;
-  readonly results: Table<SessionResultRow>;
-  readonly idempotency: Table<IdempotencyRow>;
-  readonly ballots: Table<BallotRow>;
-  readonly takeovers: Table<TakeoverRow>;
-  readonly drains: Table<DrainRow>;
-  readonly pauses: Table<PauseRow>;
-  readonly tokens: Table<TokenRow>;
-  readonly revocations: Table<RevocationRow>;
-  readonly certificates: Table<CertificateRow>;
-  readonly networkKeys: Table<NetworkKeyRow>;
-  readonly statements: Table<StatementRow>;
-  readonly federation: Table<FederationRow>;
-  readonly federationPeers: Table<FederationPeerRow>;
   readonly state: readonly Table<Row>[];
   readonly counters: Counters;
   readonly placements: PlacementCounts;
@@ -89,23 +71,12 @@ function createMemberRoles(members: Table<MemberRow>): MemberRoles {
   };
 }
 
-export function createTables(db: DatabaseSync): Tables {
-  const digest = createSetDigest();
+function createStateTables(db: DatabaseSync, digest: SetDigest) {
   const table = <R extends Row>(name: keyof typeof specs): Table<R> =>
     createTable<R>(db, digest, specs[name]);
-  const counters = createCounters(db);
-  const placements = createPlacementCounts(db);
-  const insertAllocated = db.prepare(
-    'INSERT INTO allocated (peer, cid) VALUES (?, ?) ON CONFLICT DO NOTHING',
-  );
-  const removeAllocated = db.prepare('DELETE FROM allocated WHERE peer = ? AND cid = ?');
-  const pins = withDeferredPuts(table<PinRow>('pins'));
-  const allocate = (peer: string, cid: string): void => {
-    insertAllocated.run(peer, cid);
-  };
-  const named = {
+  return {
     members: table<MemberRow>('members'),
-    pins,
+    pins: withDeferredPuts(table<PinRow>('pins')),
     tombstones: table<TombstoneRow>('tombstones'),
     index: table<IndexRow>('index'),
     sessions: table<SessionRow>('sessions'),
@@ -123,6 +94,20 @@ export function createTables(db: DatabaseSync): Tables {
     federationPeers: table<FederationPeerRow>('federationPeers'),
     networkKeys: table<NetworkKeyRow>('networkKeys'),
   };
+}
+
+export function createTables(db: DatabaseSync): Tables {
+  const digest = createSetDigest();
+  const counters = createCounters(db);
+  const placements = createPlacementCounts(db);
+  const insertAllocated = db.prepare(
+    'INSERT INTO allocated (peer, cid) VALUES (?, ?) ON CONFLICT DO NOTHING',
+  );
+  const removeAllocated = db.prepare('DELETE FROM allocated WHERE peer = ? AND cid = ?');
+  const allocate = (peer: string, cid: string): void => {
+    insertAllocated.run(peer, cid);
+  };
+  const named = createStateTables(db, digest);
   const state = Object.values(named) as unknown as Table<Row>[];
   return {
     ...named,
@@ -144,7 +129,7 @@ export function createTables(db: DatabaseSync): Tables {
     rebuildDerived: () => {
       counters.recount();
       placements.recount();
-      for (const row of pins.rows()) for (const peer of peersOf(row)) allocate(peer, row.cid);
+      for (const row of named.pins.rows()) for (const peer of peersOf(row)) allocate(peer, row.cid);
     },
   };
 }
