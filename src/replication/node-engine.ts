@@ -1,16 +1,22 @@
 /** Creates this node's content engine from its configuration, and links it to its kubo. */
+
+import type { CidText, Ms } from '../base/brand.ts';
 import type { ContentEngine } from '../content/api.ts';
 import type { KuboOptions } from '../content/stores/kubo/kubo-link.ts';
 import { createEmbeddedEngine, type EngineDeps } from '../content/thread/embedded-engine.ts';
+import { recover } from '../daemons/cluster/rest.ts';
+import { createDaemonClient } from '../daemons/daemon-client.ts';
 import { pinNamePrefix } from '../daemons/kubo/agent-pins.ts';
 import type { Claim } from '../daemons/kubo/kubo-claim.ts';
+import type { Daemons } from '../daemons/local-daemons.ts';
 import type { Config } from '../node/config/config.ts';
 import { contentWarnings } from '../node/config/warnings.ts';
 import { listenOf } from '../node/membership/membership.ts';
 import { databaseRoom } from '../node/replica/snapshot-transfer.ts';
+import { withDeadline } from '../system/deadline.ts';
+import { createMutex } from '../system/mutex.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import type { ReplicationDeps } from './deps.ts';
-import { createPeerRecovery } from './federation/peer-recovery.ts';
 import { createKuboWatch, kuboStarting } from './kubo-watch.ts';
 
 const formatCheckMs = 2000;
@@ -20,6 +26,36 @@ const formatCheckMs = 2000;
  */
 function announceOf({ announce, content: { port } }: Config): string[] {
   return port === 0 ? [] : announce.map((address) => address.replace(/\/tcp\/\d+/, `/tcp/${port}`));
+}
+
+const askMsMax: Ms = 10_000;
+/** Further pins are left to the peer's own check. */
+const waitingMax = 1000;
+
+/**
+ * Asks this machine's ipfs-cluster peer to pin again what vanished from kubo. By itself the peer
+ * notices that only every 12 minutes.
+ */
+function createPeerRecovery(daemons: Pick<Daemons, 'one'>) {
+  const oneAtATime = createMutex();
+  let waiting = 0;
+
+  async function ask(cid: CidText): Promise<void> {
+    const peers = ['ipfs_cluster_service', 'ipfs_cluster_follow'].map((type) => daemons.one(type));
+    const endpoint = peers.find((peer) => peer.view().state === 'running')?.endpoint();
+    if (!endpoint) return;
+    const client = createDaemonClient(endpoint);
+    const work = (signal: AbortSignal) => recover(client, cid, signal, true);
+    await withDeadline(askMsMax, 'ipfs-cluster', work).finally(client.close);
+  }
+
+  return async (cid: CidText): Promise<void> => {
+    if (waiting >= waitingMax) return;
+    waiting += 1;
+    await oneAtATime(() => ask(cid)).finally(() => {
+      waiting -= 1;
+    });
+  };
 }
 
 export interface NodeEngineDeps
@@ -44,13 +80,15 @@ export function createNodeEngine(
     pinName: `${pinNamePrefix}${node.member.clusterId}`,
     link: kuboStarting,
   });
-  const recover = createPeerRecovery(deps.daemons);
+  const recoverPin = createPeerRecovery(deps.daemons);
   const thread = createEmbeddedEngine(
     {
       report: (reported) => {
         report(reported);
         if (reported.type === 'content-pin-lost' && name === 'ipfs-cluster')
-          recover(reported.cid).catch((error) => deps.onFailure('a pin was not recovered', error));
+          recoverPin(reported.cid).catch((error) =>
+            deps.onFailure('a pin was not recovered', error),
+          );
       },
     },
     {

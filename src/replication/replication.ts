@@ -3,6 +3,7 @@
  * send to them. The engine starts after the node has joined, and requests from peers are refused
  * until then.
  */
+
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { ContentEngine, Span } from '../content/api.ts';
@@ -22,7 +23,7 @@ import type { ReplicationDeps } from './deps.ts';
 import { createHolderDriver } from './drivers/holder-driver.ts';
 import { createLeaderDriver } from './drivers/leader-driver.ts';
 import { createPeerRequests } from './drivers/peer-requests.ts';
-import { createLeaderSummary } from './leader-summary.ts';
+import { reportLastsMs } from './machine/report-timing.ts';
 import { createNodeEngine } from './node-engine.ts';
 import { createOrders } from './orders.ts';
 import { updatePeerRows } from './peer-rows.ts';
@@ -38,6 +39,28 @@ const readTimeoutMs: Ms = 60_000;
 const finishAddsMs: Ms = 2000;
 const startTimeoutMs: Ms = 30_000;
 const restartWaitMsMax: Ms = 2000;
+
+interface LeaderSummary {
+  /** null clears the cache, after a change of leader. */
+  note(summary: Summary | null): void;
+  now(): Summary | null;
+}
+
+/**
+ * Caches the pin totals that the leader returns with every report. They expire after as many missed
+ * reports as make a node count as failed.
+ */
+export function createLeaderSummary(nowMs: () => Ms, members: () => number): LeaderSummary {
+  let cached: Summary | null = null;
+  let cachedMs: Ms = 0;
+  return {
+    note: (summary) => {
+      cached = summary;
+      cachedMs = nowMs();
+    },
+    now: () => (nowMs() - cachedMs < reportLastsMs(members()) ? cached : null),
+  };
+}
 
 export function createReplication(deps: ReplicationDeps): Replication {
   const { node, config, clock, metrics } = deps;

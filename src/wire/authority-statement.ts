@@ -3,15 +3,11 @@
  * them to every node in the same order. Each one's kind is in its signed header (certificate.ts).
  */
 import { z } from 'zod';
-import { generationMax, statementCharactersMax } from './certificate.ts';
+import { generationMax, seconds, statementCharactersMax } from './certificate.ts';
 import { hex32 } from './fields.ts';
 
 /** An Ed25519 public key, base64url. */
 export const publicKeySchema = z.string().regex(/^[A-Za-z0-9_-]{43}$/);
-const seconds = z
-  .int()
-  .min(0)
-  .max(2 ** 40);
 const common = { v: z.literal(1), iss: hex32, iat: seconds };
 
 /** A chain in a message: the last links, both kinds together. */

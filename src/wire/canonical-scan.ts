@@ -116,3 +116,8 @@ function skipSimple(bytes: Buffer, at: number, first: number): number {
   const shorter = Number.isSafeInteger(value) || Math.fround(value) === value;
   return shorter || Number.isNaN(value) ? -1 : at + 9;
 }
+
+export function matchesAt(bytes: Buffer, at: number, wanted: Buffer): boolean {
+  for (let i = 0; i < wanted.length; i++) if (bytes[at + i] !== wanted[i]) return false;
+  return true;
+}

@@ -23,7 +23,8 @@ export const renewBeforeMs: Ms = 30 * 86_400_000;
 /** Above every generation: it revokes all certificates of a key. */
 export const generationMax = 2 ** 31;
 
-const seconds = z
+/** Unix time. */
+export const seconds = z
   .int()
   .min(0)
   .max(2 ** 40);

@@ -3,17 +3,19 @@
  * applying it is deterministic. Unknown fields are kept; an unknown command type is refused before
  * it enters the log.
  */
+
 import { z } from 'zod';
 import { AgentError, type ErrorCode } from '../base/error.ts';
+import { argumentEnd, matchesAt, readArgument } from './canonical-scan.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { nestingOf } from './cbor-items.ts';
 import { briefly, checked, firstIssues, fromCbor } from './decode-checked.ts';
 import { entryBytesMax } from './entry.ts';
+import { clusterDaemonSchema } from './federation-message.ts';
 import { cid, fingerprintSchema, hex32, indexTypes, networkKeyHex, peerId } from './fields.ts';
 import { identityCommands } from './identity-command.ts';
 import { operationCommands } from './operation-command.ts';
 import { ruleSchema } from './pin-rule.ts';
-import { readPlainResult } from './plain-result.ts';
 
 const key = z.string().min(1).max(512);
 /** null: whatever is there; 0: must not exist; n: must be at version n. */
@@ -109,10 +111,7 @@ const federationFound = z.looseObject({
 const federationPeerPut = z.looseObject({
   type: z.literal('federation-peer.put'),
   node: peerId,
-  kind: z.enum(['ipfs_cluster_service', 'ipfs_cluster_follow']),
-  peerId,
-  /** Multiaddrs without the peer id. */
-  addresses: z.array(z.string().regex(/^\/[^\s,]{1,255}$/)).max(16),
+  ...clusterDaemonSchema.shape,
 });
 
 /**
@@ -264,6 +263,29 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
 
 export function encodeResult(result: CommandResult): Uint8Array {
   return encodeCbor(result);
+}
+
+const text = (value: string): Buffer => Buffer.from(value, 'latin1');
+const opening = text('\xa4\x62ok\xf5\x65index');
+const valueAndVersion = text('\x65value\xf6\x67version');
+
+/** An unsigned integer at `at`, or -1; `argumentEnd` tells where it ends. */
+const readInteger = (bytes: Buffer, at: number): number =>
+  (bytes[at] ?? 255) >> 5 === 0 ? readArgument(bytes, at) : -1;
+
+/**
+ * Reads the catalog's most common result, a success with a version and no value, directly from its
+ * bytes. Any other result goes to the decoder.
+ */
+function readPlainResult(result: Uint8Array): CommandResult | null {
+  const bytes = Buffer.from(result.buffer, result.byteOffset, result.byteLength);
+  if (!matchesAt(bytes, 0, opening)) return null;
+  const index = readInteger(bytes, opening.length);
+  const afterIndex = argumentEnd();
+  if (index < 0 || !matchesAt(bytes, afterIndex, valueAndVersion)) return null;
+  const version = readInteger(bytes, afterIndex + valueAndVersion.length);
+  if (version < 0 || argumentEnd() !== bytes.length) return null;
+  return { ok: true, index, version, value: null };
 }
 
 /** What every result has. Its other fields are as the program wrote them that applied the entry. */

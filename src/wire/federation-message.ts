@@ -12,6 +12,7 @@ export const pinsetPageMax = 5000;
 export const clusterDaemonSchema = z.looseObject({
   kind: z.enum(['ipfs_cluster_service', 'ipfs_cluster_follow']),
   peerId,
+  /** Multiaddrs without the peer id. */
   addresses: z.array(z.string().regex(/^\/[^\s,]{1,255}$/)).max(16),
 });
 export type ClusterDaemon = z.infer<typeof clusterDaemonSchema>;

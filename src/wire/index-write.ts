@@ -5,7 +5,7 @@
  * `decodeEnvelope`.
  */
 import type { SessionId } from '../base/brand.ts';
-import { argumentEnd, isAscii, readArgument, skipCanonical } from './canonical-scan.ts';
+import { argumentEnd, isAscii, matchesAt, readArgument, skipCanonical } from './canonical-scan.ts';
 import type { IndexType } from './fields.ts';
 import { indexTypes } from './fields.ts';
 
@@ -50,13 +50,8 @@ const typeNames = indexTypes.map((type) => ({ type, bytes: text(named(type)) }))
 let bytes: Buffer = Buffer.alloc(0);
 let at = 0;
 
-function matches(wanted: Buffer): boolean {
-  for (let i = 0; i < wanted.length; i++) if (bytes[at + i] !== wanted[i]) return false;
-  return true;
-}
-
 function take(wanted: Buffer): boolean {
-  if (!matches(wanted)) return false;
+  if (!matchesAt(bytes, at, wanted)) return false;
   at += wanted.length;
   return true;
 }
