@@ -35,15 +35,9 @@ export function createAuthorityActs(
   prng: Prng,
   { nodes, operator }: { readonly nodes: CertifiedNodes; readonly operator: Operator },
 ): AuthorityActs {
-  const { queue, clients: checks, log } = world;
+  const { queue } = world;
   const { clusterId } = present(world.nodes[0], 'a node');
-  const person = createProposer({
-    queue,
-    prng,
-    checks,
-    acknowledged: log.acknowledged,
-    nodes: () => world.nodes.filter((node) => node.admitted),
-  });
+  const person = createProposer(world, prng, () => world.nodes.filter((node) => node.admitted));
   let underWay: string | null = null;
   /** The newest CA key that was acknowledged. A master reads that before it signs. */
   let newest = firstKey;

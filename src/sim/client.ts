@@ -5,11 +5,9 @@
  */
 import type { Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { createProposer, type ProposerDeps } from './proposer.ts';
-
-export interface ClientDeps extends ProposerDeps {
-  readonly thinkMs: Ms;
-}
+import { createProposer, firstAnswer } from './proposer.ts';
+import type { SimNode } from './sim-node-api.ts';
+import type { World } from './world.ts';
 
 export interface Client {
   start(): void;
@@ -32,9 +30,10 @@ const indexTypes = [
   'content_metadata',
 ] as const;
 
-export function createClient(deps: ClientDeps): Client {
-  const { queue, prng, checks } = deps;
-  const proposer = createProposer(deps);
+export function createClient(world: World, thinkMs: Ms, nodes: () => readonly SimNode[]): Client {
+  const { queue, clients: checks, log } = world;
+  const prng = world.prng.fork();
+  const proposer = createProposer(world, prng, nodes);
   const versions = new Map<string, number>();
   let finishing = false;
   let busy = false;
@@ -51,7 +50,7 @@ export function createClient(deps: ClientDeps): Client {
 
   function think(): void {
     busy = !finishing;
-    if (!finishing) queue.in(prng.range(0, deps.thinkMs * 2), next);
+    if (!finishing) queue.in(prng.range(0, thinkMs * 2), next);
   }
 
   function putCommand(): SimpleCommand {
@@ -101,8 +100,8 @@ export function createClient(deps: ClientDeps): Client {
     }
     const key = `k${prng.int(registers)}`;
     const row = { type: prng.pick(indexTypes), key };
-    const floor = deps.acknowledged();
-    const done = proposer.once((answer): void => {
+    const floor = log.acknowledged();
+    const done = firstAnswer(queue, (answer): void => {
       if (answer.type === 'ready') versions.set(key, node.catalog.versionOf(row.type, key));
       think();
     });

@@ -84,23 +84,24 @@ function faultsOf(values: Values): FaultKind[] {
   });
 }
 
-interface Totals {
-  seeds: number;
-  simulatedMs: number;
-  proposals: number;
-  acknowledged: number;
-  reads: number;
-  episodes: number;
-  terms: number;
-  handOvers: number;
-  orders: number;
-  snapshots: number;
-  jointChanges: number;
-  damaged: number;
-  newEpochs: number;
-  restored: number;
-  drops: number;
-}
+const noTotals = {
+  seeds: 0,
+  simulatedMs: 0,
+  proposals: 0,
+  acknowledged: 0,
+  reads: 0,
+  episodes: 0,
+  terms: 0,
+  handOvers: 0,
+  orders: 0,
+  snapshots: 0,
+  jointChanges: 0,
+  damaged: 0,
+  newEpochs: 0,
+  restored: 0,
+  drops: 0,
+};
+type Totals = typeof noTotals;
 
 function add(totals: Totals, report: SeedReport): void {
   totals.seeds += 1;
@@ -170,23 +171,7 @@ function runMany(values: Values, deps: SimulatorDeps): number {
   const stride = numberOf(values, 'stride') ?? 1;
   const startMs = nowMs();
   const workMsMax = minutes === null ? Number.POSITIVE_INFINITY : minutes * 60_000;
-  const totals: Totals = {
-    seeds: 0,
-    simulatedMs: 0,
-    proposals: 0,
-    acknowledged: 0,
-    reads: 0,
-    episodes: 0,
-    terms: 0,
-    handOvers: 0,
-    orders: 0,
-    snapshots: 0,
-    jointChanges: 0,
-    damaged: 0,
-    newEpochs: 0,
-    restored: 0,
-    drops: 0,
-  };
+  const totals = { ...noTotals };
   const failed: Failed[] = [];
   const keepGoing = values['keep-going'] === true;
   for (const { name, failure } of runScenarios(scenariosOf(values))) {

@@ -49,7 +49,6 @@ export interface Faults {
   strike(): void;
   /** Undoes everything: all machines run, all paths are open, all disks are fast. */
   stopAll(): void;
-  episodes(): ReadonlyMap<string, number>;
 }
 
 export interface FaultDeps {
@@ -70,7 +69,6 @@ type Episode = (lastsMs: Ms) => void;
 export function createFaults(deps: FaultDeps): Faults {
   const { world, prng } = deps;
   const { queue, network } = world;
-  const counts = new Map<string, number>();
   const failed = new Set<SimNode>();
   const lastTrouble = new Map<SimNode, symbol>();
   let over = false;
@@ -269,7 +267,6 @@ export function createFaults(deps: FaultDeps): Faults {
   return {
     strike: () => {
       const name = prng.pick(names);
-      counts.set(name, (counts.get(name) ?? 0) + 1);
       const lastsMs = prng.chance(0.5) ? prng.range(20, 1200) : prng.range(500, 6000);
       world.trace.line(queue.nowMs(), () => `--- ${name} for ${lastsMs.toFixed(0)} ms`);
       episodes[name](lastsMs);
@@ -289,6 +286,5 @@ export function createFaults(deps: FaultDeps): Faults {
       for (const node of [...failed]) if (deps.slots().includes(node.number)) replaceDisk(node);
       for (const slot of deps.slots()) world.start(slot);
     },
-    episodes: () => counts,
   };
 }

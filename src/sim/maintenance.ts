@@ -22,24 +22,16 @@ const tries = 20;
 const pollMs: Ms = 300;
 
 export function createMaintenance(world: World, prng: Prng): Maintenance {
-  const { queue, clients: checks, log } = world;
+  const { queue, log } = world;
   let open = 0;
   let finished = false;
-  const make = (nodes: () => readonly SimNode[]): Proposer =>
-    createProposer({
-      queue,
-      prng: prng.fork(),
-      checks,
-      nodes,
-      acknowledged: log.acknowledged,
-    });
   const epoch = world.epoch();
   const nodes = (): SimNode[] => world.nodes.filter((node) => node.epoch === epoch);
   const members = (): SimNode[] => nodes().filter((node) => node.admitted);
   const acting = (): SimNode[] =>
     nodes().filter((node) => node.state() === 'running' && node.core()?.mayAct(node.now()) != null);
-  const person = make(members);
-  const planner = make(acting);
+  const person = createProposer(world, prng.fork(), members);
+  const planner = createProposer(world, prng.fork(), acting);
 
   function run(command: Parameters<Proposer['run']>[0]): void {
     open += 1;

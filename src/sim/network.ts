@@ -77,7 +77,7 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
   const { queue, prng, ends, nodes } = deps;
   const at = (from: number, to: number): number => from * nodes + to;
   const cuts: boolean[] = new Array(nodes * nodes).fill(false);
-  const importQueue: number[] = new Array(nodes * nodes).fill(0);
+  const lastArrivalMs: number[] = new Array(nodes * nodes).fill(0);
   const slow: Ms[] = new Array(nodes).fill(0);
   const sides: Side[] = Array.from({ length: nodes * nodes }, () => ({
     connection: 0,
@@ -199,8 +199,8 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
     let arrival = queue.nowMs() + delay(from);
     if (weather.reordering > 0 && prng.chance(weather.reordering))
       arrival += prng.range(0, weather.delayMsMax * 3);
-    else arrival = Math.max(arrival, importQueue[path] as number);
-    importQueue[path] = Math.max(importQueue[path] as number, arrival);
+    else arrival = Math.max(arrival, lastArrivalMs[path] as number);
+    lastArrivalMs[path] = Math.max(lastArrivalMs[path] as number, arrival);
     queue.at(arrival, () => arrive(from, to, connection, packet));
   }
 

@@ -3,10 +3,12 @@
  * requests leadership transfers. It works through any running node, and retries until a request is
  * applied or permanently refused.
  */
+
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { ConfigurationChange } from '../consensus/api.ts';
-import { type Answered, requestMs } from './client-checks.ts';
+import { requestMs } from './client-checks.ts';
+import { firstAnswer } from './proposer.ts';
 import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
@@ -68,14 +70,10 @@ export function createOperator(world: World, prng: Prng): Operator {
       return;
     }
     if (wanted.type !== 'admit') configurations.excuse(queue.nowMs() + changeMsMax);
-    let over = false;
-    const end = (answer: Answered): void => {
-      if (over) return;
-      over = true;
-      if (answer.type === 'applied') done(true);
+    const end = firstAnswer(queue, ({ type }) => {
+      if (type === 'applied') done(true);
       else again();
-    };
-    queue.in(requestMs + 700, () => end({ type: 'lost' }));
+    });
     const floor = log.acknowledged();
     checks.send(node, { type: 'reconfigure', change: wanted }, { floor, done: end });
   }

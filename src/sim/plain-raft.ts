@@ -28,15 +28,6 @@ interface PlainNode {
 
 /** Whether plain Raft elects a leader that stays; `longest` holds a log that the others lack. */
 export function plainRaftElects(nodes: number, shape: Shape, longest: number, prng: Prng): boolean {
-  return createPlainCluster(nodes, shape, longest, prng)();
-}
-
-function createPlainCluster(
-  nodes: number,
-  shape: Shape,
-  longest: number,
-  prng: Prng,
-): () => boolean {
   const queue = createEventQueue();
   const all: PlainNode[] = Array.from({ length: nodes }, () => ({
     term: 2,
@@ -140,11 +131,9 @@ function createPlainCluster(
     rearm(node);
     tick(id);
   });
-  return () => {
-    while (queue.nowMs() < limitMs) {
-      queue.runUntil(queue.nowMs() + 100);
-      if (all.some(stays)) return true;
-    }
-    return false;
-  };
+  while (queue.nowMs() < limitMs) {
+    queue.runUntil(queue.nowMs() + 100);
+    if (all.some(stays)) return true;
+  }
+  return false;
 }

@@ -2,22 +2,17 @@
  * Proposes commands in a session. Each command is retried with the same sequence, on any node that
  * answers, until it is applied or its attempts are used up.
  */
+
 import type { LogIndex, Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import { type Command, type CommandResult, decodeResult } from '../wire/command.ts';
-import { type Answered, type ClientChecks, requestMs } from './client-checks.ts';
+import { type Answered, requestMs } from './client-checks.ts';
 import { writeEnvelope } from './entry-contents.ts';
 import type { EventQueue } from './event-queue.ts';
 import type { SimNode } from './sim-node-api.ts';
+import type { World } from './world.ts';
 
-export interface ProposerDeps {
-  readonly queue: EventQueue;
-  readonly prng: Prng;
-  readonly checks: ClientChecks;
-  /** The nodes that it may ask now. */
-  readonly nodes: () => readonly SimNode[];
-  readonly acknowledged: () => LogIndex;
-}
+type OnAnswer = (answer: Answered) => void;
 
 export interface Proposer {
   readonly session: string;
@@ -26,8 +21,6 @@ export interface Proposer {
   /** A running node, or null. */
   pick(): SimNode | null;
   later(run: () => void): void;
-  /** The first answer, or none in time. */
-  once(done: (answer: Answered) => void): (answer: Answered) => void;
   /** `done` gets the result, or null if none of `tries` attempts was applied. */
   run(command: Command, tries: number, done: (result: CommandResult | null) => void): void;
 }
@@ -39,8 +32,23 @@ const timeoutMs: Ms = 700;
 /** Wall time of a simulation's beginning. */
 export const epochStartMs: Ms = 1_700_000_000_000;
 
-export function createProposer(deps: ProposerDeps): Proposer {
-  const { queue, prng, checks } = deps;
+/** Passes on the first answer to a request, or `lost` if none comes in time. */
+export function firstAnswer(queue: EventQueue, done: OnAnswer): OnAnswer {
+  let over = false;
+  const end = (answer: Answered): void => {
+    if (!over) done(answer);
+    over = true;
+  };
+  queue.in(requestMs + timeoutMs, () => end({ type: 'lost' }));
+  return end;
+}
+
+/** It stays with the epoch that is the newest now. `nodes` are those that it may ask. */
+export function createProposer(
+  { queue, clients: checks, log }: World,
+  prng: Prng,
+  nodes: () => readonly SimNode[],
+): Proposer {
   const session = prng.hex(16);
   let seq = 0;
   let opened = false;
@@ -49,23 +57,12 @@ export function createProposer(deps: ProposerDeps): Proposer {
     queue.in(prng.range(retryMsMin, retryMsMax), run);
   };
 
-  function once(done: (answer: Answered) => void): (answer: Answered) => void {
-    let over = false;
-    const end = (answer: Answered): void => {
-      if (!over) done(answer);
-      over = true;
-    };
-    queue.in(requestMs + timeoutMs, () => end({ type: 'lost' }));
-    return end;
-  }
-
   function pick(): SimNode | null {
-    const up = deps.nodes().filter((node) => node.state() !== 'absent');
+    const up = nodes().filter((node) => node.state() !== 'absent');
     return up.length === 0 ? null : prng.pick(up);
   }
 
   interface PendingRequest {
-    readonly command: Command;
     readonly data: Uint8Array;
     readonly floor: LogIndex;
     readonly done: (result: CommandResult | null) => void;
@@ -81,7 +78,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
       later(() => attempt(pending, tries - 1));
       return;
     }
-    const done = once((answer) => {
+    const done = firstAnswer(queue, (answer) => {
       if (answer.type === 'applied') pending.done(decodeResult(answer.result));
       else later(() => attempt(pending, tries - 1));
     });
@@ -96,8 +93,8 @@ export function createProposer(deps: ProposerDeps): Proposer {
   ): void {
     const atMs = epochStartMs + Math.floor(queue.nowMs());
     const envelope = { v: 1 as const, session, seq: number, atMs, idempotency: null, command };
-    const floor = deps.acknowledged();
-    attempt({ command, data: writeEnvelope(envelope), floor, done }, tries);
+    const floor = log.acknowledged();
+    attempt({ data: writeEnvelope(envelope), floor, done }, tries);
   }
 
   return {
@@ -105,7 +102,6 @@ export function createProposer(deps: ProposerDeps): Proposer {
     seq: () => seq + 1,
     pick,
     later,
-    once,
     run: (command, tries, done) => {
       const next = (): void => {
         seq += 1;

@@ -47,8 +47,6 @@ export interface SeedOptions {
   readonly keepTrace?: boolean;
   /** Only these kinds of trouble. */
   readonly faults?: readonly FaultKind[];
-  /** How long the cluster may take to come to rest. */
-  readonly settleMs?: Ms;
 }
 
 const formationMsMax: Ms = 60_000;
@@ -56,9 +54,13 @@ const chaosMsMax: Ms = 150_000;
 const proposalsMin = 200;
 /** The doubled cool-down of take-overs may last ten minutes. */
 const settleMsMax: Ms = 700_000;
-const stepMs: Ms = 100;
 
-export function runWhile(world: World, limitMs: Ms, going: () => boolean): boolean {
+export function runWhile(
+  world: World,
+  limitMs: Ms,
+  going: () => boolean,
+  stepMs: Ms = 100,
+): boolean {
   const untilMs = world.queue.nowMs() + limitMs;
   while (going()) {
     if (world.queue.nowMs() >= untilMs) return false;
@@ -108,24 +110,12 @@ export function form(world: World, plan: SeedPlan, roster: Roster): void {
 }
 
 function makeClients(world: World, plan: SeedPlan): Client[] {
-  const clients: Client[] = [];
-  for (let i = 0; i < plan.clients; i++) {
-    clients.push(
-      createClient({
-        queue: world.queue,
-        prng: world.prng.fork(),
-        checks: world.clients,
-        nodes: () => world.nodes.filter((node) => node.admitted && node.epoch === world.epoch()),
-        acknowledged: world.log.acknowledged,
-        thinkMs: (plan.chaosMs / 260) * plan.clients * 0.8,
-      }),
-    );
-  }
-  return clients;
+  const thinkMs = (plan.chaosMs / 260) * plan.clients * 0.8;
+  const nodes = () => world.nodes.filter((node) => node.admitted && node.epoch === world.epoch());
+  return Array.from({ length: plan.clients }, () => createClient(world, thinkMs, nodes));
 }
 
 interface Burning {
-  readonly operator: Operator;
   readonly roster: Roster;
   readonly faults: Faults;
   readonly clients: readonly Client[];
@@ -175,13 +165,13 @@ interface Ending {
   readonly people: Undertaking;
 }
 
-function settle(world: World, { faults, clients, people }: Ending, limitMs: Ms): void {
+function settle(world: World, { faults, clients, people }: Ending): void {
   faults.stopAll();
   for (const client of clients) client.finish();
   people.finish();
   const why = (): string | null => people.unrest() ?? explainUnrest(world, null);
   const calm = (): boolean => clients.every((client) => client.idle()) && why() === null;
-  if (runWhile(world, limitMs, () => !calm())) return;
+  if (runWhile(world, settleMsMax, () => !calm())) return;
   const waiting = clients.filter((client) => !client.idle()).length;
   throw unrest(world, `${waiting} clients wait; ${why()}`);
 }
@@ -204,14 +194,11 @@ function prepareLastAct(world: World, plan: SeedPlan, prng: Prng): MakeAct | nul
   }
 }
 
-function playLastAct(
-  world: World,
-  plan: SeedPlan,
-  makeAct: MakeAct,
-  { operator, limitMs }: { readonly operator: Operator; readonly limitMs: Ms },
-): void {
+function playLastAct(world: World, plan: SeedPlan, makeAct: MakeAct, operator: Operator): void {
   const prng = world.prng.fork();
-  if (!runWhile(world, limitMs, () => operator.busy() > 0 || explainUnrest(world, null) !== null))
+  if (
+    !runWhile(world, settleMsMax, () => operator.busy() > 0 || explainUnrest(world, null) !== null)
+  )
     throw unrest(world, `before the last act: ${explainUnrest(world, null)}`);
   const act = makeAct(prng.fork());
   if (!act.begin()) return;
@@ -225,7 +212,7 @@ function playLastAct(
     slots: act.slots,
   });
   act.burn(faults);
-  settle(world, { faults, clients, people: act }, limitMs);
+  settle(world, { faults, clients, people: act });
 }
 
 /** `checks` are those of the first epoch. A new epoch replaces them in the world. */
@@ -258,13 +245,7 @@ export function reportOf(
 export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
   const planned = createPrng(seed).fork();
   const plan = createSeedPlan(planned);
-  const world = createWorld({
-    seed,
-    certificates: plan.certificates,
-    timing: plan.timing,
-    limits: plan.limits,
-    keepTrace: options.keepTrace ?? false,
-  });
+  const world = createWorld({ ...plan, seed, keepTrace: options.keepTrace ?? false });
   const { queue, prng, clients: checks } = world;
   const operator = createOperator(world, prng.fork());
   const roster = createRoster({ world, operator, prng: prng.fork(), spare: plan.spare });
@@ -277,7 +258,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
   });
   const clients = makeClients(world, plan);
   const maintenance = createMaintenance(world, prng.fork());
-  const burning = { operator, roster, faults, clients, maintenance };
+  const burning = { roster, faults, clients, maintenance };
   let failure: SimFailure | null = null;
   let episodes = 0;
   try {
@@ -285,9 +266,8 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
     world.network.setWeather(plan.weather);
     const makeAct = prepareLastAct(world, plan, planned);
     episodes = burn(world, plan, burning);
-    const settleMs = options.settleMs ?? settleMsMax;
-    settle(world, { faults, clients, people: maintenance }, settleMs);
-    if (makeAct !== null) playLastAct(world, plan, makeAct, { operator, limitMs: settleMs });
+    settle(world, { faults, clients, people: maintenance });
+    if (makeAct !== null) playLastAct(world, plan, makeAct, operator);
     world.settle();
   } catch (thrown) {
     failure = asSimFailure(thrown, queue.nowMs());

@@ -28,7 +28,7 @@ import type { Dump } from './real-catalogs.ts';
 
 export type ProcessState = 'running' | 'stopped' | 'absent';
 
-/** A machine's catalog (node-catalog.ts). */
+/** A machine's catalog (`createNodeCatalog` in world.ts). */
 export interface NodeCatalog {
   appliedIndex(): LogIndex;
   /** What a loss of power goes back to. */

@@ -3,31 +3,31 @@
  * certificates that the mesh presents. A slot keeps its network address; its identity may be
  * replaced when its log is permanently damaged.
  */
-import { present } from '../base/assert.ts';
-import type { EpochId, PeerId } from '../base/brand.ts';
+
+import { assert, present } from '../base/assert.ts';
+import type { EpochId, LogIndex, PeerId } from '../base/brand.ts';
 import { createPrng, type Prng } from '../base/prng.ts';
+import type { AppliedResult } from '../catalog/api.ts';
 import type { ActingRight, ConsensusOptions, Timing } from '../consensus/api.ts';
 import type { Message } from '../wire/consensus-message.ts';
+import type { Entry } from '../wire/entry.ts';
 import type { Certificate } from '../wire/member.ts';
-import type { ClientChecks } from './client-checks.ts';
-import type { ConfigurationChecks } from './configuration-checks.ts';
 import { createEpochChecks, type EpochChecks } from './epoch-checks.ts';
 import { beginFrom, firstCluster, firstEpoch, foreignMessage, goOnFrom } from './epochs.ts';
 import { createEventQueue, type EventQueue } from './event-queue.ts';
 import type { Fail } from './failure.ts';
 import { SimFailure } from './failure.ts';
-import type { LeadershipChecks } from './leadership-checks.ts';
 import type { LogChecks, Past } from './log-checks.ts';
 import { createNetwork, type Network } from './network.ts';
-import { createNodeCatalog } from './node-catalog.ts';
 import { clockRateErrorMax, createNodeClock } from './node-clock.ts';
 import { createNodeDisk } from './node-disk.ts';
+import { keyOf } from './oracle.ts';
 import { createSimNode } from './sim-node.ts';
-import type { SimNode } from './sim-node-api.ts';
+import type { NodeCatalog, SimNode } from './sim-node-api.ts';
 import type { Snapshot } from './snapshots.ts';
 import { createSnapshots } from './snapshots.ts';
 import { createTrace, type Trace } from './trace.ts';
-import type { Tally, WorldObserver } from './world-observer.ts';
+import type { Tally } from './world-observer.ts';
 
 /** What travels between machines: messages of the protocol, orders of a leader, and other calls. */
 export type Packet =
@@ -67,19 +67,13 @@ export interface Backup {
   readonly past: Past;
 }
 
-export interface World {
-  readonly options: WorldOptions;
+/** The checks are those of the newest epoch. */
+export interface World extends Omit<EpochChecks, 'clusterId' | 'epoch' | 'durability'> {
   readonly queue: EventQueue;
   readonly prng: Prng;
   readonly trace: Trace;
   readonly network: Network<Packet>;
   readonly nodes: readonly SimNode[];
-  /** The checks of the newest epoch. */
-  readonly log: LogChecks;
-  readonly leadership: LeadershipChecks;
-  readonly configurations: ConfigurationChecks;
-  readonly clients: ClientChecks;
-  readonly observer: WorldObserver;
   readonly tally: Tally;
   readonly fail: Fail;
   /** Orders that an acting leader gave, and that were executed. */
@@ -110,6 +104,46 @@ export interface World {
   /** The real catalogs of all epochs come to the end of what was committed there. */
   settle(): void;
   close(): void;
+}
+
+/**
+ * The catalog of one simulated machine, and what a crash leaves of it. A killed process keeps
+ * everything applied. A power loss rolls back to the last checkpoint, and the log must still hold
+ * the later entries. The state is only an index into the shared history; the oracle and the real
+ * catalogs know the contents at that index.
+ */
+export function createNodeCatalog(id: PeerId, log: LogChecks): NodeCatalog {
+  const { oracle, catalogs } = log;
+  let applied: LogIndex = 0;
+  let saved: LogIndex = 0;
+
+  function applyOne(entry: Entry): AppliedResult {
+    assert(entry.index === applied + 1, `entry ${entry.index} follows ${applied}`);
+    applied = entry.index;
+    return log.apply(id, entry);
+  }
+
+  return {
+    appliedIndex: () => applied,
+    checkpointIndex: () => saved,
+    apply: (entries) => entries.map(applyOne),
+    dump: () => catalogs.dump(applied),
+    checkpoint: () => {
+      saved = applied;
+    },
+    install: (dump) => {
+      catalogs.install(dump);
+      applied = dump.index;
+      saved = dump.index;
+    },
+    losePower: () => {
+      applied = saved;
+    },
+    maintains: oracle.maintains,
+    maintenance: () => oracle.maintenance(applied),
+    allocationOf: (cid) => oracle.allocationAt(cid, applied),
+    versionOf: (type, key) => oracle.versionAt(keyOf(type, key), applied),
+  };
 }
 
 export function createWorld(options: WorldOptions): World {
@@ -231,7 +265,6 @@ export function createWorld(options: WorldOptions): World {
   });
 
   return {
-    options,
     queue,
     prng,
     trace,

@@ -19,7 +19,7 @@ import type { Limits } from '../../replication/machine/limits.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { OrderResult, Report, ReportAnswer, TakersAnswer } from '../../wire/node-message.ts';
-import { createProposer, epochStartMs } from '../proposer.ts';
+import { createProposer, epochStartMs, firstAnswer } from '../proposer.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import type { CatalogView } from './catalog-view.ts';
@@ -72,13 +72,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
   const { queue, network } = world;
   const core = present(node.core(), 'a running core');
   const isEnded = (): boolean => node.core() !== core;
-  const proposer = createProposer({
-    queue,
-    prng: prng.fork(),
-    checks: world.clients,
-    nodes: () => (isEnded() ? [] : [node]),
-    acknowledged: world.log.acknowledged,
-  });
+  const proposer = createProposer(world, prng.fork(), () => (isEnded() ? [] : [node]));
   let status: Status = core.status(node.now());
   let seenIndex = -1;
   let isLinked = true;
@@ -152,7 +146,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       store.handlers['store.unpin'](args, done);
     },
     'catalog.catchUp': (_, done) => {
-      const ended = proposer.once(({ type }) => {
+      const ended = firstAnswer(queue, ({ type }) => {
         done(type === 'ready' ? { ok: true, value: null } : failure('no-quorum'));
       });
       world.clients.send(node, { type: 'read' }, { floor: world.log.acknowledged(), done: ended });

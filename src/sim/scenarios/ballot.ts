@@ -17,10 +17,6 @@ function startWith(world: World, number: number, electionMsMin: number): void {
   world.start(number);
 }
 
-function makeVoters(world: World, leader: SimNode, voters: readonly string[]): void {
-  reconfigure(world, leader, { type: 'voters', voters }, 1000);
-}
-
 /**
  * n0 has asked seven voters; n1 grants, but its reply is delayed. The others elect n2 in the same
  * term, and n2 makes n0, n1 and n2 the voters. n0 learns this from n3, which no longer knows a
@@ -64,7 +60,7 @@ function grantAfterNewVoters(seed: number): boolean {
       return voters.length === few.length && outgoing === null;
     };
     until(world, 200, () => statusOf(elected)?.acting === true);
-    makeVoters(world, elected, few);
+    reconfigure(world, elected, { type: 'voters', voters: few }, 1000);
     const hasLearned = (): boolean =>
       knowsFew(elected) && statusOf(telling)?.appliedIndex === statusOf(elected)?.lastIndex;
     if (!until(world, 600, hasLearned)) return false;

@@ -11,7 +11,17 @@ import type { SimNode } from '../sim-node-api.ts';
 import { type Cast, stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
 import type { Scenario } from './setup.ts';
-import { acting, broken, masters, run, statusOf, until, withLeader, withStage } from './setup.ts';
+import {
+  acting,
+  broken,
+  masters,
+  otherThan,
+  run,
+  statusOf,
+  until,
+  withLeader,
+  withStage,
+} from './setup.ts';
 
 const quick = { timing: { ...stageTiming, holdMs: 1000, voterGraceMs: 1000 } };
 const bootMs = 1500;
@@ -85,10 +95,7 @@ function standstills(seed: number): boolean {
   }));
   return withLeader(seed, [...masters(3), ...others], (world, leader) => {
     const { term } = statusOf(leader);
-    const slow = present(
-      world.nodes.find((node) => node !== leader),
-      'another node',
-    );
+    const slow = otherThan(leader, world.nodes);
     const blames = createDetectors(world);
     run(world, 1500);
     // It wakes only briefly, and stalls again while its probes are in flight.

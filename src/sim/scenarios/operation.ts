@@ -20,8 +20,10 @@ import {
   cutBothWays,
   masters,
   nodeAt,
+  otherThan,
   reconfigure,
   run,
+  statusOf,
   until,
   withLeader,
 } from './setup.ts';
@@ -43,20 +45,14 @@ function setAllConditions(world: World, facts: Partial<LocalConditions>): void {
   for (const node of world.nodes) setConditions(node, facts);
 }
 
-const votersOf = (world: World, node: SimNode): readonly PeerId[] =>
-  present(node.core(), `${node.id} in ${world.options.seed}`).status(node.now()).configuration
-    .voters;
+const votersOf = (node: SimNode): readonly PeerId[] => statusOf(node).configuration.voters;
 
 /** One master, which outranks this many workers. */
 function ranked(workers: number): Cast[] {
-  const master = { certificate: certificate('n0', 'master', 0), terms: [1] };
-  return [
-    master,
-    ...Array.from({ length: workers }, (_, i) => ({
-      certificate: certificate(`n${i + 1}`, 'worker', 0),
-      terms: [1],
-    })),
-  ];
+  return Array.from({ length: 1 + workers }, (_, number) => ({
+    certificate: certificate(`n${number}`, number === 0 ? 'master' : 'worker', 0),
+    terms: [1],
+  }));
 }
 
 /** Runs a configuration change to its end, and returns the outcome as a code. */
@@ -80,10 +76,10 @@ function pausedCluster(seed: number): boolean {
       setConditions(nodeAt(world, 0), { paused: true });
       const victim = world.nodes.findLast((node) => node !== leader && node.number > 0);
       world.end(present(victim, 'a victim').number, 'kill');
-      const before = votersOf(world, leader).join();
+      const before = votersOf(leader).join();
       run(world, 8000);
       if (acting(world) !== leader) broken(world, 'paused-lead', 'the lead moved while paused');
-      if (votersOf(world, leader).join() !== before)
+      if (votersOf(leader).join() !== before)
         broken(world, 'paused-voters', 'the voters changed while paused');
       return true;
     },
@@ -103,10 +99,10 @@ function pausedVoters(seed: number): boolean {
       setAllConditions(world, { paused: true });
       if (ask(world, leader, { type: 'voters', voters }) !== 'applied') return false;
       run(world, 4000);
-      if (votersOf(world, leader).includes(victim.id))
+      if (votersOf(leader).includes(victim.id))
         broken(world, 'paused-voters', `${victim.id} was made a voter while paused`);
       setAllConditions(world, {});
-      return until(world, 5000, () => votersOf(world, leader).includes(victim.id));
+      return until(world, 5000, () => votersOf(leader).includes(victim.id));
     },
     quick,
   );
@@ -187,10 +183,7 @@ function forgottenMember(seed: number): boolean {
     seed,
     masters(3),
     (world, leader) => {
-      const gone = present(
-        world.nodes.find((node) => node !== leader),
-        'a member',
-      );
+      const gone = otherThan(leader, world.nodes);
       if (ask(world, leader, { type: 'forget', peerId: gone.id }) !== 'applied') return false;
       const member = gone.certificate;
       if (ask(world, leader, { type: 'admit', member }) === 'applied')

@@ -1,10 +1,18 @@
 /** Directed scenarios of role changes: which rights a node loses, and when. */
-import { present } from '../../base/assert.ts';
 import { certificate } from '../roster.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import type { Scenario } from './setup.ts';
-import { broken, cutBothWays, masters, reconfigure, statusOf, until, withLeader } from './setup.ts';
+import {
+  broken,
+  cutBothWays,
+  masters,
+  otherThan,
+  reconfigure,
+  statusOf,
+  until,
+  withLeader,
+} from './setup.ts';
 
 const askRole = (world: World, node: SimNode, peer: string): (() => string) =>
   reconfigure(world, node, { type: 'role', member: certificate(peer, 'leecher', 0) });
@@ -12,10 +20,7 @@ const askRole = (world: World, node: SimNode, peer: string): (() => string) =>
 /** A new leecher is no voter once the change is answered, and its old certificate never leads. */
 function leecherInPlace(seed: number): boolean {
   return withLeader(seed, masters(5), (world, leader) => {
-    const peer = present(
-      world.nodes.find((node) => node !== leader),
-      'a member',
-    );
+    const peer = otherThan(leader, world.nodes);
     const answer = askRole(world, leader, peer.id);
     if (!until(world, 4000, () => answer() === 'applied')) return false;
     const { voters, outgoing } = statusOf(leader).configuration;

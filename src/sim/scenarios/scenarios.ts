@@ -17,7 +17,16 @@ import { lessonScenarios } from './lesson.ts';
 import { operationScenarios } from './operation.ts';
 import { roleScenarios } from './role.ts';
 import type { Scenario } from './setup.ts';
-import { acting, cutBothWays, masters, nodeAt, until, withLeader, withStage } from './setup.ts';
+import {
+  acting,
+  cutBothWays,
+  masters,
+  nodeAt,
+  otherThan,
+  until,
+  withLeader,
+  withStage,
+} from './setup.ts';
 
 export interface ScenarioResult {
   readonly name: string;
@@ -144,22 +153,15 @@ function quickTransfer(seed: number): boolean {
     const leading = () => others.find((node) => node.leads()) ?? null;
     if (!until(world, 300, () => leading() !== null)) return false;
     const first = present(leading(), 'a successor');
-    const heir = present(
-      others.find((node) => node !== first),
-      'an heir',
-    );
+    const heir = otherThan(first, others);
     until(world, 20, () => false);
     world.leadership.excuseHandOver(1000);
-    askTransfer(world, first, heir);
+    world.clients.send(first, { type: 'transfer', to: heir.id });
     const done = until(world, 300, () => heir.leads());
     const soon = queue.nowMs() - sinceMs < 300;
     queue.runUntil(queue.nowMs() + 1000);
     return done && soon;
   });
-}
-
-function askTransfer(world: World, from: SimNode, to: SimNode): void {
-  world.clients.send(from, { type: 'transfer', to: to.id });
 }
 
 /** Wall time was once set ahead; the machine sleeps, and wakes when it is set right again. */
@@ -186,20 +188,10 @@ function readBeforeInstall(seed: number): boolean {
   const limits = { trailingEntriesMax: 2, trailingBytesMax: 1_000_000 };
   const play = (world: World, leader: SimNode): boolean => {
     const { network, queue, nodes } = world;
-    const late = present(
-      nodes.find((node) => node !== leader),
-      'a follower',
-    );
+    const late = otherThan(leader, nodes);
     for (const { number } of nodes)
       if (number !== late.number) cutBothWays(world, late.number, number, true);
-    const client = createClient({
-      queue,
-      prng: world.prng.fork(),
-      checks: world.clients,
-      thinkMs: 5,
-      nodes: () => [leader],
-      acknowledged: world.log.acknowledged,
-    });
+    const client = createClient(world, 5, () => [leader]);
     client.start();
     queue.runUntil(queue.nowMs() + 500);
     client.finish();

@@ -1,10 +1,12 @@
 /** Helpers for the directed scenarios: setting up a staged cluster and waiting for conditions. */
+
 import { present } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import type { ConfigurationChange, Status } from '../../consensus/api.ts';
 import type { Answered } from '../client-checks.ts';
 import { SimFailure } from '../failure.ts';
 import { certificate } from '../roster.ts';
+import { runWhile } from '../run-seed.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { type Cast, createStage, type StageOptions, stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
@@ -18,19 +20,20 @@ export interface Scenario {
 export const nodeAt = (world: World, number: number): SimNode =>
   present(world.nodes[number], 'a node');
 
+/** The first of the nodes that is not `node`. */
+export const otherThan = (node: SimNode, nodes: readonly SimNode[]): SimNode =>
+  present(
+    nodes.find((one) => one !== node),
+    'another node',
+  );
+
 export function acting(world: World): SimNode | null {
   return world.nodes.find((node) => node.core()?.mayAct(node.now()) != null) ?? null;
 }
 
 /** Runs until `ready` or `limitMs` have passed. */
-export function until(world: World, limitMs: Ms, ready: () => boolean): boolean {
-  const endMs = world.queue.nowMs() + limitMs;
-  while (!ready()) {
-    if (world.queue.nowMs() >= endMs) return false;
-    world.queue.runUntil(world.queue.nowMs() + 1);
-  }
-  return true;
-}
+export const until = (world: World, limitMs: Ms, ready: () => boolean): boolean =>
+  runWhile(world, limitMs, () => !ready(), 1);
 
 export const run = (world: World, ms: Ms): void => world.queue.runUntil(world.queue.nowMs() + ms);
 

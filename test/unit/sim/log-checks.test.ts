@@ -1,7 +1,7 @@
 /** One history, whose answers come from the oracle and are proven by real catalogs. */
 import { expect, test } from 'vitest';
 import { createLogChecks, type LogChecks } from '../../../src/sim/log-checks.ts';
-import { createNodeCatalog } from '../../../src/sim/node-catalog.ts';
+import { createNodeCatalog } from '../../../src/sim/world.ts';
 import { encodeEnvelope, type SimpleCommand } from '../../../src/wire/command.ts';
 import { chainStart, type Entry, makeEntry } from '../../../src/wire/entry.ts';
 
