@@ -5,7 +5,10 @@
  * a new leader, member or address reaches every daemon without an operator.
  */
 import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
@@ -14,10 +17,13 @@ import {
   type Federation,
   type FederationPeer,
   type FederationView,
+  peerAddresses,
+  trustedPeers,
 } from '../../daemons/cluster/federation.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { Node } from '../../node/node.ts';
+import { writeDurably } from '../../system/durable-file.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import {
@@ -26,7 +32,6 @@ import {
   clusterDaemonSchema,
 } from '../../wire/federation-message.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
-import { createLaunchNotes, launchOf } from './launch-config.ts';
 import { createPinsets } from './pinsets.ts';
 import { createRestartLock } from './restart-lock.ts';
 import { createRollingRestart } from './rolling-restart.ts';
@@ -41,6 +46,44 @@ const settleMs: Ms = 4000;
 const lostMsMax: Ms = 15_000;
 
 const kinds = ['ipfs_cluster_service', 'ipfs_cluster_follow'] as const;
+
+const launchSchema = z.object({ trusted: z.string(), addresses: z.string() });
+type LaunchNote = z.infer<typeof launchSchema>;
+
+const launchOf = (view: FederationView, own: string): LaunchNote => ({
+  trusted: trustedPeers(view).sort().join(' '),
+  addresses: peerAddresses(view, own).sort().join(' '),
+});
+
+export interface LaunchNotes {
+  read(type: string): LaunchNote | null;
+  write(type: string, note: LaunchNote): Promise<void>;
+}
+
+/** An unreadable file counts as an empty configuration, so the daemon is restarted. */
+const damagedNote: LaunchNote = { trusted: '', addresses: '' };
+
+function parseLaunchNote(text: string): LaunchNote {
+  try {
+    return launchSchema.parse(JSON.parse(text));
+  } catch (thrown) {
+    if (thrown instanceof SyntaxError || thrown instanceof z.ZodError) return damagedNote;
+    throw thrown;
+  }
+}
+
+/**
+ * Records what each cluster daemon was last started with, in a file beside it. An agent that adopts
+ * the daemon later can then see whether the catalog has changed. The file holds no secret.
+ */
+export function createLaunchNotes(dataFolder: string): LaunchNotes {
+  const fileOf = (type: string): string => join(dataFolder, 'daemons', type, 'federation.json');
+  return {
+    read: (type) =>
+      existsSync(fileOf(type)) ? parseLaunchNote(readFileSync(fileOf(type), 'utf8')) : null,
+    write: (type, note) => writeDurably(fileOf(type), `${JSON.stringify(note)}\n`),
+  };
+}
 
 export type FederationNode = Pick<
   Node,

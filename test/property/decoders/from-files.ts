@@ -21,7 +21,7 @@ import type { Directory } from '../../../src/node/replica/peer-directory.ts';
 import { readCredentials } from '../../../src/node/trust/credentials.ts';
 import { readClashMark } from '../../../src/node/trust/identity-clash.ts';
 import { sendingKeyText } from '../../../src/node/trust/network-key-ring.ts';
-import { createLaunchNotes } from '../../../src/replication/federation/launch-config.ts';
+import { createLaunchNotes } from '../../../src/replication/federation/federation.ts';
 import { extractBackup } from '../../../src/store/backup-file.ts';
 import { crc32c } from '../../../src/store/crc32c.ts';
 import { readLine } from '../../../src/store/event-line.ts';

@@ -29,7 +29,7 @@ const raw =
 const fuzzed: Readonly<Record<string, string>> = {
   'node/membership/address-book.ts': 'readAddressBook',
   'node/config/config.ts': 'loadConfig',
-  'replication/federation/launch-config.ts': 'readLaunchNote',
+  'replication/federation/federation.ts': 'readLaunchNote',
   'node/replica/snapshot-transfer.ts': 'decodeSnapshotHeader',
   'system/stored-file.ts': 'readNodeFile',
   'node/trust/identity-clash.ts': 'readClashMark',
