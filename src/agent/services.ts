@@ -54,8 +54,13 @@ export interface Services {
   joined<Value>(service: Service<Value>): Value;
 }
 
+/** What nearly every service takes. */
+function commonOf({ config, folder, clock, metrics, event, onFailure }: Context) {
+  return { config, folder, clock, metrics, event, onFailure };
+}
+
 export function createServices(context: Context): Services {
-  const { config, clock, metrics, folder, event, onFailure, options, state, stopping } = context;
+  const { folder, options, state, stopping } = context;
 
   function joined<Value>(service: Service<Value>): Value {
     if (stopping.aborted) throw new AgentError('unavailable', 'the agent is stopping');
@@ -73,25 +78,17 @@ export function createServices(context: Context): Services {
     joined,
     node,
     daemons: createDaemonServices({
-      config,
-      clock,
-      event,
-      onFailure,
-      folder,
+      ...commonOf(context),
       health: () => services.health.current(),
       node: node.current,
       statusUrl: () => state.statusUrl,
       car: (cid) => joined(services.replication).car(cid),
     }),
     access: createAccessServices({
-      config,
-      clock,
-      metrics,
+      ...commonOf(context),
       // Tokens stay valid while the agent stops, so that it can say so.
       node: () => node.current() ?? joined(node),
       tls: options.tls ?? null,
-      event,
-      onFailure,
     }),
     askDaemons: createService(() =>
       startDaemonRelay(started(node), services.daemons, services.access.audit),
@@ -116,7 +113,7 @@ export function createServices(context: Context): Services {
 }
 
 function createStarter(context: Context, services: () => Services): NodeStarter {
-  const { config, folder, clock, metrics, events, event, onFailure, onFatal } = context;
+  const { clock, metrics, events, event, onFailure, onFatal } = context;
   /** Does not wait for the result, and does nothing before this node has joined. */
   const propose = (command: Command): void => {
     const node = services().node.current();
@@ -125,12 +122,8 @@ function createStarter(context: Context, services: () => Services): NodeStarter 
       .catch((error: unknown) => onFailure(`${command.type} was not committed`, error));
   };
   return createNodeStarter({
-    config,
-    folder,
-    clock,
-    metrics,
+    ...commonOf(context),
     storeReturn: context.options.storeReturn ?? null,
-    event,
     statusUrl: () => context.state.statusUrl,
     onRefused: ({ peer, name, what, code, detail }) =>
       event('peer-refused', { peer, name, what, code, detail: detail.slice(0, 300) }),
@@ -142,7 +135,6 @@ function createStarter(context: Context, services: () => Services): NodeStarter 
       search.current()?.onApplied();
       if (isControl) maintenance.current()?.maintenanceState.trigger();
     },
-    onFailure,
     onFatal,
   });
 }
@@ -161,17 +153,14 @@ function createAnnouncer(context: Context, services: () => Services): Services['
 }
 
 function healthOf(context: Context, services: Services): HealthWatch {
-  const { config, clock, metrics, events, event, onFailure } = context;
+  const { config, clock, events } = context;
   const { daemons } = services;
   const node = started(services.node);
   const replication = services.replication.current;
   return startHealth({
+    ...commonOf(context),
     node,
-    clock,
-    metrics,
     dataFolder: context.folder.path,
-    event,
-    onFailure,
     contentUp: () =>
       node.certificate().role === 'witness' || (replication()?.provider() ?? null) !== null,
     contentFailed: () => !context.stopping.aborted && (replication()?.contentGone() ?? false),
@@ -200,12 +189,10 @@ function healthOf(context: Context, services: Services): HealthWatch {
 }
 
 function viewOf(context: Context, services: Services): NodeView {
-  const { config, clock, metrics, startedAtMs, state } = context;
+  const { startedAtMs, state } = context;
   const { daemons, replication } = services;
   return createNodeView(started(services.node), {
-    config,
-    clock,
-    metrics,
+    ...commonOf(context),
     startedAtMs,
     health: started(services.health),
     statusUrl: () => state.statusUrl,
@@ -224,15 +211,11 @@ function viewOf(context: Context, services: Services): NodeView {
 }
 
 function maintenanceOf(context: Context, services: Services): Maintenance {
-  const { config, clock, folder, event, onFailure, options } = context;
+  const { options } = context;
   return createMaintenance({
+    ...commonOf(context),
     node: started(services.node),
-    config,
-    clock,
-    folder,
     health: started(services.health),
-    event,
-    onFailure,
     need: () => services.joined(services.replication),
     replication: services.replication.current,
     leader: () => services.joined(services.view).leader(),
@@ -245,50 +228,42 @@ function maintenanceOf(context: Context, services: Services): Maintenance {
 }
 
 function replicationOf(context: Context, services: Services): Replication {
-  const { config, folder, clock, metrics, event, onFailure } = context;
   const node = started(services.node);
   const { maintenanceState } = started(services.maintenance);
   return createReplication({
+    ...commonOf(context),
     node,
-    config,
     daemons: services.daemons,
-    folder,
-    clock,
-    metrics,
-    event,
     incarnation: node.mesh.incarnation,
     health: started(services.health),
     mayWriteNewFormats: started(services.mayWriteNewFormats),
     paused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,
     isStopReserved: maintenanceState.isStopReserved,
-    onEngine: engineEvents(node.refusalLog, event),
+    onEngine: engineEvents(node.refusalLog, context.event),
     trace: (text, data) => context.logger.debug(data, text),
     onProvider: services.announcer.now,
     onKubo: (link) => {
       context.state.kuboDown = link.state === 'down' ? link.why : null;
     },
-    onFailure,
   });
 }
 
 function searchOf(context: Context, services: Services): Search {
-  const { config, folder, clock, event, onFailure } = context;
+  const { config, folder } = context;
   const { maintenanceState } = started(services.maintenance);
   return startSearch({
+    ...commonOf(context),
     node: started(services.node),
     config: config.index,
     dataDir: folder.path,
     catalogDir: folder.catalogDir,
     reserveBytes: config.content.reserveBytes,
-    clock,
     health: started(services.health),
     content: started(services.replication),
     mayWriteNewFormats: started(services.mayWriteNewFormats),
     isPaused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,
-    event,
-    onFailure,
   });
 }
 
@@ -309,20 +284,16 @@ function whatIfOf({ config }: Context, services: Services): WhatIf {
 }
 
 function monitoringOf(context: Context, services: Services): RunningMonitoring {
-  const { live, clock, metrics, event, onFailure } = context;
   const { readiness, votes } = started(services.view);
   return startMonitoring({
+    ...commonOf(context),
     node: started(services.node),
     health: started(services.health),
     votes,
     isDraining: started(services.maintenance).maintenanceState.isDraining,
     replication: started(services.replication).summary,
-    live,
-    clock,
-    metrics,
+    live: context.live,
     leaderless: () => leaderlessReason(readiness()),
     daemons: services.daemons.views,
-    event,
-    onFailure,
   });
 }
