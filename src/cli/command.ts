@@ -1,4 +1,4 @@
-/** The types that every command is written against. */
+/** What every command is written against. */
 import type { Client } from '../client/index.ts';
 import type { Io } from './io.ts';
 
@@ -22,3 +22,11 @@ export type Act = (
 
 /** Receives the exit code of a command that needs no agent. */
 export type Run = (exit: number) => void;
+
+/** A command that asks the agent one thing, and prints the answer. */
+export const printing =
+  <Answer>(ask: (context: Context) => Promise<Answer>, textOf: (answer: Answer) => string) =>
+  async (context: Context): Promise<void> => {
+    const answer = await ask(context);
+    context.print(answer, () => textOf(answer));
+  };

@@ -7,7 +7,6 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
-import type { Node } from '../node/node.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
 import type { Replication } from '../replication/api.ts';
 import { diskFreeBytesMin } from '../store/disk.ts';
@@ -21,8 +20,10 @@ import { createUpdates, type UpdatesDeps } from './update/updates.ts';
 const proposeTimeoutMs: Ms = 10_000;
 
 export interface MaintenanceDeps
-  extends Pick<OperationsDeps, 'config' | 'clock' | 'leader' | 'event' | 'events' | 'onFailure'> {
-  readonly node: OperationsDeps['node'] & Pick<Node, 'trust' | 'networkKeys' | 'syncCatalog'>;
+  extends Pick<
+    OperationsDeps,
+    'node' | 'config' | 'clock' | 'leader' | 'event' | 'events' | 'onFailure'
+  > {
   readonly folder: DataFolder;
   /** null while content is not there yet. */
   readonly replication: () => Replication | null;

@@ -39,18 +39,7 @@ type MaintenanceCommand = Extract<
 >;
 
 export interface OperationsDeps {
-  readonly node: Pick<
-    Node,
-    | 'self'
-    | 'directory'
-    | 'leadership'
-    | 'replica'
-    | 'stores'
-    | 'mesh'
-    | 'peers'
-    | 'custody'
-    | 'certificate'
-  >;
+  readonly node: Node;
   readonly config: Config;
   readonly clock: Clock;
   readonly maintenanceState: MaintenanceState;

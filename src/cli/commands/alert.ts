@@ -4,6 +4,7 @@ import { Argument, type Command, Option } from 'commander';
 import type { AlertReport, InputOf } from '../../client/index.ts';
 import { ruleNames } from '../../wire/alert-rules.ts';
 import type { Act, Context } from '../command.ts';
+import { printing } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
 import { ageOf, filledTables, tableOf } from '../table.ts';
@@ -37,11 +38,6 @@ function alertsText({ alerts, silences, deliveries, receivers }: AlertReport): s
   ].join('\n');
 }
 
-async function list({ client, print }: Context): Promise<void> {
-  const report = await client.listAlerts();
-  print(report, () => alertsText(report));
-}
-
 async function silence({ client, args: [rule], options, print }: Context): Promise<void> {
   const body = { rule, node: options.node, durationMs: options.for, reason: options.reason };
   const made = await client.createSilence({ body } as InputOf<'createSilence'>);
@@ -66,7 +62,7 @@ export function addAlertCommands(program: Command, act: Act): void {
   alerts
     .command('ls', { isDefault: true })
     .description('list alerts, silences and the last deliveries (the default)')
-    .action(act(list));
+    .action(act(printing(({ client }) => client.listAlerts(), alertsText)));
   alerts
     .command('silence')
     .description("stop a rule's notifications for a while")

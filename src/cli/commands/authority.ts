@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import type { Authorities } from '../../client/index.ts';
 import type { Act } from '../command.ts';
+import { printing } from '../command.ts';
 import { tableOf } from '../table.ts';
 
 function page({ authorities, members, statementsIgnored }: Authorities): string {
@@ -30,12 +31,7 @@ export function addAuthorityCommands(program: Command, act: Act): void {
   authority
     .command('ls')
     .description('list the CA keys, and which one certified each member')
-    .action(
-      act(async ({ client, print }) => {
-        const report = await client.getAuthority();
-        print(report, () => page(report));
-      }),
-    );
+    .action(act(printing(({ client }) => client.getAuthority(), page)));
   authority
     .command('rotate')
     .description('create a new signing key; older keys can no longer admit machines')

@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import type { NetworkKeys } from '../../client/index.ts';
 import type { Act, Context } from '../command.ts';
+import { printing } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { ownerOf } from './operation.ts';
 
@@ -45,12 +46,7 @@ export function addNetworkKeyCommands(program: Command, act: Act): void {
   group
     .command('ls')
     .description('list the keys, and which ones each member uses')
-    .action(
-      act(async ({ client, print }) => {
-        const state = await client.listNetworkKeys();
-        print(state, () => stateText(state));
-      }),
-    );
+    .action(act(printing(({ client }) => client.listNetworkKeys(), stateText)));
   group
     .command('rotate')
     .description('add a new key; it is used once every running member accepts it')

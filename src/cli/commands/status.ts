@@ -8,6 +8,7 @@ import { shortId } from '../../system/release.ts';
 import { whyNotText } from '../../wire/election-text.ts';
 import { rebalanceText } from '../../wire/rebalance-text.ts';
 import type { Act } from '../command.ts';
+import { printing } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { degradedText, incidentsText } from '../incident-text.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
@@ -178,12 +179,7 @@ export function addStatusCommands(program: Command, act: Act): void {
   program
     .command('status')
     .description('show the leader, members, log and pins as this agent sees them')
-    .action(
-      act(async ({ client, print }) => {
-        const page = await client.getStatus();
-        print(page, () => statusText(page));
-      }),
-    );
+    .action(act(printing(({ client }) => client.getStatus(), statusText)));
   program
     .command('members')
     .alias('nodes')
