@@ -124,8 +124,8 @@ async function portFinding(
   const name = basename(argv[0] ?? '');
   const daemon = user !== 'agent' && programs[user].includes(name);
   const detail = `taken by process ${pid}: ${command}`;
-  const adopt = `if no agent manages it: doctor --adopt proposes how to take it over, or ${setting}`;
-  if (daemon) return fine(what, detail, adopt);
+  const adopt = 'if no agent manages it: doctor --adopt proposes how to take it over';
+  if (daemon) return fine(what, detail, `${adopt}, or ${setting}`);
   if (user === 'agent' && /bellwether|src\/cli\/main/.test(command)) return fine(what, detail);
   const managed = user === 'agent' ? '' : '; a managed daemon takes the next free one by itself';
   return problem(
