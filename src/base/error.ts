@@ -2,43 +2,48 @@
  * The error class for all failures caused by input or environment. `code` is a closed union that
  * callers switch on; the HTTP status and the exit code are derived from it.
  */
-export type ErrorCode =
-  | 'bad-request' // the caller's input is wrong; the text names field, value and what is accepted
-  | 'not-found'
-  | 'conflict' // compare-and-set failed: the version is not the expected one
-  | 'forbidden' // this node may not do that (a leecher's port refuses writes)
-  | 'unauthorized' // no or wrong token
-  | 'not-leader' // no leader is known or it changed meanwhile; nothing was done
-  | 'no-quorum' // a leader cannot reach a majority; nothing was done
-  | 'overloaded' // a bounded queue is full; nothing was done, try later
-  | 'outcome-unknown' // it may or may not have happened; ask again with the same idempotency key
-  | 'session-expired'
-  | 'epoch-mismatch' // the peer belongs to another epoch of the cluster
-  | 'cluster-mismatch' // the peer belongs to another cluster
-  | 'token-wrong' // a join token that is mistyped, or that the cluster never made
-  | 'token-used' // a join token lets one machine in, once
-  | 'token-expired'
-  | 'network-key-mismatch' // the other side has another network key
-  | 'certificate-missing' // a peer that has shown no certificate
-  | 'certificate-invalid' // not signed by this cluster's authority, or not for this key
-  | 'certificate-expired' // expired or not yet valid, by this node's clock
-  | 'certificate-revoked'
-  | 'authority-retired' // signed by a retired CA key
-  | 'role-not-certified' // the certificate does not allow what is asked or configured
-  | 'damaged' // a stored file fails its check; the text names file and offset
-  | 'disk-full'
-  | 'already-running' // another agent holds the data folder
-  | 'port-in-use'
-  | 'timeout'
-  | 'unavailable' // content or a peer can't be reached now
-  | 'too-large'
-  | 'not-built' // the feature is not there yet; the text says so
-  | 'daemon-external' // the daemon is only monitored; someone else starts and stops it
-  | 'daemon-off' // the daemon is switched off in the configuration
-  | 'cooling-down' // the daemon was healed a moment ago; wait or force
-  | 'needs-confirmation' // possibly unintended; the text explains how to confirm it
-  | 'stopped' // the agent is stopping
-  | 'internal';
+const errorCodes = [
+  'bad-request', // the caller's input is wrong; the text names field, value and what is accepted
+  'not-found',
+  'conflict', // compare-and-set failed: the version is not the expected one
+  'forbidden', // this node may not do that (a leecher's port refuses writes)
+  'unauthorized', // no or wrong token
+  'not-leader', // no leader is known or it changed meanwhile; nothing was done
+  'no-quorum', // a leader cannot reach a majority; nothing was done
+  'overloaded', // a bounded queue is full; nothing was done, try later
+  'outcome-unknown', // it may or may not have happened; ask again with the same idempotency key
+  'session-expired',
+  'epoch-mismatch', // the peer belongs to another epoch of the cluster
+  'cluster-mismatch', // the peer belongs to another cluster
+  'token-wrong', // a join token that is mistyped, or that the cluster never made
+  'token-used', // a join token lets one machine in, once
+  'token-expired',
+  'network-key-mismatch', // the other side has another network key
+  'certificate-missing', // a peer that has shown no certificate
+  'certificate-invalid', // not signed by this cluster's authority, or not for this key
+  'certificate-expired', // expired or not yet valid, by this node's clock
+  'certificate-revoked',
+  'authority-retired', // signed by a retired CA key
+  'role-not-certified', // the certificate does not allow what is asked or configured
+  'damaged', // a stored file fails its check; the text names file and offset
+  'disk-full',
+  'already-running', // another agent holds the data folder
+  'port-in-use',
+  'timeout',
+  'unavailable', // content or a peer can't be reached now
+  'too-large',
+  'not-built', // the feature is not there yet; the text says so
+  'daemon-external', // the daemon is only monitored; someone else starts and stops it
+  'daemon-off', // the daemon is switched off in the configuration
+  'cooling-down', // the daemon was healed a moment ago; wait or force
+  'needs-confirmation', // possibly unintended; the text explains how to confirm it
+  'stopped', // the agent is stopping
+  'internal',
+] as const;
+export type ErrorCode = (typeof errorCodes)[number];
+
+export const isErrorCode = (text: string): text is ErrorCode =>
+  (errorCodes as readonly string[]).includes(text);
 
 export class AgentError extends Error {
   override readonly name: string = 'AgentError';

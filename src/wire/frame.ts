@@ -3,7 +3,7 @@
  * four-byte big-endian length followed by that many bytes. An excessive length is refused before
  * anything is buffered, and decoding time is linear in the bytes received.
  */
-import { AgentError, type ErrorCode } from '../base/error.ts';
+import { AgentError, type ErrorCode, isErrorCode } from '../base/error.ts';
 
 /** Largest body of one frame, bytes. */
 export const frameBytesMax = 4 * 1024 * 1024;
@@ -113,46 +113,6 @@ export type Call =
 const kinds = ['request', 'answer', 'failure', 'ping', 'pong'] as const;
 const detailBytesMax = 4096;
 
-/** Every code that may arrive. */
-const codes: Record<ErrorCode, true> = {
-  'bad-request': true,
-  'not-found': true,
-  conflict: true,
-  forbidden: true,
-  unauthorized: true,
-  'not-leader': true,
-  'no-quorum': true,
-  overloaded: true,
-  'outcome-unknown': true,
-  'session-expired': true,
-  'epoch-mismatch': true,
-  'cluster-mismatch': true,
-  'token-wrong': true,
-  'token-used': true,
-  'token-expired': true,
-  'network-key-mismatch': true,
-  'certificate-missing': true,
-  'certificate-invalid': true,
-  'certificate-expired': true,
-  'certificate-revoked': true,
-  'authority-retired': true,
-  'role-not-certified': true,
-  damaged: true,
-  'disk-full': true,
-  'already-running': true,
-  'port-in-use': true,
-  timeout: true,
-  unavailable: true,
-  'daemon-external': true,
-  'daemon-off': true,
-  'cooling-down': true,
-  'needs-confirmation': true,
-  'too-large': true,
-  'not-built': true,
-  stopped: true,
-  internal: true,
-};
-
 function named(kind: number, id: number, name: string, body: Uint8Array): Uint8Array {
   const label = Buffer.from(name, 'utf8');
   if (label.length > nameBytesMax)
@@ -211,7 +171,7 @@ export function decodeCall(frame: Uint8Array): Call {
 
 /** A code that another node names; one that only a newer program has becomes `internal`. */
 export function errorCodeOf(name: string): ErrorCode {
-  return Object.hasOwn(codes, name) ? (name as ErrorCode) : 'internal';
+  return isErrorCode(name) ? name : 'internal';
 }
 
 function clipText(body: Buffer): string {
