@@ -86,25 +86,20 @@ export function withKubo(
 
   const rounds = createReconcileLoop({
     periodMs: Math.min(roundMs, auditMs),
-    gatherMs: 0,
-    apartMs: 0,
     run: async () => {
-      if (kubo.link().state !== 'up') return 0;
+      if (kubo.link().state !== 'up') return;
       await storage.measure();
       const begunMs = performance.now();
-      if (begunMs < auditAtMs) return 0;
+      if (begunMs < auditAtMs) return;
       auditAtMs = begunMs + auditMs;
       await storage.audit(onStray);
       auditAtMs = Math.max(auditAtMs, begunMs + pauseFactor * (performance.now() - begunMs));
-      return 0;
     },
     onFailure,
   });
   const sweeps = createReconcileLoop({
     periodMs: auditMs,
-    gatherMs: 0,
-    apartMs: 0,
-    run: () => storage.sweep(sweepsApartMs).then(() => 0),
+    run: () => storage.sweep(sweepsApartMs).then(() => undefined),
     onFailure,
   });
   rounds.start();

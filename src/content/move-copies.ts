@@ -82,8 +82,6 @@ export function withMove(service: ContentService, deps: MoveDeps): ContentServic
 
   const rounds = createReconcileLoop({
     periodMs: roundMs,
-    gatherMs: 0,
-    apartMs: 0,
     run: round,
     onFailure: (error) => {
       if (!isStopping) deps.onFailure(error);

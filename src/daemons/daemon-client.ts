@@ -287,3 +287,12 @@ export function createDaemonClient(endpoint: Endpoint, connections = connections
     close: http.close,
   };
 }
+
+/** Runs `work` with a client of its own, and closes the client afterwards. */
+export function withClient<T>(
+  endpoint: Endpoint,
+  work: (client: DaemonClient) => Promise<T>,
+): Promise<T> {
+  const client = createDaemonClient(endpoint);
+  return work(client).finally(client.close);
+}

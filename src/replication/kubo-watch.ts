@@ -7,7 +7,7 @@ import { errorText } from '../base/error.ts';
 import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
 import type { Daemon } from '../daemons/api.ts';
 import type { Endpoint } from '../daemons/daemon-client.ts';
-import { createDaemonClient } from '../daemons/daemon-client.ts';
+import { withClient } from '../daemons/daemon-client.ts';
 import { type Claim, claimKubo } from '../daemons/kubo/kubo-claim.ts';
 import { withDeadline } from '../system/deadline.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
@@ -31,10 +31,9 @@ export interface KuboWatchDeps {
 
 /** Returns why this node may not store its copies in the kubo, or null. */
 async function refusalOf(endpoint: Endpoint, claim: Claim): Promise<string | null> {
-  const client = createDaemonClient(endpoint);
-  const owner = await withDeadline(claimMsMax, 'kubo', (signal) =>
-    claimKubo(client, claim, signal),
-  ).finally(client.close);
+  const owner = await withClient(endpoint, (client) =>
+    withDeadline(claimMsMax, 'kubo', (signal) => claimKubo(client, claim, signal)),
+  );
   if (owner === claim.node) return null;
   return `the kubo at ${endpoint.url} already stores the copies of ${owner}`;
 }
@@ -87,13 +86,10 @@ export function createKuboWatch(deps: KuboWatchDeps) {
 
   const rounds = createReconcileLoop({
     periodMs: roundMs,
-    gatherMs: 0,
-    apartMs: 0,
     run: async () => {
       const next = await currentLink();
       if (JSON.stringify(next) !== JSON.stringify(link)) deps.onChange(next);
       link = next;
-      return 0;
     },
     onFailure: deps.onFailure,
   });

@@ -5,7 +5,7 @@ import type { ContentEngine } from '../content/api.ts';
 import type { KuboOptions } from '../content/stores/kubo/kubo-link.ts';
 import { createEmbeddedEngine, type EngineDeps } from '../content/thread/embedded-engine.ts';
 import { recover } from '../daemons/cluster/rest.ts';
-import { createDaemonClient } from '../daemons/daemon-client.ts';
+import { withClient } from '../daemons/daemon-client.ts';
 import { pinNamePrefix } from '../daemons/kubo/agent-pins.ts';
 import type { Claim } from '../daemons/kubo/kubo-claim.ts';
 import type { Daemons } from '../daemons/local-daemons.ts';
@@ -44,9 +44,9 @@ function createPeerRecovery(daemons: Pick<Daemons, 'one'>) {
     const peers = ['ipfs_cluster_service', 'ipfs_cluster_follow'].map((type) => daemons.one(type));
     const endpoint = peers.find((peer) => peer.view().state === 'running')?.endpoint();
     if (!endpoint) return;
-    const client = createDaemonClient(endpoint);
-    const work = (signal: AbortSignal) => recover(client, cid, signal, true);
-    await withDeadline(askMsMax, 'ipfs-cluster', work).finally(client.close);
+    await withClient(endpoint, (client) =>
+      withDeadline(askMsMax, 'ipfs-cluster', (signal) => recover(client, cid, signal, true)),
+    );
   }
 
   return async (cid: CidText): Promise<void> => {
@@ -108,11 +108,8 @@ export function createNodeEngine(
   node.networkKeys.onChange(thread.setNetworkKeys);
   const format = createReconcileLoop({
     periodMs: formatCheckMs,
-    gatherMs: 0,
-    apartMs: 0,
     run: async () => {
       thread.setWritesRows(await deps.mayWriteNewFormats());
-      return 0;
     },
     onFailure: (error) => deps.onFailure("the store's format was not chosen", error),
   });

@@ -30,18 +30,15 @@ export function createRules(deps: ReplicationDeps, query: CatalogQuery): Rules {
     });
   }
 
-  async function publish(): Promise<Ms> {
+  async function publish(): Promise<void> {
     const stored = (await query('nodes.tags', {}))[self] ?? {};
     const isDue = isStoring(node.certificate().role) && !isDeepStrictEqual(stored, config.tags);
-    if (!isDue || node.leadership.view().leader === null) return 0;
+    if (!isDue || node.leadership.view().leader === null) return;
     await replica.proposer.propose(tagsPut(self, config.tags), { idempotency: null, timeoutMs });
-    return 0;
   }
 
   const publishing = createReconcileLoop({
     periodMs: publishEveryMs,
-    gatherMs: 0,
-    apartMs: 0,
     run: publish,
     onFailure: (error) => deps.onFailure("this node's tags were not published", error),
   });

@@ -113,8 +113,6 @@ export function createSizeRecorder(deps: SizeRecorderDeps): ReconcileLoop {
 
   const loop = createReconcileLoop({
     periodMs,
-    gatherMs: 0,
-    apartMs: 0,
     run,
     onFailure: deps.onFailure,
   });

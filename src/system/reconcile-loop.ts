@@ -14,12 +14,12 @@ export interface ReconcileLoop {
 
 export interface ReconcileLoopOptions {
   readonly periodMs: Ms;
-  /** Triggers within this time cause one round. */
-  readonly gatherMs: Ms;
-  /** The minimum time between the starts of two rounds. */
-  readonly apartMs: Ms;
-  /** Returns how long it worked, without the time it spent waiting. */
-  readonly run: () => Promise<Ms>;
+  /** Triggers within this time cause one round. @default 0 */
+  readonly gatherMs?: Ms;
+  /** The minimum time between the starts of two rounds. @default 0 */
+  readonly apartMs?: Ms;
+  /** May return how long it worked, without the time it spent waiting, to get a pause for it. */
+  readonly run: () => Promise<Ms> | Promise<void>;
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -28,6 +28,7 @@ const shareMax = 9;
 const pauseMsMax = 1500;
 
 export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoop {
+  const { gatherMs = 0, apartMs = 0 } = options;
   let timer: NodeJS.Timeout | null = null;
   let dueMs = 0;
   let earliestMs = 0;
@@ -50,15 +51,13 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
     const begunMs = performance.now();
     running = options
       .run()
-      .catch((error: unknown) => {
-        options.onFailure(error);
-        return 0;
-      })
-      .then((workedMs) => {
+      .catch((error: unknown) => void options.onFailure(error))
+      .then((reported) => {
+        const workedMs = reported ?? 0;
         const pauseMs = Math.max(Math.min(workedMs * shareMax, pauseMsMax), workedMs);
-        earliestMs = begunMs + Math.max(options.apartMs, workedMs + pauseMs);
+        earliestMs = begunMs + Math.max(apartMs, workedMs + pauseMs);
         running = null;
-        arm(triggered ? options.gatherMs : options.periodMs);
+        arm(triggered ? gatherMs : options.periodMs);
       });
   }
 
@@ -74,7 +73,7 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
     },
     trigger: () => {
       triggered = true;
-      arm(options.gatherMs);
+      arm(gatherMs);
     },
   };
 }

@@ -8,7 +8,7 @@ import { z } from 'zod';
 import { errorText } from '../../base/error.ts';
 import { CauseError } from '../cause.ts';
 import type { Endpoint } from '../daemon-client.ts';
-import { createDaemonClient } from '../daemon-client.ts';
+import { withClient } from '../daemon-client.ts';
 import { type Foreign, peerIdOf } from './foreign.ts';
 
 const templateSchema = z.looseObject({ cluster: z.looseObject({ secret: z.string().optional() }) });
@@ -41,13 +41,9 @@ async function secretOf(foreign: Foreign, signal: AbortSignal): Promise<string |
   ).toString('base64');
   const authorization = username === '' ? null : `Basic ${encoded}`;
   const endpoint: Endpoint = { url: origin, authorization, tls: null, isOutside: true };
-  const client = createDaemonClient(endpoint);
-  try {
-    const template = await client.json(templateSchema, { path: `${pathname}${search}`, signal });
-    return template.cluster.secret ?? null;
-  } finally {
-    await client.close();
-  }
+  const ask = { path: `${pathname}${search}`, signal };
+  const template = await withClient(endpoint, (client) => client.json(templateSchema, ask));
+  return template.cluster.secret ?? null;
 }
 
 export function createForeignPeers(ask: AskPeerId): ForeignPeers {

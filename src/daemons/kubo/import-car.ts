@@ -1,8 +1,7 @@
 /** Imports the blocks of a CAR stream into kubo without pinning them. */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
-import type { Endpoint } from '../daemon-client.ts';
-import { createDaemonClient, type DaemonClient } from '../daemon-client.ts';
+import { type DaemonClient, type Endpoint, withClient } from '../daemon-client.ts';
 
 const lineSchema = z.looseObject({
   Stats: z.looseObject({ BlockCount: z.int() }).nullish(),
@@ -45,8 +44,7 @@ export function importCar(
   signal: AbortSignal,
   onPart: () => void,
 ): Promise<number> {
-  const client = createDaemonClient(kubo);
-  return importWith(client, car, signal, onPart).finally(client.close);
+  return withClient(kubo, (client) => importWith(client, car, signal, onPart));
 }
 
 /**
@@ -54,16 +52,11 @@ export function importCar(
  * the whole DAG.
  */
 export async function hasBlock(kubo: Endpoint, cid: string, signal: AbortSignal): Promise<boolean> {
-  const client = createDaemonClient(kubo);
-  try {
-    const query = { arg: cid, offline: true };
-    const ask = { method: 'POST', path: '/api/v0/block/stat', query, signal } as const;
-    const status = await client.status(ask);
-    // kubo answers 500 for every failed command. Any other error says nothing about the block.
-    if (status === 200 || status === 500) return status === 200;
-    const code = status === 401 || status === 403 ? 'unauthorized' : 'unavailable';
-    throw new AgentError(code, `POST ${kubo.url}${ask.path}: HTTP ${status}`);
-  } finally {
-    await client.close();
-  }
+  const query = { arg: cid, offline: true };
+  const ask = { method: 'POST', path: '/api/v0/block/stat', query, signal } as const;
+  const status = await withClient(kubo, (client) => client.status(ask));
+  // kubo answers 500 for every failed command. Any other error says nothing about the block.
+  if (status === 200 || status === 500) return status === 200;
+  const code = status === 401 || status === 403 ? 'unauthorized' : 'unavailable';
+  throw new AgentError(code, `POST ${kubo.url}${ask.path}: HTTP ${status}`);
 }

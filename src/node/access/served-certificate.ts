@@ -52,8 +52,6 @@ export function watchCertificate(deps: CertificateDeps): WatchedCertificate {
 
   const loop = createReconcileLoop({
     periodMs: pollMs,
-    gatherMs: 0,
-    apartMs: 0,
     run: async () => {
       const problem = await reload().then(() => null, errorText);
       // The two files are replaced one after the other, so only a lasting problem is reported.
@@ -63,7 +61,6 @@ export function watchCertificate(deps: CertificateDeps): WatchedCertificate {
         event('tls-certificate-refused', { detail: problem });
       }
       lastProblem = problem;
-      return 0;
     },
     onFailure: (error) => deps.onFailure('the TLS files were not checked', error),
   });

@@ -53,7 +53,6 @@ export function createCatalogSync(deps: CatalogSyncDeps): CatalogSync {
     onFailure: deps.onFailure,
     run: async () => {
       if (deps.appliedIndex() !== syncedTo) await now();
-      return 0;
     },
   });
   return {

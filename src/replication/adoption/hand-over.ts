@@ -179,12 +179,10 @@ export function createHandOver(deps: HandOverDeps) {
 
   const rounds = createReconcileLoop({
     periodMs: roundMs,
-    gatherMs: 0,
     apartMs: roundMs,
     run: async () => {
       const node = deps.node();
       if (node !== null) await round(node);
-      return 0;
     },
     onFailure: (error) => {
       if (!signal.aborted) deps.onFailure("ipfs-cluster's kubo pins were not taken over", error);

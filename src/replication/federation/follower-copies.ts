@@ -9,7 +9,7 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import { ownState } from '../../daemons/cluster/rest.ts';
-import { createDaemonClient, type DaemonClient, readAnswer } from '../../daemons/daemon-client.ts';
+import { type DaemonClient, readAnswer, withClient } from '../../daemons/daemon-client.ts';
 import { repoStat } from '../../daemons/kubo/kubo-rpc.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
@@ -44,8 +44,9 @@ export function createFollowerCopies(deps: FollowerCopiesDeps) {
   function call<T>(type: string, work: (client: DaemonClient, signal: AbortSignal) => Promise<T>) {
     const endpoint = deps.daemons().one(type).endpoint();
     if (endpoint === null) throw new AgentError('unavailable', `${type} is not running`);
-    const client = createDaemonClient(endpoint);
-    return withDeadline(askMsMax, type, (signal) => work(client, signal)).finally(client.close);
+    return withClient(endpoint, (client) =>
+      withDeadline(askMsMax, type, (signal) => work(client, signal)),
+    );
   }
 
   async function answer(asked: string): Promise<string> {
@@ -81,14 +82,12 @@ export function createFollowerCopies(deps: FollowerCopiesDeps) {
 
   const rounds = createReconcileLoop({
     periodMs: roundMs,
-    gatherMs: 0,
     apartMs: roundMs,
     run: async () => {
-      if (performance.now() < dueMs) return 0;
+      if (performance.now() < dueMs) return;
       const members = deps.node()?.directory.configuration().members.length ?? 0;
       dueMs = performance.now() + members * perMemberMs;
       totals = await askAll(totalsSchema, '*');
-      return 0;
     },
     onFailure: (error) => deps.onFailure("the followers' copies were not counted", error),
   });

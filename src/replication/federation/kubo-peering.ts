@@ -7,7 +7,7 @@ import { randomInt } from 'node:crypto';
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { peerIdOf } from '../../daemons/cluster/foreign.ts';
-import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
+import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
 import { connectedPeers, connectTo, ownAddresses } from '../../daemons/kubo/kubo-rpc.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { DaemonOptions } from '../../daemons/options.ts';
@@ -44,8 +44,7 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     const { state, checkError } = daemon.view();
     const endpoint = state === 'running' && checkError === null ? daemon.endpoint() : null;
     if (endpoint === null) return null;
-    const client = createDaemonClient(endpoint);
-    return work(client).finally(() => client.close());
+    return withClient(endpoint, work);
   }
 
   async function addressesOf({ mesh }: Pick<Node, 'mesh'>, member: PeerId): Promise<string[]> {
@@ -72,12 +71,10 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
 
   const rounds = createReconcileLoop({
     periodMs: roundMs,
-    gatherMs: 0,
     apartMs: roundMs,
     run: async () => {
       const node = deps.node();
       if (node !== null) await withKubo((client) => round(node, client));
-      return 0;
     },
     onFailure: (error) => deps.onFailure("kubo was not connected to the members' kubos", error),
   });

@@ -3,7 +3,7 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import { allocation } from '../../daemons/cluster/rest.ts';
-import { createDaemonClient } from '../../daemons/daemon-client.ts';
+import { withClient } from '../../daemons/daemon-client.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { pinsetAnswerSchema } from '../../wire/federation-message.ts';
@@ -26,15 +26,12 @@ export function createPeerPinsets(deps: PeerPinsetsDeps) {
   async function listed(cids: readonly string[]): Promise<string[]> {
     const endpoint = deps.daemons().one(service).endpoint();
     if (endpoint === null) throw new AgentError('unavailable', 'ipfs-cluster is not running');
-    const client = createDaemonClient(endpoint);
     const signal = AbortSignal.timeout(askMsMax);
     const found: string[] = [];
-    try {
+    await withClient(endpoint, async (client) => {
       for (const cid of cids) if ((await allocation(client, cid, signal)) !== null) found.push(cid);
-      return found;
-    } finally {
-      await client.close();
-    }
+    });
+    return found;
   }
 
   return {

@@ -134,7 +134,6 @@ export function createPinGuard(deps: PinGuardDeps) {
 
   const rounds = createReconcileLoop({
     periodMs: roundMs,
-    gatherMs: 0,
     apartMs: roundMs,
     run: async () => {
       const begunMs = deps.nowMs();
