@@ -2,9 +2,7 @@
 import { dirname, join, resolve, sep } from 'node:path';
 import type { Ms } from '../base/brand.ts';
 import { run } from '../system/run.ts';
-import type { DaemonType } from '../wire/enums.ts';
 import type { DaemonContext, DaemonHome } from './api.ts';
-import type { Endpoint } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
 
 const runMsUsual: Ms = 60_000;
@@ -18,13 +16,8 @@ export function daemonHome(options: DaemonOptions, runFolder: string): DaemonHom
   return { options, folder, inDataFolder };
 }
 
-export interface DaemonContextParts {
-  readonly options: DaemonOptions;
+export interface DaemonContextParts extends Omit<DaemonContext, 'folder' | 'inDataFolder' | 'run'> {
   readonly runFolder: string;
-  readonly binary: string;
-  readonly ports: Readonly<Record<string, number>>;
-  readonly endpointOf: (type: DaemonType) => Endpoint | null;
-  readonly peerIdOf: (type: DaemonType) => string | null;
 }
 
 export function createDaemonContext(parts: DaemonContextParts): DaemonContext {

@@ -14,6 +14,7 @@ import type { Cause } from './supervise/api.ts';
 
 export interface Limits {
   readonly env: Readonly<Record<string, string>>;
+  /** KiB of data the process may hold; null: no limit. */
   readonly dataKib: number | null;
   readonly files: number | null;
   /** Numbers of the processors that it is kept on; null: all. */

@@ -7,7 +7,6 @@ import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
-import type { DaemonType } from '../wire/enums.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Daemon, DaemonAdapter, DaemonContext, DaemonView } from './api.ts';
 import type { BinaryChoice } from './binaries.ts';
@@ -16,11 +15,11 @@ import type { Endpoint } from './daemon-client.ts';
 import { createDaemonContext, homeOf } from './daemon-context.ts';
 import { exitReason, howOf } from './exit-reason.ts';
 import { limitHitBy } from './limits.ts';
-import type { DaemonOptions } from './options.ts';
 import { createOutputLog } from './output-log.ts';
 import { createProber, withLimit } from './prober.ts';
 import { diskWork, findProcesses, oomKills } from './proc.ts';
 import { adopt, type DaemonProcess, type ProcessEnd } from './process.ts';
+import type { StartParts } from './start-process.ts';
 import { startProcess } from './start-process.ts';
 import type {
   SuperviseAction,
@@ -42,21 +41,14 @@ const stopExtraMs = 4500;
 const tailLines = 40;
 const adoptRetryMs = 1000;
 
-export interface ManagedDeps {
+export interface ManagedDeps extends StartParts {
   readonly adapter: DaemonAdapter & BinaryChoice;
-  readonly options: DaemonOptions;
-  /** Holds process records, output and, by default, the daemon's own folder. */
-  readonly runFolder: string;
   readonly policy: SupervisePolicy;
   readonly checkMs: Ms;
   readonly clock: Clock;
   readonly prng: Prng;
-  readonly endpointOf: (type: DaemonType) => Endpoint | null;
-  readonly peerIdOf: (type: DaemonType) => string | null;
   /** Title of a daemon that this one needs and that does not answer now, or null. */
   readonly missing: () => string | null;
-  /** Belongs to another daemon of this agent. */
-  readonly claimed: (port: number) => boolean;
   readonly emit: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }

@@ -16,6 +16,7 @@ import { systemCode } from '../base/error.ts';
 import { writeDurably } from '../system/durable-file.ts';
 import { bootId } from '../system/process-identity.ts';
 import { launchScript, outputPipe, statFile } from './launch-script.ts';
+import type { Limits } from './limits.ts';
 import {
   atSigterm,
   commandLine,
@@ -63,15 +64,9 @@ export interface DaemonProcess {
   end(graceMs: Ms, signalEveryMs?: Ms | null): Promise<void>;
 }
 
-export interface LaunchOptions {
+export interface LaunchOptions extends Omit<Limits, 'unenforced'> {
   readonly folder: string;
   readonly note: ProcessNote;
-  readonly env: Readonly<Record<string, string>>;
-  /** KiB of data the process may hold; null: no limit. */
-  readonly dataKib: number | null;
-  readonly files: number | null;
-  /** Numbers of the processors that it is kept on; null: all. */
-  readonly processors: readonly number[] | null;
 }
 
 const noteFile = 'process.json';

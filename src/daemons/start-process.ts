@@ -5,25 +5,22 @@
 import { mkdirSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import { withDeadline } from '../system/deadline.ts';
-import { type DaemonType, daemonTypes } from '../wire/enums.ts';
+import { daemonTypes } from '../wire/enums.ts';
 import type { DaemonAdapter, DaemonContext } from './api.ts';
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';
-import type { Endpoint } from './daemon-client.ts';
 import { createDaemonContext, daemonHome } from './daemon-context.ts';
 import { limitsOf, machineOf } from './limits.ts';
-import type { DaemonOptions } from './options.ts';
 import { choosePorts } from './ports.ts';
 import { type DaemonProcess, launch, noteFor, readNote } from './process.ts';
 
 const prepareMsMax: Ms = 90_000;
 
-export interface StartParts {
+export interface StartParts extends Pick<DaemonContext, 'options' | 'endpointOf' | 'peerIdOf'> {
   readonly adapter: DaemonAdapter;
-  readonly options: DaemonOptions;
+  /** Holds process records, output and, by default, the daemon's own folder. */
   readonly runFolder: string;
-  readonly endpointOf: (type: DaemonType) => Endpoint | null;
-  readonly peerIdOf: (type: DaemonType) => string | null;
+  /** Whether the port belongs to another daemon of this agent. */
   readonly claimed: (port: number) => boolean;
 }
 

@@ -1,9 +1,7 @@
 /** Assembles and starts the health monitor of a started node, and registers its metrics. */
-import type { Clock } from '../base/clock.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
-import type { EmitEvent } from '../wire/event.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import type { HealthWatch } from './api.ts';
 import { createDaemonEvaluator } from './daemon-health.ts';
@@ -12,21 +10,14 @@ import { createHealthWatch, type HealthWatchDeps } from './monitor.ts';
 import { createResources } from './resources.ts';
 import { dialableOf } from './rules/dialable.ts';
 
-export interface StartHealthDeps {
+export interface StartHealthDeps
+  extends Omit<HealthWatchDeps, 'resources' | 'extraFields' | 'daemons'> {
   readonly node: HealthWatchDeps['node'] & Pick<Node, 'certificate'>;
-  readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly dataFolder: string;
-  readonly contentUp: () => boolean;
-  readonly contentFailed: () => boolean;
-  readonly storeConditions: HealthWatchDeps['storeConditions'];
-  readonly fileFindings: HealthWatchDeps['fileFindings'];
-  readonly bootstrapPeers: number;
   readonly dialOutOnly: boolean;
   readonly daemons: () => readonly DaemonView[];
   readonly figures: () => HealthGossip['figures'];
-  readonly event: EmitEvent;
-  readonly onFailure: (text: string, error: unknown) => void;
 }
 
 const fileCharactersMax = 256;
@@ -79,7 +70,7 @@ function registerMetrics({ metrics, node, daemons }: StartHealthDeps, watch: Hea
 }
 
 export function startHealth(deps: StartHealthDeps): HealthWatch {
-  const { node, clock, event, onFailure, contentUp, bootstrapPeers } = deps;
+  const { node, clock, event } = deps;
   const judge = createDaemonEvaluator();
   const dialBack = createDialBack({
     node,
@@ -92,20 +83,12 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
     },
   });
   const watch = createHealthWatch({
-    node,
-    clock,
-    contentUp,
-    contentFailed: deps.contentFailed,
-    storeConditions: deps.storeConditions,
-    fileFindings: deps.fileFindings,
-    bootstrapPeers,
+    ...deps,
     extraFields: () => ({
       ...dialableOf(dialBack.found()),
       networkKeys: networkKeysReport(node),
       figures: deps.figures(),
     }),
-    event,
-    onFailure,
     resources: createResources(deps.dataFolder),
     daemons: () => judge.judge(deps.daemons(), node.certificate().role, clock.now().monoMs),
   });

@@ -10,6 +10,7 @@ import { type Identify, identify } from '@libp2p/identify';
 import type { ComponentLogger, Ed25519PrivateKey, Libp2p, Logger } from '@libp2p/interface';
 import { type Ping, ping } from '@libp2p/ping';
 import { tcp } from '@libp2p/tcp';
+import type { ServiceFactoryMap } from 'libp2p';
 import { createLibp2p } from 'libp2p';
 import { membersMax } from '../wire/configuration.ts';
 import { gossipRecordBytesMax } from '../wire/gossip.ts';
@@ -18,7 +19,6 @@ import type { NetworkKeys } from '../wire/network-key.ts';
 import { addressSorter, dialOpts } from './pnet/dial-options.ts';
 import { createHandshakeLimiter } from './pnet/handshake-limiter.ts';
 import { quietNoise } from './pnet/noise.ts';
-import { type OwnAddresses, ownAddresses } from './pnet/own-addresses.ts';
 import { createProtector, type Traffic } from './pnet/protector.ts';
 
 /** Connections of all peers together: every member may have a link here, for a moment two. */
@@ -94,6 +94,36 @@ const silentLogger: ComponentLogger = { forComponent: () => silent };
  */
 export const messageId = ({ topic, data }: { topic: string; data: Uint8Array }): Buffer =>
   hash('sha256', Buffer.concat([Buffer.from(`${topic}\n`), data]), 'buffer');
+
+interface OwnAddresses {
+  /** The current addresses. The machine's addresses may change while the host runs. */
+  list(): string[];
+}
+
+/**
+ * A host's dialable addresses: those that it announces, or else all that it listens on. libp2p's
+ * own list omits public addresses until AutoNAT confirms them, which never happens in a private
+ * network.
+ */
+export const ownAddresses: ServiceFactoryMap<{ ownAddresses: OwnAddresses }>['ownAddresses'] = ({
+  addressManager,
+  peerId,
+}) => {
+  let last: string[] = [];
+  return {
+    list: () => {
+      const end = `/p2p/${peerId}`;
+      try {
+        const found = addressManager.getAddressesWithMetadata();
+        const texts = found.map(({ multiaddr }) => `${multiaddr}`);
+        last = [...new Set(texts.map((text) => (text.endsWith(end) ? text : text + end)))];
+      } catch {
+        // Listing interfaces needs a file descriptor; with none free, keep the last list.
+      }
+      return last;
+    },
+  };
+};
 
 /** A host that is not started yet. */
 export function createHost(options: HostOptions): Promise<Host> {

@@ -6,15 +6,13 @@
 import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { whyGone } from '../consensus/departures.ts';
-import type { Mesh } from '../mesh/api.ts';
+import { createMutex } from '../system/mutex.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Config } from './config/config.ts';
 import type { Stores } from './datadir/stores.ts';
-import type { Membership } from './membership/membership.ts';
 import type { PeerService } from './membership/peer-service.ts';
-import type { Leadership } from './replica/leadership.ts';
-import type { Directory } from './replica/peer-directory.ts';
+import type { Identity } from './node-identity.ts';
 import type { Replica } from './replica/replica.ts';
 import type { AgentMetrics } from './telemetry/metrics.ts';
 import type { IdentityApi } from './trust/api.ts';
@@ -25,34 +23,25 @@ import type { IssuedCertificates } from './trust/ca/roles.ts';
 import { createTokenCheck } from './trust/ca/token-check.ts';
 import { vaultRow } from './trust/ca/vault.ts';
 import { createCatalogSync } from './trust/catalog-sync.ts';
-import { createCredentialWriter } from './trust/credential-writer.ts';
-import type { Credentials } from './trust/credentials.ts';
-import type { KeyRing } from './trust/network-key-ring.ts';
+import { type PublicAuthority, writeAuthority, writeCertificate } from './trust/credentials.ts';
 import type { RefusalLog } from './trust/refusal-log.ts';
 import { kidOf } from './trust/signatures.ts';
-import type { Verifier } from './trust/verifier.ts';
+import type { TrustAnchors } from './trust/trust-anchors.ts';
 
 const readTimeoutMs = 10_000;
 const transferTimeoutMs = 2000;
 /** The stagger between members that ask a new CA for a certificate. */
 const renewalSpreadMs = 20;
 
-export interface IdentityServiceDeps {
+export interface IdentityServiceDeps extends Identity {
   readonly config: Config;
   readonly dir: string;
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly peers: PeerService;
   readonly refusalLog: RefusalLog;
-  readonly trust: Verifier;
-  readonly credentials: Credentials;
-  readonly networkKeys: KeyRing;
   /** The epoch of the log that is applied here. */
   readonly epoch: () => string;
-  readonly mesh: Mesh;
-  readonly directory: Directory;
-  readonly leadership: Leadership;
-  readonly membership: Membership;
   readonly stores: Stores;
   readonly event: EmitEvent;
   /** This node has a new certificate with another role or zone. */
@@ -69,6 +58,51 @@ export interface IdentityService {
   /** Starts enrolment and renewal. The log must be writable by now. */
   start(replica: Replica): IdentityApi;
   stop(): Promise<void>;
+}
+
+interface CredentialWriterDeps {
+  readonly dir: string;
+  readonly authorities: Pick<TrustAnchors, 'credentials'>;
+  /** What the folder holds so far. */
+  readonly authority: PublicAuthority;
+  /** The accepted CA keys have changed, and are now durable without the log. */
+  readonly onAuthority: () => void;
+}
+
+interface CredentialWriter {
+  /** Writes the current CA keys and chain. */
+  authority(): Promise<void>;
+  certificate(text: string): Promise<void>;
+}
+
+/**
+ * Persists the credentials as they change while the node runs. The CA chain reaches the disk before
+ * a certificate that depends on it. So the node can restart even if it stops right afterwards, or
+ * long before its log contains that chain.
+ */
+function createCredentialWriter(deps: CredentialWriterDeps): CredentialWriter {
+  let written = deps.authority;
+
+  async function keepAuthority(): Promise<void> {
+    const next = deps.authorities.credentials();
+    if (JSON.stringify(next) === JSON.stringify(written)) return;
+    await writeAuthority(deps.dir, next);
+    const isOther = next.trusted.join() !== written.trusted.join();
+    written = next;
+    if (isOther) deps.onAuthority();
+  }
+
+  /** The catalog sync and a renewal write the same files. */
+  const exclusive = createMutex();
+
+  return {
+    authority: () => exclusive(keepAuthority),
+    certificate: (text) =>
+      exclusive(async () => {
+        await keepAuthority();
+        await writeCertificate(deps.dir, text);
+      }),
+  };
 }
 
 export function createIdentityService(deps: IdentityServiceDeps): IdentityService {

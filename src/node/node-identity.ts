@@ -107,21 +107,11 @@ export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
   checkRole(config.nodeId, trust.own().member.role, config.role);
   const directory = createDirectory(mesh.peerId, () => trust.own().member);
   const leadership = createLeadership(mesh.peerId, clock);
-  const { statusUrl, strayed, returned, learnEpoch, reconfigure, pace, onFailure } = deps;
   const membership = createMembership({
-    config,
+    ...deps,
     mesh,
     directory,
-    clock,
     trust,
-    cluster,
-    statusUrl,
-    strayed,
-    returned,
-    learnEpoch,
-    reconfigure,
-    pace,
-    onFailure,
     leader: () => leadership.view().leader,
     leads: () => leadership.view().state === 'leader',
   });

@@ -9,7 +9,6 @@ import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { ConsensusEvent } from '../consensus/api.ts';
-import type { Mesh } from '../mesh/api.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Hello } from '../wire/node-message.ts';
@@ -27,7 +26,6 @@ import { createStrays, type Stray } from './membership/strays.ts';
 import { type Identity, openIdentity } from './node-identity.ts';
 import { entryWallMs } from './replica/cluster-clock.ts';
 import type { DiskRecovery } from './replica/disk-recovery.ts';
-import type { Leadership } from './replica/leadership.ts';
 import type { Directory } from './replica/peer-directory.ts';
 import { createReplica, type Replica } from './replica/replica.ts';
 import { foundsCluster, identify, planStart, type StartPlan } from './start-plan.ts';
@@ -35,9 +33,8 @@ import type { AgentMetrics } from './telemetry/metrics.ts';
 import type { IdentityApi } from './trust/api.ts';
 import { bootstrapCluster } from './trust/bootstrap.ts';
 import { createIdentityClashMonitor, type IdentityClashMonitor } from './trust/identity-clash.ts';
-import type { KeyRing } from './trust/network-key-ring.ts';
 import { createRefusalLog, type RefusalLog } from './trust/refusal-log.ts';
-import type { LastRefusal, Verifier } from './trust/verifier.ts';
+import type { LastRefusal } from './trust/verifier.ts';
 
 export interface NodeDeps {
   readonly config: Config;
@@ -57,22 +54,17 @@ export interface NodeDeps {
 }
 
 /** A node that has started. */
-export interface Node {
+export interface Node extends Omit<Identity, 'credentials' | 'membership'> {
   readonly self: PeerId;
-  readonly mesh: Mesh;
   readonly stores: Stores;
   readonly replica: Replica;
-  readonly directory: Directory;
-  readonly leadership: Leadership;
   readonly peers: PeerService;
-  readonly trust: Verifier;
   readonly clashes: IdentityClashMonitor;
   readonly refusalLog: RefusalLog;
   readonly identity: IdentityApi;
   /** Loads certificates and network keys from the applied catalog now. */
   syncCatalog(): Promise<void>;
   readonly custody: IdentityService['custody'];
-  readonly networkKeys: KeyRing;
   readonly member: MemberFile;
   /** Members of this cluster that are in another epoch. */
   strays(): Stray[];

@@ -30,7 +30,7 @@ export function createRules(deps: ReplicationDeps, query: CatalogQuery): Rules {
     });
   }
 
-  async function publish(): Promise<void> {
+  async function publish(): Promise<undefined> {
     const stored = (await query('nodes.tags', {}))[self] ?? {};
     const isDue = isStoring(node.certificate().role) && !isDeepStrictEqual(stored, config.tags);
     if (!isDue || node.leadership.view().leader === null) return;

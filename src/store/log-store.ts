@@ -5,9 +5,11 @@
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
+import { z } from 'zod';
 import type { ClusterId, EpochId, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { HardState, SnapshotMeta } from '../consensus/api.ts';
+import { firstIssues } from '../wire/decode-checked.ts';
 import { chainStart } from '../wire/entry.ts';
 import type { LogStore } from './api.ts';
 import { createDisk, type Disk, diskError } from './disk.ts';
@@ -31,7 +33,6 @@ import {
 } from './redundant-file.ts';
 import { createSegment, segmentHeadBytes, segmentName, segmentNumber } from './segment.ts';
 import { parseStart, type StoredStart } from './start-position.ts';
-import { checkHeader, headerName, parseHeader, type StoreHeader } from './store-header.ts';
 
 export interface LogStoreOptions {
   readonly dir: string;
@@ -61,6 +62,52 @@ export interface LogSeed {
 }
 
 const emptySeed: LogSeed = { meta: null, hardState: emptyHardState };
+
+/**
+ * The log's header names its owner: cluster, epoch and the peer id of the identity key. Key and log
+ * belong together, so a log of another identity, cluster or epoch is refused. The header is written
+ * last when a log is created; without it, the log does not exist yet.
+ */
+export const headerName = 'header';
+
+const headerSchema = z.object({
+  format: z.literal(1),
+  clusterId: z.string(),
+  epoch: z.string(),
+  identity: z.string(),
+});
+type StoreHeader = Readonly<z.infer<typeof headerSchema>>;
+
+export function parseHeader(value: unknown): StoreHeader {
+  const parsed = headerSchema.safeParse(value);
+  if (!parsed.success)
+    throw new AgentError('damaged', `the log's header: ${firstIssues(parsed.error)}`);
+  return parsed.data;
+}
+
+/** Refuses a log of another identity, cluster or epoch; the text names both sides. */
+export function checkHeader(
+  found: StoreHeader,
+  own: Omit<StoreHeader, 'format'>,
+  dir: string,
+): void {
+  if (found.identity !== own.identity)
+    throw new AgentError(
+      'damaged',
+      `the log in ${dir} belongs to the identity ${found.identity}, but this node's key is ` +
+        `${own.identity}: a key and its log belong together`,
+    );
+  if (found.clusterId !== own.clusterId)
+    throw new AgentError(
+      'cluster-mismatch',
+      `the log in ${dir} belongs to the cluster ${found.clusterId}, not ${own.clusterId}`,
+    );
+  if (found.epoch !== own.epoch)
+    throw new AgentError(
+      'epoch-mismatch',
+      `the log in ${dir} belongs to the epoch ${found.epoch}, not ${own.epoch}`,
+    );
+}
 
 /** Makes a log without entries; the header comes last, so an interrupted creation starts over. */
 async function createLog(disk: Disk, options: LogStoreOptions, seed: LogSeed): Promise<void> {

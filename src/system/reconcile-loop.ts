@@ -19,7 +19,7 @@ export interface ReconcileLoopOptions {
   /** The minimum time between the starts of two rounds. @default 0 */
   readonly apartMs?: Ms;
   /** May return how long it worked, without the time it spent waiting, to get a pause for it. */
-  readonly run: () => Promise<Ms> | Promise<void>;
+  readonly run: () => Promise<Ms | undefined>;
   readonly onFailure: (error: unknown) => void;
 }
 

@@ -15,13 +15,11 @@ import { createSemaphore } from '../../system/semaphore.ts';
 import type { PinState, PinStatus } from '../api.ts';
 import { type BlockKey, blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
 import { listDag } from '../formats/dag.ts';
-import type { BlockStore } from '../stores/block-store.ts';
 import { storeError } from '../stores/store-error.ts';
-import type { BlockExchange } from '../transfer/block-exchange.ts';
+import type { DagFetchDeps } from './dag-fetch.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
 import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
-import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const lookupsMax = { fresh: 512, tried: 128 };
 const fetchesMax = { fresh: 6, tried: 2, large: 2, single: 64 };
@@ -49,11 +47,8 @@ export interface PinRunnerOptions {
   readonly backoffMsMax: Ms;
 }
 
-export interface PinRunnerDeps {
+export interface PinRunnerDeps extends DagFetchDeps {
   readonly table: PinTable;
-  readonly store: BlockStore;
-  readonly verifiedBlocks: VerifiedBlocks;
-  readonly exchange: BlockExchange;
   readonly pushed: Pick<PushedBlocks, 'takeSmallFile' | 'adopt' | 'bytes'>;
   readonly wallMs: () => Ms;
   readonly random: () => number;

@@ -3,10 +3,14 @@
  * the same port is never mistaken for ours. Repo size and pins are counted in the background at
  * most once a minute, because counting walks the whole repo.
  */
-import { existsSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { asAgentError, errorText } from '../../base/error.ts';
 import { withDeadline } from '../../system/deadline.ts';
+import { writeDurably } from '../../system/durable-file.ts';
+import { sqliteCode } from '../../system/sqlite.ts';
 import type { Role } from '../../wire/member.ts';
 import {
   type DaemonAdapter,
@@ -18,8 +22,8 @@ import { managedEndpoint, refusalFinding } from '../authorization.ts';
 import { CauseError, causeInText } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { firstUrl } from '../listen-address.ts';
+import { openersOf } from '../proc.ts';
 import { madeByAgent } from '../repo-init.ts';
-import { removeStale } from '../stale-locks.ts';
 import type { Cause } from '../supervise/api.ts';
 import { keptPorts, prepareRepo, readKuboConfig } from './kubo-config.ts';
 import { type KuboNetwork, networkOf } from './kubo-network.ts';
@@ -31,7 +35,6 @@ import {
   showConfig,
   takeStock,
 } from './kubo-rpc.ts';
-import { hasOldKey, setSwarmKey } from './swarm-key.ts';
 
 const stockEveryMs = 60_000;
 const stockMsMax = 45_000;
@@ -51,6 +54,87 @@ interface Counted extends KuboStock {
   readonly atMs: number;
   /** Only of an external kubo. */
   readonly network: KuboNetwork | null;
+}
+
+const keyNoteName = 'swarm.key.written-by-bellwether';
+
+/** An empty file, which older versions could leave after a power cut, counts as absent. */
+const textIn = (file: string): string | null =>
+  (existsSync(file) && readFileSync(file, 'utf8').trim()) || null;
+const hashOf = (key: string): string => hash('sha256', key, 'hex');
+
+/**
+ * Manages `swarm.key` in a kubo repo. The agent writes the cluster's network key there, replaces it
+ * after a rotation and removes it when the private network is disabled. It never touches a key that
+ * it did not write. A file beside the key records the hashes of the keys that it wrote. `cluster`
+ * is the text of the cluster's key file. `wanted` enables the private network.
+ */
+export async function setSwarmKey(folder: string, cluster: string, wanted: boolean): Promise<void> {
+  const file = join(folder, 'swarm.key');
+  const note = join(folder, keyNoteName);
+  const key = cluster.trim();
+  const there = textIn(file);
+  const written = textIn(note)?.split('\n') ?? [];
+  const ours = there === null || written.includes(hashOf(there));
+  if (!wanted) {
+    if (ours) rmSync(file, { force: true });
+    rmSync(note, { force: true });
+    return;
+  }
+  if (!ours && there !== key)
+    throw new CauseError(
+      'bad-config',
+      `${file} is not the cluster's network key; remove it or set privateNetwork to false`,
+    );
+  // Record both hashes first, so that either key is recognized as ours after a crash.
+  const hashes = [...new Set([there ?? key, key])].map(hashOf).join('\n');
+  if (written.join('\n') !== hashes) await writeDurably(note, `${hashes}\n`);
+  if (there !== key) await writeDurably(file, cluster);
+}
+
+/** Whether the cluster's key has changed since this kubo started and read its own. */
+export const hasOldKey = (folder: string, cluster: string): boolean =>
+  textIn(join(folder, 'swarm.key')) !== cluster.trim();
+
+const sqliteBusy = 5;
+const sqliteNoDatabase = 26;
+
+/** SQLite begins to read by asking for the same kind of lock (fcntl) that kubo holds. */
+function isHeld(lock: string): boolean {
+  const file = new DatabaseSync(lock, { readOnly: true });
+  try {
+    file.prepare('SELECT count(*) FROM sqlite_schema').get();
+    return false;
+  } catch (thrown) {
+    const code = sqliteCode(thrown);
+    if (code === sqliteBusy) return true;
+    if (code === sqliteNoDatabase) return false; // it got the lock; the file is not a database
+    throw thrown;
+  } finally {
+    file.close();
+  }
+}
+
+/**
+ * Removes stale `files` from a repo unless its lock is held. The repo may be shared with another
+ * container or user, where pids and /proc prove nothing, so the kernel's lock is tested directly.
+ * The lock file always stays: a live owner's lock is on that inode, and a dead owner's file blocks
+ * nothing. Throws `repo-locked` if a process holds `lock`.
+ */
+export async function removeStale(
+  lock: string,
+  files: readonly string[],
+  openers: typeof openersOf = openersOf,
+): Promise<void> {
+  if (existsSync(lock) && isHeld(lock)) {
+    const [owner] = await openers(realpathSync(lock));
+    const who =
+      owner === undefined
+        ? 'a process that can not be seen from here: another container, machine or user'
+        : `pid ${owner.pid} (${owner.argv.join(' ').slice(0, 200)})`;
+    throw new CauseError('repo-locked', `${lock} is held by ${who}`);
+  }
+  for (const path of files) rmSync(path, { force: true });
 }
 
 async function count(client: DaemonClient, isExternal: boolean, signal: AbortSignal) {

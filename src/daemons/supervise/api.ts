@@ -141,14 +141,10 @@ export type SupervisorReport =
   /** Healing failed or is delayed, so an operator should investigate. */
   | { readonly type: 'daemon-alert'; readonly cause: Cause; readonly detail: string };
 
-export interface Supervision {
-  readonly desired: Desired;
-  readonly autoHeal: boolean;
+export interface Supervision extends SuperviseRecord {
   readonly state: DaemonState;
   readonly pid: number | null;
   readonly adopted: boolean;
-  readonly restarts: number;
-  readonly failures: number;
   /** Until the next automatic start may happen; 0 when none waits. */
   readonly cooldownMsRemaining: Ms;
   /** Why nothing is healed now: `auto-heal-off`, `paused`, `draining`, `waits for kubo`. */
@@ -158,7 +154,6 @@ export interface Supervision {
     readonly detail: string;
     readonly atMs: Ms;
   } | null;
-  readonly lastHealMs: Ms | null;
   /** It has been healthy for `successMs` in one go. */
   readonly steady: boolean;
   /** When the current alert was raised, or null. */

@@ -10,6 +10,7 @@ import { AgentError } from '../../base/error.ts';
 import { refill } from '../../base/token-bucket.ts';
 import type { IndexedQuery } from '../../store/api.ts';
 import { pagesOf } from '../../system/pages.ts';
+import { timeText } from '../../system/time-text.ts';
 import {
   type ApiTokenRow,
   apiTokenRow,
@@ -46,7 +47,6 @@ type Stored = Row<ApiTokenRow>;
 
 /** A row that this release cannot read grants nothing. */
 const tokenRows = defineRow(apiTokenRows.prefix, apiTokenRow);
-const timeOf = (wallMs: Ms): string => new Date(wallMs).toISOString();
 const refusal = (why: string): AgentError => new AgentError('unauthorized', why);
 
 function describe({ id, value: row }: Omit<Stored, 'version'>, wallMs: Ms): ApiToken {
@@ -57,10 +57,10 @@ function describe({ id, value: row }: Omit<Stored, 'version'>, wallMs: Ms): ApiT
     name,
     scope,
     state: revokedAtMs === null ? unrevoked : 'revoked',
-    createdAt: timeOf(row.createdAtMs),
+    createdAt: timeText(row.createdAtMs),
     createdBy,
-    expiresAt: expiresAtMs === null ? null : timeOf(expiresAtMs),
-    revokedAt: revokedAtMs === null ? null : timeOf(revokedAtMs),
+    expiresAt: expiresAtMs === null ? null : timeText(expiresAtMs),
+    revokedAt: revokedAtMs === null ? null : timeText(revokedAtMs),
     revokedBy,
   };
 }

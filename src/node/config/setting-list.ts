@@ -1,23 +1,13 @@
 /** Lists every setting of a node with its value, unit, source and meaning. Secrets are masked. */
 import { mask } from '../../base/secrets.ts';
 import { ruleDefinitions, ruleNames } from '../../wire/alert-rules.ts';
-import type { SettingValue } from '../../wire/monitoring-rows.ts';
+import type { Answer } from '../../wire/answers/answer.ts';
 import { leavesOf, unitOf } from './as-typed.ts';
 import { type ClusterValues, clusterWideKeys } from './cluster-settings.ts';
 import { masked } from './masked.ts';
-import type { Config, Origin } from './schema.ts';
+import type { Config } from './schema.ts';
 
-export interface Setting {
-  readonly key: string;
-  readonly value: unknown;
-  readonly unit: string | null;
-  readonly source: Origin | 'default' | 'cluster';
-  /** Whether it can be set for the whole cluster. */
-  readonly clusterWide: boolean;
-  /** What is set for the cluster, even if this node overrides it; null if nothing is. */
-  readonly clusterValue: SettingValue | null;
-  readonly description: string;
-}
+export type Setting = Omit<Answer<'Setting'>, 'value'> & { readonly value: unknown };
 
 const descriptions: Readonly<Record<string, string>> = {
   role: 'master, worker, witness or leecher',

@@ -5,7 +5,7 @@
 import type { Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ConsensusEvent, NodeState } from '../../consensus/api.ts';
-import type { Role } from '../../wire/member.ts';
+import type { Answer } from '../../wire/answers/answer.ts';
 
 /** At start, deferrable work waits up to this long so that the election goes first. */
 const electionFirstMs: Ms = 2000;
@@ -77,12 +77,4 @@ export function leaderKnown(leadership: Leadership): Promise<void> {
   });
 }
 
-export interface LeaderAnswer {
-  /** This node leads and acts right now. */
-  readonly acting: boolean;
-  readonly leader: { name: string; peerId: PeerId; role: Role; statusUrl: string | null } | null;
-  readonly term: number;
-  /** RFC 3339: since when this leader is known here, or null. */
-  readonly since: string | null;
-  readonly reason: string | null;
-}
+export type LeaderAnswer = Answer<'Leadership'>;

@@ -1,5 +1,6 @@
 /** The identity operations that the HTTP API and the commands call, and their results. */
 import type { Ms, PeerId } from '../../base/brand.ts';
+import type { Answer } from '../../wire/answers/answer.ts';
 import type { Role } from '../../wire/member.ts';
 
 export interface TokenMade {
@@ -17,17 +18,7 @@ export interface TokenReport extends Omit<TokenMade, 'token'> {
   readonly usedBy: PeerId | null;
 }
 
-export interface RoleSet {
-  readonly name: string;
-  readonly peerId: PeerId;
-  readonly role: Role;
-  readonly was: Role;
-  readonly zone: string;
-  /** False if the member record and the certificate already matched. */
-  readonly changed: boolean;
-  /** The member was the leader and transferred leadership first. */
-  readonly handedOver: boolean;
-}
+export type RoleSet = Answer<'RoleChange'>;
 
 export interface AuthorityReport {
   /** Oldest first; the last one that is not retired signs. */
@@ -48,16 +39,7 @@ export interface AuthorityReport {
   readonly statementsIgnored: number;
 }
 
-export interface AuthorityRotated {
-  readonly fingerprint: string;
-  readonly was: string;
-  /** Masters that have the new secret. */
-  readonly heldBy: readonly string[];
-  /** Masters that this node could not reach. They fetch the secret when they are back. */
-  readonly waiting: readonly string[];
-  /** The number of open join tokens that became invalid. */
-  readonly tokensEnded: number;
-}
+export type AuthorityRotated = Answer<'AuthorityRotation'>;
 
 export interface AuthorityRetired {
   readonly fingerprint: string;

@@ -83,6 +83,7 @@ export const Leadership = z.object({
   acting: flag.describe('This node leads and acts right now'),
   leader: LeaderNode.nullable(),
   term: int,
+  /** Since when this leader is known here. */
   since: time.nullable(),
   reason: text.nullable(),
 });

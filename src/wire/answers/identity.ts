@@ -19,7 +19,9 @@ export const RoleChange = z.object({
   role: Role,
   was: Role,
   zone: text,
+  /** False if the member record and the certificate already matched. */
   changed: flag,
+  /** The member was the leader and transferred leadership first. */
   handedOver: flag,
 });
 export const Revocation = z.object({ revoked: text, peerId: text });
@@ -36,8 +38,11 @@ export const Authorities = z.object({
 export const AuthorityRotation = z.object({
   fingerprint: text,
   was: text,
+  /** Masters that have the new secret. */
   heldBy: texts,
+  /** Masters that this node could not reach. They fetch the secret when they are back. */
   waiting: texts,
+  /** The number of open join tokens that became invalid. */
   tokensEnded: int,
 });
 export const AuthorityRetirement = z.object({ fingerprint: text, retired: texts, behind: texts });

@@ -63,7 +63,9 @@ export const Setting = z.object({
   value: z.union([scalar, z.null(), z.array(z.union([scalar, foreignJson])), foreignJson]),
   unit: text.nullable(),
   source: z.enum(['default', 'cluster', 'file', 'environment', 'flag']),
+  /** Whether it can be set for the whole cluster. */
   clusterWide: flag,
+  /** What is set for the cluster, even if this node overrides it; null if nothing is. */
   clusterValue: scalar.nullable(),
   description: text,
 });

@@ -27,12 +27,12 @@ import { crc32c } from '../../../src/store/crc32c.ts';
 import { readLine } from '../../../src/store/event-line.ts';
 import { lockFolder } from '../../../src/store/folder-lock.ts';
 import { parseHardState } from '../../../src/store/hard-state.ts';
+import { parseHeader } from '../../../src/store/log-store.ts';
 import { batchHeadBytes, encodeBatch, readHead, readRecords } from '../../../src/store/record.ts';
 import { createRedundantFile, openRedundantFile } from '../../../src/store/redundant-file.ts';
 import { readSegmentHead, scanSegment } from '../../../src/store/segment.ts';
 import { readSnapshot } from '../../../src/store/snapshot-file.ts';
 import { parseStart } from '../../../src/store/start-position.ts';
-import { parseHeader } from '../../../src/store/store-header.ts';
 import { MemoryDisk } from '../../unit/store/memory-disk.ts';
 import type { Decode, Decoders } from './decoder.ts';
 

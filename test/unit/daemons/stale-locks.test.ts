@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { removeStale } from '../../../src/daemons/stale-locks.ts';
+import { removeStale } from '../../../src/daemons/kubo/kubo.ts';
 import { needs } from '../../machine.ts';
 
 let folder: string;

@@ -3,8 +3,8 @@ import { cp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { createDisk, type Disk, type DiskFile } from '../../../src/store/disk.ts';
+import { headerName, parseHeader } from '../../../src/store/log-store.ts';
 import { openRedundantFile } from '../../../src/store/redundant-file.ts';
-import { headerName, parseHeader } from '../../../src/store/store-header.ts';
 import type { Entry } from '../../../src/wire/entry.ts';
 import {
   clusterId,

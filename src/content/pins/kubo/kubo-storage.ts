@@ -6,15 +6,17 @@
  * and checked, and kubo has pinned it.
  */
 import { join } from 'node:path';
+import type { CID } from 'multiformats/cid';
 import { present } from '../../../base/assert.ts';
-import type { CidText } from '../../../base/brand.ts';
+import type { CidText, Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
+import { pause } from '../../../system/deadline.ts';
 import { type BlockKey, parseCid } from '../../formats/cid-text.ts';
 import { isInStore } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
-import { keepStored } from '../../stores/kubo/keep-stored.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
 import {
+  cidOfKey,
   collectedError,
   createKuboBlocks,
   type KuboBlocks,
@@ -23,6 +25,7 @@ import { createKuboHolds } from '../../stores/kubo/kubo-holds.ts';
 import { auditMsDefault, type KuboOptions, kuboFolder } from '../../stores/kubo/kubo-link.ts';
 import { createKuboSpace } from '../../stores/kubo/kubo-space.ts';
 import { createKuboSweeper } from '../../stores/kubo/kubo-sweeper.ts';
+import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import { createClusterKeeper, createPinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import { createTableQueries } from '../../stores/kubo/table-queries.ts';
 import type { EmbeddedOptions } from '../../stores/options.ts';
@@ -39,6 +42,46 @@ const endedMax = 1024;
 const adoptedMax = 1024;
 
 export type KuboStorage = ReturnType<typeof openKuboStorage>;
+
+/** kubo reports its progress twice a second. */
+const checkEveryMs: Ms = 1000;
+const askedMax = 16;
+
+/**
+ * Pins a DAG whose blocks were put into kubo. If a garbage collection has taken one since, kubo
+ * searches the network for it without end, even when it is asked to stay offline. A pin that makes
+ * no progress is therefore checked for missing blocks. If none is, it only waits for kubo's lock.
+ */
+async function keepStored(
+  { kubo, keeper }: { readonly kubo: KuboApi; readonly keeper: PinKeeper },
+  { root, keys }: { readonly root: CID; readonly keys: readonly BlockKey[] },
+): Promise<void> {
+  const ended = new AbortController();
+  const { signal } = ended;
+  let steps = 0;
+
+  async function assertStored(key: BlockKey): Promise<void> {
+    if ((await kubo.blockSize(cidOfKey(key))) === null) throw collectedError(`block ${key}`);
+  }
+
+  async function watch(): Promise<void> {
+    for (let waitMs = checkEveryMs; !signal.aborted; ) {
+      const before = steps;
+      await pause(waitMs, signal);
+      if (steps !== before) continue;
+      for (let at = 0; at < keys.length && steps === before && !signal.aborted; at += askedMax)
+        await Promise.all(keys.slice(at, at + askedMax).map(assertStored));
+      waitMs *= 2;
+    }
+  }
+
+  const onProgress = (): void => {
+    steps += 1;
+  };
+  await Promise.race([keeper.keep(root, { signal, onProgress }), watch()]).finally(() =>
+    ended.abort(),
+  );
+}
 
 export function openKuboStorage(
   { kubo, ...deps }: StorageDeps & KuboReports & { readonly kubo: KuboApi },

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ownAddresses } from '../../../../src/mesh/pnet/own-addresses.ts';
+import { ownAddresses } from '../../../../src/mesh/host.ts';
 
 test('without a file descriptor to look with they are as they were', () => {
   let isFree = true;
