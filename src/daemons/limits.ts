@@ -6,8 +6,8 @@
  * - Processors: `taskset` sets the affinity on Linux, and Go programs get GOMAXPROCS. A fraction of
  *   a processor cannot be enforced.
  */
-import { readdirSync, readFileSync } from 'node:fs';
-import { systemCode } from '../base/error.ts';
+import { readdirSync } from 'node:fs';
+import { readStored } from '../system/stored-file.ts';
 import { findOnPath } from './binaries.ts';
 import type { DaemonOptions } from './options.ts';
 import type { Cause } from './supervise/api.ts';
@@ -42,13 +42,8 @@ export function processorsIn(list: string): number[] {
 }
 
 export function machineOf(env: NodeJS.ProcessEnv): Machine {
-  let status = '';
-  try {
-    status = readFileSync('/proc/self/status', 'utf8');
-  } catch (thrown) {
-    // Not Linux, so no affinity is set.
-    if (systemCode(thrown) !== 'ENOENT') throw thrown;
-  }
+  // Only Linux has the file. Elsewhere no affinity is set.
+  const status = readStored('/proc/self/status') ?? '';
   const list = /^Cpus_allowed_list:\s*(\S+)$/m.exec(status)?.[1] ?? '';
   return { processors: processorsIn(list), pins: findOnPath('taskset', env) !== null };
 }

@@ -4,18 +4,11 @@
  */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { systemCode } from '../base/error.ts';
+import { readStored } from '../system/stored-file.ts';
 import { type Protocol, takenIn } from './proc.ts';
 
-function tableOf(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (thrown) {
-    // No IPv6 here, or no Linux.
-    if (systemCode(thrown) === 'ENOENT') return '';
-    throw thrown;
-  }
-}
+/** Empty without IPv6, or without Linux. */
+const tableOf = (path: string): string => readStored(path) ?? '';
 
 const listeners = (protocol: Protocol) =>
   [`/proc/net/${protocol}`, `/proc/net/${protocol}6`].flatMap((path) =>

@@ -140,13 +140,10 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
   });
   const { secret, next } = credentials;
   const keyStore = createCaKeyStore({
-    trust,
-    mesh,
+    ...deps,
     secret,
     next,
     masters,
-    dir: deps.dir,
-    event,
   });
 
   async function issued(): Promise<IssuedCertificates> {
@@ -212,11 +209,8 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
 
   function startRenewal(): void {
     renewal = createRenewal({
-      trust,
-      mesh,
-      clock,
+      ...deps,
       keyStore,
-      onFailure,
       masters: certifiers,
       write: kept.certificate,
       onRenewed: announceCertificate,
@@ -232,15 +226,8 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
     start: (replica) => {
       startRenewal();
       catalogSync.start();
-      const { networkKeys, metrics, peers } = deps;
       return createEnrolment({
-        trust,
-        networkKeys,
-        directory,
-        clock,
-        peers,
-        metrics,
-        event,
+        ...deps,
         keyStore,
         workersMayLead: deps.config.workersMayLead,
         addresses: () => mesh.addresses(),

@@ -129,15 +129,10 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
 
   const openOwnIdentity = (): Promise<Identity> =>
     openIdentity({
-      config,
-      folder,
-      clock,
+      ...deps,
       handlers: peers.handlers,
       pace: peers.pace,
       learnEpoch,
-      statusUrl: deps.statusUrl,
-      onRefused: deps.onRefused,
-      onFailure: deps.onFailure,
       cluster: () => {
         const { clusterId, epoch, epochNumber, parentEpoch } = cluster;
         return { clusterId, epoch, epochNumber, parentEpoch };
@@ -254,16 +249,12 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     closers.push({ name: 'mesh', close: () => who.mesh.stop() });
     const { member, stores } = await openMember(plan, who, signal);
     const identityService = createIdentityService({
+      ...deps,
       ...who,
-      config,
-      clock,
       peers,
       refusalLog,
       stores,
       dir: folder.path,
-      metrics: deps.metrics,
-      event: deps.event,
-      onFailure: deps.onFailure,
       epoch: () => member.epoch,
       onCertified: (certificate) => {
         replica?.post({ type: 'certified', certificate });

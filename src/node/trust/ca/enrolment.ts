@@ -6,17 +6,15 @@
  */
 import { hash, randomBytes } from 'node:crypto';
 import type { Ms, PeerId } from '../../../base/brand.ts';
-import type { Clock } from '../../../base/clock.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
 import type { TokenRecord } from '../../../catalog/query-identity.ts';
-import type { ConfigurationChange } from '../../../consensus/api.ts';
 import {
   type Claims,
   decodeStatement,
   type Grant,
   grantSchema,
 } from '../../../wire/certificate.ts';
-import type { Command, CommandResult } from '../../../wire/command.ts';
+import type { Command } from '../../../wire/command.ts';
 import {
   type AuthorityPair,
   type Enrol,
@@ -24,7 +22,6 @@ import {
   enrolSchema,
   renewSchema,
 } from '../../../wire/enrolment.ts';
-import type { EmitEvent } from '../../../wire/event.ts';
 import { encodeJoinToken } from '../../../wire/join-token.ts';
 import type { Role } from '../../../wire/member.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
@@ -36,11 +33,10 @@ import type { KeyRing } from '../network-key-ring.ts';
 import { nextClaims } from '../rules/renewal.ts';
 import { signStatement } from '../signatures.ts';
 import { mustLetIn } from '../trust-anchors.ts';
-import type { Verifier } from '../verifier.ts';
 import { authorityRequest, type CaKeyStore, keeperRequest } from './key-store.ts';
 import { createNameReservations } from './name-reservations.ts';
 import { createRevoke } from './revocation.ts';
-import { createRoles, type IssuedCertificates } from './roles.ts';
+import { createRoles, type RolesDeps } from './roles.ts';
 import { createRotation, type RotationDeps } from './rotation.ts';
 import type { TokenCheck } from './token-check.ts';
 import { createVault, type VaultDeps } from './vault.ts';
@@ -49,32 +45,21 @@ const proposeTimeoutMs: Ms = 10_000;
 const addressesMax = 8;
 const peersSentMax = 64;
 
-export interface EnrolmentDeps {
-  readonly trust: Verifier;
+export interface EnrolmentDeps
+  extends Omit<RolesDeps, 'issue' | 'members' | 'custody'>,
+    Pick<RotationDeps, 'catchUp' | 'ask' | 'linked'> {
   /** Holds the signing key where this node is a master. */
   readonly keyStore: CaKeyStore;
   readonly networkKeys: KeyRing;
-  readonly workersMayLead: boolean;
   readonly directory: Directory;
   readonly addresses: () => string[];
-  readonly leader: () => PeerId | null;
-  readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly peers: RequestServer & {
     readonly pace: { write<T>(peer: PeerId, what: string, propose: () => Promise<T>): Promise<T> };
   };
-  readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
-  readonly reconfigure: (change: ConfigurationChange, timeoutMs: Ms) => Promise<void>;
-  readonly transferLeadership: () => Promise<void>;
   readonly tokens: () => Promise<readonly TokenRecord[]>;
-  readonly issued: () => Promise<IssuedCertificates>;
-  /** Resolves once the verifier reflects every write acknowledged before the call. */
-  readonly catchUp: () => Promise<void>;
   readonly readVault: VaultDeps['read'];
   readonly tokenCheck: TokenCheck;
-  readonly ask: RotationDeps['ask'];
-  readonly linked: () => readonly PeerId[];
-  readonly event: EmitEvent;
 }
 
 const hashOf = (secret: string): string => hash('sha256', secret, 'hex');
@@ -260,18 +245,10 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
   }
 
   const roles = createRoles({
-    trust,
-    clock,
+    ...deps,
     issue,
-    workersMayLead: deps.workersMayLead,
-    leader: deps.leader,
-    issued: deps.issued,
-    propose: deps.propose,
-    reconfigure: deps.reconfigure,
-    transferLeadership: deps.transferLeadership,
     members: () => directory.configuration().members,
     custody: deps.keyStore,
-    event: deps.event,
   });
 
   async function setRole(name: string, role: Role, zone: string | null) {
@@ -290,15 +267,9 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
   deps.peers.serve('enrol', 'nothing', onEnrol);
   deps.peers.serve('renew', 'nothing', onRenew);
   const revoke = createRevoke({
-    trust,
-    clock,
-    directory,
+    ...deps,
     applied,
     authority,
-    leader: deps.leader,
-    reconfigure: deps.reconfigure,
-    event: deps.event,
-    catchUp: deps.catchUp,
   });
   const vault = createVault({
     authority,
@@ -307,18 +278,10 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     propose: (command) => deps.propose(command, proposeTimeoutMs),
   });
   const rotation = createRotation({
+    ...deps,
     shareVault: vault.share,
-    trust,
-    clock,
     applied,
     authority,
-    keyStore: deps.keyStore,
-    directory,
-    peers: deps.peers,
-    event: deps.event,
-    catchUp: deps.catchUp,
-    ask: deps.ask,
-    linked: deps.linked,
     openTokens: async () => (await tokens()).filter(({ state }) => state === 'open').length,
   });
   const signApiToken = async (claims: object): Promise<string> =>
