@@ -186,7 +186,6 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
 
   const loop = createReconcileLoop({
     periodMs: 1000,
-    gatherMs: 0,
     apartMs: 10,
     run: async () => {
       const begunMs = performance.now();

@@ -68,7 +68,6 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
   const loopOf = (round: () => Promise<void>, periodMs: Ms): ReconcileLoop =>
     createReconcileLoop({
       periodMs,
-      gatherMs: 0,
       apartMs: periodMs,
       run: async () => {
         const begunMs = performance.now();

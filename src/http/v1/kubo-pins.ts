@@ -3,7 +3,7 @@
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
-import { createDaemonClient } from '../../daemons/daemon-client.ts';
+import { withClient } from '../../daemons/daemon-client.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { rpc } from '../../daemons/kubo/kubo-rpc.ts';
 import type { Agent } from '../agent.ts';
@@ -24,20 +24,12 @@ async function recursivePins(agent: Pick<Agent, 'daemons'>, left: AbortSignal): 
       'daemon-off',
       'this node has no running kubo; set daemons.ipfs in its configuration (doctor proposes it)',
     );
-  const client = createDaemonClient(endpoint);
   const signal = AbortSignal.any([left, AbortSignal.timeout(listMsMax)]);
   const query = { type: 'recursive', stream: true, names: true };
-  try {
-    const pins = await client.lines(lineSchema, {
-      ...rpc('pin/ls', signal),
-      query,
-      bytesMax: listBytesMax,
-    });
-    // The kubo engine's own pins are copies, not the user's.
-    return pins.filter(({ Cid, Name }) => !isAgentsPin(Cid, Name));
-  } finally {
-    await client.close();
-  }
+  const ask = { ...rpc('pin/ls', signal), query, bytesMax: listBytesMax };
+  const pins = await withClient(endpoint, (client) => client.lines(lineSchema, ask));
+  // The kubo engine's own pins are copies, not the user's.
+  return pins.filter(({ Cid, Name }) => !isAgentsPin(Cid, Name));
 }
 
 function* textOf(pins: readonly Line[]): Generator<string> {

@@ -4,8 +4,7 @@ import { resolveTxt } from 'node:dns/promises';
 import { Readable } from 'node:stream';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { Endpoint } from '../../daemons/daemon-client.ts';
-import { type Ask, createDaemonClient } from '../../daemons/daemon-client.ts';
+import { type Ask, type Endpoint, withClient } from '../../daemons/daemon-client.ts';
 import type { PinsetDeps } from '../api.ts';
 
 /** kubo waits for the DHT in both directions. */
@@ -24,9 +23,10 @@ export function runningKubo(deps: Pick<PinsetDeps, 'daemons'>): Endpoint | null 
 }
 
 function ask(endpoint: Endpoint, asked: Omit<Ask, 'signal'>, stop: AbortSignal) {
-  const client = createDaemonClient(endpoint);
   const signal = AbortSignal.any([stop, AbortSignal.timeout(askMsMax)]);
-  return client.bytes({ ...asked, bytesMax: recordBytesMax, signal }).finally(client.close);
+  return withClient(endpoint, (client) =>
+    client.bytes({ ...asked, bytesMax: recordBytesMax, signal }),
+  );
 }
 
 /** kubo stores the record, and publishes it if it has peers. */

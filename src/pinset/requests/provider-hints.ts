@@ -3,7 +3,7 @@
  * addresses and it dials theirs, so that content arrives without a search. Both are best effort.
  */
 
-import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
+import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
 import { connectTo, ownAddresses } from '../../daemons/kubo/kubo-rpc.ts';
 import type { PinsetDeps } from '../api.ts';
 import { runningKubo } from '../names/ipns-sources.ts';
@@ -28,10 +28,7 @@ export function createProviderHints(deps: PinsetDeps): ProviderHints {
   async function withKubo<T>(work: (client: DaemonClient) => Promise<T>): Promise<T | null> {
     const endpoint = runningKubo(deps);
     if (endpoint === null) return null;
-    const client = createDaemonClient(endpoint);
-    return work(client)
-      .finally(() => client.close())
-      .catch(() => null);
+    return withClient(endpoint, work).catch(() => null);
   }
 
   return {

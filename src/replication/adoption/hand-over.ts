@@ -9,7 +9,7 @@ import { CID } from 'multiformats/cid';
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { SharedPin } from '../../catalog/cluster-pins.ts';
-import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
+import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
 import { formsOf, pinNamePrefix } from '../../daemons/kubo/agent-pins.ts';
 import { addPin, findPin, removePin } from '../../daemons/kubo/kubo-pins.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
@@ -103,10 +103,10 @@ export function createHandOver(deps: HandOverDeps) {
     const endpoint = deps.daemons().one('ipfs').endpoint();
     if (endpoint === null) throw new AgentError('unavailable', 'its kubo is not running');
     const { catalog } = node.stores;
-    const place = { kubo: createDaemonClient(endpoint), self: node.self, peer, signal };
     const list = async (after: string | null) =>
       (await catalog.query('clusterPins.list', { after, limit: pageSize })).value;
-    try {
+    await withClient(endpoint, async (kubo) => {
+      const place = { kubo, self: node.self, peer, signal };
       for await (const page of pagesOf(list)) {
         const results: Result[] = [];
         for (let at = 0; at < page.cids.length; at += pinsAtOnce) {
@@ -116,9 +116,7 @@ export function createHandOver(deps: HandOverDeps) {
         }
         await onPage(results);
       }
-    } finally {
-      await place.kubo.close();
-    }
+    });
   }
 
   async function ownPeerAddress(node: HandOverNode): Promise<Uint8Array> {
