@@ -41,12 +41,19 @@ export interface Asker {
   attach(stream: Stream): void;
   /** The stream or link is gone: everything that waits fails with `unavailable`. */
   lost(): void;
-  readonly waiting: number;
 }
 
 export function createAsker(channel: () => Channel): Asker {
   const waiting = new Map<number, Waiting>();
   let nextId = 1;
+
+  /** Ends the wait for an answer. Returns undefined if it has ended before. */
+  function take(id: number): Waiting | undefined {
+    const entry = waiting.get(id);
+    waiting.delete(id);
+    clearTimeout(entry?.timer);
+    return entry;
+  }
 
   function ask(make: (id: number) => Call, timeoutMs: Ms): Promise<Uint8Array> {
     if (waiting.size >= askedMax)
@@ -61,17 +68,14 @@ export function createAsker(channel: () => Channel): Asker {
       }, timeoutMs);
       waiting.set(id, { resolve, reject, timer });
       if (channel().send(frame)) return;
-      clearTimeout(timer);
-      waiting.delete(id);
+      take(id);
       reject(new AgentError('unavailable', 'not connected, or its request queue is full'));
     });
   }
 
   function settle(call: Call): void {
-    const entry = waiting.get(call.id);
+    const entry = take(call.id);
     if (!entry) return; // It came after its timeout.
-    waiting.delete(call.id);
-    clearTimeout(entry.timer);
     if (call.type === 'failure') entry.reject(new AgentError(call.code, call.detail));
     else if (call.type === 'pong') entry.resolve(new Uint8Array(0));
     else if (call.type === 'answer') entry.resolve(call.body);
@@ -91,14 +95,8 @@ export function createAsker(channel: () => Channel): Asker {
       readCalls(stream, settle);
     },
     lost() {
-      for (const [id, entry] of waiting) {
-        waiting.delete(id);
-        clearTimeout(entry.timer);
-        entry.reject(new AgentError('unavailable', 'the connection closed before the answer'));
-      }
-    },
-    get waiting() {
-      return waiting.size;
+      for (const id of waiting.keys())
+        take(id)?.reject(new AgentError('unavailable', 'the connection closed before the answer'));
     },
   };
 }

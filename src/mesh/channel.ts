@@ -9,8 +9,7 @@ import { type Backoff, backoffMs } from '../base/backoff.ts';
 import { createStreamWriter } from './stream-writer.ts';
 
 const openTimeoutMs = 5000;
-/** Reopening: at once, then with growing gaps; a peer that always resets costs little. */
-/** Applies from the second failure on. The first is retried at once. */
+/** Applies from the second failure on, so that a peer that always resets costs little. */
 const reopenBackoff: Backoff = { firstMs: 80, maxMs: 2000 };
 
 export interface Channel {
@@ -19,7 +18,6 @@ export interface Channel {
   /** A connection came: opens the stream now if there is none. */
   connected(): void;
   close(): void;
-  readonly open: boolean;
 }
 
 export interface ChannelDeps {
@@ -111,9 +109,6 @@ export function createChannel(
       stream = null;
       writer.detach();
       last?.abort(new Error('channel closed'));
-    },
-    get open() {
-      return stream !== null;
     },
   };
 }

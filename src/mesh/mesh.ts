@@ -7,23 +7,21 @@ import type { ClusterId, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError, asAgentError, errorText } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
+import { atMost } from '../system/deadline.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
-import type { Mesh, MeshHandlers, MeshHealing, MeshPeer } from './api.ts';
+import type { Mesh, MeshHandlers, MeshPeer } from './api.ts';
 import { sendBytes } from './byte-stream.ts';
 import { awayFrom, dialAddress, dialPeer, probePorts, reachesPeer } from './dialer.ts';
-import type { Gossiper } from './gossip.ts';
 import { createGossiper } from './gossip.ts';
 import { createHost, type Host } from './host.ts';
 import { loadIdentity, nextIncarnation } from './identity.ts';
 import { askOverConnection, createInstances } from './instances.ts';
-import type { Upkeep } from './link-maintenance.ts';
 import { createUpkeep } from './link-maintenance.ts';
 import { countStreams, createLinks, type Links, listLinks } from './links.ts';
 import { chooseNeighbours, handfulSize } from './neighbours.ts';
 import { createNewerIncarnations } from './newer-incarnations.ts';
 import { bytesProtocol, createPeerStreams, type PeerStreams } from './peer-streams.ts';
 import { createSilenceWatch } from './pnet/silence-watch.ts';
-import type { Reconnector } from './reconnector.ts';
 import { createReconnector } from './reconnector.ts';
 import { createRecords } from './records.ts';
 import { serve } from './serving.ts';
@@ -63,23 +61,6 @@ export interface MeshOptions {
   readonly clusterId?: ClusterId | null | (() => ClusterId | null);
 }
 
-/**
- * Runs all of the mesh's periodic repairs at once: dials missing links, exchanges records with a
- * few peers (which also brings addresses), and reopens gossip streams.
- */
-async function healMesh(parts: {
-  readonly reconnector: Pick<Reconnector, 'hurryAll'>;
-  readonly upkeep: Pick<Upkeep, 'repairGossip'>;
-  readonly gossip: Pick<Gossiper, 'catchUp'>;
-}): Promise<MeshHealing> {
-  const redialled = parts.reconnector.hurryAll();
-  const [rejoined, asked] = await Promise.all([
-    parts.upkeep.repairGossip(),
-    parts.gossip.catchUp(),
-  ]);
-  return { redialled, asked, rejoined };
-}
-
 const pauseMs: Ms = 1000;
 
 interface OnDemandLinks {
@@ -115,12 +96,7 @@ export function createOnDemandLinks(deps: {
       if (deps.connected(peer)) return;
       const sinceFailedMs = deps.monoMs() - (failedMs.get(peer) ?? Number.NEGATIVE_INFINITY);
       if (sinceFailedMs < pauseMs) return;
-      const visit = under.get(peer) ?? begin(peer);
-      let timer: NodeJS.Timeout | undefined;
-      const late = new Promise<void>((resolve) => {
-        timer = setTimeout(resolve, timeoutMs);
-      });
-      await Promise.race([visit, late]).finally(() => clearTimeout(timer));
+      await atMost(timeoutMs, under.get(peer) ?? begin(peer));
     },
   };
 }
@@ -352,7 +328,12 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
       }),
     protocols: () => host.getProtocols(),
     traffic: () => ({ ...traffic }),
-    heal: () => healMesh({ reconnector, upkeep, gossip }),
+    async heal() {
+      const redialled = reconnector.hurryAll();
+      // The exchange of records also brings addresses.
+      const [rejoined, asked] = await Promise.all([upkeep.repairGossip(), gossip.catchUp()]);
+      return { redialled, asked, rejoined };
+    },
     stats: () => ({
       ...counts,
       ...reconnector.stats(),

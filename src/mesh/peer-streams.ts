@@ -20,7 +20,6 @@ const callBytesQueuedMax = 16 * 1024 * 1024;
 
 export interface PeerStreams {
   readonly frames: Channel;
-  readonly calls: Channel;
   readonly asker: Asker;
   /** Requests of the peer being worked on here. */
   readonly load: { count: number };
@@ -42,7 +41,6 @@ export function createPeerStreams(
   );
   return {
     frames,
-    calls,
     asker,
     load: { count: 0 },
     close() {

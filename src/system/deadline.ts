@@ -51,3 +51,10 @@ export async function withDeadline<T>(
 /** Waits for a promise for at most `ms`. The promise itself keeps running. */
 export const within = <T>(ms: Ms, what: string, promise: Promise<T>): Promise<T> =>
   withDeadline(Math.max(0, ms), what, () => promise);
+
+/** The same for a caller that goes on in any case: it resolves when the time is up. */
+export async function atMost(ms: Ms, done: Promise<void>): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const timer = setTimeout(resolve, ms);
+  await Promise.race([done, promise]).finally(() => clearTimeout(timer));
+}

@@ -69,3 +69,22 @@ export function openDatabase(path: string, options: DatabaseSyncOptions = {}): D
     throw thrown;
   }
 }
+
+/** Returns a function that runs its argument in one transaction. */
+export function transactionsOf(sql: DatabaseSync): <T>(work: () => T) => T {
+  const begin = sql.prepare('BEGIN IMMEDIATE');
+  const end = sql.prepare('COMMIT');
+
+  return (work) => {
+    begin.run();
+    try {
+      const result = work();
+      end.run();
+      return result;
+    } catch (thrown) {
+      // On a full disk SQLite has already rolled back. A second ROLLBACK would hide the error.
+      if (sql.isTransaction) sql.exec('ROLLBACK');
+      throw thrown;
+    }
+  };
+}

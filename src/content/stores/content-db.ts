@@ -12,7 +12,12 @@ import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { AgentError, errorText } from '../../base/error.ts';
-import { isSqliteDamage, isSqliteMisfit, openDatabase } from '../../system/sqlite.ts';
+import {
+  isSqliteDamage,
+  isSqliteMisfit,
+  openDatabase,
+  transactionsOf,
+} from '../../system/sqlite.ts';
 import { findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
 import { contradictions, hasOwnColumns, schema } from './content-schema.ts';
 import { createDatabaseCheck, type DatabaseCheck } from './database-check.ts';
@@ -39,25 +44,6 @@ export interface ContentDb {
    */
   soon(work: () => void): Promise<void>;
   close(): void;
-}
-
-/** Returns a function that runs its argument in one transaction. */
-export function transactionsOf(sql: DatabaseSync): ContentDb['together'] {
-  const begin = sql.prepare('BEGIN IMMEDIATE');
-  const end = sql.prepare('COMMIT');
-
-  return (work) => {
-    begin.run();
-    try {
-      const result = work();
-      end.run();
-      return result;
-    } catch (thrown) {
-      // On a full disk SQLite has already rolled back. A second ROLLBACK would hide the error.
-      if (sql.isTransaction) sql.exec('ROLLBACK');
-      throw thrown;
-    }
-  };
 }
 
 const damageText = (path: string, defect: string): string =>

@@ -4,7 +4,7 @@
  * other members, then this node's own. All calls block, so only the history process uses this.
  */
 import type { Ms } from '../../base/brand.ts';
-import { openDatabase } from '../../system/sqlite.ts';
+import { openDatabase, transactionsOf } from '../../system/sqlite.ts';
 import type { HistoryQuery, Point } from '../api.ts';
 import { historyMetrics, type Sample, sampleMs } from './metrics.ts';
 
@@ -125,17 +125,13 @@ export function openHistory(file: string, bytesMax: number): HistoryDatabase {
       });
   }
 
+  const inTransaction = transactionsOf(db);
   return {
-    add: (samples, nowMs) => {
-      db.exec('BEGIN IMMEDIATE');
-      try {
+    add: (samples, nowMs) =>
+      inTransaction(() => {
         insert(samples);
         prune(nowMs);
-        db.exec('COMMIT');
-      } finally {
-        if (db.isTransaction) db.exec('ROLLBACK');
-      }
-    },
+      }),
     points,
     close: () => db.close(),
   };

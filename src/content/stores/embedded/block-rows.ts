@@ -21,10 +21,14 @@ import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { errorText } from '../../../base/error.ts';
 import { syncPathSync } from '../../../system/durable-file.ts';
-import { isSqliteMisfit, openDatabase, sqliteCode } from '../../../system/sqlite.ts';
+import {
+  isSqliteMisfit,
+  openDatabase,
+  sqliteCode,
+  transactionsOf,
+} from '../../../system/sqlite.ts';
 import { findDefect, isSmallDatabase } from '../../../system/sqlite-defect.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
-import { transactionsOf } from '../content-db.ts';
 import { createDatabaseCheck, type DatabaseCheck } from '../database-check.ts';
 import { storeError } from '../store-error.ts';
 import { blockFoldersOf, fdatasync } from './block-files.ts';

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { Ms } from '../../../base/brand.ts';
 import { asAgentError } from '../../../base/error.ts';
 import { createDaemonClient, type DaemonClient } from '../../../daemons/daemon-client.ts';
-import { withDeadline } from '../../../system/deadline.ts';
+import { atMost, withDeadline } from '../../../system/deadline.ts';
 import { type CompatDeps, nowText } from './names.ts';
 
 /** The background request fails after this long without data. */
@@ -53,14 +53,6 @@ export interface ClusterReads {
     name: Which,
     page: { readonly offset: number; readonly limit: number },
   ): Promise<Read<{ pins: Json[]; total: number; next_offset: number | null }>>;
-}
-
-/** Resolves after `ms`, or when `done` does. */
-async function atMost(ms: Ms, done: Promise<void>): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const timer = setTimeout(resolve, ms);
-  await Promise.race([done, promise]);
-  clearTimeout(timer);
 }
 
 async function listPins(client: DaemonClient, signal: AbortSignal, onPart: () => void) {
