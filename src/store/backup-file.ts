@@ -9,12 +9,13 @@ import { createHash, type Hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createReadStream, createWriteStream } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import { z } from 'zod';
 import type { ClusterId, EpochId, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { SnapshotMeta } from '../consensus/api.ts';
-import { firstIssues } from '../wire/decode-checked.ts';
+import { parseStoredJson } from '../system/stored-file.ts';
 import { diskError } from './disk.ts';
 import { storedMetaSchema } from './start-position.ts';
 
@@ -203,24 +204,9 @@ async function* partsOf(path: string): AsyncGenerator<Part> {
     }
   }
   if (rest.length > 0) throw damaged(`${rest.length} bytes after the last part`, at);
-  let stored: Buffer = Buffer.alloc(0);
-  for await (const chunk of createReadStream(path, { start: end }) as AsyncIterable<Buffer>)
-    stored = Buffer.concat([stored, chunk]);
+  const stored = await buffer(createReadStream(path, { start: end }));
   if (!whole.digest().equals(stored))
     throw damaged('the SHA-256 over the file does not match', end);
-}
-
-/** Validates a part that holds JSON; `where` names the part and its offset. */
-function parsed<T>(schema: z.ZodType<T>, bytes: Buffer, where: string): T {
-  let value: unknown;
-  try {
-    value = JSON.parse(bytes.toString('utf8'));
-  } catch (cause) {
-    throw new AgentError('damaged', `${where} is not JSON`, { cause });
-  }
-  const answer = schema.safeParse(value);
-  if (answer.success) return answer.data;
-  throw new AgentError('damaged', `${where}: ${firstIssues(answer.error)}`);
 }
 
 /** Hashes one section of the backup and writes it to its own file, unless `path` is null. */
@@ -276,11 +262,11 @@ async function readInto(path: string, catalog: Section, blocks: Section) {
     if (end !== null) throw damaged(`a part after its end at offset ${offset}`);
     if (header === null) {
       if (letter !== 'H') throw damaged('it does not begin with a header');
-      header = parsed(headerSchema, bytes, where);
+      header = parseStoredJson(where, bytes.toString(), headerSchema);
     } else if (letter === 'C') await catalog.write(bytes);
     else if (letter === 'B') await blocks.write(bytes);
     else if (letter === 'K') keyParts.push(Buffer.from(bytes));
-    else if (letter === 'E') end = parsed(endSchema, bytes, where);
+    else if (letter === 'E') end = parseStoredJson(where, bytes.toString(), endSchema);
     // Parts that a later version adds are skipped; the file's hash still covers them.
     if (keyParts.length > keyPartsMax) throw damaged(`too many keys at offset ${offset}`);
   }
@@ -291,10 +277,9 @@ async function readInto(path: string, catalog: Section, blocks: Section) {
     if (found.bytes !== told.bytes || found.sha256 !== told.sha256)
       throw damaged(`${name}: ${found.bytes} bytes of SHA-256 ${found.sha256} were read`);
   }
-  const keys =
-    keyParts.length === 0
-      ? null
-      : parsed(keysSchema, Buffer.concat(keyParts), `backup ${path}: the part of its keys`);
+  if (keyParts.length === 0) return { header, end, keys: null };
+  const text = Buffer.concat(keyParts).toString();
+  const keys = parseStoredJson(`backup ${path}: the part of its keys`, text, keysSchema);
   return { header, end, keys };
 }
 

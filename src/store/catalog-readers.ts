@@ -50,11 +50,6 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-function startReader(path: string): Reader {
-  const thread = startCatalogThread({ role: 'reader' });
-  return { thread, path, busy: false, opening: true, timer: null };
-}
-
 export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
   let path = options.path;
   let readers: Reader[] = [];
@@ -91,7 +86,8 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
   };
 
   const start = (): Reader => {
-    const reader = startReader(path);
+    const thread = startCatalogThread({ role: 'reader' });
+    const reader: Reader = { thread, path, busy: false, opening: true, timer: null };
     readers.push(reader);
     grownMs = performance.now();
     return reader;

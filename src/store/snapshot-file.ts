@@ -14,7 +14,7 @@ import {
   readSync,
   renameSync,
   rmSync,
-  writeSync,
+  writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
 import type { LogIndex } from '../base/brand.ts';
@@ -36,11 +36,6 @@ export interface SnapshotStats {
   readonly bytes: number;
   /** The hash of the whole file, including its footer. */
   readonly sha256: string;
-}
-
-function writeAll(file: number, bytes: Uint8Array): void {
-  let done = 0;
-  while (done < bytes.length) done += writeSync(file, bytes, done);
 }
 
 /**
@@ -78,7 +73,7 @@ export function writeSnapshot(
   const put = (part: Uint8Array) => {
     checkFreeSpace();
     hash.update(part);
-    onDisk(() => writeAll(file, part));
+    onDisk(() => writeFileSync(file, part));
     bytes += part.length;
   };
   try {
