@@ -8,15 +8,11 @@ import { present } from '../base/assert.ts';
 import type { ContentEngine, CopyTo, PinStatus, SmallFile, StoredItem } from './api.ts';
 import type { BlockLoader } from './formats/car-file.ts';
 import { readWholeCar } from './formats/car-import.ts';
-import { type BlockKey, blockKey, cidText, parseCid, rawCidOf } from './formats/cid-text.ts';
+import { type BlockKey, blockKey, cidOfKey, cidText, parseCid } from './formats/cid-text.ts';
 import { listDag } from './formats/dag.ts';
+import type { PutBlock } from './formats/file-nodes.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
-import {
-  type Imported,
-  importSmallFile,
-  importUnixfs,
-  type PutBlock,
-} from './formats/unixfs-import.ts';
+import { type Imported, importSmallFile, importUnixfs } from './formats/unixfs-import.ts';
 import type { AddedRoots } from './pins/added-roots.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import { type PinTable, statusOf } from './pins/pin-table.ts';
@@ -137,7 +133,7 @@ export function createAdds(deps: AddsDeps): Adds {
       const put = putterOf(gcLease, copyTo);
       let done = 0;
       const keep = async (key: BlockKey, bytes: Uint8Array): Promise<void> => {
-        await put(rawCidOf(key), bytes);
+        await put(cidOfKey(key), bytes);
         done += bytes.length;
         onProgress(done);
       };

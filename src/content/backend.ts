@@ -16,20 +16,17 @@ import type { KuboReports } from './pins/kubo/kubo-damage.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { ContentService } from './service-api.ts';
-import type { BlockStore } from './stores/block-store.ts';
 import { type KuboLink, type KuboOptions, kuboFolder } from './stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from './stores/options.ts';
 import type { BlockExchange } from './transfer/block-exchange.ts';
 import { createSources, type OldBlocks } from './transfer/sources/sources.ts';
-import type { BlockRequests } from './transfer/transport.ts';
+import type { BlockRequests, ServedBlocks } from './transfer/transport.ts';
 
 export interface BackendDeps extends StorageDeps {
   readonly onPinChange: (status: PinStatus) => void;
   readonly onDamage: (damage: Damage) => void;
   readonly onBackend?: (event: BackendEvent) => void;
 }
-
-type Stored = Pick<BlockStore, 'bytesOf' | 'get'>;
 
 /** The copies of the previous engine are only read and freed. The new engine reports on them. */
 const noReports: KuboReports = {
@@ -108,7 +105,7 @@ export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
   const onFailure = (thrown: unknown): void =>
     onBackend({ type: 'content-failure', error: String(thrown) });
   const isDown = (): boolean => inKubo !== null && inKubo.kubo.link().state !== 'up';
-  const storeOf = (key: string): Stored =>
+  const storeOf = (key: string): ServedBlocks =>
     old === null || storage.store.has(key) ? storage.store : old;
 
   return {
@@ -123,7 +120,7 @@ export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
     served: {
       bytesOf: (key) => (isDown() ? null : storeOf(key).bytesOf(key)),
       get: (key) => storeOf(key).get(key),
-    } satisfies Stored,
+    } satisfies ServedBlocks,
     /** A read fetches from other members what this store can't give, whatever the cause. */
     forReads: (verifiedBlocks: VerifiedBlocks): VerifiedBlocks => ({
       ...verifiedBlocks,

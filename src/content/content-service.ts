@@ -12,16 +12,14 @@ import { type BlockCount, type PinStatus, type Provider, pinPageMax } from './ap
 import { type BackendDeps, openBackend } from './backend.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
-import { createCopySizes } from './pins/copy-sizes.ts';
 import { createCollector, discardGcLease } from './pins/gc.ts';
 import { createListAudit } from './pins/legacy/list-audit.ts';
 import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
 import { createPinRunner } from './pins/pin-runner.ts';
-import { statusOf } from './pins/pin-table.ts';
+import { createCopySizes, statusOf } from './pins/pin-table.ts';
 import { createPossession } from './pins/possession.ts';
 import { createPushedBlocks } from './pins/pushed-blocks.ts';
-import { createUnrepaired } from './pins/unrepaired.ts';
-import { createVerifiedBlocks } from './pins/verified-blocks.ts';
+import { createUnrepaired, createVerifiedBlocks } from './pins/verified-blocks.ts';
 import {
   createLoader,
   createSharedByReads,

@@ -20,6 +20,7 @@ import {
   inlineBytes,
   parseCid,
   rawCode,
+  wantedCid,
 } from './formats/cid-text.ts';
 import { readNames } from './formats/entry-path.ts';
 import { fileBytes, sizeOf } from './formats/file-bytes.ts';
@@ -147,23 +148,12 @@ export function readCar(deps: ReadDeps, cid: CidText, options: ReadOptions) {
   return carOf([root], (one) => createLoader(deps, one, options));
 }
 
-/** Returns the root, or nothing for a CID that this engine cannot store (older catalogs). */
-function rootsOf(cid: CidText): CID[] {
-  try {
-    return [parseCid(cid, 'cid')];
-  } catch {
-    return [];
-  }
-}
-
 /** Streams the DAGs of these pins as one CAR. An unavailable DAG may be included in part. */
 export function exportCar(deps: ReadDeps, cids: readonly CidText[], options: ReadOptions) {
-  const roots = cids.flatMap(rootsOf);
+  const roots = cids.flatMap((cid) => wantedCid(cid) ?? []);
   const goesOn = () => !options.signal.aborted;
   return carOf(roots, (root) => createLoader(deps, root, options), goesOn);
 }
-
-const shownPath = (cid: CidText, names: readonly string[]): string => [cid, ...names].join('/');
 
 async function entryAt(
   deps: ReadDeps,
@@ -172,7 +162,7 @@ async function entryAt(
 ): Promise<{ entry: UnixFSEntry; source: Source; shown: string }> {
   const root = parseCid(where.cid, 'cid');
   const names = readNames(where.path);
-  const shown = shownPath(where.cid, names);
+  const shown = [where.cid, ...names].join('/');
   const loadAny = createLoader(deps, root, options);
   const load: BlockLoader = (cid) => loadAny(cid.toV1());
   const source = sourceOf(load);

@@ -5,6 +5,17 @@ import { AgentError, errorText, systemCode } from '../base/error.ts';
 
 type Bytes = AsyncIterable<Uint8Array>;
 
+/** Yields what was read ahead, and then the rest. */
+export async function* rejoined<T>(read: readonly T[], rest: AsyncIterator<T>): AsyncGenerator<T> {
+  try {
+    yield* read;
+    for (let next = await rest.next(); next.done !== true; next = await rest.next())
+      yield next.value;
+  } finally {
+    await rest.return?.();
+  }
+}
+
 /** `head` has at least `length` bytes unless the stream is shorter. `all` includes them. */
 export async function peek(source: Bytes, length: number): Promise<{ head: Buffer; all: Bytes }> {
   const chunks = source[Symbol.asyncIterator]();
@@ -14,16 +25,7 @@ export async function peek(source: Bytes, length: number): Promise<{ head: Buffe
     if (next.done === true) break;
     head = Buffer.concat([head, next.value]);
   }
-  async function* all(): Bytes {
-    try {
-      if (head.length > 0) yield head;
-      for (let next = await chunks.next(); next.done !== true; next = await chunks.next())
-        yield next.value;
-    } finally {
-      await chunks.return?.();
-    }
-  }
-  return { head, all: all() };
+  return { head, all: rejoined(head.length > 0 ? [head] : [], chunks) };
 }
 
 const packedFormats = {

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
 import { type WalkKey, walkKey } from '../../content/formats/dag-walk.ts';
+import type { PutBlock } from '../../content/formats/file-nodes.ts';
 import {
   importFileNode,
   importFolderNode,
-  type PutBlock,
   type TreeNode,
 } from '../../content/formats/unixfs-import.ts';
 import { createSemaphore } from '../../system/semaphore.ts';

@@ -28,14 +28,12 @@ const sentMax = 1_000_000;
 /** Loads the blocks of one root, locally or remotely. Throws if a block is unavailable. */
 export type BlockLoader = (cid: CID) => Promise<Uint8Array>;
 
+export const encodeVarint = (value: number): Uint8Array =>
+  varint.encodeTo(value, new Uint8Array(varint.encodingLength(value)));
+
 /** The length of a section, and its first bytes. */
-export function sectionHead(head: Uint8Array, bytesAfter: number): Uint8Array {
-  const length = head.length + bytesAfter;
-  return Buffer.concat([
-    varint.encodeTo(length, new Uint8Array(varint.encodingLength(length))),
-    head,
-  ]);
-}
+export const sectionHead = (head: Uint8Array, bytesAfter: number): Uint8Array =>
+  Buffer.concat([encodeVarint(head.length + bytesAfter), head]);
 
 export const carHeader = (roots: readonly CID[]): Uint8Array =>
   sectionHead(encode({ version: 1, roots }), 0);

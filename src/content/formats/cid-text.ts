@@ -101,8 +101,8 @@ export function blockKey(cid: CID): BlockKey {
 }
 
 /** A CID of the block with this key. */
-export const rawCidOf = (key: BlockKey): CID =>
-  CID.createV1(rawCode, decodeMultihash(base32upper.decode(key)));
+export const cidOfKey = (key: BlockKey, code = rawCode): CID =>
+  CID.createV1(code, decodeMultihash(base32upper.decode(key)));
 
 /** Hashes `bytes` and returns whether they match `key`. */
 export async function matchesKey(key: BlockKey, bytes: Uint8Array): Promise<boolean> {

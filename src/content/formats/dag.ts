@@ -21,8 +21,6 @@ import {
 } from './cid-text.ts';
 import { createDagWalk, type DagLink } from './dag-walk.ts';
 
-export type { DagLink };
-
 /** The CIDs in a decoded dag-cbor or dag-json value, in order. */
 function linksIn(value: unknown): DagLink[] {
   const links: DagLink[] = [];

@@ -1,39 +1,35 @@
 /**
  * Validates the paths that callers add or read. A bad path is refused before any of its bytes are
- * stored, and the error names the field, the path and the rule.
+ * stored, and the error names the path and the rule.
  */
 import { AgentError } from '../../base/error.ts';
 
 const pathCharsMax = 4096;
 const nameBytesMax = 255;
 
-function refuse(field: string, path: string, why: string): AgentError {
+function refuse(path: string, why: string): AgentError {
   const shown = path.length > 120 ? `${path.slice(0, 120)}...` : path;
-  return new AgentError('bad-request', `${field} ${JSON.stringify(shown)} ${why}`);
-}
-
-function checkNames(path: string, field: string): string[] {
-  if (typeof path !== 'string') throw refuse(field, String(path), 'is not text');
-  if (path.length > pathCharsMax) throw refuse(field, path, `is longer than ${pathCharsMax}`);
-  if (path.startsWith('/')) throw refuse(field, path, 'is absolute; give a relative path');
-  if (path.includes('\0')) throw refuse(field, path, 'holds a NUL character');
-  if (!path.isWellFormed()) throw refuse(field, path, 'is not well-formed Unicode');
-  const names = path.split('/');
-  for (const name of names) {
-    if (name === '') throw refuse(field, path, 'holds an empty name');
-    if (name === '.' || name === '..') throw refuse(field, path, `holds the name ${name}`);
-    if (Buffer.byteLength(name) > nameBytesMax)
-      throw refuse(field, path, `holds a name longer than ${nameBytesMax} bytes`);
-  }
-  return names;
+  return new AgentError('bad-request', `path ${JSON.stringify(shown)} ${why}`);
 }
 
 /** The names of a path to add; at least one. */
 export function entryNames(path: string): string[] {
-  return checkNames(path, 'path');
+  if (typeof path !== 'string') throw refuse(String(path), 'is not text');
+  if (path.length > pathCharsMax) throw refuse(path, `is longer than ${pathCharsMax}`);
+  if (path.startsWith('/')) throw refuse(path, 'is absolute; give a relative path');
+  if (path.includes('\0')) throw refuse(path, 'holds a NUL character');
+  if (!path.isWellFormed()) throw refuse(path, 'is not well-formed Unicode');
+  const names = path.split('/');
+  for (const name of names) {
+    if (name === '') throw refuse(path, 'holds an empty name');
+    if (name === '.' || name === '..') throw refuse(path, `holds the name ${name}`);
+    if (Buffer.byteLength(name) > nameBytesMax)
+      throw refuse(path, `holds a name longer than ${nameBytesMax} bytes`);
+  }
+  return names;
 }
 
 /** The names of a path below a CID; none for the CID itself. */
 export function readNames(path: string): string[] {
-  return path === '' ? [] : checkNames(path, 'path');
+  return path === '' ? [] : entryNames(path);
 }

@@ -11,7 +11,7 @@ import { pipeline } from 'node:stream/promises';
 import tar from 'tar-stream';
 import { AgentError, errorText } from '../../base/error.ts';
 import { unpacked } from '../../system/byte-streams.ts';
-import type { AddEntry } from '../api.ts';
+import type { AddEntry, Listing } from '../api.ts';
 import { createPace } from './pace.ts';
 
 const pathCharactersMax = 4096;
@@ -186,13 +186,7 @@ export async function* readTar(
   if (folder !== null) yield { path: folder, content: null };
 }
 
-export interface TarItem {
-  readonly path: string;
-  readonly type: 'file' | 'directory';
-  readonly bytes: number;
-  /** Set for a symbolic link, whose bytes are its target. */
-  readonly symlink?: true;
-}
+export type TarItem = Omit<Listing, 'cid'>;
 
 /** Reads the target of a symbolic link. Throws if no file system would take it. */
 export async function symlinkTarget(

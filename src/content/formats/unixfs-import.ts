@@ -21,10 +21,6 @@ import { fileShapes, type ImportProfile, importProfileDefault } from './import-p
 const filesAtOnceMax = 8;
 const entriesMax = 2_000_000;
 
-export type ImportEntry = AddEntry;
-
-export type { PutBlock };
-
 export interface Imported {
   readonly root: CID;
   readonly bytes: number;
@@ -51,7 +47,7 @@ function createPathLedger() {
     kinds.set(path, kind);
   }
 
-  return ({ path, content, link }: ImportEntry): void => {
+  return ({ path, content, link }: AddEntry): void => {
     if (link?.type === 'hard' && kinds.get(link.target) !== 'file')
       throw new AgentError(
         'bad-request',
@@ -64,13 +60,11 @@ function createPathLedger() {
   };
 }
 
-function countingContent(content: AsyncIterable<Uint8Array>, onBytes: Progress) {
-  return (async function* () {
-    for await (const chunk of content) {
-      onBytes(chunk.length);
-      yield chunk;
-    }
-  })();
+async function* countingContent(content: AsyncIterable<Uint8Array>, onBytes: Progress) {
+  for await (const chunk of content) {
+    onBytes(chunk.length);
+    yield chunk;
+  }
 }
 
 /** A stored file, or (with null) a folder that has yet to be made. */
@@ -92,8 +86,8 @@ const folderOptions: Readonly<Record<ImportProfile, ImporterOptions>> = {
 
 /** Stores up to `filesAtOnceMax` files concurrently and yields each as it completes. */
 async function* importFiles(
-  entries: AsyncIterable<ImportEntry>,
-  storeOne: (entry: ImportEntry) => Promise<Stored>,
+  entries: AsyncIterable<AddEntry>,
+  storeOne: (entry: AddEntry) => Promise<Stored>,
 ): AsyncGenerator<Stored> {
   const active = new Set<Promise<void>>();
   const done: Stored[] = [];
@@ -138,7 +132,7 @@ async function* withHardLinks(
 
 export async function importUnixfs(
   put: PutBlock,
-  entries: AsyncIterable<ImportEntry>,
+  entries: AsyncIterable<AddEntry>,
   onProgress: Progress,
   profile: ImportProfile = importProfileDefault,
 ): Promise<Imported> {
@@ -156,7 +150,7 @@ export async function importUnixfs(
     onBytes(file.bytes);
   };
 
-  async function storeOne({ path, content, link }: ImportEntry): Promise<Stored> {
+  async function storeOne({ path, content, link }: AddEntry): Promise<Stored> {
     if (link?.type === 'hard') return { path, file: null, sameAs: link.target };
     if (link !== undefined) return { path, file: await storeSymlink(put, shape, link.target) };
     if (content === null) return { path, file: null };
@@ -164,7 +158,7 @@ export async function importUnixfs(
     return { path, file: await storeFile(put, shape, countingContent(content, onBytes)) };
   }
 
-  async function* checkPaths(source: AsyncIterable<ImportEntry>): AsyncGenerator<ImportEntry> {
+  async function* checkPaths(source: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
     for await (const entry of source) {
       note(entry);
       yield entry;

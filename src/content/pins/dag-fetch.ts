@@ -5,9 +5,10 @@
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
+import type { PinStatus } from '../api.ts';
 import { type BlockKey, blockKey, cidText, rawCode } from '../formats/cid-text.ts';
-import { type DagLink, linksOf } from '../formats/dag.ts';
-import { createDagWalk } from '../formats/dag-walk.ts';
+import { linksOf } from '../formats/dag.ts';
+import { createDagWalk, type DagLink } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
 import { isInStore } from '../stores/block-source.ts';
 import type { BlockStore } from '../stores/block-store.ts';
@@ -21,11 +22,7 @@ const underWayMax = 128;
 /** Limit on bytes in flight. Received blocks wait in memory if the disk is slower than the link. */
 const inHandMax = 16 * blockBytesGuess;
 
-export interface FetchProgress {
-  readonly bytesDone: number;
-  readonly bytesTotal: number | null;
-  readonly blocks: number;
-}
+export type FetchProgress = Pick<PinStatus, 'bytesDone' | 'bytesTotal' | 'blocks'>;
 
 /** Has the store fetch and hold a whole DAG by its own means. Resolves to false if it did not. */
 export type Pull = (

@@ -10,10 +10,12 @@
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { pagesAfter } from '../../system/pages.ts';
+import type { CopySize } from '../../wire/node-message.ts';
 import type { PinState, PinStatus } from '../api.ts';
 import { pinPageMax } from '../api.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
-import type { ContentDb } from '../stores/content-db.ts';
+import { createPace } from '../formats/pace.ts';
+import type { ContentDb, Statement } from '../stores/content-db.ts';
 
 const listChunkMax = 2000;
 /** A page of unreferenced blocks has at most this many, and reads at most this many rows. */
@@ -86,30 +88,13 @@ export interface PinTable {
   heldOnlyBy(gcLease: number): BlockKey[];
 }
 
-export interface PinChange {
-  state: PinState;
-  sinceMs: Ms;
-  attempts: number;
-  nextTryMs: Ms;
-  bytesDone: number;
-  bytesTotal: number | null;
-  blocks: number;
-  lastError: string | null;
+export interface PinChange extends Omit<PinStatus, 'cid'> {
+  readonly nextTryMs: Ms;
 }
 
-interface Raw {
-  id: number;
-  cid: string;
-  state: PinState;
-  since_ms: number;
-  attempts: number;
-  bytes_done: number;
-  bytes_total: number | null;
-  blocks: number;
-  last_error: string | null;
-}
-
-const columns = 'id, cid, state, since_ms, attempts, bytes_done, bytes_total, blocks, last_error';
+/** Selects a `PinRow`. */
+const columns = `id, cid, state, since_ms AS sinceMs, attempts, bytes_done AS bytesDone,
+  bytes_total AS bytesTotal, blocks, last_error AS lastError`;
 
 /** Lists the states so that SQLite uses the index, which it does not for `<>`. */
 const isUnfinished = "state IN ('queued', 'fetching', 'failed', 'unavailable')";
@@ -126,17 +111,9 @@ const dueOf = (states: readonly PinState[], attempts: string): string =>
 const requeuePinned = `UPDATE pins SET state = 'queued', since_ms = ?, next_try_ms = 0,
   last_error = ? WHERE state = 'pinned'`;
 
-const rowOf = (raw: Raw): PinRow => ({
-  id: raw.id,
-  cid: raw.cid,
-  state: raw.state,
-  sinceMs: raw.since_ms,
-  attempts: raw.attempts,
-  bytesDone: raw.bytes_done,
-  bytesTotal: raw.bytes_total,
-  blocks: raw.blocks,
-  lastError: raw.last_error,
-});
+/** Runs a statement that returns `columns`. */
+const rowsOf = (statement: Statement, ...values: (string | number)[]): PinRow[] =>
+  statement.all(...values) as unknown as PinRow[];
 
 /** Returns the status without the internal row id. */
 export function statusOf(row: PinRow): PinStatus {
@@ -251,8 +228,7 @@ export function createPinTable(db: ContentDb): PinTable {
   db.sql.exec("UPDATE pins SET state = 'queued', next_try_ms = 0 WHERE state = 'fetching'");
 
   function find(cid: CidText): PinRow | null {
-    const raw = q.find.get(cid) as Raw | undefined;
-    return raw === undefined ? null : rowOf(raw);
+    return (q.find.get(cid) as PinRow | undefined) ?? null;
   }
 
   function update(id: number, c: PinChange): void {
@@ -318,8 +294,7 @@ export function createPinTable(db: ContentDb): PinTable {
       return cids.flatMap((cid) => find(cid) ?? []);
     },
     find,
-    page: (after, limit) =>
-      (q.page.all(after ?? '', limit) as unknown as Raw[]).map((raw) => statusOf(rowOf(raw))),
+    page: (after, limit) => rowsOf(q.page, after ?? '', limit).map(statusOf),
     unfinished: (after, limit) => {
       // Sorting all unfinished pins for every page is cheaper only while they are few.
       const page = q.hasManyUnfinished.get() === undefined ? q.unfinishedPage : q.unfinishedScan;
@@ -331,7 +306,7 @@ export function createPinTable(db: ContentDb): PinTable {
     update,
     complete,
     remove,
-    unchecked: (limit) => (q.unchecked.all(limit) as unknown as Raw[]).map(rowOf),
+    unchecked: (limit) => rowsOf(q.unchecked, limit),
     markChecked: (ids) =>
       db.together(() => {
         for (const id of ids) q.markChecked.run(id);
@@ -342,9 +317,8 @@ export function createPinTable(db: ContentDb): PinTable {
     endWaits: (nowMs, waitMsMax) => void q.endWaits.run(nowMs, nowMs + waitMsMax),
     hurry: (nowMs, spreadMs) => void q.hurry.run(nowMs, spreadMs),
     retry: (cid) => Number(q.retry.run(cid).changes),
-    requeueUsers: (key, nowMs, why) =>
-      (q.requeueUsers.all(nowMs, why, key) as unknown as Raw[]).map(rowOf),
-    requeue: (id, nowMs, why) => (q.requeue.all(nowMs, why, id) as unknown as Raw[]).map(rowOf),
+    requeueUsers: (key, nowMs, why) => rowsOf(q.requeueUsers, nowMs, why, key),
+    requeue: (id, nowMs, why) => rowsOf(q.requeue, nowMs, why, id),
     anyLostBlock: () => (q.anyLostBlock.get()?.key as BlockKey | undefined) ?? null,
     refers: (key) => q.refers.get(key) !== undefined,
     unreferenced: (after) => {
@@ -363,3 +337,33 @@ export const pinPages = (
   table: Pick<PinTable, 'page'>,
   limit = pinPageMax,
 ): Iterable<PinStatus[]> => pagesAfter<PinStatus>((last) => table.page(last?.cid ?? null, limit));
+
+const blocksPerQuery = 2000;
+
+/** Measures how much of each copy is its own, and so would be freed by its removal. */
+export function createCopySizes(
+  { sql }: ContentDb,
+  table: Pick<PinTable, 'find'>,
+): (cids: readonly CidText[]) => Promise<(CopySize | null)[]> {
+  const ownBytesOf = sql.prepare(
+    `SELECT total(b.bytes) AS bytes FROM pin_blocks p JOIN blocks b ON b.id = p.block
+     WHERE p.pin = ?1 AND p.seq >= ?2 AND p.seq < ?2 + ${blocksPerQuery} AND b.bytes > 0
+       AND NOT EXISTS (SELECT 1 FROM pin_blocks WHERE block = p.block AND pin <> ?1)`,
+  );
+
+  return async (cids) => {
+    const pace = createPace();
+    const sizes: (CopySize | null)[] = [];
+    for (const cid of cids) {
+      const row = table.find(cid);
+      const isComplete = row?.state === 'pinned';
+      let ownBytes = 0;
+      for (let seq = 0; isComplete && seq < row.blocks; seq += blocksPerQuery) {
+        ownBytes += Number(ownBytesOf.get(row.id, seq)?.bytes);
+        await pace();
+      }
+      sizes.push(isComplete ? { bytes: row.bytesDone, ownBytes } : null);
+    }
+    return sizes;
+  };
+}

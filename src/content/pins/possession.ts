@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
+import type { BlockCount, PlainOperations } from '../api.ts';
 import { blockKey, cidText, parseCid } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
 import { createDagWalk } from '../formats/dag-walk.ts';
@@ -14,15 +15,7 @@ import type { VerifiedBlocks, VerifiedBlocksDeps } from './verified-blocks.ts';
 const nonceCharsMax = 1024;
 const defectsShownMax = 3;
 
-export interface Possession {
-  prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
-  verify(cid: CidText): Promise<Reread>;
-}
-
-interface Reread {
-  readonly blocks: number;
-  readonly bytes: number;
-}
+export type Possession = Pick<PlainOperations, 'prove' | 'verify'>;
 
 export interface PossessionDeps extends VerifiedBlocksDeps {
   readonly verifiedBlocks: VerifiedBlocks;
@@ -34,7 +27,7 @@ export interface PossessionDeps extends VerifiedBlocksDeps {
 
 export function createPossession(deps: PossessionDeps): Possession {
   const { table, verifiedBlocks } = deps;
-  const reading = new Map<string, Promise<Reread>>();
+  const reading = new Map<string, Promise<BlockCount>>();
 
   function pinnedRow(cid: CidText): PinRow {
     const row = table.find(cidText(parseCid(cid, 'cid')));
@@ -64,7 +57,7 @@ export function createPossession(deps: PossessionDeps): Possession {
   }
 
   /** Walks the DAG from its root, so it also notices blocks that the stored list omits. */
-  async function reread(row: PinRow): Promise<Reread> {
+  async function reread(row: PinRow): Promise<BlockCount> {
     const walk = createDagWalk(parseCid(row.cid, 'cid'));
     const defects: string[] = [];
     const keys = new Set<string>();
@@ -111,7 +104,7 @@ export function createPossession(deps: PossessionDeps): Possession {
    * Verifying a large pin can outlast the caller's timeout, so a repeated call joins the read. It
    * starts a new one if the copy has changed or any damage was found since that read began.
    */
-  async function verify(cid: CidText): Promise<Reread> {
+  async function verify(cid: CidText): Promise<BlockCount> {
     const known = table.find(cidText(parseCid(cid, 'cid')));
     // Only a pin that was whole once has a list.
     if (known !== null && known.state !== 'pinned' && table.blockAt(known.id, 0) !== null)

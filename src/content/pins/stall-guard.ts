@@ -16,15 +16,12 @@ export function createStallGuard(what: string, stallMs: Ms, outer: AbortSignal):
   const expire = (): void => {
     controller.abort(new AgentError('timeout', `nothing of ${what} arrived for ${stallMs} ms`));
   };
-  let timer = setTimeout(expire, stallMs);
+  const timer = setTimeout(expire, stallMs);
   if (outer.aborted) onOuter();
   outer.addEventListener('abort', onOuter);
   return {
     controller,
-    moved: () => {
-      clearTimeout(timer);
-      timer = setTimeout(expire, stallMs);
-    },
+    moved: () => void timer.refresh(),
     end: () => {
       clearTimeout(timer);
       outer.removeEventListener('abort', onOuter);

@@ -125,13 +125,10 @@ export function createBlockStore(
     heldCount.set(key, (heldCount.get(key) ?? 0) + 1);
   }
 
-  function dropFreshHolds(gcLease: number): void {
-    for (const key of freshHolds.get(gcLease) ?? []) {
-      const left = (heldCount.get(key) ?? 1) - 1;
-      if (left === 0) heldCount.delete(key);
-      else heldCount.set(key, left);
-    }
-    freshHolds.delete(gcLease);
+  function uncountHold(key: BlockKey): void {
+    const left = (heldCount.get(key) ?? 1) - 1;
+    if (left === 0) heldCount.delete(key);
+    else heldCount.set(key, left);
   }
 
   async function writeOne(gcLease: number, key: BlockKey, entry: Fresh): Promise<void> {
@@ -216,12 +213,7 @@ export function createBlockStore(
   function settleHolds(gcLease: number, keys: readonly BlockKey[]): void {
     const live = freshHolds.get(gcLease);
     if (live === undefined) return void deleteHolds.run(gcLease); // ended meanwhile
-    for (const key of keys) {
-      if (fresh.has(key) || !live.delete(key)) continue;
-      const left = (heldCount.get(key) ?? 1) - 1;
-      if (left === 0) heldCount.delete(key);
-      else heldCount.set(key, left);
-    }
+    for (const key of keys) if (!fresh.has(key) && live.delete(key)) uncountHold(key);
   }
 
   /** All callers that arrive during one flush share the next. */
@@ -243,7 +235,8 @@ export function createBlockStore(
   }
 
   function endGcLease(gcLease: number): void {
-    dropFreshHolds(gcLease);
+    for (const key of freshHolds.get(gcLease) ?? []) uncountHold(key);
+    freshHolds.delete(gcLease);
     failures.delete(gcLease);
     deleteHolds.run(gcLease);
   }

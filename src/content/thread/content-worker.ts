@@ -19,9 +19,8 @@ import {
 import { type CallContext, createCallServer } from '../../system/call-server.ts';
 import { type Allocate, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
 import { limitOldGeneration } from '../../system/old-generation.ts';
-import type { PinStatus } from '../api.ts';
+import type { AddEntry, PinStatus } from '../api.ts';
 import { openContentService } from '../content-service.ts';
-import type { ImportEntry } from '../formats/unixfs-import.ts';
 import type { ReadOptions } from '../reads.ts';
 import type { ContentService } from '../service-api.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
@@ -86,13 +85,13 @@ function onRefused(last: RefusedPeer): void {
   refusals = { count: (refusals?.count ?? 0) + 1, last };
   if (scheduled) return;
   setTimeout(() => {
-    if (refusals !== null) post({ type: 'strangers', ...refusals });
+    if (refusals !== null) post({ type: 'content-stranger', ...refusals });
     refusals = null;
   }, refusalEventMs).unref();
 }
 
 /** The entries of an add. A file's content must be read to its end before the next entry. */
-async function* entriesOf(reader: PartReader): AsyncGenerator<ImportEntry> {
+async function* entriesOf(reader: PartReader): AsyncGenerator<AddEntry> {
   for (;;) {
     const part = await reader.next();
     if (part === null) return;
@@ -174,7 +173,7 @@ const sendingBytes =
 /** Runs an import on the entries that arrive at `stream`, and reports its progress there. */
 async function importFrom<T>(
   stream: MessagePort,
-  run: (entries: AsyncIterable<ImportEntry>, onProgress: (bytes: number) => void) => Promise<T>,
+  run: (entries: AsyncIterable<AddEntry>, onProgress: (bytes: number) => void) => Promise<T>,
 ): Promise<T> {
   const reader = createPartReader(stream);
   let reportedMs = 0;
@@ -253,10 +252,10 @@ async function run(): Promise<void> {
       {
         onPinChange,
         onRefused,
-        onFound: (blocks) => post({ type: 'found', blocks }),
-        onDamage: (damage) => post({ type: 'damage', damage }),
-        onBackend: (event) => post({ type: 'backend', event }),
-        onMoved: (provider) => post({ type: 'moved', provider }),
+        onFound: (blocks) => post({ type: 'content-found', blocks }),
+        onDamage: (damage) => post({ type: 'content-damage', damage }),
+        onBackend: post,
+        onMoved: (provider) => post({ type: 'content-moved', provider }),
       },
       workerData as EmbeddedOptions,
     );

@@ -17,9 +17,7 @@ import { type Caller, createCaller } from '../../system/caller.ts';
 import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
 import type {
   AddEntry,
-  BackendEvent,
   ContentEngine,
-  Damage,
   Listing,
   PinStatus,
   Provider,
@@ -30,11 +28,10 @@ import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import type { ByteStreams } from '../service-api.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
-import type { RefusedPeer } from '../transfer/transport.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
 import { createStreamSlots } from './stream-slots.ts';
-import type { FromWorker, Operations, Subject } from './worker-protocol.ts';
+import type { FromWorker, Operations, Subject, ThreadEvent } from './worker-protocol.ts';
 
 const pendingMax = 10_000;
 const streamedAddsMax = 16;
@@ -58,13 +55,10 @@ const forwardedNames = [
 
 /** The events that are shown to operators. */
 export type ReportedEvent =
-  | Exclude<BackendEvent, StoreSignal>
+  | Exclude<ThreadEvent, StoreSignal>
   | { readonly type: 'content-died'; readonly error: string; readonly restartInMs: Ms }
   | { readonly type: 'content-refused'; readonly error: string }
-  | { readonly type: 'content-stranger'; readonly count: number; readonly last: RefusedPeer }
-  | { readonly type: 'content-damage'; readonly damage: Damage }
-  | { readonly type: 'content-found'; readonly blocks: number }
-  | { readonly type: 'content-restarted' | 'content-moved'; readonly provider: Provider };
+  | { readonly type: 'content-restarted'; readonly provider: Provider };
 
 export type EngineEvent = ReportedEvent | StoreSignal;
 
@@ -156,24 +150,16 @@ export function createEmbeddedEngine(
   function onMessage(message: FromWorker, opened: Opened): void {
     if (message.type === 'pins') {
       for (const status of message.statuses) for (const listener of listeners) listener(status);
-    } else if (message.type === 'strangers') {
-      deps.report({ ...message, type: 'content-stranger' });
-    } else if (message.type === 'found') {
-      deps.report({ ...message, type: 'content-found' });
-    } else if (message.type === 'damage') {
-      deps.report({ ...message, type: 'content-damage' });
-    } else if (message.type === 'backend') {
-      deps.report(message.event);
-    } else if (message.type === 'moved') {
-      provider = message.provider;
-      deps.report({ ...message, type: 'content-moved' });
     } else if (message.type === 'ready') {
       opened.resolve(message.provider);
     } else if (message.type === 'refused') {
       refusal = deserializeError(message.error);
       opened.reject(refusal);
-    } else {
+    } else if (message.type === 'replies') {
       caller?.receive(message.replies);
+    } else {
+      if (message.type === 'content-moved') provider = message.provider;
+      deps.report(message);
     }
   }
 

@@ -2,20 +2,11 @@
  * Recognizes an add of one small file. It can go to the content thread in one message, which costs
  * a fraction of a stream with its own ports.
  */
+
+import { rejoined } from '../../system/byte-streams.ts';
 import type { AddEntry, SmallFile } from '../api.ts';
 
 const smallBytesMax = 64 * 1024;
-
-/** Yields what was read ahead, and then the rest. */
-async function* rejoined<T>(read: readonly T[], rest: AsyncIterator<T>): AsyncGenerator<T> {
-  try {
-    yield* read;
-    for (let next = await rest.next(); next.done !== true; next = await rest.next())
-      yield next.value;
-  } finally {
-    await rest.return?.();
-  }
-}
 
 /** Returns the file if the entries are just one small file, and otherwise all entries. */
 export async function smallFileOf(

@@ -51,16 +51,20 @@ export interface StreamOperations extends PortReads {
 /** The calls that the content thread serves. */
 export type Operations = Omit<ContentService, keyof StreamOperations> & StreamOperations;
 
+/** What the content thread reports. The engine passes it on as it is. */
+export type ThreadEvent =
+  | BackendEvent
+  /** The number of connections refused since the last such event, and the latest one. */
+  | { readonly type: 'content-stranger'; readonly count: number; readonly last: RefusedPeer }
+  | { readonly type: 'content-damage'; readonly damage: Damage }
+  /** The block table was lost or outdated, and this many block files were re-indexed. */
+  | { readonly type: 'content-found'; readonly blocks: number }
+  /** Its addresses changed. */
+  | { readonly type: 'content-moved'; readonly provider: Provider };
+
 export type FromWorker =
+  | ThreadEvent
   | { readonly type: 'ready'; readonly provider: Provider }
   | { readonly type: 'refused'; readonly error: SerializedError }
-  /** Its addresses changed. */
-  | { readonly type: 'moved'; readonly provider: Provider }
   | { readonly type: 'replies'; readonly replies: readonly Reply[] }
-  /** The number of connections refused since the last such message, and the latest one. */
-  | { readonly type: 'strangers'; readonly count: number; readonly last: RefusedPeer }
-  /** The block table was lost or outdated, and this many block files were re-indexed. */
-  | { readonly type: 'found'; readonly blocks: number }
-  | { readonly type: 'backend'; readonly event: BackendEvent }
-  | { readonly type: 'damage'; readonly damage: Damage }
   | { readonly type: 'pins'; readonly statuses: readonly PinStatus[] };

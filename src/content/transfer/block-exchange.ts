@@ -18,6 +18,7 @@ import type { ContentHost } from './content-host.ts';
 import { createLookups, type FetchSession, type Lookups } from './lookups.ts';
 import { createProviderLinks, type ProviderLinks } from './provider-links.ts';
 import type { HostHandlers } from './transport.ts';
+import { type Waiters, waitAmong } from './waiters.ts';
 import { createWantOutbox, type WantOutbox } from './want-outbox.ts';
 import { createWantQueue } from './want-queue.ts';
 
@@ -59,11 +60,6 @@ export interface BlockExchange {
   stop(): void;
 }
 
-interface Waiter {
-  resolve(bytes: Uint8Array): void;
-  reject(reason: unknown): void;
-}
-
 interface BlockWant {
   readonly cid: CID;
   readonly key: BlockKey;
@@ -73,7 +69,7 @@ interface BlockWant {
   readonly isRead: boolean;
   readonly session: FetchSession;
   readonly tried: Set<string>;
-  readonly waiters: Set<Waiter>;
+  readonly waiters: Waiters<Uint8Array>;
   peer: string | null;
   askedMs: Ms;
 }
@@ -225,7 +221,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
         state.unwantedBytes > unwantedBytesMax;
       if (state.wants.size > 0 && isStalled) dropPeer(peer);
     }
-    lookups.tick();
+    lookups.check();
     outbox.flush();
     pump();
   }
@@ -296,7 +292,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       bytesHint ?? (cid.code === rawCode ? Math.ceil(singleBytes) : guess),
       guess,
     );
-    const waiters = new Set<Waiter>();
+    const waiters: Waiters<Uint8Array> = new Set();
     const tried = new Set<string>();
     const isSingle = bytesHint === null && cid.code === rawCode;
     const want = {
@@ -325,29 +321,12 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       return Promise.reject(new AgentError('overloaded', `${queueMax} blocks are being fetched`));
     const want = wants.get(blockKey(cid)) ?? begin(session, cid, options);
     if (options.isRead) waiting.hurry(want);
-    return new Promise<Uint8Array>((resolve, reject) => {
-      const abort = (): void => {
-        want.waiters.delete(waiter);
-        if (want.waiters.size === 0) finish(want);
-        reject(signal.reason);
-        pump();
-      };
-      const done = (): void => signal.removeEventListener('abort', abort);
-      const waiter: Waiter = {
-        resolve: (bytes) => {
-          done();
-          resolve(bytes);
-        },
-        reject: (reason) => {
-          done();
-          reject(reason);
-        },
-      };
-      want.waiters.add(waiter);
-      if (signal.aborted) return abort();
-      signal.addEventListener('abort', abort);
+    const block = waitAmong(want.waiters, signal, () => {
+      if (want.waiters.size === 0) finish(want);
       pump();
     });
+    pump();
+    return block;
   }
 
   return {

@@ -9,6 +9,7 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
 import type { ProviderLinks } from './provider-links.ts';
+import { type Waiters, waitAmong } from './waiters.ts';
 import type { WantOutbox } from './want-outbox.ts';
 
 const silentMsMax: Ms = 3000;
@@ -24,7 +25,7 @@ interface Lookup {
   readonly session: FetchSession;
   readonly asked: Set<string>;
   readonly open: Set<string>;
-  readonly waiters: Set<{ resolve(session: FetchSession): void; reject(reason: unknown): void }>;
+  readonly waiters: Waiters<FetchSession>;
 }
 
 /** The providers that have all or part of one DAG. It grows as lookup answers arrive. */
@@ -37,10 +38,9 @@ export interface Lookups {
   answer(peer: string, cid: CID, has: boolean): void;
   /** Notes data or a new connection from a provider. Its answers may still be on their way. */
   heard(peer: string): void;
-  /** Re-evaluates all lookups after a provider connected, disconnected or failed a dial. */
+  /** Re-evaluates all lookups, periodically and after a change of a provider's connection. */
   check(): void;
   drop(peer: string): void;
-  tick(): void;
   stop(reason: unknown): void;
 }
 
@@ -155,28 +155,12 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
     const key = blockKey(cid);
     const lookup = lookups.get(key) ?? begin(cid);
     if (lookup.session.peers.size > 0) return lookup.session;
-    return new Promise<FetchSession>((resolve, reject) => {
-      const abort = (): void => {
-        lookup.waiters.delete(waiter);
-        if (lookup.waiters.size === 0 && lookups.get(key) === lookup) close(key, lookup);
-        reject(signal.reason);
-      };
-      const done = (): void => signal.removeEventListener('abort', abort);
-      const waiter = {
-        resolve: (session: FetchSession) => {
-          done();
-          resolve(session);
-        },
-        reject: (reason: unknown) => {
-          done();
-          reject(reason);
-        },
-      };
-      lookup.waiters.add(waiter);
-      signal.addEventListener('abort', abort);
-      ask(lookup, links.connected());
-      settle(key, lookup, monoMs(), links.isDialing());
+    const found = waitAmong(lookup.waiters, signal, () => {
+      if (lookup.waiters.size === 0 && lookups.get(key) === lookup) close(key, lookup);
     });
+    ask(lookup, links.connected());
+    settle(key, lookup, monoMs(), links.isDialing());
+    return found;
   }
 
   function stop(reason: unknown): void {
@@ -185,5 +169,5 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
     lookups.clear();
   }
 
-  return { find, answer, heard, check, drop, tick: check, stop };
+  return { find, answer, heard, check, drop, stop };
 }

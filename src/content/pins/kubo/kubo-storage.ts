@@ -11,12 +11,11 @@ import { present } from '../../../base/assert.ts';
 import type { CidText, Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { pause } from '../../../system/deadline.ts';
-import { type BlockKey, parseCid } from '../../formats/cid-text.ts';
+import { type BlockKey, cidOfKey, parseCid } from '../../formats/cid-text.ts';
 import { isInStore } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
 import {
-  cidOfKey,
   collectedError,
   createKuboBlocks,
   type KuboBlocks,

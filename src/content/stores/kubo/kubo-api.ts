@@ -4,7 +4,6 @@
  * explicit answer counts as "no such block" or "no such pin".
  */
 import { Readable } from 'node:stream';
-import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
 import { z } from 'zod';
@@ -16,6 +15,7 @@ import { importWith } from '../../../daemons/kubo/import-car.ts';
 import { findPin } from '../../../daemons/kubo/kubo-pins.ts';
 import { repoStat, rpc } from '../../../daemons/kubo/kubo-rpc.ts';
 import { pause, withDeadline } from '../../../system/deadline.ts';
+import { sectionHead } from '../../formats/car-file.ts';
 import { blockBytesMax } from '../block-source.ts';
 import type { KuboLink } from './kubo-link.ts';
 import { openRepoFiles, type ReadBlockFile } from './repo-files.ts';
@@ -78,9 +78,7 @@ export interface Block {
 async function* carOf(blocks: readonly Block[]): AsyncGenerator<Uint8Array> {
   yield carHeader;
   for (const { cid, bytes } of blocks) {
-    const length = cid.bytes.length + bytes.length;
-    const prefix = varint.encodeTo(length, new Uint8Array(varint.encodingLength(length)));
-    yield Buffer.concat([prefix, cid.bytes]);
+    yield sectionHead(cid.bytes, bytes.length);
     if (bytes.length > 0) yield bytes;
   }
 }

@@ -8,13 +8,10 @@
  * Removing a block does nothing here. Other pins may need it, and only kubo's collection knows.
  */
 
-import { base32upper } from 'multiformats/bases/base32';
-import { CID } from 'multiformats/cid';
-import { decode } from 'multiformats/hashes/digest';
 import { AgentError } from '../../../base/error.ts';
 import { pagesAfter } from '../../../system/pages.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
-import { type BlockKey, rawCode } from '../../formats/cid-text.ts';
+import { type BlockKey, cidOfKey } from '../../formats/cid-text.ts';
 import type { ContentDb } from '../content-db.ts';
 import type { BlockFiles } from '../embedded/block-files.ts';
 import type { Block, KuboApi } from './kubo-api.ts';
@@ -22,9 +19,6 @@ import type { Block, KuboApi } from './kubo-api.ts';
 const batchesMax = 2;
 const readsMax = 16;
 const pageLimit = 1000;
-
-export const cidOfKey = (key: BlockKey, code = rawCode): CID =>
-  CID.createV1(code, decode(base32upper.decode(key)));
 
 /** Blocks of an add or a fetch left kubo before they were pinned. That is no damage. */
 export const collectedError = (what: string): AgentError =>

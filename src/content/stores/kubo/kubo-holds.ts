@@ -13,9 +13,8 @@ import { sha256 } from 'multiformats/hashes/sha2';
 import type { Ms } from '../../../base/brand.ts';
 import { holdOf, isHold } from '../../../daemons/kubo/agent-pins.ts';
 import { createMutex } from '../../../system/mutex.ts';
-import { type BlockKey, dagJsonCode } from '../../formats/cid-text.ts';
+import { type BlockKey, cidOfKey, dagJsonCode } from '../../formats/cid-text.ts';
 import type { KuboApi } from './kubo-api.ts';
-import { cidOfKey } from './kubo-blocks.ts';
 import { type KeyPages, keysPerPage, type TableQueries } from './table-queries.ts';
 
 /** An add gets a hold after a tenth of its age, within these bounds. A quick add needs none. */

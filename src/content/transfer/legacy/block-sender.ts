@@ -5,6 +5,7 @@
  * block, so no message has to be split.
  */
 import type { Libp2p, PeerId, Stream } from '@libp2p/interface';
+import { encodeVarint } from '../../formats/car-file.ts';
 
 export const bitswapProtocol = '/ipfs/bitswap/1.2.0';
 const dialMsMax = 60_000;
@@ -19,23 +20,21 @@ export interface WireBlock {
   readonly data: Uint8Array;
 }
 
-function varint(value: number): number[] {
-  const out: number[] = [];
-  let rest = value;
-  for (; rest > 127; rest = Math.floor(rest / 128)) out.push((rest % 128) | 128);
-  out.push(rest);
-  return out;
-}
-
 /**
  * What precedes a block's bytes in a length-delimited message `{ payload: [{ prefix, data }] }`
  * (field 3 with fields 1 and 2); the block's bytes end the message.
  */
 export function encodeHead({ prefix, data }: WireBlock): Uint8Array {
-  const inner = [0x0a, ...varint(prefix.length), ...prefix, 0x12, ...varint(data.length)];
-  const outer = [0x1a, ...varint(inner.length + data.length)];
+  const inner = [
+    0x0a,
+    ...encodeVarint(prefix.length),
+    ...prefix,
+    0x12,
+    ...encodeVarint(data.length),
+  ];
+  const outer = [0x1a, ...encodeVarint(inner.length + data.length)];
   const total = outer.length + inner.length + data.length;
-  return Uint8Array.from([...varint(total), ...outer, ...inner]);
+  return Uint8Array.from([...encodeVarint(total), ...outer, ...inner]);
 }
 
 /**

@@ -6,6 +6,7 @@
 import { CID } from 'multiformats/cid';
 import type { Ms } from '../../../base/brand.ts';
 import { withDeadline } from '../../../system/deadline.ts';
+import { blockKey, matchesKey } from '../../formats/cid-text.ts';
 import type { BlockSource } from '../../stores/block-source.ts';
 import type { BlockRequests } from '../transport.ts';
 
@@ -32,11 +33,7 @@ export async function answerMember(
   return block === null ? Uint8Array.of(0) : Buffer.concat([Uint8Array.of(1), block]);
 }
 
-export function createMemberKubos(
-  requests: BlockRequests,
-  reach: Reach,
-  matchesCid: (cid: CID, bytes: Uint8Array) => Promise<boolean>,
-): BlockSource {
+export function createMemberKubos(requests: BlockRequests, reach: Reach): BlockSource {
   /** The member that had the last block. It probably has the next one too. */
   let last: string | null = null;
 
@@ -46,7 +43,8 @@ export function createMemberKubos(
     const answer = await withDeadline(answerMsMax[reach], peer, send, signal);
     const block = answer.subarray(1);
     // A corrupt block of one member must not hide the intact one of another.
-    if (answer[0] !== 1 || !(await matchesCid(cid, block))) throw new Error(`${peer} lacks ${cid}`);
+    if (answer[0] !== 1 || !(await matchesKey(blockKey(cid), block)))
+      throw new Error(`${peer} lacks ${cid}`);
     last = peer;
     return block;
   }

@@ -42,9 +42,6 @@ interface Search {
   readonly asked?: BlockSource | undefined;
 }
 
-export const matchesCid = (cid: CID, bytes: Uint8Array): Promise<boolean> =>
-  matchesKey(blockKey(cid), bytes);
-
 /** Returns the verified block, or notes the reason and returns null. */
 async function askOne(source: BlockSource, search: Search, msMax: Ms): Promise<Found | null> {
   const { cid, reasons } = search;
@@ -52,7 +49,7 @@ async function askOne(source: BlockSource, search: Search, msMax: Ms): Promise<F
   try {
     const bytes = await withDeadline(msMax, 'it', get, search.signal);
     if (bytes === null) reasons.push(`not in ${source.name}`);
-    else if (!(await matchesCid(cid, bytes)))
+    else if (!(await matchesKey(blockKey(cid), bytes)))
       reasons.push(`${source.name} sent a block that does not match its hash`);
     else {
       if (source.isStore) markInStore(bytes);

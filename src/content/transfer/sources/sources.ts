@@ -14,7 +14,7 @@ import type { BlockExchange } from '../block-exchange.ts';
 import type { BlockRequests } from '../transport.ts';
 import { answerMember, createMemberKubos } from './member-kubos.ts';
 import { createQuickLimit, createSlowLimit } from './search-limits.ts';
-import { matchesCid, withSources } from './sourced-exchange.ts';
+import { withSources } from './sourced-exchange.ts';
 
 export interface OldBlocks extends Pick<BlockStore, 'bytesOf' | 'get'> {
   isOpen(): boolean;
@@ -88,12 +88,9 @@ export function createSources({ kubo, isStore, old }: SourcesDeps, urls: readonl
       ];
       const near = [
         { sources: isStore ? [] : local, limit: createQuickLimit() },
-        { sources: [createMemberKubos(requests, 'repo', matchesCid)], limit: createQuickLimit() },
+        { sources: [createMemberKubos(requests, 'repo')], limit: createQuickLimit() },
       ];
-      const networks = [
-        own?.network ?? [],
-        createMemberKubos(requests, 'network', matchesCid),
-      ].flat();
+      const networks = [own?.network ?? [], createMemberKubos(requests, 'network')].flat();
       const far = { sources: [...gateways, ...networks], limit: createSlowLimit() };
       return {
         forPins: withSources(members, { before, after: [...near, far] }),

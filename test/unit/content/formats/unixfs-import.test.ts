@@ -4,12 +4,10 @@ import { text } from 'node:stream/consumers';
 import { type ImportCandidate, importer } from 'ipfs-unixfs-importer';
 import type { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
+import type { AddEntry } from '../../../../src/content/api.ts';
 import { type BlockKey, blockKey, cidText } from '../../../../src/content/formats/cid-text.ts';
-import {
-  type ImportEntry,
-  importUnixfs,
-  type PutBlock,
-} from '../../../../src/content/formats/unixfs-import.ts';
+import type { PutBlock } from '../../../../src/content/formats/file-nodes.ts';
+import { importUnixfs } from '../../../../src/content/formats/unixfs-import.ts';
 import type { VerifiedBlocks } from '../../../../src/content/pins/verified-blocks.ts';
 import { createSharedByReads, listTree, readFile } from '../../../../src/content/reads.ts';
 import type { BlockStore } from '../../../../src/content/stores/block-store.ts';
@@ -21,7 +19,7 @@ async function* one(text: string): AsyncGenerator<Uint8Array> {
 }
 
 /** Paths that end with a slash are folders; the others hold their own path. */
-async function* entriesOf(paths: readonly string[]): AsyncGenerator<ImportEntry> {
+async function* entriesOf(paths: readonly string[]): AsyncGenerator<AddEntry> {
   for (const path of paths)
     yield path.endsWith('/')
       ? { path: path.slice(0, -1), content: null }

@@ -463,7 +463,7 @@ describe('the thread', () => {
   test('an address that the thread found later is told like the first one', async () => {
     const { engine, worker, events } = await place.open('a');
     const provider = { ...engine.provider(), addresses: ['/ip4/10.0.0.5/tcp/4102'] };
-    worker().emit('message', { type: 'moved', provider });
+    worker().emit('message', { type: 'content-moved', provider });
     expect(engine.provider()).toEqual(provider);
     expect(events).toEqual([{ type: 'content-moved', provider }]);
   });
