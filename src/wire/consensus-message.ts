@@ -33,7 +33,6 @@ export type Propose = MessageOf<'propose'>;
 export type ProposeReply = MessageOf<'propose-reply'>;
 export type Read = MessageOf<'read'>;
 export type ReadReply = MessageOf<'read-reply'>;
-export type TimeoutNow = MessageOf<'timeout-now'>;
 export type Fetch = MessageOf<'fetch'>;
 export type FetchReply = MessageOf<'fetch-reply'>;
 export type SnapshotRequest = MessageOf<'snapshot-request'>;

@@ -35,7 +35,7 @@ function setUp() {
     },
   };
   const history = async ({ node }: { node: string }) => histories[node];
-  node.agent.stores = () => stores as unknown as ReturnType<Agent['stores']>;
+  node.agent.stores = () => stores as unknown as ReturnType<typeof node.agent.stores>;
   node.agent.monitoring = () => ({ history }) as unknown as ReturnType<Agent['monitoring']>;
   return node;
 }

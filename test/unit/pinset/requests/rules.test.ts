@@ -20,7 +20,9 @@ test.each([
     ['a', 'b'],
   ],
 ])('a request that takes over %j lists %j as replaced, and holds its CID once', (taken, cids) => {
-  const values = plan(taken).flatMap((one) => (one.type === 'index.put' ? one.value : []));
+  const values = plan(taken).flatMap((one) =>
+    one.type === 'index.put' ? [Object(one.value)] : [],
+  );
   expect(values.find((value) => 'cids' in value)?.cids).toEqual(cids);
   expect(values.at(-1)).toEqual({ requests: 1, pinVersion: 'same' });
 });
