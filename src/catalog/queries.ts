@@ -63,7 +63,7 @@ import {
   placementsSurvey,
   placementsUnsettled,
 } from './query-placements.ts';
-import { ballotsGet, stats } from './query-records.ts';
+import { ballotsGet, idempotencyHas, stats } from './query-records.ts';
 
 const table = {
   'nodes.tags': nodesTags,
@@ -122,6 +122,7 @@ const table = {
   'network-keys.list': networkKeysList,
   'statements.list': statementsList,
   'federation.get': federationGet,
+  'idempotency.has': idempotencyHas,
   stats,
 };
 

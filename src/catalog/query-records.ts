@@ -36,3 +36,9 @@ export const stats = defineQuery(z.object({}), (db): CatalogStats => {
     counts: Object.fromEntries(counts),
   };
 });
+
+/** Whether a request with this idempotency key was applied, and its result is still kept. */
+export const idempotencyHas = defineQuery(
+  z.object({ key: z.string() }),
+  (db, { key }) => statement(db, 'SELECT 1 FROM idempotency WHERE key = ?').get(key) !== undefined,
+);

@@ -63,7 +63,10 @@ export interface StoredRoot extends AddedItem {
 }
 
 /** Plans the entry that pins the roots. Only a CAR can have several. See `commit`. */
-export type PlanAdd<T> = (roots: readonly [StoredRoot, ...StoredRoot[]]) => Promise<Plan<T>>;
+export type PlanAdd<T> = (
+  roots: readonly [StoredRoot, ...StoredRoot[]],
+  attempt: number,
+) => Promise<Plan<T>>;
 
 export interface AddingDeps {
   readonly engine: ContentEngine;
@@ -95,6 +98,10 @@ export interface AddResult<T> {
   readonly task: string;
   /** The first root. */
   readonly item: AddedItem;
+  readonly roots: readonly CidText[];
+  /** The result of the log entry. */
+  readonly entry: CommandResult;
+  /** The result of the caller's plan. */
   readonly result: T;
 }
 
@@ -173,7 +180,8 @@ export function createAdding(deps: AddingDeps): Adding {
     // The request and not the command, whose metadata contains the time of the add.
     const request = { add: cids.join(), name, min, max, on };
     let end: AddEnd = { type: 'refused', index: 0 };
-    let entryIndex: LogIndex | null = null;
+    let entry: CommandResult = { ok: true, index: above, version: null, value: null };
+    let isProposed = false;
 
     async function propose(command: Command, attempt: number): Promise<CommandResult> {
       const idempotency = idempotencyOf(idempotencyKey, request, attempt);
@@ -181,8 +189,9 @@ export function createAdding(deps: AddingDeps): Adding {
         if (!neverAppended.has(asAgentError(thrown).code)) end = { type: 'unknown' };
         throw thrown;
       });
-      if (result.ok) entryIndex = result.index;
-      else end = { type: 'refused', index: result.index };
+      entry = result;
+      isProposed = true;
+      if (!result.ok) end = { type: 'refused', index: result.index };
       return result;
     }
 
@@ -191,19 +200,21 @@ export function createAdding(deps: AddingDeps): Adding {
     let result: T;
     try {
       const [first, ...others] = await Promise.all(items.map((item) => rootOf(item, add)));
-      result = await commit(propose, () => plan([present(first, 'a root'), ...others]));
-      end = { type: 'committed', index: entryIndex ?? deps.appliedIndex() };
+      result = await commit(propose, (attempt) =>
+        plan([present(first, 'a root'), ...others], attempt),
+      );
+      end = { type: 'committed', index: isProposed ? entry.index : deps.appliedIndex() };
     } finally {
       deps.onAdd({ type: 'add-ended', cids, end });
     }
     // A reused key gets its old result, although the pin may have been removed since.
     for (const cid of cids)
-      if (entryIndex !== null && entryIndex <= above && !(await deps.isPinned(cid)))
+      if (isProposed && entry.index <= above && !(await deps.isPinned(cid)))
         throw new AgentError(
           'conflict',
           'the pin that was made under this Idempotency-Key has been removed: use another key',
         );
-    return result;
+    return { result, entry, roots: cids };
   }
 
   /** The client may have several addresses, or a load balancer's. */
@@ -233,7 +244,7 @@ export function createAdding(deps: AddingDeps): Adding {
     try {
       const { name = '', on, bytesTotal } = options;
       return await tasks.run(
-        { kind: 'add', bytesTotal, isHidden: isPackPin({ name }) },
+        { kind: 'add', bytesTotal, isHidden: isPackPin({ name }), shown: shownAdd },
         async (task) => {
           const seen: Seen = {
             directory: false,
@@ -249,8 +260,8 @@ export function createAdding(deps: AddingDeps): Adding {
           const items = await store(seen, task.progress, copyTo).catch(nameFullNode);
           const { isNew: _, ...item } = present(items[0], 'the root of an add');
           const tookMs = performance.now() - begunMs;
-          const result = await pinRoots(items, { options, seen, placement }, plan, tookMs);
-          return { task: task.id, item, result };
+          const pinned = await pinRoots(items, { options, seen, placement }, plan, tookMs);
+          return { task: task.id, item, ...pinned };
         },
       );
     } finally {
@@ -272,6 +283,14 @@ export function createAdding(deps: AddingDeps): Adding {
       ),
   };
 }
+
+/** What any reader of the tasks may see. The result of the plan is its caller's alone. */
+const shownAdd = ({ task, item, roots, entry }: AddResult<unknown>): object => ({
+  task,
+  item,
+  roots,
+  result: entry,
+});
 
 const againMs = 1000;
 const waitMsMax = 3_600_000;

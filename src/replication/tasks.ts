@@ -14,7 +14,13 @@ export interface Tasks {
   finish(kind: Task['kind'], waitMs: Ms): Promise<number>;
   /** Runs `work` as a task; its end is the task's end. A hidden one is awaited, but not listed. */
   run<T>(
-    options: { kind: Task['kind']; bytesTotal: number | null; isHidden: boolean },
+    options: {
+      kind: Task['kind'];
+      bytesTotal: number | null;
+      isHidden: boolean;
+      /** The part of the work's result that is listed; by default all of it. */
+      shown?: (result: T) => unknown;
+    },
     work: (task: { readonly id: string; progress(bytes: number): void }) => Promise<T>,
   ): Promise<T>;
 }
@@ -42,7 +48,7 @@ export function createTasks(wallMs: () => Ms): Tasks {
       await Promise.allSettled([within(waitMs, 'the running tasks', all)]);
       return running.filter(([id]) => ends.has(id)).length;
     },
-    run: async ({ kind, bytesTotal, isHidden }, work) => {
+    run: async ({ kind, bytesTotal, isHidden, shown }, work) => {
       const id = randomUUID();
       const task: Task = {
         id,
@@ -63,7 +69,7 @@ export function createTasks(wallMs: () => Ms): Tasks {
       ends.set(id, { kind, end: end.promise });
       try {
         const result = await work({ id, progress: (bytesDone) => update(id, { bytesDone }) });
-        update(id, { state: 'done', endedAt: now(), result });
+        update(id, { state: 'done', endedAt: now(), result: shown?.(result) ?? result });
         return result;
       } catch (thrown) {
         const { code, message } = asAgentError(thrown);

@@ -50,10 +50,14 @@ export function appliedOf(result: CommandResult): Extract<CommandResult, { ok: t
 const isOutdated = (result: CommandResult): boolean =>
   !result.ok && result.code === 'conflict' && result.version !== undefined;
 
-/** Throws `overloaded` if other changes keep coming between. */
-export async function commit<T>(propose: Propose, plan: () => Promise<Plan<T>>): Promise<T> {
+/** Throws `overloaded` if other changes keep coming between. `subject` is for its text. */
+export async function commit<T>(
+  propose: Propose,
+  plan: (attempt: number) => Promise<Plan<T>>,
+  subject = 'the same records',
+): Promise<T> {
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
-    const { commands, isConditional = false, result } = await plan();
+    const { commands, isConditional = false, result } = await plan(attempt);
     const [first] = commands;
     if (first === undefined) return result(null);
     const command: Command =
@@ -63,5 +67,5 @@ export async function commit<T>(propose: Propose, plan: () => Promise<Plan<T>>):
     const { index, value } = appliedOf(outcome);
     return result(index, value);
   }
-  throw new AgentError('overloaded', 'too many changes of the same records at once; try again');
+  throw new AgentError('overloaded', `too many changes of ${subject} at once; try again`);
 }

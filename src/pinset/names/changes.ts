@@ -68,7 +68,11 @@ export async function changeName<T>(
   plan: (old: NameRecord | null) => Promise<Plan<T>>,
 ): Promise<T> {
   const propose = proposerOf(deps, { ...plainWrite, timeoutMs: change.timeoutMs });
-  const result = await commit(propose, async () => plan(await readName(deps, change)));
+  const result = await commit(
+    propose,
+    async () => plan(await readName(deps, change)),
+    `name ${change.name}`,
+  );
   return appliedHere(deps, change, result);
 }
 

@@ -1,13 +1,16 @@
 /** Stores content on this node and pins it, under the same rules as a pin by CID. */
+
 import { present } from '../../base/assert.ts';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
 import type { AddEntry, AddedItem, CarSource } from '../../content/api.ts';
-import type { AddOptions, PlanAdd } from '../../replication/add.ts';
+import type { AddOptions, PlanAdd, StoredRoot } from '../../replication/add.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
 import { type PinsetDeps, plainWrite } from '../api.ts';
-import { fleetOf, orThrow, planChanges } from './changes.ts';
+import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
 import { catchUp, temporaryName } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
 import { type FieldPlace, type PinChange, type WantedPin, wantedPinOf } from './rules.ts';
@@ -70,20 +73,23 @@ export async function addContent(
   const placement = await placementBeforeUpload(deps, wanted, null);
   const isIndexed = upload.index && !keepsExisting && deps.search().isEnabled;
 
-  const plan: PlanAdd<Omit<Added, 'task' | 'item'>> = async (roots) => {
+  const plan: PlanAdd<Omit<Added, 'task' | 'item'>> = async (roots, attempt) => {
     const changes = roots.map(({ cid, given = cid, bytes, blocks }): PinChange => {
       return { action: 'pin', cid, spelling: given, wanted, size: { bytes, blocks } };
     });
     const planned = await planChanges(deps, changes, plainWrite);
-    const commands = roots.flatMap(({ cid, commands: own }, at) => [
+    const isRefused = planned.some(({ command }) => command instanceof AgentError);
+    const asked = { key: idempotencyKey, attempt };
+    const repeat = isRefused ? await repeatCommand(deps, asked, roots[0].cid) : null;
+    const commandsOf = ({ cid, commands }: StoredRoot, at: number): SimpleCommand[] => [
       orThrow(present(planned[at], 'the plan of a root').command),
-      ...own,
+      ...commands,
       ...(isIndexed ? [requestIndexing(cid)] : []),
-    ]);
+    ];
     const formerName = planned[0]?.holds.pin?.name;
     const renamedFrom = formerName && (name ?? formerName) !== formerName ? formerName : undefined;
     return {
-      commands,
+      commands: repeat ? [repeat] : roots.flatMap(commandsOf),
       result: (index, value) => {
         // Only the pins' commands have results, and a repeated key gets those of the first entry.
         const { values } = value as { values: (Copies | null)[] };

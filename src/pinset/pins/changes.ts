@@ -42,17 +42,17 @@ export interface ChangeOptions extends WriteOptions {
   readonly request?: object;
 }
 
+interface Outcome {
+  readonly refusal: AgentError | null;
+  /** The names that a removal leaves the pin to. */
+  readonly keptFor?: readonly string[];
+}
+
 export interface Changed {
   /** That of the entry, which is the new version of each pin in it; null if there is none. */
   readonly index: LogIndex | null;
-  readonly results: readonly {
-    readonly action: Asked['action'];
-    /** As it was given, if it could not be read. */
-    readonly cid: string;
-    readonly refusal: AgentError | null;
-    /** The names that a removal leaves the pin to. */
-    readonly keptFor?: readonly string[];
-  }[];
+  /** `cid` is as it was given, if that could not be read. */
+  readonly results: readonly (Pick<Asked, 'action' | 'cid'> & Outcome)[];
 }
 
 export interface Planned {
@@ -131,6 +131,22 @@ export async function planChanges(
   return local !== null && stands ? local : planOn(latestRead(timeoutMs));
 }
 
+/**
+ * The rules may refuse today what they allowed when a request first came. For such a repeat, this
+ * gives a command to propose in its place: the catalog answers with the first result, and would
+ * refuse the command itself. Otherwise it gives null.
+ */
+export async function repeatCommand(
+  deps: PinsetDeps,
+  { key: given, attempt }: { readonly key: string | null; readonly attempt: number },
+  cid: CidText,
+): Promise<SimpleCommand | null> {
+  const key = idempotencyOf(given, {}, attempt)?.key;
+  if (key === undefined || !(await deps.query('idempotency.has', { key }, localRead)).value)
+    return null;
+  return { type: 'pin.rm', cid, expectedVersion: Number.MAX_SAFE_INTEGER };
+}
+
 /** Resolves each item's CID and checks its fields. */
 async function changesOf(
   deps: PinsetDeps,
@@ -188,7 +204,7 @@ export async function changePins(
   items: readonly Asked[],
   options: ChangeOptions,
 ): Promise<Changed> {
-  const { isPartial = false, index: isIndexed = false } = options;
+  const { isPartial = false, index: isIndexed = false, idempotencyKey: key } = options;
   const checked = await changesOf(deps, items, options);
   if (!isPartial) checked.forEach(orThrow);
   const valid = checked.flatMap((change) => (change instanceof AgentError ? [] : change));
@@ -197,34 +213,49 @@ export async function changePins(
   if (isIndexed) checkIndexing(deps);
   const request = options.request ?? requestOf(items, changes);
 
-  /** Of a call that is not partial, the catalog refuses a missing pin: it may be a repeat. */
-  function commandOf({ holds, command }: Planned): SimpleCommand | AgentError {
-    if (!isPartial) return orThrow(command);
-    const isMissing = !(command instanceof AgentError) && command.type === 'pin.rm' && !holds.pin;
-    return isMissing ? new AgentError('not-found', `no pin ${holds.cid}`) : command;
-  }
-
-  return commit(proposerOf(deps, options, request), async () => {
-    const planned = changes.length === 0 ? [] : await planChanges(deps, changes, options);
-    if (isPartial) checkBacklog(deps, planned);
-    const byCid = new Map(planned.map((one) => [one.holds.cid, one]));
-    const commands: SimpleCommand[] = [];
-    const results = items.map(({ action, cid: given }, at): Changed['results'][number] => {
+  /** `outcomeOf` gives a change's refusal, or the names that keep its pin. */
+  const resultsOf = (outcomeOf: (change: Change) => Outcome): Changed['results'] =>
+    items.map(({ action, cid: given }, at) => {
       const change = present(checked[at], 'the change of an item');
       if (change instanceof AgentError) return { action, cid: given, refusal: change };
       const { cid } = change;
-      if (firstOf.get(cid) !== change) {
-        const refusal = new AgentError('bad-request', `${cid} is in this batch already`);
-        return isPartial ? { action, cid: given, refusal } : { action, cid, refusal: null };
-      }
-      const own = present(byCid.get(cid), 'the plan of a change');
-      const command = commandOf(own);
-      if (command instanceof AgentError) return { action, cid, refusal: command };
-      commands.push(command, ...(isIndexed ? [requestIndexing(cid)] : []));
-      return { action, cid, refusal: null, ...(action === 'unpin' && keptFor(own.holds)) };
+      if (firstOf.get(cid) === change || !isPartial) return { action, cid, ...outcomeOf(change) };
+      const refusal = new AgentError('bad-request', `${cid} is in this batch already`);
+      return { action, cid: given, refusal };
     });
+
+  return commit(proposerOf(deps, options, request), async (attempt) => {
+    const planned = changes.length === 0 ? [] : await planChanges(deps, changes, options);
+    if (isPartial) checkBacklog(deps, planned);
+    const byCid = new Map(planned.map((one) => [one.holds.cid, one]));
+    const own = planned.flatMap(({ command }) => (command instanceof AgentError ? [] : command));
+    const refused = planned.find(({ command }) => command instanceof AgentError);
+    const repeat = refused && (await repeatCommand(deps, { key, attempt }, refused.holds.cid));
+    if (refused && !repeat && !isPartial) throw refused.command;
+    const indexing = isIndexed ? changes.map(({ cid }) => requestIndexing(cid)) : [];
+
+    function result(index: LogIndex | null, value: unknown): Changed {
+      // For a repeat, the entry is that of the first request.
+      const { versions = index === null ? [] : [index] } = Object(value) as {
+        versions?: unknown[];
+      };
+      const isWhole = !isPartial || versions.length === changes.length;
+      if (!isWhole && versions.length < own.length)
+        throw new AgentError(
+          'conflict',
+          `this batch was committed as entry ${index} without some of its items, which the ` +
+            'rules would allow now; send those with another Idempotency-Key',
+        );
+      const results = resultsOf(({ action, cid }) => {
+        const { holds, command } = present(byCid.get(cid), 'the plan of a change');
+        if (command instanceof AgentError && !isWhole) return { refusal: command };
+        return { refusal: null, ...(action === 'unpin' && keptFor(holds)) };
+      });
+      return { index, results };
+    }
+
     const isConditional = changes.some(({ expectedVersion = null }) => expectedVersion !== null);
-    return { commands, isConditional, result: (index) => ({ index, results }) };
+    return { commands: repeat ? [repeat] : [...own, ...indexing], isConditional, result };
   });
 }
 

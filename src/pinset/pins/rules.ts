@@ -121,7 +121,7 @@ function putOf(change: PinChange, { pin }: Holds, facts: Facts): PinPut {
 
 /**
  * A command that ends a pin expects the version that was read, since a name that takes hold of the
- * pin changes that. Throws `bad-request` or `conflict`.
+ * pin changes that. Throws `bad-request`, `not-found` or `conflict`.
  */
 export function planChange(change: Change, holds: Holds, facts: Facts): SimpleCommand {
   const { cid, expectedVersion = null } = change;
@@ -133,6 +133,7 @@ export function planChange(change: Change, holds: Holds, facts: Facts): SimpleCo
   const version = pin?.version ?? 0;
   // The catalog refuses a version that the caller has got wrong.
   if (!endsPin(change) || (expectedVersion ?? version) !== version) return command;
+  if (pin === null && change.action === 'unpin') throw new AgentError('not-found', `no pin ${cid}`);
   if (pin !== null && names.length > 0) {
     if (change.action === 'unpin') return handOver(holds);
     const others = names.length > 1 ? ` and ${names.length - 1} more` : '';

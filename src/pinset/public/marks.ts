@@ -1,14 +1,12 @@
 /** Makes pins public or private, and tells what is public. */
+
 import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
-import { markPublic, type PublicRoots, publicPinsMax, unmarkPublic } from '../../catalog/public.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { appliedOf } from '../../node/replica/commit.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import type { PublicRoots } from '../../catalog/public.ts';
+import { commit } from '../../node/replica/commit.ts';
+import type { Command, CommandResult } from '../../wire/command.ts';
 import { latestRead, localRead, type PinsetDeps, type Reading } from '../api.ts';
-import { existingPin } from '../pins/listing.ts';
 import { resolveCid } from '../references.ts';
+import { publishCommands, unpublishCommands } from './rules.ts';
 
 /** Whether the CID is a public pin or a public name's current version. */
 export const isPublicRoot = async (
@@ -29,16 +27,6 @@ export async function withPublicMarks<T extends { readonly cid: CidText }>(
 export const publicRoots = async (deps: PinsetDeps): Promise<PublicRoots> =>
   (await deps.query('public.list', {}, localRead)).value;
 
-/** The commands that make a pin public. Each is committed by itself. */
-export function publishCommands(pin: PinRecord, { pins, stale }: PublicRoots): SimpleCommand[] {
-  if (isPackPin(pin)) throw new AgentError('not-found', `no pin ${pin.cid}`);
-  if (pins.some(({ cid }) => cid === pin.cid)) return [];
-  if (pins.length >= publicPinsMax)
-    throw new AgentError('too-large', `${publicPinsMax} pins are public, which is the limit`);
-  // Each new row clears two, so rows of removed pins cannot pile up.
-  return [...stale.slice(0, 2).map(unmarkPublic), markPublic(pin)];
-}
-
 /** A public name's current version stays public in any case, and the answer says so. */
 export async function setPublic(
   deps: PinsetDeps,
@@ -47,13 +35,17 @@ export async function setPublic(
 ): Promise<{ cid: CidText; public: boolean }> {
   const how = latestRead(timeoutMs);
   const cid = await resolveCid(deps, text, how);
-  const commands = isPublic
-    ? publishCommands(await existingPin(deps, cid, how), await publicRoots(deps))
-    : [unmarkPublic(cid)];
-  for (const command of commands) {
+  async function propose(command: Command): Promise<CommandResult> {
     const result = await deps.propose(command, { idempotency: null, timeoutMs });
-    // A row that is missing already is no failure.
-    if (result.ok || result.code !== 'not-found') appliedOf(result);
+    // Another request has removed a row that this one read.
+    const isOutdated = !result.ok && result.code === 'not-found';
+    return isOutdated ? { ...result, code: 'conflict', version: 0 } : result;
   }
+  await commit(propose, async () => {
+    const { value: pin } = await deps.query('pins.get', { cid }, how);
+    const roots = await publicRoots(deps);
+    const commands = isPublic ? publishCommands(cid, pin, roots) : unpublishCommands(cid, roots);
+    return { commands, result: () => null };
+  });
   return { cid, public: await isPublicRoot(deps, cid, how) };
 }

@@ -208,6 +208,7 @@ test('no page reads a whole table', () => {
     'public.has': [{ cid: cidOf(1) }],
     'public.among': [{ cids: [cidOf(1)] }],
     'names.get': [{ name: 'site' }],
+    'idempotency.has': [{ key: 'k' }],
     'ballots.get': [{ term: 1 }],
     'tokens.refusal': [{ id: 'a', hash: 'b', peer: 'p', atMs: 1 }],
     'allocations.count': [{ peer: 'p' }],

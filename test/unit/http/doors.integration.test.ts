@@ -1,5 +1,7 @@
 /** One table of requests runs through every door that can express it, and gives the same pins. */
+
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { present } from '../../../src/base/assert.ts';
 import { showGiven } from '../../../src/catalog/given-cid.ts';
 import { pinPut } from '../../../src/catalog/pin-request.ts';
 import { createDialect as clusterDialect } from '../../../src/http/compat/cluster/dialect.ts';
@@ -55,7 +57,10 @@ async function setUp({ pinned, named, removed = 0, scope, role = 'master', isUpg
   const own = scope && (await tokens.create({ scope, name: null, ttlMs: null }, owner, 1000)).token;
 
   /** Returns the text of the refusal, or null. */
-  async function send({ port, method, url, body, type }: Call): Promise<string | null> {
+  async function send(
+    { port, method, url, body, type }: Call,
+    key?: string,
+  ): Promise<string | null> {
     const dialectOf = { api: null, cluster: clusterDialect, kubo: kuboDialect }[port];
     const onBug = (bug: unknown): never => expect.fail(String(bug));
     const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug };
@@ -64,6 +69,7 @@ async function setUp({ pinned, named, removed = 0, scope, role = 'master', isUpg
     const headers = {
       authorization: `Bearer ${own ?? token}`,
       ...(type && { 'content-type': type }),
+      ...(key && { 'idempotency-key': key }),
     };
     const answer = await server.inject({ method, url, headers, ...(body && { payload: body }) });
     return answer.statusCode >= 400 || answer.body.includes('"ok":false') ? answer.body : null;
@@ -202,6 +208,58 @@ describe.each(Object.entries(unpinCases))('unpinning %s', (_, one) => {
   test.each(Object.entries(unpinDoors))('through %s', (_, callOf) =>
     check(one, callOf(one.as ?? file.v0)),
   );
+});
+
+describe('a repeat with the same key', () => {
+  const ours = Object.entries(pinDoors).filter(([, door]) => door.takes.includes('everywhere'));
+  const batchOf = (body: object): Call => {
+    return { port: 'api', method: 'POST', url: '/v1/pins/batch', body };
+  };
+
+  test.each(ours)('through %s succeeds, although the rules refuse it by now', async (_, door) => {
+    const { send, pinOf } = await setUp({});
+    const call = door.call({ as: file.v0, fields: { min: 2 } });
+    expect(await send(call, 'key')).toBeNull();
+    await send({ port: 'api', method: 'PUT', url: `/v1/pins/${file.cid}`, body: onSsd });
+    const changed = pinOf();
+    expect(await send(call, 'key')).toBeNull();
+    expect(await send(call, 'another key')).toMatch('allows only n1');
+    expect(pinOf()).toEqual(changed);
+  });
+
+  test.each(['DELETE /v1/pins', 'a batch'])('through %s has removed its pin', async (name) => {
+    const { send } = await setUp({ pinned: {} });
+    const call = present(unpinDoors[name], name)(file.cid);
+    expect([await send(call, 'key'), await send(call, 'key')]).toEqual([null, null]);
+  });
+
+  test('of a batch claims no item that the first one left out', async () => {
+    const { agent, send, pinOf } = await setUp({});
+    const call = batchOf({ pin: [nobodysCid(1)], unpin: [file.cid] });
+    expect(await send(call, 'key')).toMatch('no pin');
+    expect(await send(call, 'key')).toMatch('no pin');
+    agent.bench.run(pinPut(file.cid, {}));
+    expect(await send(call, 'key')).toMatch('without some of its items');
+    expect(pinOf()).not.toBeNull();
+  });
+});
+
+test("a task shows a sync's entry, and nothing of its name", async () => {
+  const { agent, send } = await setUp({});
+  await send(present(pinDoors.sync, 'sync').call({ as: file.v0, fields: {} }));
+  expect(agent.tasks().map(({ result }) => result)).toEqual([
+    {
+      task: expect.any(String),
+      item: expect.objectContaining({ cid: file.cid }),
+      roots: [file.cid],
+      result: expect.objectContaining({ ok: true }),
+    },
+  ]);
+});
+
+test("ipfs-cluster's recover takes a name", async () => {
+  const { send } = await setUp({ named: 'site' });
+  expect(await send({ port: 'cluster', method: 'POST', url: '/pins/@site/recover' })).toBeNull();
 });
 
 test.each(['/v1/pins/@site/verify', '/v1/pins/retry?cid=@site'])('%s takes a name', async (url) => {

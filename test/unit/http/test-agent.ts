@@ -18,7 +18,7 @@ import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
 import { createPinset } from '../../../src/pinset/pinset.ts';
 import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
 import { createPinReports } from '../../../src/replication/pin-reports.ts';
-import { createTasks } from '../../../src/replication/tasks.ts';
+import { createTasks, type Tasks } from '../../../src/replication/tasks.ts';
 import type { SearchApi } from '../../../src/search/api.ts';
 import type { MemberDetail, StatusPage } from '../../../src/status/status-document.ts';
 import type { CatalogQuery } from '../../../src/store/api.ts';
@@ -107,7 +107,7 @@ const queryOf =
   async (name, args) =>
     (await agent().query(name, args, local)).value;
 
-function addingOf(agent: () => TestAgent) {
+function addingOf(agent: () => TestAgent, tasks: Tasks) {
   const engine: Pick<ContentEngine, 'add' | 'addCar' | 'unclaimAdded'> = {
     add: (...given) => agent().engine.add(...given),
     addCar: (...given) => agent().engine.addCar(...given),
@@ -115,7 +115,7 @@ function addingOf(agent: () => TestAgent) {
   };
   return createAdding({
     engine: engine as ContentEngine,
-    tasks: createTasks(Date.now),
+    tasks,
     appliedIndex: () => agent().freshness().appliedIndex,
     node: 'master-1',
     wallMs: Date.now,
@@ -152,6 +152,7 @@ function reportsOf(agent: () => TestAgent) {
 
 export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
   const { role = 'master', bench = createBench() } = options;
+  const tasks = createTasks(Date.now);
   const guard = createUnpinGuard();
   const stored = new Map<string, Stored>();
   const events: AgentEvent[] = [];
@@ -160,7 +161,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
   const changes: AuditEntry[] = [];
 
   const agent: TestAgent = {
-    ...addingOf(() => agent),
+    ...addingOf(() => agent, tasks),
     ...reportsOf(() => agent),
     pinset: undefined as never,
     bench,
@@ -329,7 +330,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
         agent.listeners = listeners.size;
       };
     },
-    tasks: () => [],
+    tasks: tasks.list,
     fakeDaemons,
     scores: {},
     peerId: () => null,

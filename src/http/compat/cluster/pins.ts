@@ -3,9 +3,9 @@
 import { present } from '../../../base/assert.ts';
 import { AgentError } from '../../../base/error.ts';
 import { copiesOf } from '../../../catalog/pin-request.ts';
-import { cidOf } from '../../../content/formats/cid-reference.ts';
 import { dagPbCode, parseCid } from '../../../content/formats/cid-text.ts';
 import { sizeOf } from '../../../content/formats/file-bytes.ts';
+import { isNameReference } from '../../../content/formats/name-reference.ts';
 import { loadEntry } from '../../../content/formats/resolve-path.ts';
 import type { StoredPin } from '../../../pinset/pins/listing.ts';
 import { isUsersPin } from '../../../pinset/pins/listing.ts';
@@ -107,8 +107,13 @@ async function shownPeers(agent: Deps, options: Options): Promise<MemberRow[]> {
 }
 
 async function statusOf(agent: Deps, text: string, peers: readonly MemberRow[]) {
-  const pin = await agent.pinset.pins.withCopies(cidOf(text));
-  return statusJson(text, pin !== null && isUsersPin(pin) ? pin : null, peers);
+  const cid = await agent.pinset.references.resolveCid(text);
+  const pin = await agent.pinset.pins.withCopies(cid);
+  return statusJson(
+    isNameReference(text) ? cid : text,
+    pin !== null && isUsersPin(pin) ? pin : null,
+    peers,
+  );
 }
 
 /** A filter leaves out the peers in other states, and the pins that have no peer left. */

@@ -1,7 +1,10 @@
 /** Many pins in one request: one log entry, a result for each CID, and the limits. */
+
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test, vi } from 'vitest';
+import { pinPut } from '../../../../src/catalog/pin-request.ts';
+import { nobodysCid } from '../../../conformance/content.ts';
 import { openPorts } from '../open-ports.ts';
 import { token } from '../test-agent.ts';
 
@@ -12,19 +15,9 @@ const [a, b, c] = [await cidAt(1), await cidAt(2), await cidAt(3)];
 
 function setUp() {
   const { agent, port } = portOf();
-  const pinned = new Set([c]);
-  vi.spyOn(agent, 'query').mockImplementation(async (name, args) => {
-    const { cids = [] } = args as { cids?: string[] };
-    const pins = cids.map((cid) =>
-      pinned.has(cid) ? { cid, version: 1, expiresAtMs: null } : null,
-    );
-    const holds = cids.map((cid, at) => ({ cid, pin: pins[at], names: [] }));
-    if (name === 'holds.get') return { value: holds, appliedIndex: 1, staleMs: 0 };
-    const value = name === 'stats' ? { counts: { pins: 7 } } : { pins };
-    return { value, appliedIndex: 1, staleMs: 0 };
-  });
+  for (const cid of [c, ...[10, 11, 12, 13, 14, 15].map(nobodysCid)])
+    agent.bench.run(pinPut(cid, {}));
   const propose = vi.spyOn(agent, 'propose');
-  propose.mockResolvedValue({ ok: true, index: 9, version: 9, value: null });
   const post = (payload: object, query = '') =>
     port.server.inject({
       method: 'POST',
@@ -36,7 +29,6 @@ function setUp() {
     agent,
     post,
     propose,
-    pinned,
     commands: () => propose.mock.calls.map(([command]) => command),
   };
 }
@@ -73,11 +65,10 @@ test('the guard counts an early expiry, and no confirmed removal', async () => {
 });
 
 test('a pin that another client removes meanwhile fails alone', async () => {
-  const { post, propose, pinned } = setUp();
-  propose.mockImplementationOnce(async () => {
-    pinned.clear();
-    return { ok: false, index: 8, code: 'conflict', detail: 'does not exist', version: 0 };
-  });
+  const { agent, post } = setUp();
+  agent.meanwhile.push(async () =>
+    agent.bench.run({ type: 'pin.rm', cid: c, expectedVersion: null }),
+  );
   const { results } = (await post({ pin: [a], unpin: [c] })).json();
   expect(results).toMatchObject([{ ok: true }, { ok: false, code: 'not-found' }]);
 });

@@ -205,11 +205,12 @@ describe('pins', () => {
     expect([refused.statusCode, refused.json().code]).toEqual([409, 'needs-confirmation']);
     expect((await call('DELETE', path)).statusCode).toBe(200);
     expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, expectedVersion: 4, ofPins: 1 });
+    const proposed = agent.proposals.length;
     expect((await call('DELETE', path)).statusCode).toBe(404);
-    expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, expectedVersion: 0 });
+    expect(agent.proposals).toHaveLength(proposed);
     await call('PUT', path);
     expect((await call('DELETE', `${path}?confirmMany=true`)).statusCode).toBe(200);
-    expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, expectedVersion: 7 });
+    expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, expectedVersion: 6 });
   });
 
   test('labels and the end are shown, and stay until they are named', async () => {

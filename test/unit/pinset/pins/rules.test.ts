@@ -87,6 +87,10 @@ describe('a change', () => {
     expect(plan(change, holds)).toMatchObject(command);
   });
 
+  test('a missing pin is not removed', () => {
+    expect(() => plan(unpin(), held(null))).toThrow('no pin x');
+  });
+
   test("a name's pin gets no expiry", () => {
     expect(() => plan(put(soon), held({}, ['a', 'b']))).toThrow('version of @a and 1 more');
   });
@@ -94,7 +98,6 @@ describe('a change', () => {
   test.each<[string, Change, Holds, boolean]>([
     ['a removal', unpin(), held({}), true],
     ['the removal of an expired pin', unpin(), held({ expiresAtMs: nowMs }), false],
-    ['the removal of a missing pin', unpin(), held(null), false],
     ['an expiry within the hour', put(soon), held({}), true],
     ['one that extends the pin', put(soon), held({ expiresAtMs: nowMs + 1 }), false],
     ['one of a new pin', put(soon), held(null), false],
