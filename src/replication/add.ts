@@ -58,6 +58,8 @@ export interface AddOptions {
 }
 
 export interface StoredRoot extends AddedItem {
+  /** This node had no copy and knows of no earlier add, so there is probably no pin. */
+  readonly isNew: boolean;
   /** Its metadata and its first allocation. They follow the command that pins it. */
   readonly commands: readonly SimpleCommand[];
 }
@@ -153,10 +155,10 @@ export function createAdding(deps: AddingDeps): Adding {
     const keepsRow = isTheirs || (there !== null && (keepsMetadata || name === undefined));
     const commands: SimpleCommand[] = keepsRow ? [] : [metadata];
     // Known content probably has an allocation, or copies that the leader would rather keep.
-    if (there !== null || !isNew) return { ...item, commands };
+    if (there !== null || !isNew) return { ...item, isNew: false, commands };
     const { peers, term } = await placement.settle(stored);
     if (peers.length > 0) commands.push(firstAllocation(item.cid, peers, term));
-    return { ...item, commands };
+    return { ...item, isNew, commands };
   }
 
   /** Proposes a batch, and again without its allocations if only those were refused. */

@@ -10,10 +10,16 @@ import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
 import { type PinsetDeps, plainWrite } from '../api.ts';
-import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
+import { fleetOf, orThrow, type Planned, planChanges, repeatCommand } from './changes.ts';
 import { catchUp, temporaryName } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
-import { type FieldPlace, type PinChange, type WantedPin, wantedPinOf } from './rules.ts';
+import {
+  type FieldPlace,
+  type PinChange,
+  planChange,
+  type WantedPin,
+  wantedPinOf,
+} from './rules.ts';
 
 const temporaryMs: Ms = 86_400_000;
 
@@ -62,6 +68,19 @@ function wantedOf(deps: PinsetDeps, { fields, place }: Upload): WantedPin {
   return { ...wanted, expiresAtMs: wanted.expiresAtMs ?? null };
 }
 
+/** Spares most adds a read. If a pin exists after all, the catalog refuses the plan. */
+async function planAsNew(deps: PinsetDeps, changes: readonly PinChange[]): Promise<Planned[]> {
+  const fleet = await fleetOf(
+    deps,
+    changes.map(({ wanted }) => wanted),
+  );
+  const facts = { ...fleet, pinCount: null, wallMs: Date.now() };
+  return changes.map((change) => {
+    const holds = { cid: change.cid, pin: null, count: 0, names: [], pinVersion: 0, rowVersion: 0 };
+    return { holds, command: planChange({ ...change, expectedVersion: 0 }, holds, facts) };
+  });
+}
+
 export async function addContent(
   deps: PinsetDeps,
   content: Content,
@@ -77,7 +96,10 @@ export async function addContent(
     const changes = roots.map(({ cid, given = cid, bytes, blocks }): PinChange => {
       return { action: 'pin', cid, spelling: given, wanted, size: { bytes, blocks } };
     });
-    const planned = await planChanges(deps, changes, plainWrite);
+    const isNew = attempt === 1 && roots.every((root) => root.isNew);
+    const planned = await (isNew
+      ? planAsNew(deps, changes)
+      : planChanges(deps, changes, plainWrite));
     const isRefused = planned.some(({ command }) => command instanceof AgentError);
     const asked = { key: idempotencyKey, attempt };
     const repeat = isRefused ? await repeatCommand(deps, asked, roots[0].cid) : null;

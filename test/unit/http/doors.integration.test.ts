@@ -244,6 +244,20 @@ describe('a repeat with the same key', () => {
   });
 });
 
+test('an add of content that is new to its node still obeys the pin that exists', async () => {
+  const { agent, send, pinOf } = await setUp({ pinned: onSsd });
+  const { addCar } = engine;
+  agent.engine = {
+    ...engine,
+    addCar: async (...given) => (await addCar(...given)).map((root) => ({ ...root, isNew: true })),
+  };
+  const add = (fields: PinFields) =>
+    send(present(pinDoors['POST /v1/content'], 'the door').call({ as: file.v0, fields }));
+  expect(await add({ min: 2 })).toMatch('allows only n1');
+  expect(await add({ name: 'notes' })).toBeNull();
+  expect(pinOf()).toMatchObject({ ...onSsd, name: 'notes' });
+});
+
 test("a task shows a sync's entry, and nothing of its name", async () => {
   const { agent, send } = await setUp({});
   await send(present(pinDoors.sync, 'sync').call({ as: file.v0, fields: {} }));
