@@ -2,7 +2,7 @@
  * The catalog queries that the writer thread may answer between batches. They are fast for any
  * catalog size, because they read single rows or tables that grow only with the number of members.
  */
-import type { QueryName } from './queries.ts';
+import type { QueryArgs, QueryName } from './queries.ts';
 
 export const inlineQueries: ReadonlySet<QueryName> = new Set([
   'nodes.tags',
@@ -47,5 +47,10 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'placements.movable',
 ]);
 
-/** Queries that read one row by its key. */
-export const lookups: ReadonlySet<QueryName> = new Set(['pins.get', 'tombstones.get', 'index.get']);
+const lookups: ReadonlySet<QueryName> = new Set(['pins.get', 'tombstones.get', 'index.get']);
+
+/** Whether the query reads only the rows of one key. Such a query is always inline. */
+export function isLookup(name: QueryName, args: unknown): boolean {
+  if (name !== 'holds.get') return lookups.has(name);
+  return (args as QueryArgs<'holds.get'>).cids.length === 1;
+}

@@ -14,7 +14,7 @@ import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
-import { inlineIfSmall, inlineQueries, lookups } from '../catalog/inline-queries.ts';
+import { inlineIfSmall, inlineQueries, isLookup } from '../catalog/inline-queries.ts';
 import type { QueryName, QueryRequest } from '../catalog/queries.ts';
 import { transferOf } from '../system/call-protocol.ts';
 import { createMutex } from '../system/mutex.ts';
@@ -311,8 +311,9 @@ async function openNamed(
     apply,
     query: async (name, args) => {
       const request = { name, args };
-      const isInline = inlineQueries.has(name) || (isSmall && inlineIfSmall.has(name));
-      const how = { isLookup: lookups.has(name) };
+      const how = { isLookup: isLookup(name, args) };
+      const isInline =
+        how.isLookup || inlineQueries.has(name) || (isSmall && inlineIfSmall.has(name));
       const answer =
         (isInline ? await inline.ask(request) : null) ??
         (await readers.run((reader) => reader.call('query', request), how));
