@@ -75,8 +75,9 @@ test('what-if agrees with the loss of each node, and of a majority', async () =>
     };
     const { pinsLost, pinsBelowMin: short, pinsStayingBelowMin: staying } = outcome ?? {};
     await eventually(counts, { lost: pinsLost, short, reported: short, copied: 0 });
-    // The shorter grace time applies without a restart, and starts the repairs.
-    await setGrace(witness, '1s');
+    // The shorter grace time applies without a restart, and starts the repairs. It spans several
+    // reports, or a living holder that is late for one would be replaced too.
+    await setGrace(witness, '8s');
     const copied = outcome?.bytesToCopy;
     await eventually(counts, { lost: pinsLost, short: staying, reported: staying, copied });
     await setGrace(witness, '10m');
