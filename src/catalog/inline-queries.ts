@@ -49,7 +49,7 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
 
 const lookups: ReadonlySet<QueryName> = new Set(['pins.get', 'tombstones.get', 'index.get']);
 
-/** Whether the query reads only the rows of one key. Such a query is always inline. */
+/** Whether the query reads only the rows of one key. */
 export function isLookup(name: QueryName, args: unknown): boolean {
   if (name !== 'holds.get') return lookups.has(name);
   return (args as QueryArgs<'holds.get'>).cids.length === 1;

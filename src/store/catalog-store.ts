@@ -312,8 +312,7 @@ async function openNamed(
     query: async (name, args) => {
       const request = { name, args };
       const how = { isLookup: isLookup(name, args) };
-      const isInline =
-        how.isLookup || inlineQueries.has(name) || (isSmall && inlineIfSmall.has(name));
+      const isInline = inlineQueries.has(name) || (isSmall && inlineIfSmall.has(name));
       const answer =
         (isInline ? await inline.ask(request) : null) ??
         (await readers.run((reader) => reader.call('query', request), how));
