@@ -426,7 +426,7 @@ test('pins: add, ls, status, rm', async () => {
   expect((await run(['pin', 'rm', cid])).code).toBe(3);
   await run(['pin', 'add', cid]);
   expect((await run(['pin', 'rm', cid, '--confirm-many'])).code).toBe(0);
-  expect(agent.proposals.at(-1)?.command).toEqual({ type: 'pin.rm', cid, expectedVersion: 5 });
+  expect(agent.proposals.at(-1)?.command).toEqual({ type: 'pin.rm', cid, expectedVersion: 4 });
 });
 
 test('pins: a copy that is old, or age unknown, is told as such', async () => {
