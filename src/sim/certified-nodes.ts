@@ -133,7 +133,8 @@ export function createCertifiedNodes(
 
   function greet(from: SimNode, to: SimNode): void {
     ask(from, to, () => {
-      const [a, b] = [certifiedOf(from).credentials, certifiedOf(to).credentials];
+      const a = certifiedOf(from).credentials;
+      const b = certifiedOf(to).credentials;
       orRefused(() => b.meet(from.id, a.hello()));
       a.meet(to.id, b.hello());
     });
