@@ -11,7 +11,7 @@ import { readWholeCar } from './formats/car-import.ts';
 import { type BlockKey, blockKey, cidOfKey, cidText, parseCid } from './formats/cid-text.ts';
 import { listDag } from './formats/dag.ts';
 import type { PutBlock } from './formats/file-nodes.ts';
-import type { ImportProfile } from './formats/import-profile.ts';
+import { type ImportProfile, isOneRawBlock } from './formats/import-profile.ts';
 import { type Imported, importSmallFile, importUnixfs } from './formats/unixfs-import.ts';
 import type { AddedRoots } from './pins/added-roots.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
@@ -112,7 +112,7 @@ export function createAdds(deps: AddsDeps): Adds {
   const addSmall: Adds['addSmall'] = (file, profile, copyTo = []) =>
     holding(async (gcLease) => {
       // Only a raw block is known to be a whole file.
-      const isRaw = profile !== 'unixfs-v0-2015' && file.bytes.length > 0;
+      const isRaw = isOneRawBlock(file.bytes.length, profile);
       const put = putterOf(gcLease, copyTo, isRaw ? smallFileAdd : undefined);
       return pinImported(gcLease, await importSmallFile(put, file, profile));
     });

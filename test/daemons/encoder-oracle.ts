@@ -1,11 +1,11 @@
 /** kubo's way to cut files under each profile, and the very large files that the tests compare. */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileShapes, type ImportProfile } from '../../src/content/formats/import-profile.ts';
+import { fileShapes, type ProfileName } from '../../src/content/formats/import-profile.ts';
 import { marks } from '../unit/content/formats/large-files.ts';
 import { ipfsIn } from './foreign-daemons.ts';
 
-const kuboOptions: Readonly<Record<ImportProfile, { profile: string; flags: string[] }>> = {
+const kuboOptions: Readonly<Record<ProfileName, { profile: string; flags: string[] }>> = {
   'unixfs-v1-2025': { profile: 'unixfs-v1-2025', flags: [] },
   'unixfs-v0-2015': { profile: 'unixfs-v0-2015', flags: [] },
   'kubo-cidv1': { profile: 'unixfs-v0-2015', flags: ['--cid-version=1', '--raw-leaves'] },
@@ -15,7 +15,7 @@ const kuboOptions: Readonly<Record<ImportProfile, { profile: string; flags: stri
 /** Makes a repo in `dir`. Returns what gives kubo's CID of a file or folder, without storing it. */
 export async function createHasher(
   dir: string,
-  profile: ImportProfile,
+  profile: ProfileName,
 ): Promise<(path: string) => Promise<string>> {
   const repo = join(dir, `hasher-${profile}`);
   const { profile: own, flags } = kuboOptions[profile];
@@ -35,7 +35,7 @@ export function writeSparse(path: string, size: number): void {
  * The sizes at which a level of the tree is full, or a size needs another bit. In kubo's profiles
  * the last is a file whose last subtree has 2^31 bytes.
  */
-export function largeSizesOf(profile: ImportProfile): number[] {
+export function largeSizesOf(profile: ProfileName): number[] {
   const { leafBytes, linksMax } = fileShapes[profile];
   const oneLevel = leafBytes * linksMax;
   const twoLevels = oneLevel * linksMax;
@@ -44,5 +44,5 @@ export function largeSizesOf(profile: ImportProfile): number[] {
 }
 
 /** kubo's CIDs of those files, as lines of `SIZE CID`. `encoder.long.test.ts` checks them. */
-export const recordedCidsOf = (profile: ImportProfile): string =>
+export const recordedCidsOf = (profile: ProfileName): string =>
   join(import.meta.dirname, `../fixtures/kubo-cids/${profile}.txt`);

@@ -12,8 +12,10 @@ export const importProfiles = [
   'kubo-cidv1',
   'kubo-raw-leaves',
 ] as const;
-export type ImportProfile = (typeof importProfiles)[number];
-export const importProfileDefault: ImportProfile = 'unixfs-v1-2025';
+export type ProfileName = (typeof importProfiles)[number];
+/** A shape stands for the options of an `ipfs add`, so its folders are built as kubo's are. */
+export type ImportProfile = ProfileName | FileShape;
+export const importProfileDefault: ProfileName = 'unixfs-v1-2025';
 
 export interface FileShape {
   /** The CID version of dag-pb nodes. A raw leaf always has a CIDv1. */
@@ -23,11 +25,20 @@ export interface FileShape {
   readonly linksMax: number;
 }
 
-const kuboTree = { leafBytes: 256 * 1024, linksMax: 174 } as const;
+export const kuboTree = { leafBytes: 256 * 1024, linksMax: 174 } as const;
 
-export const fileShapes: Readonly<Record<ImportProfile, FileShape>> = {
+export const fileShapes: Readonly<Record<ProfileName, FileShape>> = {
   'unixfs-v1-2025': { cidVersion: 1, hasRawLeaves: true, leafBytes: 1024 * 1024, linksMax: 1024 },
   'unixfs-v0-2015': { cidVersion: 0, hasRawLeaves: false, ...kuboTree },
   'kubo-cidv1': { cidVersion: 1, hasRawLeaves: true, ...kuboTree },
   'kubo-raw-leaves': { cidVersion: 0, hasRawLeaves: true, ...kuboTree },
 };
+
+export const shapeOf = (profile: ImportProfile = importProfileDefault): FileShape =>
+  typeof profile === 'string' ? fileShapes[profile] : profile;
+
+/** Whether a file of this size becomes one raw block that is not empty. */
+export function isOneRawBlock(bytes: number, profile?: ImportProfile): boolean {
+  const { hasRawLeaves, leafBytes } = shapeOf(profile);
+  return hasRawLeaves && bytes > 0 && bytes <= leafBytes;
+}

@@ -16,7 +16,12 @@ import { countFolderLinks, misbuilt } from './built-nodes.ts';
 import { rawCode } from './cid-text.ts';
 import { entryNames } from './entry-path.ts';
 import { type FileNode, type PutBlock, storeFile, storeSymlink } from './file-nodes.ts';
-import { fileShapes, type ImportProfile, importProfileDefault } from './import-profile.ts';
+import {
+  type ImportProfile,
+  importProfileDefault,
+  isOneRawBlock,
+  shapeOf,
+} from './import-profile.ts';
 
 const filesAtOnceMax = 8;
 const entriesMax = 2_000_000;
@@ -77,12 +82,10 @@ interface Stored {
 
 type Target = Parameters<typeof importer>[1];
 
-const folderOptions: Readonly<Record<ImportProfile, ImporterOptions>> = {
-  'unixfs-v1-2025': { profile: 'unixfs-v1-2025' },
-  'unixfs-v0-2015': { profile: 'unixfs-v0-2015' },
-  'kubo-cidv1': { profile: 'unixfs-v0-2015', cidVersion: 1 },
-  'kubo-raw-leaves': { profile: 'unixfs-v0-2015' },
-};
+const folderOptionsOf = (profile: ImportProfile): ImporterOptions =>
+  profile === 'unixfs-v1-2025'
+    ? { profile }
+    : { profile: 'unixfs-v0-2015', cidVersion: shapeOf(profile).cidVersion };
 
 /** Stores up to `filesAtOnceMax` files concurrently and yields each as it completes. */
 async function* importFiles(
@@ -136,7 +139,7 @@ export async function importUnixfs(
   onProgress: Progress,
   profile: ImportProfile = importProfileDefault,
 ): Promise<Imported> {
-  const shape = fileShapes[profile];
+  const shape = shapeOf(profile);
   const note = createPathLedger();
   let bytes = 0;
   let files = 0;
@@ -181,7 +184,7 @@ export async function importSmallFile(
   { path, bytes }: SmallFile,
   profile: ImportProfile = importProfileDefault,
 ): Promise<Imported> {
-  if (profile === 'unixfs-v0-2015' || bytes.length === 0) {
+  if (!isOneRawBlock(bytes.length, profile)) {
     const entries = Readable.from([{ path, content: Readable.from([bytes]) }]);
     return importUnixfs(put, entries, () => undefined, profile);
   }
@@ -253,7 +256,7 @@ async function makeFolder(
   };
   // The importer's own types ask for a whole store; it only ever puts.
   const results = importer([], blocks as unknown as Target, {
-    ...folderOptions[profile],
+    ...folderOptionsOf(profile),
     wrapWithDirectory: true,
     // All in it is stored already: its results go straight to the tree builder.
     dagBuilder: async function* () {
@@ -275,7 +278,7 @@ export type TreeNode = Pick<ImportResult, 'cid' | 'size'>;
 export const importFileNode = (
   put: PutBlock,
   content: AsyncIterable<Uint8Array>,
-): Promise<TreeNode> => storeFile(put, fileShapes[importProfileDefault], content);
+): Promise<TreeNode> => storeFile(put, shapeOf(), content);
 
 /** One folder of finished entries under the default profile. */
 export const importFolderNode = (

@@ -7,7 +7,7 @@ import {
   storeAbove,
   storeLeaf,
 } from '../../../../src/content/formats/file-nodes.ts';
-import { fileShapes, type ImportProfile } from '../../../../src/content/formats/import-profile.ts';
+import { fileShapes, type ProfileName } from '../../../../src/content/formats/import-profile.ts';
 
 /** The file is zeros between these two words. */
 export const marks = { first: 'first', last: 'last' } as const;
@@ -49,7 +49,7 @@ async function* leavesOf<Leaf>(
 
 export function storeLargeFile(
   put: PutBlock,
-  profile: ImportProfile,
+  profile: ProfileName,
   size: number,
 ): Promise<FileNode> {
   const shape = fileShapes[profile];
@@ -65,7 +65,7 @@ const releasedOptions = {
 } as const;
 
 /** The same file as releases up to 0.3.0 stored it, with the importer's own file builder. */
-export function storeAsReleased(put: PutBlock, profile: ImportProfile, size: number) {
+export function storeAsReleased(put: PutBlock, profile: ProfileName, size: number) {
   const blocks = { put: (cid: CID, block: Uint8Array) => put(cid, block).then(() => cid) };
   const target = blocks as unknown as Parameters<typeof importFile>[1];
   const store = (content: Uint8Array) =>

@@ -8,7 +8,7 @@ import { checkFileNode } from '../../../../src/content/formats/built-nodes.ts';
 import { dagPbCode } from '../../../../src/content/formats/cid-text.ts';
 import { fileBytes, sizeOf } from '../../../../src/content/formats/file-bytes.ts';
 import { type FileNode, storeAbove } from '../../../../src/content/formats/file-nodes.ts';
-import { fileShapes, type ImportProfile } from '../../../../src/content/formats/import-profile.ts';
+import { fileShapes, type ProfileName } from '../../../../src/content/formats/import-profile.ts';
 import { mendSizes } from '../../../../src/content/formats/legacy/malformed-sizes.ts';
 import { mendedDagOf } from '../../../../src/content/formats/legacy/mended-dag.ts';
 import { createReadMemory } from '../../../../src/content/formats/read-memory.ts';
@@ -19,7 +19,7 @@ import { createBlocks, partOf, storeAsReleased, storeLargeFile } from './large-f
 /** A full subtree of the second level, in the profiles of kubo. */
 const subtreeBytes = 174 * 174 * 256 * 1024;
 
-test.each<[ImportProfile, number]>([
+test.each<[ProfileName, number]>([
   ['unixfs-v1-2025', 2 ** 31],
   ['unixfs-v1-2025', 2_500_000_123],
   ['unixfs-v1-2025', 2 ** 32 - 1],
