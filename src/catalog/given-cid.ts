@@ -2,6 +2,7 @@
  * Pins are stored under the CIDv1 in base32. A pin that was made under another spelling, such as
  * `Qm…`, keeps that spelling in a reserved label, so it is written and removed with the pin.
  */
+import { dateLabel } from './pin-date.ts';
 import type { PinPut } from './pin-request.ts';
 
 export const givenLabel = '$cid';
@@ -19,8 +20,8 @@ interface Labelled {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** The pin as users see it: with `given` in place of the reserved label. */
+/** The pin as users see it: with `given` in place of the reserved labels. */
 export function showGiven<Pin extends Labelled>(pin: Pin): Pin & { readonly given: string } {
-  const { [givenLabel]: given = pin.cid, ...labels } = pin.labels;
+  const { [givenLabel]: given = pin.cid, [dateLabel]: _date, ...labels } = pin.labels;
   return { ...pin, labels, given };
 }

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { above } from '../wire/reserved-keys.ts';
 import { isPackPinSql } from './packs.ts';
+import { createdAtMsOf } from './pin-date.ts';
 import { parseLabels, type StoredLabels } from './pin-labels.ts';
 import { pinSizeSql } from './pin-sizes.ts';
 import { defineQuery, pageArgs, pageLimitMax, pageOf, statement } from './query.ts';
@@ -54,6 +55,7 @@ const cid = z.string().min(1).max(128);
 
 function pinRecord(raw: Record<string, unknown>): PinRecord {
   const row = raw as PinRow & { size: number | null };
+  const stored = parseLabels(row.labels);
   return {
     cid: row.cid,
     name: row.name,
@@ -61,11 +63,11 @@ function pinRecord(raw: Record<string, unknown>): PinRecord {
     blocks: row.blocks,
     min: row.copies_min,
     max: row.copies_max,
-    ...parseLabels(row.labels),
+    ...stored,
     expiresAtMs: row.expires_at_ms,
     version: row.version,
     createdIndex: row.created_index,
-    createdAtMs: row.created_at_ms,
+    createdAtMs: createdAtMsOf(stored.labels, row.created_at_ms),
     allocation: {
       peers: JSON.parse(row.peers) as PeerId[],
       version: row.allocation_version,

@@ -8,6 +8,7 @@ import { wrongField } from '../../base/problem-error.ts';
 import { validated } from '../../base/validation.ts';
 import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
 import { type Holds, handOver } from '../../catalog/holds.ts';
+import { withDateOf } from '../../catalog/pin-date.ts';
 import {
   type Copies,
   type PinPut,
@@ -111,7 +112,8 @@ export const newPin = ({ cid, spelling }: Target, request: PinRequest, usual: Co
 
 function putOf(change: PinChange, { pin }: Holds, facts: Facts): PinPut {
   const { cid, spelling, wanted, size, expectedVersion = null } = change;
-  const { name, labels, expiresAtMs, keepsExisting } = wanted;
+  const { name, expiresAtMs, keepsExisting } = wanted;
+  const labels = wanted.labels && withDateOf(pin?.labels, wanted.labels);
   const request = { name, labels, expiresAtMs, ...placementOf(wanted, pin, facts) };
   const put = pinPut(cid, request, { ...size, expectedVersion }, facts.usual);
   // New labels replace the one that holds the spelling.
