@@ -38,6 +38,5 @@ export const adoptionState = defineRow(
   anyValue<AdoptionState>(),
 );
 export const adoptionProgress = defineRow(`${reservedPrefix}adoption/node/`, anyValue<Progress>());
-
-export const stateRow = adoptionState.at();
-export const progressRow = (node: PeerId) => adoptionProgress.at(node);
+/** Exists once pins have come with the allocations that an ipfs-cluster gave them. */
+export const takeOver = defineRow(`${reservedPrefix}adoption/taken-over`, anyValue<object>());

@@ -6,6 +6,7 @@ const obstacles: Readonly<Record<string, string>> = {
   pause: 'the cluster is resumed',
   update: 'the update has ended',
   adoption: 'adopt ipfs-cluster --finish has ended',
+  operator: 'you run config set replication.rebalance true',
   nodes: 'every node has been up for 30 s',
   retry: 'failed moves are tried again',
   repairs: 'the repairs are done',

@@ -16,13 +16,7 @@ import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { pagesOf } from '../../system/pages.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import {
-  adoptionProgress,
-  adoptionState,
-  type Progress,
-  progressRow,
-  stateRow,
-} from '../../wire/adoption-rows.ts';
+import { adoptionProgress, adoptionState, type Progress } from '../../wire/adoption-rows.ts';
 import { listeningAt } from './state.ts';
 
 const roundMs: Ms = 3000;
@@ -88,7 +82,7 @@ async function handOver({ cid, pin, row }: SharedPin, place: Place): Promise<Res
 }
 
 const stateOf = async ({ stores }: HandOverNode) =>
-  adoptionState.read((await stores.catalog.query('index.get', stateRow)).value);
+  adoptionState.read((await stores.catalog.query('index.get', adoptionState.at())).value);
 
 export function createHandOver(deps: HandOverDeps) {
   const aborter = new AbortController();
@@ -140,7 +134,7 @@ export function createHandOver(deps: HandOverDeps) {
     isRetired = state?.isFinishing === true && deps.engine === 'kubo';
     const peer = state?.peers.find((each) => each.node === node.self);
     if (found === null || peer === undefined || !state?.isFinishing) return;
-    const row = await catalog.query('index.get', progressRow(node.self));
+    const row = await catalog.query('index.get', adoptionProgress.at(node.self));
     const last = adoptionProgress.read(row.value)?.value;
     const stateVersion = found.version;
     const fresh = { stateVersion, taken: 0, removed: 0, left: 0, isDone: false, obstacle: null };

@@ -17,6 +17,7 @@ import type { FederationRecord } from '../../catalog/query-federation.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
 import { removalsAllowed } from '../../node/replica/unpin-guard.ts';
+import { takeOver } from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { batchesOf, followsRemoval, intakeOf, removalOf, rowOf } from '../adoption/intake.ts';
 import {
@@ -188,6 +189,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     const writes: (readonly SimpleCommand[])[] = [];
     const missing: SharedPin[] = [];
     const unknown: PinRecord[] = [];
+    let takesOver = false;
 
     async function compareOne(known: SharedPin): Promise<readonly SimpleCommand[]> {
       const { cid, pin, row } = known;
@@ -200,6 +202,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
         return [];
       }
       const { outcome, commands } = intakeOf(listed, known, context);
+      takesOver ||= outcome === 'new';
       if (outcome === 'removed-here') return unpin(round, known);
       if (commands.length > 0 || pin === null) return commands;
       return push(round, known, pin);
@@ -219,7 +222,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
           );
       }
     } finally {
-      await commit(to, writes);
+      await commit(to, takesOver ? [[takeOver.put('', {})], ...writes] : writes);
     }
     await followRemovals(round, missing);
     return unknown;

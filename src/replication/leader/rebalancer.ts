@@ -9,12 +9,6 @@
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Level } from '../../catalog/query-movable.ts';
 import type { CidPage } from '../../catalog/query-placements.ts';
-import {
-  adoptionProgress,
-  adoptionState,
-  progressRow,
-  stateRow,
-} from '../../wire/adoption-rows.ts';
 import type { CopySize, Rebalance } from '../../wire/node-message.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
@@ -23,6 +17,7 @@ import { isStoring, type NodeView } from '../plan/observed.ts';
 import { nodeStateOf, type PinCopies, pinCopiesOf } from '../plan/pin-copies.ts';
 import { takesCopies } from '../plan/placement.ts';
 import type { RepairBudget } from '../plan/repair-budget.ts';
+import { type AdoptionHold, adoptionHoldOf } from './adoption-hold.ts';
 import { challengeMsMax, type LeaderContext } from './api.ts';
 import type { CopiesUnderWay } from './copies-under-way.ts';
 import { type Change, commitChanges } from './plan-changes.ts';
@@ -46,7 +41,7 @@ type Obstacle =
   | 'off'
   | 'pause'
   | 'update'
-  | 'adoption'
+  | AdoptionHold
   | 'nodes'
   | 'retry'
   | 'repairs'
@@ -83,26 +78,6 @@ interface Finding {
   readonly obstacle: Obstacle | null;
 }
 
-/**
- * Until an adoption is finished, the pins of ipfs-cluster's peers keep every old copy. A move would
- * then take space on one node and free none on the other. Only `nodes` are waited for, because a
- * lost node never ends its hand-over.
- */
-function* hasUnfinishedAdoption(
-  query: LeaderContext['query'],
-  nodes: readonly PeerId[],
-): Procedure<boolean> {
-  const state = adoptionState.read(yield* query('index.get', stateRow));
-  if (state === null) return false;
-  if (!state.value.isFinishing) return true;
-  for (const { node } of state.value.peers) {
-    if (node === null || !nodes.includes(node)) continue;
-    const progress = adoptionProgress.read(yield* query('index.get', progressRow(node)))?.value;
-    if (progress?.stateVersion !== state.version || progress.isDone !== true) return true;
-  }
-  return false;
-}
-
 export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): Rebalancer {
   const { runtime, query, observed, limits } = context;
   const { underWay, budget } = deps;
@@ -110,7 +85,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   let found: Finding | null = null;
   /** After a pass without a move, the same nodes are left alone until this time. */
   let idle = { nodes: '', untilMs: -Infinity };
-  let isAdopting = false;
+  let hold: AdoptionHold | null = null;
   let noted: readonly NodeView[] = [];
 
   /** The members that hold copies, apart from those that are being replaced. */
@@ -131,14 +106,14 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
 
   function* readAdoption(): Procedure {
     const peers = participants().map(({ peer }) => peer);
-    isAdopting = yield* hasUnfinishedAdoption(query, peers);
+    hold = yield* adoptionHoldOf(query, peers);
   }
 
   function obstacleOf(nodes: readonly NodeView[]): Obstacle | null {
     if (!context.rebalances()) return 'off';
     if (context.paused()) return 'pause';
     if (context.isUpdating()) return 'update';
-    if (isAdopting) return 'adoption';
+    if (hold !== null) return hold;
     const isSteady = (node: NodeView): boolean => isVouching(node) && node.steadyForMs >= steadyMs;
     if (!context.mayAct() || !nodes.every(isSteady)) return 'nodes';
     if (nodes.some(({ peer }) => underWay.penaltyOf(peer) === 'retry')) return 'retry';

@@ -10,7 +10,7 @@ import { cidOf } from '../../../../src/content/formats/cid-reference.ts';
 import { createDialect as restDialect } from '../../../../src/http/compat/cluster/dialect.ts';
 import { createDialect as rpcDialect } from '../../../../src/http/compat/kubo/dialect.ts';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
-import { stateRow } from '../../../../src/wire/adoption-rows.ts';
+import { adoptionState } from '../../../../src/wire/adoption-rows.ts';
 import type { Role } from '../../../../src/wire/member.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
 import { createTestAgent, token, useEngine } from '../test-agent.ts';
@@ -83,7 +83,10 @@ test('allocations are a rule, which a pin without them removes unless it has tag
   const { rest, agent } = await setUp();
   const how = { idempotency: null, timeoutMs: 1000 };
   const value = { peers: [{ id: 'adopted', node: 'peer-1' }], isFinishing: true };
-  await agent.propose({ type: 'index.put', ...stateRow, value, expectedVersion: null }, how);
+  await agent.propose(
+    { type: 'index.put', ...adoptionState.at(), value, expectedVersion: null },
+    how,
+  );
   const pinWith = async (query: string) => {
     expect(await post(`${rest}/pins/${rawHello}?${query}`)).toMatchObject({ status: 200 });
     const { on, max } = await agent.pin(rawHello);

@@ -11,7 +11,7 @@ import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
 import type { Node } from '../../../../src/node/node.ts';
 import { createHandOver } from '../../../../src/replication/adoption/hand-over.ts';
 import { intakeOf } from '../../../../src/replication/adoption/intake.ts';
-import { progressRow, stateRow } from '../../../../src/wire/adoption-rows.ts';
+import { adoptionProgress, adoptionState } from '../../../../src/wire/adoption-rows.ts';
 import type { Command } from '../../../../src/wire/command.ts';
 import { createBench } from '../../catalog/log-writer.ts';
 
@@ -53,7 +53,7 @@ test("only the peer's pins are taken, and none while it alone protects a wanted 
   bench.run({ type: 'pin.rm', cid: v1(3), expectedVersion: null });
   const peers = [{ id: 'here', name: '', kubo: 'k', addresses: [], node: 'a' }];
   const value = { peers, isFinishing: true };
-  bench.run({ type: 'index.put', ...stateRow, value, expectedVersion: null });
+  bench.run({ type: 'index.put', ...adoptionState.at(), value, expectedVersion: null });
   const stay = {
     [v0(2)]: '', // our own pin is missing
     [v0(4)]: 'mine',
@@ -80,7 +80,7 @@ test("only the peer's pins are taken, and none while it alone protects a wanted 
   handOver.start();
   onTestFinished(handOver.stop);
   await expect
-    .poll(() => queries['index.get'](bench.db, progressRow('a'))?.value)
+    .poll(() => queries['index.get'](bench.db, adoptionProgress.at('a'))?.value)
     .toMatchObject({ taken: 1, removed: 1, left: 1, isDone: false });
   expect(Object.fromEntries(pins)).toEqual({ [v0(1)]: ours, ...stay });
 });

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../../src/base/prng.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import { progressRow, stateRow } from '../../../../src/wire/adoption-rows.ts';
+import { adoptionProgress, adoptionState, takeOver } from '../../../../src/wire/adoption-rows.ts';
+import { monitoringRowOf } from '../../../../src/wire/monitoring-rows.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startFleet } from './modelled-fleet.ts';
 import { cidAt } from './test-leader.ts';
@@ -150,15 +151,15 @@ test('nothing moves during an adoption, until every node has taken over its kubo
   const fleet = startFleet(four, pinsOn(['a', 'b', 'c'], 40));
   const peers = [{ node: 'a' }, { node: 'b' }, { node: 'forgotten' }, { node: null }];
   const handOver = (node: string, stateVersion: number, isDone: boolean) =>
-    fleet.rows.set(progressRow(node).key, { value: { stateVersion, isDone }, version: 1 });
+    fleet.rows.set(adoptionProgress.at(node).key, { value: { stateVersion, isDone }, version: 1 });
   function expectWaiting(): void {
     fleet.run(60);
     expect(fleet.progress()).toMatchObject({ state: 'waiting', waitsFor: 'adoption' });
     expect(fleet.tally.bytes).toBe(0);
   }
-  fleet.rows.set(stateRow.key, { value: { peers, isFinishing: false }, version: 7 });
+  fleet.rows.set(adoptionState.at().key, { value: { peers, isFinishing: false }, version: 7 });
   expectWaiting();
-  fleet.rows.set(stateRow.key, { value: { peers, isFinishing: true }, version: 8 });
+  fleet.rows.set(adoptionState.at().key, { value: { peers, isFinishing: true }, version: 8 });
   handOver('a', 8, true);
   handOver('b', 3, true);
   expectWaiting();
@@ -169,12 +170,26 @@ test('nothing moves during an adoption, until every node has taken over its kubo
   expect(fleet.tally.bytes).toBeGreaterThan(0);
 });
 
+test('pins that were taken over stay where they are until the operator asks', () => {
+  const fleet = startFleet(four, pinsOn(['a', 'b', 'c'], 40));
+  const settings = (values: object) =>
+    fleet.rows.set(monitoringRowOf('settings').key, { value: { values }, version: 2 });
+  fleet.rows.set(takeOver.at().key, { value: {}, version: 1 });
+  settings({ 'replication.min': 1 });
+  fleet.run(120);
+  expect(fleet.progress()).toMatchObject({ state: 'waiting', waitsFor: 'operator' });
+  expect(fleet.tally.bytes).toBe(0);
+  settings({ 'replication.rebalance': true });
+  fleet.run(15);
+  expect(fleet.tally.bytes).toBeGreaterThan(0);
+});
+
 test('an adoption that begins during a pass ends it', () => {
   const fleet = startFleet(four, pinsOn(['a', 'b', 'c'], 1000));
   fleet.settings.bytesPerSecond = 20_000;
   fleet.run(60);
   expect(fleet.progress()).toMatchObject({ state: 'moving' });
-  fleet.rows.set(stateRow.key, { value: { peers: [], isFinishing: false }, version: 7 });
+  fleet.rows.set(adoptionState.at().key, { value: { peers: [], isFinishing: false }, version: 7 });
   fleet.run(120);
   expect(fleet.progress()).toMatchObject({ state: 'waiting', waitsFor: 'adoption' });
 });
