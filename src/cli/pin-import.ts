@@ -4,14 +4,13 @@ import { createReadStream } from 'node:fs';
 import { systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
 import { plural } from '../base/words.ts';
-import { cidOrName } from '../content/formats/name-reference.ts';
 import { peek, unpacked } from '../system/byte-streams.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
 import { asUtf8, linesOf } from './lines.ts';
 import { documentItems, isDocument } from './pin-lists/document.ts';
 import type { Item, ListedPin } from './pin-lists/entry.ts';
-import { itemOf, readPinLine } from './pin-lists/entry.ts';
+import { canonicalOf, itemOf, readPinLine } from './pin-lists/entry.ts';
 import { headerIn, tableItems } from './pin-lists/table.ts';
 import { clean } from './table.ts';
 
@@ -123,7 +122,7 @@ export async function importPins(context: Context): Promise<void> {
           `the first ${counts.bad} lines are bad; this is no list of pins`,
         );
       if (pin === null) continue;
-      const cid = cidOrName(pin.cid);
+      const cid = canonicalOf(pin.cid);
       const earlier = batch.get(cid);
       if (earlier !== undefined) counts.skipped += 1;
       // A later line for the same CID changes only the fields that it has.

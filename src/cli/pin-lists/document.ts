@@ -5,7 +5,12 @@ import { type Item, itemOf, readPinValue } from './entry.ts';
 
 /** Where kubo, Pinata, the Pinning Service API and our own API put the list. */
 const listPaths = ['Keys', 'rows', 'data.files', 'results', 'pins'];
+const heldBackMax = 100;
 const itemBytesMax = 1024 * 1024;
+
+/** An object with a CID is a pin, even if it has a field `pins` with the state of its copies. */
+const isPin = (value: unknown): boolean =>
+  typeof value === 'object' && Object.keys(value ?? {}).some((key) => /^cid$/i.test(key));
 
 /** Whether this text starts a document, and not a file with one pin on each line. */
 export function isDocument(start: string): boolean {
@@ -25,6 +30,8 @@ export async function* documentItems(text: AsyncIterable<string>): AsyncGenerato
   let countBefore = 0;
   let pendingBytes = 0;
   let isList = false;
+  /** Bad items of a list, which are none if a later field shows that the list is a pin's. */
+  let heldBack: Item[] = [];
 
   function take(value: unknown): void {
     count += 1;
@@ -45,12 +52,22 @@ export async function* documentItems(text: AsyncIterable<string>): AsyncGenerato
   parser.onValue = ({ value, key, parent, stack }: ParsedElementInfo) => {
     const path = stack.slice(1, 4).map((level) => level.key);
     if (parent === undefined) {
-      if (isList || Array.isArray(value)) endList(value);
-      else take(value);
+      const isOnePin = isPin(value) || !(isList || Array.isArray(value));
+      if (!isOnePin) items.push(...heldBack);
+      heldBack = [];
+      if (isOnePin) take(value);
+      else endList(value);
       isList = false;
       countBefore = count;
     } else if (Array.isArray(parent) && (path.length === 0 || listPaths.includes(path.join('.')))) {
+      const isField = path.length > 0;
+      if (isField && isPin(stack[1]?.value)) return;
+      const isFirst = count - countBefore === heldBack.length;
       take(value);
+      const item = items.at(-1) as Item;
+      if (isField && isFirst && 'error' in item && heldBack.length < heldBackMax)
+        heldBack.push(...items.splice(-1));
+      else items.splice(-1, 0, ...heldBack.splice(0));
       parent.length = 0;
     } else if (path.join('.') === 'Keys') {
       take({ ...(value as object), Cid: key });
@@ -73,7 +90,7 @@ export async function* documentItems(text: AsyncIterable<string>): AsyncGenerato
     if (!parser.isEnded) parse(() => parser.end(), 'complete');
   } catch (thrown) {
     if (!(thrown instanceof SyntaxError)) throw thrown;
-    items.push({ line, error: `${thrown.message}; the rest of the file is not read` });
+    items.push(...heldBack, { line, error: `${thrown.message}; the rest of the file is not read` });
   }
   yield* items;
 }

@@ -7,7 +7,8 @@ import { stripVTControlCharacters } from 'node:util';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import type { Pin } from '../../client/index.ts';
-import { cidOrName } from '../../content/formats/name-reference.ts';
+import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
+import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { briefly, firstIssues } from '../../wire/decode-checked.ts';
 import { ruleSchema } from '../../wire/pin-rule.ts';
@@ -70,10 +71,17 @@ function refuse(why: string): AgentError {
   return refusal;
 }
 
+/** The same text for each spelling of a CID with its path. Throws `bad-request`. */
+export function canonicalOf(text: string): string {
+  if (nameReferenceOf(text) !== null) return text;
+  const { cid, names } = cidReferenceOf(text.trim());
+  return [cid, ...names].join('/');
+}
+
 function kuboLine(cid: string, type: string, name: string): PinLine {
   // A pin of an agent protects a copy. It is no wish of a user, and its name is not the content's.
   if (type === 'indirect' || isAgentsPin(cid, name)) return 'skipped';
-  cidOrName(cid);
+  canonicalOf(cid);
   if (type === 'direct')
     throw refuse(`${cid} is a direct pin, but pins here are recursive; pin add pins its whole DAG`);
   if (type !== 'recursive')
@@ -121,7 +129,7 @@ export function readPinValue(value: unknown, nowMs: number): PinLine {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw refuse('it is neither a CID nor an object with one');
   if ('Keys' in value) throw refuse('this is a whole list; import it as a file of its own');
-  if ('Cid' in value) {
+  if ('Cid' in value && typeof value.Cid === 'string') {
     const { Cid, Type, Name } = checked(kuboPin, value);
     return kuboLine(Cid, Type, Name ?? '');
   }
@@ -130,11 +138,21 @@ export function readPinValue(value: unknown, nowMs: number): PinLine {
     return end ? 'skipped' : readPinValue({ ...metadata, cid }, nowMs);
   }
   if ('requestid' in value && 'pin' in value) return readPinValue(value.pin, nowMs);
-  if (!('cid' in value) && !('/' in value)) {
+  const named = withUsualNames(value);
+  if (!('cid' in named) && !('/' in named)) {
     const fields = Object.keys(value).slice(0, 8).join(', ').slice(0, 300);
     throw refuse(`it has no field cid, only ${fields || '{}'}`);
   }
-  return clusterLine(checked(clusterPin, inClusterTerms(value)), nowMs);
+  return clusterLine(checked(clusterPin, inClusterTerms(named)), nowMs);
+}
+
+/** Other programs write `CID` and `Name`, or call the CID of an upload its `root`. */
+function withUsualNames(value: object): Record<string, unknown> {
+  const fields = Object.entries(value);
+  const fieldOf = (name: string): unknown =>
+    fields.find(([key]) => key.toLowerCase() === name)?.[1];
+  const cid = fieldOf('cid') ?? fieldOf('root') ?? fieldOf('hash');
+  return { name: fieldOf('name'), ...(cid !== undefined && { cid }), ...value };
 }
 
 /** Renames the fields that other services, and `pin ls --json`, have for the same things. */

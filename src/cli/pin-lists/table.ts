@@ -12,7 +12,7 @@ const rowBytesMax = 100_000;
 
 /** The field of ipfs-cluster's JSON that a column fills, by the letters of its title. */
 const columns: Readonly<Record<string, RegExp>> = {
-  cid: /^((root|content|ipfs|ipfspin|pin)?(cid|hash)s?)$/,
+  cid: /^(root|content|ipfs|ipfspin|pin)?(cid|hash)s?$|^contentid(entifier)?(cid)?$/,
   name: /^(pin|file)?name$/,
   replication_factor_min: /^(replication(factor)?)?min$/,
   replication_factor_max: /^(replication(factor)?)?max$/,
@@ -25,16 +25,38 @@ function fieldOf(title: string): string | undefined {
   return Object.keys(columns).find((field) => columns[field]?.test(letters));
 }
 
+/** A `hash` beside a column of CIDs is a checksum, and a plain `cid` is meant before any other. */
+function fieldsOf(titles: readonly string[]): (string | undefined)[] {
+  const fields = titles.map(fieldOf);
+  const ranks = titles.map((title, at): number => {
+    if (fields[at] !== 'cid') return 0;
+    return /^\W*cid\W*$/i.test(title) ? 3 : /hash/i.test(title) ? 1 : 2;
+  });
+  const best = ranks.reduce((most, rank) => Math.max(most, rank), 0);
+  return fields.map((field, at) => (field === 'cid' && ranks[at] !== best ? undefined : field));
+}
+
 export interface Header {
   /** The line number, counted from 1. */
   readonly line: number;
   readonly delimiter: string;
 }
 
-/** Finds the header in the first lines. A line with a CID ends the search. */
+/**
+ * Finds the header in the first lines. A line with a CID ends the search. If that is a row, the
+ * line above is a header whose titles are unknown.
+ */
 export function headerIn(start: string): Header | null {
-  for (const [i, text] of start.split(/\r\n|\n|\r/, titleLinesMax).entries()) {
-    if (/\b(Qm\w{44}|ba[a-z2-7]{40,})\b/.test(text)) return null;
+  const lines = start.split(/\r\n|\n|\r/, titleLinesMax);
+  for (const [i, text] of lines.entries()) {
+    if (/\b(Qm\w{44}|ba[a-z2-7]{40,})\b/.test(text)) {
+      const cellsOf = (line: string | undefined, delimiter: string): number =>
+        (line ?? '').split(delimiter).length;
+      const delimiter = delimiters.find(
+        (each) => cellsOf(text, each) > 1 && cellsOf(text, each) === cellsOf(lines[i - 1], each),
+      );
+      return delimiter === undefined ? null : { line: i, delimiter };
+    }
     const delimiter = delimiters.find((each) => text.split(each).map(fieldOf).includes('cid'));
     if (delimiter !== undefined) return { line: i + 1, delimiter };
   }
@@ -66,7 +88,7 @@ function timeIn(cell: string): string {
 }
 
 function readRow(fields: readonly (string | undefined)[], row: readonly string[]): PinLine {
-  const cells = row.map(decoded);
+  const cells = row.map((cell, at) => (fields[at] === undefined ? cell.trim() : decoded(cell)));
   if (cells.every((cell) => cell === '')) return 'blank';
   if (cells.slice(fields.length).some((cell) => cell !== ''))
     throw new AgentError('bad-request', 'it has more cells than the header; quote its text');
@@ -105,12 +127,18 @@ export async function* tableItems(
         yield itemOf(line, () => readRow(known, row));
         continue;
       }
-      fields = row.map(fieldOf);
+      fields = fieldsOf(row);
+      const titlesOf = (titles: string[]): string =>
+        Buffer.from(titles.join(', '), 'latin1').toString().slice(0, 300);
+      if (!fields.includes('cid')) {
+        const known = 'name the column of CIDs cid, hash, root cid or content identifier';
+        return yield { line, error: `this table has only the titles ${titlesOf(row)}; ${known}` };
+      }
       const twice = fields.find((field, i) => field && fields?.indexOf(field) !== i);
       if (twice) return yield { line, error: `two columns give the ${twice}; remove one` };
-      const unread = row.filter((title) => title.trim() !== '' && fieldOf(title) === undefined);
-      const titles = Buffer.from(unread.join(', '), 'latin1').toString();
-      if (unread.length > 0) yield { line, note: `these columns are not read: ${titles}` };
+      const unread = row.filter((title, at) => title.trim() !== '' && fields?.[at] === undefined);
+      if (unread.length > 0)
+        yield { line, note: `these columns are not read: ${titlesOf(unread)}` };
     }
   } catch (thrown) {
     if (!(thrown instanceof CsvError)) throw thrown;

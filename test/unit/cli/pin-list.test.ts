@@ -136,3 +136,37 @@ test('a line may give a name, which the agent resolves', () => {
   });
   expect(() => readPinLine('@Site', 0)).toThrow('lower-case');
 });
+
+const checksum = '9f86d081'.repeat(8);
+
+test.each([
+  ['a Western letter in a column that is not read', `cid;name;Ort\n${cid};x;K\xf6ln`],
+  ['a checksum beside the CID', `hash,name,cid\n${checksum},x,${cid}`],
+  ['a long title', `File Name,Content Identifier (CID),Date\nx,${cid},2024-01-01`],
+  ['fields in capitals', JSON.stringify([{ CID: cid, Name: 'x' }])],
+  ['a root', JSON.stringify({ root: { '/': cid }, name: 'x', shards: [] })],
+  ['an empty field pins', JSON.stringify({ cid, name: 'x', pins: [] })],
+  ['states in a field pins', JSON.stringify({ cid, name: 'x', pins: [{ status: 'Pinned' }] })],
+  ['states before the CID', JSON.stringify({ pins: [{ status: 'Pinned' }], cid, name: 'x' })],
+  ['files with CIDs of their own', JSON.stringify({ cid, name: 'x', rows: [{ cid: 'bafkqaaa' }] })],
+])('a list with %s gives its pin', async (_, text) => {
+  const items = await pinsOf(Buffer.from(text, 'latin1'));
+  expect(items.filter((item) => !item.note)).toEqual([{ cid, name: 'x' }]);
+});
+
+test('a CID may have a path, which the agent resolves', async () => {
+  const url = `ipfs://${cid}/1.json`;
+  expect(await pinsOf(Buffer.from(`cid\n${url}`))).toEqual([{ cid: url }]);
+});
+
+test('a table without a known title is named as such', async () => {
+  expect(await pinsOf(Buffer.from(`File,Address\nx,${cid}`))).toEqual([
+    { line: 1, error: expect.stringMatching(/only the titles File, Address; name the column/) },
+  ]);
+});
+
+test('the bad items at the start of a list are reported in their order', async () => {
+  const errors = [1, 2].map((item) => ({ error: expect.stringContaining(`item ${item}: `) }));
+  expect(await pinsOf(Buffer.from(`{"pins":[1,2,"${cid}"]}`))).toMatchObject([...errors, { cid }]);
+  expect(await pinsOf(Buffer.from('{"pins":[1,2]}'))).toMatchObject(errors);
+});
