@@ -58,7 +58,9 @@ async function dnsLinkOf(sources: Sources, domain: string): Promise<string> {
   const links = entries.flatMap(
     (parts) => /^dnslink=(\/ip[fn]s\/.+)/.exec(parts.join(''))?.[1] ?? [],
   );
-  const [first] = links.sort();
+  // The oldest form has a bare CID.
+  const bare = entries.flatMap((parts) => /^dnslink=(\w{40,})\s*$/.exec(parts.join(''))?.[1] ?? []);
+  const [first] = links.length > 0 ? links.sort() : bare.sort().map((cid) => `/ipfs/${cid}`);
   if (first !== undefined) return first.trim();
   throw new AgentError('not-found', `${host} has no TXT record dnslink=/ipfs/… or /ipns/…`);
 }

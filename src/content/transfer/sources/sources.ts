@@ -4,14 +4,13 @@
  * far. A read never makes the cluster fetch from outside.
  */
 
-import { errorText } from '../../../base/error.ts';
 import { blockKey } from '../../formats/cid-text.ts';
 import type { BlockSource } from '../../stores/block-source.ts';
-import { blockBytesMax } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
 import type { BlockExchange } from '../block-exchange.ts';
 import type { BlockRequests } from '../transport.ts';
+import { createGatewaySource } from './gateway-source.ts';
 import { answerMember, createMemberKubos } from './member-kubos.ts';
 import { createQuickLimit, createSlowLimit } from './search-limits.ts';
 import { withSources } from './sourced-exchange.ts';
@@ -43,33 +42,6 @@ function kuboSources(kubo: KuboApi, isStore: boolean) {
     repo: { name: 'the local kubo', isStore, get: kubo.block },
     network: { name: 'the IPFS network', isUsable: hasPeers, get: kubo.networkBlock },
   } satisfies Record<string, BlockSource>;
-}
-
-/** Fetches single blocks from a trustless IPFS gateway. Redirects are not followed. */
-function createGatewaySource(base: string): BlockSource & { close(): Promise<void> } {
-  const { origin, pathname } = new URL(base);
-  const url = `${origin}${pathname.replace(/(\/ipfs)?\/*$/, '')}`;
-  // A content thread without gateways or kubo loads neither this client nor zod.
-  const client = import('../../../daemons/daemon-client.ts').then(({ createDaemonClient }) =>
-    createDaemonClient({ url, authorization: null, tls: null, isOutside: true }),
-  );
-  return {
-    name: `the gateway ${url}`,
-    get: async (cid, signal) =>
-      (await client)
-        .bytes({
-          path: `/ipfs/${cid}`,
-          query: { format: 'raw' },
-          accept: 'application/vnd.ipld.raw',
-          bytesMax: blockBytesMax,
-          signal,
-        })
-        .catch((thrown: unknown) => {
-          if (/: HTTP 404\b/.test(errorText(thrown))) return null;
-          throw thrown;
-        }),
-    close: async () => (await client).close(),
-  };
 }
 
 export function createSources({ kubo, isStore, old }: SourcesDeps, urls: readonly string[]) {

@@ -69,7 +69,9 @@ test('a DNSLink leads to a CID, or on to a key', async () => {
   await expect(begin('/ipns/example.org')).rejects.toThrow('_dnslink.example.org has no TXT');
   world.txt = [['v=spf1'], ['dnslink=/ipfs/', a]];
   expect(await begin('/ipns/example.org')).toMatchObject({ cid: a });
-  world.txt = [[`dnslink=/ipns/${owner.id}`]];
+  world.txt = [[`dnslink=${b}`]];
+  expect(await begin('/ipns/example.org')).toMatchObject({ cid: b });
+  world.txt = [[`dnslink=${a}`], [`dnslink=/ipns/${owner.id}`]];
   expect(await check(recordOf(`/ipfs/${b}`, 1n))).toMatchObject({
     cid: b,
     follows: '/ipns/example.org',

@@ -4,6 +4,10 @@ import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, onTestFinished, test } from 'vitest';
 import { AgentError } from '../../../../../src/base/error.ts';
 import type { BlockExchange } from '../../../../../src/content/transfer/block-exchange.ts';
+import {
+  createGatewaySource,
+  hopTo,
+} from '../../../../../src/content/transfer/sources/gateway-source.ts';
 import { createQuickLimit } from '../../../../../src/content/transfer/sources/search-limits.ts';
 import { createSources } from '../../../../../src/content/transfer/sources/sources.ts';
 import type { BlockRequests } from '../../../../../src/content/transfer/transport.ts';
@@ -60,7 +64,7 @@ test('the error says what each gateway did', async () => {
     `not in the gateway ${urls[1]}`,
     'other side closed',
     'more than 4194304 bytes',
-    'HTTP 302',
+    'HTTP 302 after 3 redirects',
   ])
     expect(error.message).toContain(text);
 });
@@ -87,4 +91,30 @@ test('quick searches queue while they find something, but not behind dead CIDs',
   };
   expect(await outcomes('block')).toHaveLength(500);
   expect((await outcomes(null)).length).toBeLessThan(150);
+});
+
+test("kubo's redirect from localhost to a subdomain is followed", async () => {
+  const cid = await cidOf('hello');
+  const { url, close } = await serve(({ headers: { host = '' } }, response) => {
+    const location = `http://${cid}.ipfs.${host}/?format=raw`;
+    if (host.startsWith('localhost')) response.writeHead(301, { location }).end();
+    else response.end(host.startsWith(`${cid}.ipfs.localhost:`) ? 'hello' : 'wrong host');
+  });
+  const source = createGatewaySource(url.replace('127.0.0.1', 'localhost'));
+  onTestFinished(async () => void (await Promise.all([source.close(), close()])));
+  expect(await source.get(cid, signal)).toEqual(Buffer.from('hello'));
+});
+
+test.each([
+  ['http://gateway.example/other', true],
+  ['http://cid.ipfs.gateway.example/', true],
+  ['https://cdn.example/', true],
+  ['http://gateway.example:5001/', false],
+  ['http://other.example/', false],
+  ['https://192.0.2.1/', false],
+  ['https://[2001:db8::1]/', false],
+  ['https://a.localhost/', false],
+  ['file:///block', false],
+])('a redirect to %s is followed: %s', (target, isFollowed) => {
+  expect(hopTo(new URL('http://gateway.example'), new URL(target)) !== null).toBe(isFollowed);
 });
