@@ -20,6 +20,7 @@ import {
   type GossipTopic,
   gossipTopicNames,
   isGossipTopic,
+  topicPrefix,
 } from '../wire/gossip.ts';
 import { pushedMembersMax, republishMsMax } from '../wire/gossip-pace.ts';
 import type { Host } from './host.ts';
@@ -51,8 +52,6 @@ const requests = new Set([summaryRequest, syncRequest, digestRequest, recordsReq
 
 /** Whether a request belongs to the exchange of records. */
 export const isExchange = (name: string): boolean => requests.has(name);
-
-const topicPrefix = '/bellwether/1/';
 
 export interface Gossiper {
   start(): void;

@@ -6,6 +6,7 @@
 import { hash } from 'node:crypto';
 import { yamux } from '@chainsafe/libp2p-yamux';
 import { type GossipSub, gossipsub, StrictNoSign } from '@libp2p/gossipsub';
+import { createTopicScoreParams } from '@libp2p/gossipsub/score';
 import { type Identify, identify } from '@libp2p/identify';
 import type { ComponentLogger, Ed25519PrivateKey, Libp2p, Logger } from '@libp2p/interface';
 import { type Ping, ping } from '@libp2p/ping';
@@ -13,7 +14,7 @@ import { tcp } from '@libp2p/tcp';
 import type { ServiceFactoryMap } from 'libp2p';
 import { createLibp2p } from 'libp2p';
 import { membersMax } from '../wire/configuration.ts';
-import { gossipRecordBytesMax } from '../wire/gossip.ts';
+import { gossipRecordBytesMax, gossipTopicNames, topicPrefix } from '../wire/gossip.ts';
 import { createHandshakeWatch } from '../wire/handshake-watch.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import { addressSorter, dialOpts } from './pnet/dial-options.ts';
@@ -57,6 +58,20 @@ export const gossipDegree = {
   gossipFactor: 0,
   mcacheGossip: 1,
 };
+
+/**
+ * Only rejected records count: after three, a peer's pushes are ignored until the penalty has
+ * decayed. It halves in 35 s. A quiet topic must cost nobody anything.
+ */
+const topicScore = createTopicScoreParams({
+  topicWeight: 1,
+  timeInMeshWeight: 0,
+  firstMessageDeliveriesWeight: 0,
+  meshMessageDeliveriesWeight: 0,
+  meshFailurePenaltyWeight: 0,
+  invalidMessageDeliveriesWeight: -10,
+  invalidMessageDeliveriesDecay: 0.99,
+});
 
 export type HostServices = {
   identify: Identify;
@@ -194,8 +209,13 @@ export function createHost(options: HostOptions): Promise<Host> {
         maxInboundDataLength: 4 * gossipRecordBytesMax,
         maxOutboundBufferSize: 1024 * 1024,
         doPX: false,
-        // Many agents may share one address, so this must not lower their score.
-        scoreParams: { IPColocationFactorWeight: 0 },
+        scoreParams: {
+          // Many agents may share one address, so this must not lower their score.
+          IPColocationFactorWeight: 0,
+          topics: Object.fromEntries(
+            gossipTopicNames.map((name) => [topicPrefix + name, topicScore]),
+          ),
+        },
       }),
     },
   });

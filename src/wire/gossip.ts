@@ -42,6 +42,9 @@ export const gossipTopics = {
 export type GossipTopic = keyof typeof gossipTopics;
 export const gossipTopicNames: readonly GossipTopic[] = ['members', 'health'];
 
+/** What precedes a topic's name in gossipsub. */
+export const topicPrefix = '/bellwether/1/';
+
 /** Largest record with its envelope and signature, bytes. */
 export const gossipRecordBytesMax = 10 * 1024;
 
