@@ -23,12 +23,12 @@ jobs:
     env:
       CI: 'true'
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           # The upgrade tests build earlier releases from the history.
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/bellwether
           key: programs-${{ github.event_name }}-${{ hashFiles('daemons/**', 'test/upgrade/releases.ts') }}
@@ -36,7 +36,7 @@ jobs:
       # The gate tests Lotus only if this build is there. The nightly run makes it, and saves it
       # before any test can fail.
       - id: lotus
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v5
         with:
           path: ~/.cache/bellwether/daemons/test-lotus-*
           key: lotus-${{ hashFiles('daemons/lotus/**', 'scripts/build-test-lotus', 'scripts/go-programs.sh') }}
@@ -44,7 +44,7 @@ jobs:
         if: steps.lotus.outputs.cache-hit != 'true' && (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
         run: scripts/build-test-lotus
       - if: steps.build-lotus.outcome == 'success'
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v5
         with:
           path: ~/.cache/bellwether/daemons/test-lotus-*
           key: ${{ steps.lotus.outputs.cache-primary-key }}
@@ -52,7 +52,7 @@ jobs:
         run: .ci/run
       # scripts/opensearch installs OpenSearch with micromamba, and its k-NN plugin with Maven.
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
