@@ -72,6 +72,8 @@ index:
     replicas: 1 # of each shard of a new index
   embedder: local # local, none, or the URL of an OpenAI-compatible API
   model: null # the model's name at that API or in modelDir; null: Xenova/all-MiniLM-L6-v2
+  queryPrefix: '' # what the model expects before a query, such as 'search_query:'
+  documentPrefix: '' # and before the text of a file, such as 'search_document:'
   modelDir: null # folder with the model; null: download it when first needed
   registry: null # npm registry for the model's runtime, if that is missing; null: npm's own
   apiKeyFile: null # file with the API's key

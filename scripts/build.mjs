@@ -19,8 +19,8 @@ import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import { buildClient } from './bundle/client.mjs';
 import { fillCache } from './bundle/code-cache.mjs';
-import { copyCMaps } from './bundle/copy-cmaps.mjs';
 import { copyNative, nativeManifests } from './bundle/copy-native.mjs';
+import { copyPdfium } from './bundle/copy-pdfium.mjs';
 import { writeNotices } from './bundle/notices.mjs';
 import { planting } from './bundle/planting.mjs';
 import { agentRuns, sweep } from './bundle/sweep.ts';
@@ -202,17 +202,12 @@ if (outdir === 'dist') {
     .flatMap(({ inputs }) => Object.entries(inputs))
     .filter(([, { bytesInOutput }]) => bytesInOutput > 0)
     .map(([path]) => resolve(root, path));
-  writeNotices(root, made, [
-    ...ofAgent,
-    ...ofWeb,
-    join(root, 'node_modules/pdfjs-dist/cmaps/LICENSE'),
-    ...nativeManifests(root),
-  ]);
+  writeNotices(root, made, [...ofAgent, ...ofWeb, ...nativeManifests(root)]);
 }
 // A full disk must not leave half a program under a good one's name; the entry comes last.
 mkdirSync(made, { recursive: true });
 if (outdir === 'dist') copyNative(root, made, asked.offline);
-copyCMaps(root, made);
+copyPdfium(root, made);
 const entry = join(made, 'bellwether.mjs');
 const files = outputFiles.sort((a, b) => Number(a.path === entry) - Number(b.path === entry));
 try {

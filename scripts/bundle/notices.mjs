@@ -46,7 +46,7 @@ function standardTerms(root) {
   return new Map([
     ['ISC', iscTerms],
     ['MIT', own.slice(own.indexOf('Permission is hereby'))],
-    ['Apache-2.0', textOf(root, 'node_modules/pdfjs-dist/LICENSE')],
+    ['Apache-2.0', textOf(root, 'node_modules/@opentelemetry/api/LICENSE')],
   ]);
 }
 

@@ -165,8 +165,9 @@ function healthOf(context: Context, services: Services): HealthWatch {
       node.certificate().role === 'witness' || (replication()?.provider() ?? null) !== null,
     contentFailed: () => !context.stopping.aborted && (replication()?.contentGone() ?? false),
     storeConditions: () => replication()?.conditions() ?? null,
-    fileFindings: () =>
-      context.files.of({
+    fileFindings: () => [
+      ...(services.search.current()?.findings() ?? []),
+      ...context.files.of({
         content: replication()?.conditions() ?? null,
         lacksCaKey: node.certificate().role === 'master' && node.custody.secret() === null,
         isCutOff:
@@ -174,6 +175,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
           !node.mesh.links().some(({ connected }) => connected),
         lastRefusal: node.refusalLog.report().last,
       }),
+    ],
     daemons: daemons.views,
     figures: createGossipedFigures(() => ({
       daemons: daemons.views(),

@@ -58,7 +58,10 @@ export type IndexTotals = NonNullable<Report['totals']>;
 export type IndexingStatus = Shape<'IndexingProgress'>;
 export type EmbedderStatus = IndexingStatus['embedder'];
 export type Problem = Shape<'IndexingProblem'>;
-export type IndexingProblems = Pick<Report, 'failures' | 'retrying' | 'filesWithoutText'>;
+export type IndexingProblems = Pick<
+  Report,
+  'failures' | 'retrying' | 'filesWithoutText' | 'filesPartlyRead'
+>;
 
 export interface ReadOptions {
   readonly consistency: 'local' | 'linearizable';

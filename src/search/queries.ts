@@ -8,6 +8,7 @@ import type { Answer, IndexTotals, ReadOptions, SearchApi } from './api.ts';
 import type { Embedder } from './embed/embedder.ts';
 import type { Engine, FileEngine } from './file-engine.ts';
 import type { Meaning } from './find-files.ts';
+import { rowsBelow } from './jobs/file-rows.ts';
 import type { RowReader } from './jobs/row-reader.ts';
 import type { LocalIndex } from './local/local-index.ts';
 import type { RemoteIndex } from './opensearch/remote-index.ts';
@@ -65,7 +66,11 @@ export function createQueries(deps: QueriesDeps): Queries {
     if (model === null || !embedder.isUsable()) return embedder.status().detail ?? '';
     if ((await reader.counts()).vector === 0) return 'no content has embeddings yet';
     try {
-      const [vector] = await within(timeoutMs, `the model ${model}`, embedder.embed([words]));
+      const [vector] = await within(
+        timeoutMs,
+        `the model ${model}`,
+        embedder.embed([words], 'query'),
+      );
       return { model, similarityMin, vector: vector as Float32Array };
     } catch (thrown) {
       return errorText(thrown);
@@ -127,7 +132,12 @@ export function createQueries(deps: QueriesDeps): Queries {
       ];
       return { ...answer, notice: notices.filter(Boolean).join('. ') || null };
     },
-    text: (query, options) => read(files, options, (index) => index.text(query)),
+    text: async (query, options) => {
+      const answer = await read(files, options, (index) => index.text(query));
+      const partial = await rowsBelow(reader, 'partial', `${query.cid}/`);
+      const unread = partial.find(({ value }) => value.path === query.path)?.value.reason;
+      return { ...answer, value: { ...answer.value, ...(unread && { unread }) } };
+    },
     vectors: (query, options) => {
       const engine: FileEngine = isReserved(query.collection ?? '') ? files : local;
       return read(engine, options, (index) => index.vectors(query));

@@ -9,6 +9,7 @@ import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { asAgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
+import type { Finding } from '../health/rules/score.ts';
 import type { IndexConfig } from '../node/config/search-schema.ts';
 import type { Node } from '../node/node.ts';
 import { freeBytesOf } from '../system/disk-space.ts';
@@ -31,6 +32,7 @@ import { createIndexer, type IndexerDeps, passingCodes } from './jobs/indexer.ts
 import { createPackUpkeep, type PackUpkeepDeps } from './jobs/pack-upkeep.ts';
 import { createRowReader } from './jobs/row-reader.ts';
 import { createScheduler } from './jobs/scheduler.ts';
+import { createStallWatch } from './jobs/stall-watch.ts';
 import { createLocalIndex } from './local/local-index.ts';
 import { createRemoteIndex } from './opensearch/remote-index.ts';
 import { createPackLoader, createPackReader } from './packs/pack-reader.ts';
@@ -60,6 +62,8 @@ export interface SearchDeps {
 export interface Search extends SearchApi {
   /** Entries were applied here. */
   onApplied(): void;
+  /** On the leader: why indexing has stood still for minutes, if it has. */
+  findings(): Finding[];
   stop(): Promise<void>;
 }
 
@@ -201,9 +205,19 @@ export function startSearch(deps: SearchDeps): Search {
   });
   const nowMs = (): Ms => performance.now();
   const keepPacks = createPackUpkeep({ reader, copies: deps.content, actingTerm, nowMs, propose });
+  const stall = createStallWatch(nowMs, async () => {
+    if (actingTerm() === null) return null;
+    const { queue, embed, job } = await reader.counts();
+    if (queue + embed + job === 0) return remote?.problem() ?? null;
+    const { state, detail } = embedder.status();
+    return (await whyWaiting()) ?? (embed > 0 && state === 'unavailable' ? detail : null);
+  });
   const upkeep: ReconcileLoop = loopOf(
     'the stored results were not checked',
-    async () => (await keepPacks()) && upkeep.trigger(),
+    async () => {
+      await stall.check();
+      if (await keepPacks()) upkeep.trigger();
+    },
     upkeepEveryMs,
   );
   const onApplied = (): void => {
@@ -243,7 +257,7 @@ export function startSearch(deps: SearchDeps): Search {
     },
     isEnabled: config.enabled,
     status: async () => {
-      const { queue, embed, job, pin, file, failed, textless } = await reader.counts();
+      const { queue, embed, job, pin, file, failed, textless, partial } = await reader.counts();
       const indexed = Math.max(0, file - failed);
       const pending = Math.max(queue + embed + job, remote?.pending(pin) ?? 0);
       const waiting = pending > 0 ? await whyWaiting() : null;
@@ -252,6 +266,7 @@ export function startSearch(deps: SearchDeps): Search {
         indexed,
         failed,
         withoutText: textless,
+        partlyRead: Math.max(0, partial),
         waiting,
         embedder: embedder.status(),
       };
@@ -262,10 +277,20 @@ export function startSearch(deps: SearchDeps): Search {
           problemOf,
         );
       const retrying = [...(await of('queue')), ...(await of('embed'))].slice(0, limit);
-      const { entries } = await reader.list('textless', { limit });
-      const filesWithoutText = entries.map(({ key, value }) => ({ cid: cidIn(key), ...value }));
-      return { failures: await of('failed'), retrying, filesWithoutText };
+      const filesOf = async (kind: 'textless' | 'partial') =>
+        (await reader.list(kind, { limit })).entries.map(({ key, value: { path, reason } }) => ({
+          cid: cidIn(key),
+          path,
+          reason,
+        }));
+      return {
+        failures: [...(remote?.refused() ?? []), ...(await of('failed'))].slice(0, limit),
+        retrying,
+        filesWithoutText: await filesOf('textless'),
+        filesPartlyRead: await filesOf('partial'),
+      };
     },
+    findings: stall.findings,
     onApplied,
     stop: async () => {
       stopping.abort();

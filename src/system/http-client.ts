@@ -147,6 +147,14 @@ function isNeverProxied(host: string, env: Env): boolean {
   return networks.check(host, type);
 }
 
+/** The `proxyEnv` for one of Node's own agents, by the same rules. It is empty for no proxy. */
+export function proxyEnvFor(host: string, env: Env = process.env): Record<string, string> {
+  if (isNeverProxied(host, env)) return {};
+  const { httpProxy, httpsProxy, noProxy } = proxySettingsOf(env);
+  if (httpProxy === '' && httpsProxy === '') return {};
+  return { HTTP_PROXY: httpProxy, HTTPS_PROXY: httpsProxy || httpProxy, NO_PROXY: noProxy };
+}
+
 /** Runs `work` with a client of its own, and closes that afterwards. */
 export async function withHttpClient<T>(
   options: HttpOptions,

@@ -32,6 +32,8 @@ export const indexingKinds = {
   failed: 'content_metadata',
   /** A file that has not failed, but gave no text. */
   textless: 'content_metadata',
+  /** A file that gave text, but of which a part was not read. */
+  partial: 'content_metadata',
   text: 'content_metadata',
   vector: 'embeddings',
   edge: 'knowledge_graph',

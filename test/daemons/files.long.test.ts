@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Cluster, createCluster } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { docx, relation } from '../unit/search/extract/zip.ts';
 import { checkLooks, openBrowser } from './browser.ts';
 
 let cluster: Cluster;
@@ -173,4 +174,41 @@ test('an upload of several files that breaks off says how far it got', async () 
   }));
   await page.locator('input[type=file]').setInputFiles(files);
   await page.getByText('The first 1 of 3 are done').waitFor();
+});
+
+test('a document shows its extracted text, and says which part was not read', async () => {
+  const folder = join(cluster.dir, 'documents');
+  const mail = 'From: ann@example.org\nSubject: Birds\nContent-Transfer-Encoding: base64\n\n';
+  const files = {
+    'report.docx': docx('The marmoset', {
+      'word/_rels/document.xml.rels': relation('footer', 'f.xml'),
+    }),
+    'mail.eml': mail + btoa('The merlin'),
+    'note.rtf': "{\\rtf1 The serval of M\\'fcnchen}",
+    'front.md': '---\ntitle: Notes\n---\n\n# Heading\n\nIt&#39;s caf&eacute; time.',
+  };
+  mkdirSync(folder);
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content);
+  await cli('add', folder);
+  await expect
+    .poll(async () => (await cli('index', 'status')).out, { timeout: 60_000 })
+    .toMatch(
+      /1 of the indexed files were partly read.*PARTLY READ.*report.docx +a part is missing/s,
+    );
+  const { page } = browser;
+  await page.goto(`${url}/#/files`);
+  for (const [name, ...shown] of [
+    ['report.docx', 'The marmoset', 'only a part of this file: a part is missing: word/f.xml'],
+    ['mail.eml', 'The merlin'],
+    ['note.rtf', 'The serval of München'],
+    ['front.md', "It's café time."],
+  ] as const) {
+    await follow('documents');
+    await follow(name);
+    for (const text of shown) await page.locator('.preview').getByText(text).waitFor();
+  }
+  expect(await page.locator('.preview').getByRole('heading').allTextContents()).toEqual([
+    'Heading',
+  ]);
+  expect(await page.locator('.preview pre').textContent()).toBe('title: Notes');
 });

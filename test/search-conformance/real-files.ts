@@ -52,6 +52,7 @@ const cases: Record<string, Record<string, string>> = {
     'ja.txt': '東京サーバー ユーザー',
     'km.txt': 'ទិន្នន័យ ຂໍ້ມູນ',
   },
+  'docx-embedded-html': { 'chunk-html.docx': 'wombat', 'chunk-mht.docx': 'gecko' },
   'escaped-text': {
     'a.eml': 'albatross Prüfbericht',
     'b.eml': 'Gebührenordnung',
@@ -81,6 +82,11 @@ const cases: Record<string, Record<string, string>> = {
     'e.html': '仙台',
     'f.html': 'Владивосток',
   },
+  'mail-parts-unread': {
+    'bcc.eml': 'Quill',
+    'calendar.ics': 'walrus pelican',
+    'image-only-html.eml': 'quokka',
+  },
   'markdown-loses-text': { 'a.md': 'hedgehog', 'b.md': 'Antelope' },
   'office-files-unsearched': {
     'a.docx': 'flamingo',
@@ -88,10 +94,22 @@ const cases: Record<string, Record<string, string>> = {
     'c.odt': 'puffin',
     'd.epub': 'kestrel',
   },
+  'office-small-misreads': {
+    'header.docx': 'LISBON',
+    'hours.xlsx': 'Fennec 37:30',
+    'page-mark.epub': 'dugong',
+  },
   'old-html-too-deep': { 'a.html': 'bandicoot' },
+  'pdf-arabic-hindi': {
+    'arabic.pdf': 'المكتبة المدينة الاجتماع الطلاب',
+    'hindi.pdf': 'किताब दिल्ली',
+  },
   'pdf-cjk-no-text': { 'ja.pdf': '大阪 osprey', 'zh.pdf': '深圳 condor', 'ko.pdf': '인천' },
   'pdf-form-values': { 'form.pdf': 'mongoose' },
+  'pdf-portfolio': { 'portfolio.pdf': 'iguana' },
+  'pdf-spaced-letters': { 'heading.pdf': 'quarterly summary', 'tracked.pdf': 'annual accounts' },
   'text-with-nul': { 'a.log': 'capybara', 'b.txt': 'marten' },
+  'xlsx-part-names': { 'export.xlsx': 'marmot' },
 };
 
 export function testRealFiles(setUp: SetUp): void {

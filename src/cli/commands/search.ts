@@ -55,6 +55,9 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
     `${plural(report.indexed, 'file')} indexed, ${report.failed} failed, ` +
       `${plural(report.pending, 'pin')} pending`,
     ...(report.withoutText > 0 ? [`${report.withoutText} of the indexed files gave no text`] : []),
+    ...(report.partlyRead > 0
+      ? [`${report.partlyRead} of the indexed files were partly read`]
+      : []),
     ...(report.waiting ? [`waiting: ${clean(report.waiting)}`] : []),
     `embedder: ${clean(model)}`,
   ];
@@ -74,10 +77,14 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
     ],
     [['FAILED', 'WHY'], problems(report.failures)],
     [['TO BE RETRIED', 'WHY'], problems(report.retrying)],
-    // An agent of release 0.2.0 has no such list.
+    // An agent of an earlier release may lack these two lists.
     [
       ['WITHOUT TEXT', 'WHY'],
       report.filesWithoutText?.map((one) => [placeOf(one), one.reason]) ?? [],
+    ],
+    [
+      ['PARTLY READ', 'WHY'],
+      report.filesPartlyRead?.map((one) => [placeOf(one), one.reason]) ?? [],
     ],
     [['UNUSABLE VECTOR', 'WHY'], totals?.unusable.rows.map(({ key, error }) => [key, error]) ?? []],
   );

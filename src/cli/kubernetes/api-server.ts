@@ -5,14 +5,15 @@
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
-import { request } from 'node:https';
+import { Agent, request } from 'node:https';
 import { json } from 'node:stream/consumers';
 import { z } from 'zod';
 import { AgentError, type ErrorCode, errorText } from '../../base/error.ts';
+import { proxyEnvFor } from '../../system/http-client.ts';
 import { checked } from '../../wire/decode-checked.ts';
 import type { Io } from '../io.ts';
 
-const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
+const podAccountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
 const timeoutMs = 5000;
 
 /** A path is `RESOURCE`, `RESOURCE?QUERY` or `RESOURCE/NAME`. */
@@ -53,9 +54,15 @@ const codes: Readonly<Record<number, ErrorCode>> = {
 
 const failureSchema = z.object({ message: z.string() }).catch({ message: 'no reason given' });
 
-export function createApiServer(env: Io['env']): ApiServer {
+export function createApiServer(env: Io['env'], accountFolder = podAccountFolder): ApiServer {
   const host = variable(env, 'KUBERNETES_SERVICE_HOST');
   const port = variable(env, 'KUBERNETES_SERVICE_PORT');
+  const proxyEnv = proxyEnvFor(host, env);
+  /** The way that worked last comes first. A proxy for downloads often cannot reach the API. */
+  const agents = [
+    ...(Object.keys(proxyEnv).length > 0 ? [new Agent({ proxyEnv })] : []),
+    new Agent(),
+  ];
 
   async function exchange(method: string, path: string, type: string, body?: object) {
     // The kubelet replaces the token while the pod runs.
@@ -67,6 +74,7 @@ export function createApiServer(env: Io['env']): ApiServer {
       host,
       port,
       ca,
+      agent: agents[0],
       method,
       path: `/${group}/namespaces/${namespace}/${path}`,
       headers: { authorization: `Bearer ${token}`, 'content-type': type },
@@ -79,7 +87,13 @@ export function createApiServer(env: Io['env']): ApiServer {
   }
 
   async function call(...asked: Parameters<typeof exchange>): Promise<unknown> {
-    const { status, value } = await exchange(...asked).catch((cause: unknown) => {
+    const [tried] = agents;
+    const answered = exchange(...asked).catch((thrown: unknown) => {
+      if (agents.length === 1) throw thrown;
+      if (agents[0] === tried) agents.reverse();
+      return exchange(...asked);
+    });
+    const { status, value } = await answered.catch((cause: unknown) => {
       const text = `the Kubernetes API at ${host}:${port} is not reached: ${errorText(cause)}`;
       throw new AgentError('unavailable', text, { cause });
     });

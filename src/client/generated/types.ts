@@ -2604,6 +2604,8 @@ export interface IndexingProgress {
   failed: number;
   /** Indexed files that gave no text, and are found only by their path */
   withoutText: number;
+  /** Indexed files of which a part was not read */
+  partlyRead: number;
   /** Why the pending pins are not being indexed */
   waiting: string | null;
   embedder: {
@@ -3118,6 +3120,8 @@ export interface ExtractedText {
   characters: number;
   text: string;
   nextOffset: number | null;
+  /** Why a part of the file was not read */
+  unread?: string;
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */
@@ -3169,11 +3173,8 @@ export interface GraphPath {
 export interface IndexingReport extends IndexingProgress {
   failures: IndexingProblem[];
   retrying: IndexingProblem[];
-  filesWithoutText: {
-    cid: string;
-    path: string;
-    reason: string;
-  }[];
+  filesWithoutText: IndexingReportFilesWithoutText[];
+  filesPartlyRead: IndexingReportFilesWithoutText[];
   totals: {
     collections: {
       name: string;
@@ -4372,6 +4373,11 @@ type CompatBackendInfoPortStatus = {
     name: string;
     cmdline: string;
   }[];
+};
+type IndexingReportFilesWithoutText = {
+  cid: string;
+  path: string;
+  reason: string;
 };
 type PinRequestStatusPin = {
   cid: string;

@@ -21,6 +21,8 @@ export const deductions = {
   'file-unusable': 20,
   'handshakes-fail': 10,
   'no-leader': 30,
+  // Another leader would wait for the same thing.
+  'indexing-stalled': 0,
   // machine
   'disk-full': 80,
   'disk-low': 20,

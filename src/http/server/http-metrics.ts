@@ -2,7 +2,7 @@
  * Prometheus counts and durations of HTTP requests. The label is the route pattern, never the path,
  * so the number of series is fixed.
  */
-import { Counter, Histogram, Registry } from 'prom-client';
+import { Counter, Histogram, Registry } from '@prometheus-io/client';
 
 export interface HttpMetrics {
   /** Returns the function that records each request of one route. */

@@ -505,6 +505,13 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
     },
   ],
   [
+    'indexing-stalled',
+    {
+      severity: 'warning',
+      advice: `Search lacks new content until that ends. Run ${run('index status')}.`,
+    },
+  ],
+  [
     'kubo-collecting',
     { severity: 'info', advice: 'It gives way to adds and copies, unless space is short.' },
   ],

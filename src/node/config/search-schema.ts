@@ -54,6 +54,9 @@ export const indexSchema = z.strictObject({
     .default('local'),
   /** The model's name at the endpoint, or that of the model in `modelDir`. */
   model: z.string().min(1).max(200).nullable().default(null),
+  /** What the model expects before a query, and before the text of a file. */
+  queryPrefix: z.string().max(500).default(''),
+  documentPrefix: z.string().max(100).default(''),
   /** A folder with the model, which is then not downloaded. */
   modelDir: z.string().min(1).nullable().default(null),
   /** The npm registry that onnxruntime's library is fetched from; null: the one that npm uses. */

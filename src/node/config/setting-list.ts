@@ -63,6 +63,8 @@ const descriptions: Readonly<Record<string, string>> = {
   'index.opensearch.replicas': 'Replicas of each shard of a new index in OpenSearch',
   'index.embedder': 'local, none, or the URL of an embeddings API',
   'index.model': 'Name of the embedding model',
+  'index.queryPrefix': 'Text that the embedding model expects before a query',
+  'index.documentPrefix': "Text that the embedding model expects before a file's text",
   'index.modelDir': 'Folder with the embedding model',
   'index.registry': "npm registry for the embedding model's runtime",
   'index.apiKeyFile': "File with the embeddings API's key",

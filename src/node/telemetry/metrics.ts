@@ -3,7 +3,7 @@
  * peer id, and the values of a label are capped, so the number of series is bounded. Gauges read
  * their source at each scrape. Only counters and histograms are updated as work happens.
  */
-import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, Gauge, Histogram, Registry } from '@prometheus-io/client';
 import { createLoopLag } from './loop-lag.ts';
 
 export type Stage = 'queue' | 'fsync' | 'commit' | 'apply' | 'answer';

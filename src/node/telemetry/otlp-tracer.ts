@@ -16,6 +16,8 @@ import {
   TraceIdRatioBasedSampler,
   TracerProvider,
 } from '@opentelemetry/sdk-trace';
+import { proxyEnvFor } from '../../system/http-client.ts';
+import { bareHostOf } from '../../system/loopback.ts';
 import { version } from '../../system/version.ts';
 import { tracesVariable } from '../config/otel-variables.ts';
 import type { Tracer } from './tracing.ts';
@@ -44,7 +46,12 @@ export function createOtlpTracer(options: OtlpOptions): Tracer {
   // This variable is the whole URL. Every other source gives a base.
   if (options.endpoint !== process.env[tracesVariable]?.trim())
     url.pathname = url.pathname.replace(/(\/v1\/traces)?\/?$/, '/v1/traces');
-  const otlp = new OTLPTraceExporter({ url: url.href, timeoutMillis: exportMsMax });
+  const httpAgentOptions = { keepAlive: true, proxyEnv: proxyEnvFor(bareHostOf(url)) };
+  const otlp = new OTLPTraceExporter({
+    url: url.href,
+    timeoutMillis: exportMsMax,
+    httpAgentOptions,
+  });
   const exporter: Pick<typeof otlp, 'export' | 'shutdown'> = {
     export: (spans, done) =>
       otlp.export(spans, (result) => {

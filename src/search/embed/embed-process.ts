@@ -64,9 +64,10 @@ function loaded(): Promise<Model> {
 }
 
 const functions = {
-  chunk: async (sections: readonly string[]): Promise<Piece[][]> => {
+  chunk: async (sections: readonly string[], prefix: string): Promise<Piece[][]> => {
     const { countTokens } = await loaded();
-    return sections.map((section) => chunksOf(section, tokensMax, countTokens));
+    const count = (text: string): number => countTokens(prefix + text);
+    return sections.map((section) => chunksOf(section, tokensMax, count));
   },
   embed: async (texts: readonly string[]): Promise<Float32Array[]> => {
     const { embed } = await loaded();

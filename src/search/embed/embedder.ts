@@ -14,8 +14,9 @@ import { cacheFolder } from '../../system/home.ts';
 import type { EmbedderStatus } from '../api.ts';
 import { chunksOf, estimateTokens, type Piece } from '../plan/chunks.ts';
 import { unitVector } from '../plan/vectors.ts';
+import { createBatcher } from './batches.ts';
 import type { EmbedFunctions, EmbedInput } from './embed-process.ts';
-import { embedAt } from './endpoint.ts';
+import { type Endpoint, embedAt } from './endpoint.ts';
 import { defaultModel, type ModelSource } from './model-files.ts';
 
 export interface Embedder {
@@ -29,12 +30,13 @@ export interface Embedder {
   /** Cuts each section into the texts to embed. */
   chunk(sections: readonly string[]): Promise<Piece[][]>;
   /** Unit vectors. Throws `bad-request` if these texts are refused, but others work. */
-  embed(texts: readonly string[]): Promise<Float32Array[]>;
+  embed(texts: readonly string[], kind?: 'document' | 'query'): Promise<Float32Array[]>;
   stop(): Promise<void>;
 }
 
 interface Backend {
-  chunk: Embedder['chunk'];
+  /** Each chunk leaves room for the prefix. */
+  chunk(sections: readonly string[], prefix: string): Promise<Piece[][]>;
   embed(texts: readonly string[]): Promise<ArrayLike<number>[]>;
   isLoaded(): boolean;
   stop(): Promise<void>;
@@ -43,6 +45,9 @@ interface Backend {
 /** The least that the usual models behind an endpoint read. */
 const endpointTokensMax = 512;
 const retries: Backoff = { firstMs: 5000, maxMs: 300_000 };
+
+/** YAML and environment variables lose a final space. */
+const spaced = (prefix: string): string => prefix.replace(/\S$/, '$& ');
 
 function sourceOf(name: string, modelDir: string | null, fallbackDir: string): ModelSource {
   if (modelDir !== null) return { name, dir: modelDir, hub: null };
@@ -62,26 +67,32 @@ function localBackend(input: EmbedInput): Backend {
     megabytesMax: childMegabytes(2048, 0.3),
   });
   return {
-    chunk: (sections) => child.call('chunk', sections),
+    chunk: (sections, prefix) => child.call('chunk', sections, prefix),
     embed: (texts) => child.call('embed', texts),
     isLoaded: child.isRunning,
     stop: child.stop,
   };
 }
 
-function remoteBackend(url: string, model: string, apiKeyFile: string | null): Backend {
+function remoteBackend(endpoint: Endpoint): Backend {
   const aborter = new AbortController();
   return {
-    chunk: async (sections) =>
-      sections.map((section) => chunksOf(section, endpointTokensMax, estimateTokens)),
-    embed: (texts) => embedAt({ url, model, apiKeyFile }, texts, aborter.signal),
+    chunk: async (sections, prefix) =>
+      sections.map((section) =>
+        chunksOf(section, endpointTokensMax, (text) => estimateTokens(prefix + text)),
+      ),
+    embed: createBatcher((texts) => embedAt(endpoint, texts, aborter.signal)),
     isLoaded: () => true,
     stop: async () => aborter.abort(),
   };
 }
 
 /** `dataDir` holds the model of a user who has no home folder. */
-export function createEmbedder(config: IndexConfig, dataDir: string): Embedder {
+export function createEmbedder(
+  config: IndexConfig,
+  dataDir: string,
+  requestMsMax: Ms = 60_000,
+): Embedder {
   const isOff = !config.enabled || config.embedder === 'none';
   const name = config.model ?? defaultModel;
   const backend =
@@ -90,7 +101,13 @@ export function createEmbedder(config: IndexConfig, dataDir: string): Embedder {
           model: sourceOf(name, config.modelDir, dataDir),
           native: { data: dataDir, registry: config.registry },
         })
-      : remoteBackend(config.embedder, name, config.apiKeyFile);
+      : remoteBackend({
+          url: config.embedder,
+          model: name,
+          apiKeyFile: config.apiKeyFile,
+          requestMsMax,
+        });
+  const prefixes = { query: spaced(config.queryPrefix), document: spaced(config.documentPrefix) };
   let hasWorked = false;
   let active = 0;
   let failure: { detail: string; count: number; untilMs: Ms } | null = null;
@@ -154,10 +171,10 @@ export function createEmbedder(config: IndexConfig, dataDir: string): Embedder {
     similarityMin: name === defaultModel ? 0.15 : 0,
     status,
     isUsable,
-    chunk: (sections) => using(() => backend.chunk(sections)),
-    embed: (texts) =>
+    chunk: (sections) => using(() => backend.chunk(sections, prefixes.document)),
+    embed: (texts, kind = 'document') =>
       using(async () => {
-        const vectors = await checkedVectorsOf(texts);
+        const vectors = await checkedVectorsOf(texts.map((text) => prefixes[kind] + text));
         hasWorked = true;
         failure = null;
         return vectors;

@@ -9,7 +9,7 @@ import { normalizeText } from '../plan/normalize.ts';
 import { decodeText } from './decode-text.ts';
 import { attachmentDepthMax, headBytes } from './limits.ts';
 import { type Format, formatOf, mediaTypeOf } from './media-type.ts';
-import { createTextSink, type TextSink, unreadable } from './text-sink.ts';
+import { createTextSink, type ReadAttachment, type TextSink, unreadable } from './text-sink.ts';
 
 export interface Extracted {
   /** The whole file may show another type than its first bytes. */
@@ -18,12 +18,14 @@ export interface Extracted {
   readonly isPlain: boolean;
   readonly sections: readonly string[];
   readonly links: readonly string[];
+  /** Why a part of the file was not read, or null. */
+  readonly unread: string | null;
 }
 
 interface Source {
   readonly bytes: Uint8Array;
   readonly mediaType: string;
-  /** How many mails it is attached to. */
+  /** How many files it is attached to. */
   readonly depth: number;
 }
 
@@ -38,18 +40,38 @@ const decoding =
     return { isPlain: charset === 'utf-8' && !text.includes('\0') };
   };
 
+/** Nobody expects text from a logo or a recording. */
+const textlessTypes = /^(image|audio|video|font)\//;
+
+function attachmentReader({ depth }: Source, sink: TextSink): ReadAttachment {
+  return async (name, bytes) => {
+    const omit = (why: string): void =>
+      sink.omit(`${name.slice(0, 100) || 'an attachment'}: ${why}`);
+    const mediaType = await mediaTypeOf(name, bytes.subarray(0, headBytes));
+    if (bytes.length === 0 || (formatOf(mediaType) === null && textlessTypes.test(mediaType)))
+      return;
+    if (formatOf(mediaType) === null) return omit(`no text is read from the type ${mediaType}`);
+    if (depth >= attachmentDepthMax)
+      return omit(`attachments are read only ${attachmentDepthMax} levels deep`);
+    const own = createTextSink();
+    // An attachment that cannot be read must not cost the outer file its text.
+    const failure = await read({ bytes, mediaType, depth: depth + 1 }, own).then(
+      () => null,
+      errorText,
+    );
+    const why = failure ?? own.unread();
+    if (why !== null) omit(why);
+    sink.separate('\n');
+    sink.add(own.text());
+    for (const link of own.links()) if (link.includes(':')) sink.link(link);
+  };
+}
+
 const mailReader =
   (name: 'readMail' | 'readMailbox'): Reader =>
-  async ({ bytes, depth }, sink) => {
-    const readAttachment = async (file: string, attached: Uint8Array): Promise<void> => {
-      if (depth >= attachmentDepthMax) return;
-      const mediaType = await mediaTypeOf(file, attached.subarray(0, headBytes));
-      const own = createTextSink();
-      // An attachment that cannot be read must not cost the mail its text.
-      await read({ bytes: attached, mediaType, depth: depth + 1 }, own).catch(() => undefined);
-      sink.add(own.text());
-    };
-    return void (await (await import('./formats/mail.ts'))[name](bytes, sink, readAttachment));
+  async (source, sink) => {
+    const reader = (await import('./formats/mail.ts'))[name];
+    return void (await reader(source.bytes, sink, attachmentReader(source, sink)));
   };
 
 /** The reader of each format, and what an error calls its files. */
@@ -60,13 +82,23 @@ const readers: Readonly<Record<Format, readonly [string, Reader]>> = {
     'Markdown',
     decoding(async () => (await import('./formats/markdown.ts')).readMarkdown),
   ],
+  cards: [
+    'calendar or card',
+    async (source, sink) => {
+      const { readCards, unfolded } = await import('./formats/cards.ts');
+      return decoding(async () => readCards)({ ...source, bytes: unfolded(source.bytes) }, sink);
+    },
+  ],
   json: ['JSON', decoding(async () => (await import('./formats/json.ts')).readJson)],
   xml: ['XML', decoding(async () => (await import('./formats/xml.ts')).readXml)],
   mail: ['mail', mailReader('readMail')],
   mailbox: ['mailbox', mailReader('readMailbox')],
   pdf: [
     'PDF',
-    async ({ bytes }, sink) => void (await (await import('./formats/pdf.ts')).readPdf(bytes, sink)),
+    async (source, sink) => {
+      const { readPdf } = await import('./formats/pdf.ts');
+      return void (await readPdf(source.bytes, sink, attachmentReader(source, sink)));
+    },
   ],
   rtf: [
     'RTF',
@@ -74,9 +106,11 @@ const readers: Readonly<Record<Format, readonly [string, Reader]>> = {
   ],
   zipped: [
     'document',
-    async ({ bytes, mediaType }, sink) => ({
-      mediaType: await (await import('./formats/zipped.ts')).readZipped(bytes, mediaType, sink),
-    }),
+    async (source, sink) => {
+      const { readZipped } = await import('./formats/zipped.ts');
+      const document = { sink, readAttachment: attachmentReader(source, sink) };
+      return { mediaType: await readZipped(source.bytes, source.mediaType, document) };
+    },
   ],
 };
 
@@ -102,5 +136,6 @@ export async function extract(bytes: Uint8Array, mediaType: string): Promise<Ext
   const text = normalizeText(sink.text()).trim();
   for (const [mention] of text.matchAll(mentions)) sink.link(mention);
   const sections = cut(text, sectionCharactersMax).map((piece) => piece.text);
-  return { mediaType, isPlain: false, ...learned, sections, links: sink.links() };
+  const found = { sections, links: sink.links(), unread: sink.unread() };
+  return { mediaType, isPlain: false, ...learned, ...found };
 }

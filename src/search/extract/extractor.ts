@@ -65,7 +65,7 @@ export function createExtractor(fileBytesMax: number): Extractor {
   async function textOf(file: SourceFile, head: Buffer): Promise<FileText> {
     const start = head.subarray(0, headBytes);
     const { mediaType, hasText } = await child.call('identify', file.name, start);
-    const nothing = { mediaType, isPlain: false, sections: [], links: [] };
+    const nothing = { mediaType, isPlain: false, sections: [], links: [], unread: null };
     const failed = (error: string): FileText => ({ ...nothing, error, whyNoText: null });
     if (!hasText)
       return { ...nothing, error: null, whyNoText: `no text is read from the type ${mediaType}` };
@@ -74,8 +74,9 @@ export function createExtractor(fileBytesMax: number): Extractor {
     const bytes = head.length === file.bytes ? head : await bytesOf(file);
     try {
       const extracted = await child.call('extract', bytes, mediaType);
-      const whyNoText = extracted.sections.length > 0 ? null : whyEmpty(file, mediaType);
-      return { ...extracted, error: null, whyNoText };
+      if (extracted.sections.length > 0) return { ...extracted, error: null, whyNoText: null };
+      const whyNoText = extracted.unread ?? whyEmpty(file, mediaType);
+      return { ...extracted, unread: null, error: null, whyNoText };
     } catch (thrown) {
       const { code, message } = asAgentError(thrown);
       if (code === 'stopped' || code === 'unavailable') throw thrown;

@@ -20,6 +20,7 @@ const formats = [
   ['rtf', /\/rtf$/],
   ['mail', /^message\/rfc822$/],
   ['mailbox', /^application\/mbox$/],
+  ['cards', /^text\/(calendar|(x-)?vcard|x-vcalendar)$/],
   ['html', /html/],
   ['markdown', /^text\/markdown$/],
   ['json', /[/+](json|x-ndjson|jsonl)$/],
@@ -60,21 +61,34 @@ function isMail(text: string): boolean {
   return hasOnlyHeaders && /@/.test(headers) && (headers.match(known)?.length ?? 0) >= 3;
 }
 
+/** Apple Mail writes the length of a mail on a line before it. */
+export const emlxLength = /^\s*\d+[ \t]*\r?\n(?=[\w-]+:)/;
+
+const fromLine = String.raw`From(?:(?: |\xc2?\xa0).*)?\r?\n`;
+const usualNames = 'from|to|date|subject|received|return-path|message-id|mime-version';
+const usualHeader = String.raw`(?i:${usualNames}|delivered-to|content-type|x-[\w-]+):`;
+const headerBlock = String.raw`(?:[\w-]+:.*\r?\n(?:[ \t].*\r?\n){0,100}){0,20}?${usualHeader}`;
+
 /**
- * The line before each mail of a mailbox, in text or in UTF-8 read as Latin-1. A copy from a page
- * or a terminal may have no-break spaces or colours in it.
+ * The line before each mail of a mailbox, in text or in UTF-8 read as Latin-1. It may lack the
+ * address and the date, and be followed by the quoted line of an earlier mailbox. A copy from a
+ * page or a terminal may have no-break spaces or colours in it.
  */
-export const mailboxSeparator =
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: colours begin with ESC
-  /^(?:\x1b\[[\d;]*m)*From(?: |\xc2?\xa0)\S+[ \xa0].*\r?\n(?=[\w-]+:)/m;
+export const mailboxSeparator = new RegExp(
+  String.raw`^(?:\x1b\[[\d;]*m)*${fromLine}(?:>+${fromLine}){0,10}(?=${headerBlock})`,
+  'm',
+);
 
 function typeOfText(named: string | null, text: string): string {
   if (text.trimStart().startsWith('{\\rtf')) return 'application/rtf';
   if (text.search(mailboxSeparator) === 0) return 'application/mbox';
+  if (emlxLength.test(text) && isMail(text.replace(emlxLength, ''))) return 'message/rfc822';
   if (named === 'application/pdf') return named;
   if (named !== null && isTextual(named) && formatOf(named) !== 'rtf') return named;
   if (/^\s*(<\?xml[^>]*>\s*)?<(!doctype html|html)\b/i.test(text)) return 'text/html';
   if (/^\s*<\?xml\b/.test(text)) return 'application/xml';
+  if (/^\s*BEGIN:VCALENDAR\b/i.test(text)) return 'text/calendar';
+  if (/^\s*BEGIN:VCARD\b/i.test(text)) return 'text/vcard';
   if (isMail(text)) return 'message/rfc822';
   // Without a known name, such as a pin made by CID. `.ts` would otherwise be video.
   return named === null && /^\s*(\{\s*"|\[\s*[{"])/.test(text) ? 'application/json' : 'text/plain';
@@ -83,7 +97,9 @@ function typeOfText(named: string | null, text: string): string {
 /** The start of a ZIP file may not tell which document it is. Its reader corrects the type. */
 function typeOfZip(head: Uint8Array): string {
   const names = Buffer.from(head).toString('latin1');
-  const folder = /\0(word|xl|ppt)\//.exec(names)?.[1] as keyof typeof officeTypes | undefined;
+  const folder = /\0(word|xl|ppt)\//i.exec(names)?.[1]?.toLowerCase() as
+    | keyof typeof officeTypes
+    | undefined;
   const isOffice = /\0(\[Content_Types\]\.xml|_rels\/\.rels|docProps\/)/.test(names);
   return folder !== undefined || isOffice ? officeTypes[folder ?? 'word'] : 'application/zip';
 }

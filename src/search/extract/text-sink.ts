@@ -7,15 +7,24 @@ export interface TextSink {
   /** Separates what came before from what follows. Of several in a row, the widest counts. */
   separate(separator: Separator): void;
   link(target: string): void;
+  /** Notes why a part of the file was not read. */
+  omit(reason: string): void;
   text(): string;
   links(): string[];
+  /** The first reasons that were noted, or null. */
+  unread(): string | null;
 }
+
+/** Adds the text of a file inside another. If it cannot be read, the outer one is partly read. */
+export type ReadAttachment = (name: string, bytes: Uint8Array) => Promise<void>;
 
 /** From the narrowest to the widest. */
 const separators = ['', ' ', '\t', '\n', '\n\n'] as const;
 export type Separator = (typeof separators)[number];
 
 const linkCharactersMax = 2048;
+const reasonsMax = 3;
+const reasonCharactersMax = 300;
 /** Short pieces are joined in groups, since each costs more memory than its text. */
 const piecesMax = 4096;
 
@@ -26,6 +35,7 @@ export const tooMuchText = (): AgentError =>
 
 export function createTextSink(): TextSink {
   const links = new Set<string>();
+  const reasons = new Set<string>();
   const joined: string[] = [];
   let pieces: string[] = [];
   let characters = 0;
@@ -47,8 +57,13 @@ export function createTextSink(): TextSink {
     link: (target) => {
       if (links.size < linksMax && target.length <= linkCharactersMax) links.add(target);
     },
+    omit: (reason) => {
+      const short = reason.slice(0, reasonCharactersMax).toWellFormed();
+      if (!reasons.has(short)) reasons.add(reasons.size < reasonsMax ? short : 'and more');
+    },
     text: () => joined.join('') + pieces.join(''),
     links: () => [...links],
+    unread: () => [...reasons].join('; ') || null,
   };
 }
 

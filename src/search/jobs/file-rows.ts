@@ -64,7 +64,7 @@ export async function writeEntry(
   }
 
   if (text === null) return replace('edge', entry.edges);
-  const { mediaType, isPlain, sections, error, whyNoText } = text;
+  const { mediaType, isPlain, sections, error, whyNoText, unread } = text;
   const stored = (await present('text')).map(({ value }) => value);
   // Text that an earlier release could read is better than none.
   if (error !== null && stored.length > 0) return;
@@ -83,4 +83,5 @@ export async function writeEntry(
   await replace('file', [{ path, mediaType, bytes, isPlain, indexer: indexerVersion }]);
   await replace('failed', error === null ? [] : [{ path, error }]);
   await replace('textless', whyNoText === null ? [] : [{ path, reason: whyNoText }]);
+  await replace('partial', unread ? [{ path, reason: unread }] : []);
 }

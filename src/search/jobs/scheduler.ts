@@ -159,7 +159,8 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
     const term = deps.actingTerm();
     if (term === null) return false;
     const counts = await reader.counts();
-    const isQuiet = counts.pin + counts.textless > 0 && counts.queue + counts.job < queuedMax;
+    const isQuiet =
+      counts.pin + counts.textless + counts.partial > 0 && counts.queue + counts.job < queuedMax;
     const refreshes = isQuiet && (await refresh(term));
     const sweeps = (counts.pin > 0 && (await sweep(term))) || refreshes;
     if (counts.queue + counts.embed + counts.job === 0) return sweeps;

@@ -10,7 +10,8 @@ import { pagesOf } from '../../system/pages.ts';
 import type { Semaphore } from '../../system/semaphore.ts';
 import { above } from '../../wire/reserved-keys.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
-import { versionUpTo } from '../legacy/outdated-pins.ts';
+import { isReadAlike, versionUpTo } from '../legacy/outdated-pins.ts';
+import type { PackReader } from '../packs/pack-reader.ts';
 import { linkTarget, nodeOf } from '../plan/links.ts';
 import { idOf, indexerVersion, keyOf, putRow, removeRow, type Values } from '../plan/rows.ts';
 import { writeEntry } from './file-rows.ts';
@@ -26,6 +27,7 @@ export interface ContentSource {
 
 export interface TextJobDeps {
   readonly reader: RowReader;
+  readonly packs: PackReader;
   readonly content: ContentSource;
   readonly extractor: Extractor;
   readonly embeds: boolean;
@@ -41,7 +43,7 @@ const smallEntriesMax = 10_000;
 const charactersMax = 1024 ** 3;
 const jobMsMax: Ms = 24 * 3_600_000;
 const readAhead = 8;
-const derivedKinds = ['file', 'text', 'failed', 'textless', 'vector', 'edge'] as const;
+const derivedKinds = ['file', 'text', 'failed', 'textless', 'partial', 'vector', 'edge'] as const;
 
 /** Deletes the rows in the log of the entries from this number on. */
 async function deleteRows(reader: RowReader, log: JobLog, from: number): Promise<void> {
@@ -142,6 +144,14 @@ export async function runTextJob(
   const { reader, content, writePack } = deps;
   const { cid, resumeAfter } = jobLog;
   const [marker] = await reader.rows('pin', [cid]);
+  if (name !== null && resumeAfter === null && marker && (await isReadAlike(deps, marker))) {
+    const { model, isPacked } = marker.value;
+    return jobLog.finish(
+      putRow('pin', cid, { ...marker.value, indexer: indexerVersion }),
+      ...(writePack === null || isPacked ? [] : await packRequest(reader, cid)),
+      ...(deps.embeds && model === null ? [putRow('embed', cid, {})] : []),
+    );
+  }
   // Rows in packs cannot be replaced one by one.
   const keepsRows = marker?.value.hasText === true && (await packsOf(reader, cid)).length === 0;
   const packs = writePack !== null && !keepsRows;
@@ -149,6 +159,11 @@ export async function runTextJob(
     hasSections: resumeAfter !== null || keepsRows,
     next: name === null ? 0 : Number(resumeAfter ?? -1) + 1,
   };
+  // From here on, a later attempt must not take what is left for the results of the pin.
+  if (name !== null && marker?.value.hasText === true && !keepsRows)
+    await jobLog.commit([
+      putRow('pin', cid, { indexer: indexerVersion, hasText: false, model: null }),
+    ]);
   if (name === null || !keepsRows) {
     // An earlier attempt may have left rows beyond its cursor, which a pack would repeat.
     await deleteRows(reader, jobLog, written.next);
@@ -167,8 +182,7 @@ export async function runTextJob(
     if (asAgentError(thrown).code !== 'too-large') throw thrown;
     error = asAgentError(thrown).message;
   }
-  const indexer =
-    resumeAfter === null ? indexerVersion : await versionUpTo(reader, cid, resumeAfter);
+  const indexer = resumeAfter === null ? indexerVersion : await versionUpTo(deps, cid, resumeAfter);
   const isPacked = packs && resumeAfter === null;
   await log.finish(
     putRow('pin', cid, { indexer, hasText: true, model: null, ...(isPacked && { isPacked }) }),

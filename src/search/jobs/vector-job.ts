@@ -4,6 +4,7 @@ import { asAgentError } from '../../base/error.ts';
 import { pagesOf } from '../../system/pages.ts';
 import type { Embedder } from '../embed/embedder.ts';
 import { listDerived, type PackReader } from '../packs/pack-reader.ts';
+import { cut } from '../plan/chunks.ts';
 import { keysIn } from '../plan/packs.ts';
 import {
   collectionOf,
@@ -15,7 +16,7 @@ import {
   removeRow,
   type Values,
 } from '../plan/rows.ts';
-import { bytesOf } from '../plan/vectors.ts';
+import { bytesOf, unitVector } from '../plan/vectors.ts';
 import { rowsBelow } from './file-rows.ts';
 import type { JobLog } from './job-log.ts';
 import { createPackingLog, type WritePack } from './packing-log.ts';
@@ -26,6 +27,9 @@ import type { RowReader } from './row-reader.ts';
 const sectionsMax = 200;
 const sectionsPerRequest = 8;
 const sectionsPerPage = 200;
+
+/** A text this short is not refused for its length. */
+const divisibleCharactersMin = 300;
 
 interface Chunk {
   readonly id: string;
@@ -49,6 +53,24 @@ async function lastPacked(reader: RowReader, cid: CidText): Promise<string | nul
   const keys = (await packsOf(reader, cid)).flatMap((pack) => keysIn(pack, 'vector')?.last ?? []);
   const last = keys.sort().at(-1);
   return last === undefined ? null : keyOf('text', idOf(cid, ...numbersIn(last).slice(0, 2)));
+}
+
+/** A model may count more tokens than were estimated. Such a text gets the mean of its parts. */
+async function vectorOf(embedder: Embedder, text: string): Promise<Float32Array> {
+  try {
+    return (await embedder.embed([text]))[0] as Float32Array;
+  } catch (thrown) {
+    if (asAgentError(thrown).code !== 'bad-request' || text.length < divisibleCharactersMin)
+      throw thrown;
+    let sum: number[] = [];
+    for (const part of cut(text, Math.ceil(text.length * 0.6))) {
+      const vector = await vectorOf(embedder, part.text);
+      sum = Array.from(vector, (number, at) => (sum[at] ?? 0) + number * part.text.length);
+    }
+    const mean = unitVector(sum);
+    if (typeof mean === 'string') throw thrown;
+    return mean;
+  }
 }
 
 export async function runVectorJob(deps: VectorJobDeps, jobLog: JobLog): Promise<void> {
@@ -95,7 +117,10 @@ export async function runVectorJob(deps: VectorJobDeps, jobLog: JobLog): Promise
     const [first] = chunks;
     if (first === undefined) return;
     try {
-      const vectors = await embedder.embed(chunks.map(({ text }) => text));
+      const vectors =
+        chunks.length === 1
+          ? [await vectorOf(embedder, first.text)]
+          : await embedder.embed(chunks.map(({ text }) => text));
       for (const [at, { id, file, start }] of chunks.entries()) {
         const vectorBase64 = bytesOf(vectors[at] as Float32Array).toString('base64');
         await log.add(putRow('vector', id, { ...file, collection, start, vectorBase64 }));

@@ -1,14 +1,14 @@
 /**
  * Finds what earlier releases have left to do: pins that they indexed or whose results are in the
- * log for their sake, and rows of the kind `textless`, which they do not delete with a pin. It
- * walks both once, a page in each round.
+ * log for their sake, and rows of the kinds `textless` and `partial`, which they do not delete with
+ * a pin. It walks each once, a page in each round.
  */
 
 import type { CidText } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { rowsBelow } from '../jobs/file-rows.ts';
 import type { RowReader } from '../jobs/row-reader.ts';
-import { cidIn, idOf, indexerVersion, keyOf, putRow, removeRow } from '../plan/rows.ts';
+import { allDerived, type DerivedRows } from '../packs/pack-reader.ts';
+import { cidIn, indexerVersion, numbersIn, putRow, type Row, removeRow } from '../plan/rows.ts';
 
 export interface OutdatedPins {
   isDone(): boolean;
@@ -41,20 +41,20 @@ export function createOutdatedPins(reader: RowReader, packs: boolean): OutdatedP
     };
   }
 
-  async function removals(after: string | null): Promise<Page> {
-    const { entries, next } = await reader.list('textless', { after, limit });
+  async function removals(kind: 'textless' | 'partial', after: string | null): Promise<Page> {
+    const { entries, next } = await reader.list(kind, { after, limit });
     const markers = await reader.rows(
       'pin',
       entries.map(({ key }) => cidIn(key)),
     );
     const orphans = entries.filter((_, at) => !markers[at]);
     return {
-      commands: orphans.map(({ key, version }) => removeRow('textless', key, version)),
+      commands: orphans.map(({ key, version }) => removeRow(kind, key, version)),
       next,
     };
   }
 
-  const walks = [requests, removals];
+  const walks = [requests, removals.bind(null, 'textless'), removals.bind(null, 'partial')];
   let after: string | null = null;
   return {
     isDone: () => walks.length === 0,
@@ -70,13 +70,26 @@ export function createOutdatedPins(reader: RowReader, packs: boolean): OutdatedP
 
 /** The version of the files up to a cursor, which a node of an earlier release may have written. */
 export async function versionUpTo(
-  reader: RowReader,
+  rows: DerivedRows,
   cid: CidText,
   cursor: string,
 ): Promise<number> {
-  const last = keyOf('file', idOf(cid, Number(cursor)));
-  const files = await rowsBelow(reader, 'file', `${cid}/`);
-  return files.some(({ key, value }) => key <= last && value.indexer === undefined)
-    ? 1
-    : indexerVersion;
+  let version = indexerVersion;
+  for await (const { key, value } of allDerived(rows, 'file', `${cid}/`))
+    if ((numbersIn(key)[0] ?? 0) <= Number(cursor)) version = Math.min(version, value.indexer ?? 1);
+  return version;
+}
+
+/** What version 3 of the extractor reads better. Version 2 took some mailboxes for plain text. */
+const improvedTypes = /pdf$|officedocument|macroenabled|epub|rfc822|mbox|calendar|vcard/i;
+const mailboxNames = /(^|\/)[^./]*$|\.(emlx|mbx|sbd)$/i;
+
+/** Whether version 2 indexed the pin, and reading and embedding it again would change nothing. */
+export async function isReadAlike(rows: DerivedRows, { key, value }: Row<'pin'>): Promise<boolean> {
+  if (value.indexer !== 2 || !value.hasText) return false;
+  for await (const { value: file } of allDerived(rows, 'file', `${cidIn(key)}/`)) {
+    const mayBeMailbox = file.mediaType === 'text/plain' && mailboxNames.test(file.path);
+    if (mayBeMailbox || improvedTypes.test(file.mediaType)) return false;
+  }
+  return true;
 }

@@ -26,6 +26,17 @@ export interface Request {
   readonly timeoutMs?: Ms;
 }
 
+/** The request has failed in a way that its size may have caused. */
+export class Oversize extends AgentError {
+  /** The server has said so. Otherwise it was slow or busy, or dropped the connection. */
+  readonly isCertain: boolean;
+
+  constructor({ message }: AgentError, isCertain: boolean) {
+    super('unavailable', message);
+    this.isCertain = isCertain;
+  }
+}
+
 export interface Client {
   send<Answer>(request: Request, stop: AbortSignal): Promise<Answer>;
   failure(why: string): AgentError;
@@ -95,16 +106,19 @@ export function createClient(config: OpenSearchConfig): Client {
       .catch((thrown: unknown) => {
         if (stop.aborted)
           throw new AgentError('stopped', 'the request to OpenSearch was cancelled');
-        if (timeout.aborted) throw failure(`no answer within ${timeoutMs} ms`);
+        if (timeout.aborted) throw new Oversize(failure(`no answer within ${timeoutMs} ms`), false);
         // A name with several addresses fails with one error for each.
         const cause: unknown = thrown instanceof AggregateError ? thrown.errors[0] : thrown;
-        throw failure(errorText(cause));
+        throw new Oversize(failure(errorText(cause)), false);
       });
     const answer = objectIn(text);
     if (answer !== null && (status < 300 || accepted.includes(status))) return answer as Answer;
     if (status < 300) throw failure('the answer is not JSON');
     const reason = hideQuoted(reasonOf(answer?.error), secretsIn(authorization));
-    throw failure(`HTTP ${status} ${reason || (STATUS_CODES[status] ?? '')}`);
+    const refusal = failure(`HTTP ${status} ${reason || (STATUS_CODES[status] ?? '')}`);
+    throw [408, 413, 429, 502, 504].includes(status)
+      ? new Oversize(refusal, status === 413)
+      : refusal;
   }
 
   return { send, failure, close: async () => http?.close() };

@@ -18,12 +18,13 @@ type Work<Args extends unknown[], T> = (
   ...args: Args
 ) => Promise<T>;
 
-/** Also returns the pins with a pack that could not be read, each with the cause. */
+/** Also returns the pins with a pack that could not be read, and the refused documents. */
 const withUnread =
   <Args extends unknown[], T>(work: Work<Args, T>) =>
   async (index: IndexApi, results: StoredResults, ...args: Args) => ({
     value: await work(index, results, ...args),
     unread: [...results.unread],
+    refused: index.refused,
   });
 
 /** Reads a part of the text that was extracted from a file. */

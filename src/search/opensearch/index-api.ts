@@ -1,6 +1,7 @@
 /** The cluster's index in OpenSearch: its name, its mapping, and the requests that it takes. */
 import type { LogIndex, Ms } from '../../base/brand.ts';
 import type { OpenSearchConfig } from '../../node/config/search-schema.ts';
+import { createBulk } from './bulk.ts';
 import { type Cause, type Client, type Request, reasonOf } from './client.ts';
 import type { Document } from './documents.ts';
 
@@ -28,15 +29,12 @@ export interface SearchAnswer<Field extends keyof Document> {
 /** A document to store, or null to delete it. */
 export type Write = readonly [id: string, document: Document | null];
 
-interface BulkAnswer {
-  readonly items: readonly Record<string, { readonly status: number; readonly error?: Cause }>[];
-}
-
 /** Raise it with any change of the mapping, or of what is derived from a result. */
 const format = 1;
 /** The id of the one document that belongs to no pin. */
 const progressId = 'progress';
 const pageHits = 1000;
+const probeMsMax: Ms = 10_000;
 
 const keyword = { type: 'keyword' };
 /** The terms come from plan/words.ts. A phrase cannot span the two values of a field. */
@@ -95,23 +93,24 @@ export function createIndexApi(client: Client, settings: IndexSettings, stop: Ab
     }
   }
 
-  /** A write is ignored if its document was written or deleted with a higher version. */
-  async function bulk(writes: readonly (readonly [string, object | null])[], version: LogIndex) {
-    const lines = writes.flatMap(([_id, document]) => {
-      const target = { _id, version, version_type: 'external_gte' };
-      return document === null ? [{ delete: target }] : [{ index: target }, document];
+  /** The log index up to which all changes are searchable; null if there is no index. */
+  async function progress(timeoutMs?: Ms): Promise<LogIndex | null> {
+    const answer = await send<{ found?: boolean; _version?: number; error?: Cause }>({
+      method: 'GET',
+      path: `/_doc/${progressId}`,
+      accepted: [404],
+      ...(timeoutMs && { timeoutMs }),
     });
-    const body = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
-    const { items } = await send<BulkAnswer>({
-      method: 'POST',
-      path: '/_bulk?require_alias=true',
-      body,
-    });
-    const refused = items
-      .flatMap(Object.values)
-      .find(({ status, error }) => error && status !== 409);
-    if (refused) throw client.failure(`a write was refused: ${reasonOf(refused.error)}`);
+    if (answer.found !== undefined) return answer._version ?? 0;
+    if (answer.error?.type === 'index_not_found_exception') return null;
+    throw client.failure("the answer is not one of OpenSearch's");
   }
+
+  const bulk = createBulk({
+    send: (body) => send({ method: 'POST', path: '/_bulk?require_alias=true', body }),
+    probe: () => progress(probeMsMax),
+    failure: client.failure,
+  });
 
   async function* scan<Field extends keyof Document>(fields: readonly Field[], body: Dsl) {
     for (let after: readonly string[] | undefined; ; ) {
@@ -146,7 +145,7 @@ export function createIndexApi(client: Client, settings: IndexSettings, stop: Ab
     write: async (writes: readonly Write[], version: LogIndex): Promise<void> => {
       if (writes.length === 0) return;
       await addVectorFields(writes);
-      await bulk(writes, version);
+      await bulk.write(writes, version);
     },
     /** Makes all writes searchable. */
     refresh: async (): Promise<void> => {
@@ -156,19 +155,9 @@ export function createIndexApi(client: Client, settings: IndexSettings, stop: Ab
       });
       if (_shards.failed > 0) throw client.failure(`${_shards.failed} shards were not refreshed`);
     },
-    /** The log index up to which all changes are searchable; null if there is no index. */
-    progress: async (timeoutMs?: Ms): Promise<LogIndex | null> => {
-      const answer = await send<{ found?: boolean; _version?: number; error?: Cause }>({
-        method: 'GET',
-        path: `/_doc/${progressId}`,
-        accepted: [404],
-        ...(timeoutMs && { timeoutMs }),
-      });
-      if (answer.found !== undefined) return answer._version ?? 0;
-      if (answer.error?.type === 'index_not_found_exception') return null;
-      throw client.failure("the answer is not one of OpenSearch's");
-    },
-    setProgress: (index: LogIndex): Promise<void> => bulk([[progressId, {}]], index),
+    progress,
+    refused: bulk.refused,
+    setProgress: (index: LogIndex): Promise<void> => bulk.write([[progressId, {}]], index),
     create: async (): Promise<void> => {
       const index = {
         number_of_shards: settings.shards,

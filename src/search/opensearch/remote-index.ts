@@ -3,6 +3,7 @@
  * changes and record how far it has come. Every node compares that record with its own catalog, to
  * know how fresh an answer is and which pins are pending.
  */
+import { LRUCache } from 'lru-cache';
 import type { CidText, LogIndex, Ms, Term } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import { workerFile } from '../../base/worker-file.ts';
@@ -11,10 +12,11 @@ import type { CatalogStore } from '../../store/api.ts';
 import { createChildService } from '../../system/child-service.ts';
 import { pause, withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import type { IndexTotals } from '../api.ts';
+import type { IndexTotals, Problem } from '../api.ts';
 import type { FileEngine } from '../file-engine.ts';
 import type { ReadPack } from '../packs/pack-store.ts';
 import { cidIn, resultKeyIn } from '../plan/rows.ts';
+import { refusedMax } from './bulk.ts';
 import { createClient, requestMsMax } from './client.ts';
 import type { EngineFunctions } from './engine.ts';
 import { createIndexApi, type IndexSettings, indexNameOf } from './index-api.ts';
@@ -26,6 +28,8 @@ export interface RemoteIndex extends FileEngine {
   onRowsChanged(rows: readonly RowName[] | null): void;
   /** Why this node's last round could not read or write, or null. */
   problem(): string | null;
+  /** On the leader: files of which OpenSearch has refused a document. Each audit tries again. */
+  refused(): Problem[];
   /** About how many of the `indexed` pins have results that OpenSearch lacks. */
   pending(indexed: number): number;
   collections(): Promise<IndexTotals['collections']>;
@@ -115,6 +119,8 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
   /** On the leader: the pins with a pack that it could not read, and why. */
   const unread = new Map<CidText, string>();
   let retryDueMs: Ms = 0;
+  /** The next audit names a document again if it is still refused. */
+  const refused = new LRUCache<string, Problem>({ max: refusedMax, ttl: 1.5 * auditEveryMs });
 
   const wantedIndex = (): LogIndex => Math.max(backlog.lastIndex(), catalog.changedIndex());
 
@@ -129,12 +135,13 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
 
   /** Supplies the packs that a call needs, and notes the pins that must be compared again. */
   async function withPacks<T>(
-    call: Promise<{ value: T; unread: [CidText, string][] }>,
+    call: Promise<{ value: T; unread: [CidText, string][]; refused: readonly Problem[] }>,
     retried: readonly CidText[] = [],
   ): Promise<T> {
     const ended = await supplyingPacks(child, deps.readPack, call);
     for (const cid of retried) unread.delete(cid);
     for (const [cid, cause] of ended.unread) unread.set(cid, cause);
+    for (const one of ended.refused) refused.set(`${one.cid}/${one.path}`, one);
     if (retried.length > 0) retryDueMs = performance.now() + retryEveryMs;
     return ended.value;
   }
@@ -221,6 +228,7 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
       if (problem === null && (progress ?? 0) < wantedIndex()) following.trigger();
     },
     problem: () => problem,
+    refused: () => [...refused.values()],
     pending: (indexed) => (!deps.searches() ? 0 : progress === 0 ? indexed : backlog.size()),
     collections: () =>
       withDeadline(progressMsMax, 'OpenSearch', (signal) =>

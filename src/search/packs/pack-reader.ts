@@ -144,9 +144,14 @@ export function createPackReader(reader: Pick<RowReader, 'list'>, load: LoadPack
   };
 }
 
+export interface DerivedRows {
+  readonly reader: Pick<RowReader, 'list'>;
+  readonly packs: PackReader;
+}
+
 /** A page of one kind of rows, wherever they are stored. */
 export async function listDerived<Kind extends PackedKind>(
-  { reader, packs }: { readonly reader: Pick<RowReader, 'list'>; readonly packs: PackReader },
+  { reader, packs }: DerivedRows,
   kind: Kind,
   range: { readonly below: string; readonly after: string | null; readonly limit: number },
 ): Promise<{ entries: (Row<Kind> & Pick<UnpackedRow, 'pack'>)[]; next: string | null }> {
@@ -154,4 +159,14 @@ export async function listDerived<Kind extends PackedKind>(
   const prefix = keyOf(kind, range.below);
   const whole = await packs.complete(page, { ...range, index: indexingKinds[kind], prefix });
   return { entries: whole.entries as unknown as Row<Kind>[], next: whole.next };
+}
+
+/** All rows of one kind whose id begins with `below`. */
+export async function* allDerived<Kind extends PackedKind>(
+  rows: DerivedRows,
+  kind: Kind,
+  below: string,
+): AsyncGenerator<Row<Kind>> {
+  const read = (after: string | null) => listDerived(rows, kind, { below, after, limit: 1000 });
+  for await (const { entries } of pagesOf(read)) yield* entries;
 }

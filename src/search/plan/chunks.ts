@@ -38,9 +38,12 @@ export function cut(text: string, charactersMax: number): Piece[] {
   return pieces;
 }
 
-/** For a model whose tokenizer is not at hand. It errs on the high side. */
+/**
+ * For a model whose tokenizer is not at hand. It errs on the high side. BERT's tokenizers take a
+ * Korean syllable apart, and all add two marks.
+ */
 export const estimateTokens = (text: string): number =>
-  text.match(/[a-z]{1,5}|\d{1,2}|\S/giu)?.length ?? 0;
+  2 + (text.normalize('NFD').match(/[a-z]{1,5}|\d{1,2}|\S/giu)?.length ?? 0);
 
 /** Cuts a section into chunks of which the model reads every token. */
 export function chunksOf(

@@ -18,7 +18,7 @@ export function normalizeText(text: string): string {
     .join('');
 }
 
-const lineEndHyphen = /(?<=\p{L}{2})[-\u2010\u00ad] ?\n[ \t]*(?=\p{Ll}{2})/gu;
+const lineEndHyphen = /(?<=\p{L}{2})\u00ad?[-\u2010\u00ad] ?\n[ \t]*(?=\p{Ll}{2})/gu;
 const wordCharactersMax = 40;
 
 /**

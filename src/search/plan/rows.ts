@@ -16,7 +16,7 @@ import type { RowKind } from '../../wire/row.ts';
 import { anyValue, defineRow } from '../../wire/row.ts';
 
 /** Raise it when extraction changes, so that the leader has older content indexed again. */
-export const indexerVersion = 2;
+export const indexerVersion = 3;
 
 export type Stage = 'text' | 'vectors' | 'pack';
 
@@ -66,6 +66,7 @@ export interface Values {
   /** Release 0.2.0 wrote neither `indexer` nor `isPlain`, which marks UTF-8 text. */
   file: File & { readonly bytes: number; readonly indexer?: number; readonly isPlain?: boolean };
   textless: { readonly path: string; readonly reason: string };
+  partial: { readonly path: string; readonly reason: string };
   failed: { readonly path: string; readonly error: string };
   /** One section of a file's text. */
   text: File & { readonly body: string };

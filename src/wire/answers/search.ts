@@ -44,6 +44,7 @@ export const ExtractedText = z.object({
   characters: int.describe('Of the whole text'),
   text,
   nextOffset: int.nullable(),
+  unread: text.optional().describe('Why a part of the file was not read'),
   ...noted,
 });
 export const VectorHit = z.object({ key: text, score: number, value: foreignJson });
@@ -65,6 +66,7 @@ export const IndexingProgress = z.object({
   /** Files that could not be read or embedded. */
   failed: int,
   withoutText: int.describe('Indexed files that gave no text, and are found only by their path'),
+  partlyRead: int.describe('Indexed files of which a part was not read'),
   waiting: text.nullable().describe('Why the pending pins are not being indexed'),
   embedder: z.object({
     name: text.nullable(),
@@ -79,6 +81,7 @@ export const IndexingReport = IndexingProgress.extend({
   /** Pins whose last attempt failed and that will be tried again. */
   retrying: z.array(IndexingProblem),
   filesWithoutText: z.array(z.object({ cid: text, path: text, reason: text })),
+  filesPartlyRead: z.array(z.object({ cid: text, path: text, reason: text })),
   totals: z
     .object({
       /** Queries are exact until the approximate index has taken the vectors of `backlog`. */

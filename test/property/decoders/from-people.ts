@@ -19,12 +19,16 @@ import { targetOf } from '../../../src/pinset/references.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import { decodeText } from '../../../src/search/extract/decode-text.ts';
 import { extract } from '../../../src/search/extract/extract-text.ts';
+import { withPdfium } from '../../../src/search/extract/formats/pdfium.ts';
 import { mediaTypeOf } from '../../../src/search/extract/media-type.ts';
 import { linkTarget } from '../../../src/search/plan/links.ts';
 import { decodeJoinToken } from '../../../src/wire/join-token.ts';
 import { parseNetworkKey } from '../../../src/wire/network-key.ts';
 import { createTestAgent, token } from '../../unit/http/test-agent.ts';
 import type { Decode, Decoders } from './decoder.ts';
+
+// Loading the library is no cost of the first PDF.
+await withPdfium(() => undefined);
 
 const asText =
   (decode: (text: string) => unknown): Decode =>

@@ -60,6 +60,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'replication/plan/metadata.ts': 'readContent',
   'cli/lines.ts': 'readLines',
   'search/extract/decode-text.ts': 'extractText',
+  'search/extract/formats/pdf.ts': 'extractText',
   'search/extract/formats/zip-parts.ts': 'extractText',
   'search/packs/format.ts': 'readPackText',
   'search/plan/links.ts': 'readLinks',

@@ -5,11 +5,14 @@ import type { RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { z } from 'zod';
+import { createApiServer } from '../../../src/cli/kubernetes/api-server.ts';
 import { createDaemonClient } from '../../../src/daemons/daemon-client.ts';
 import { send } from '../../../src/monitoring/notify/send.ts';
+import { createOtlpTracer } from '../../../src/node/telemetry/otlp-tracer.ts';
 import { embedAt } from '../../../src/search/embed/endpoint.ts';
 import { type HttpOptions, withHttpClient } from '../../../src/system/http-client.ts';
 import { createCa } from '../../certificates.ts';
@@ -83,7 +86,11 @@ function useProxy(): void {
 test("alerts, embeddings and other people's servers use the proxy, and own daemons do not", async () => {
   useProxy();
   await send({ type: 'slack', url: `${at.plain}/hook` }, nothing, signal);
-  await embedAt({ url: at.plain, model: 'm', apiKeyFile: null }, ['text'], signal);
+  await embedAt(
+    { url: at.plain, model: 'm', apiKeyFile: null, requestMsMax: 60_000 },
+    ['text'],
+    signal,
+  );
   for (const isOutside of [true, false]) {
     const client = createDaemonClient({ url: at.plain, authorization: null, tls: null, isOutside });
     await client.status({ path: '/api', signal }).finally(client.close);
@@ -129,4 +136,27 @@ test('the deadline ends a request whose proxy never answers', async () => {
   onTestFinished(() => void silent.close());
   const env = { HTTPS_PROXY: `127.0.0.1:${(silent.address() as AddressInfo).port}` };
   await expect(get(at.tls, { env }, deadline.signal)).rejects.toThrow('too late');
+});
+
+test('traces use the proxy, unless their collector is on loopback', async () => {
+  useProxy();
+  for (const endpoint of [at.plain, at.local]) {
+    const tracer = createOtlpTracer({ endpoint, sampleRatio: 1, nodeId: 'n', onFailure: vi.fn() });
+    tracer.start('work', { attributes: {} }).end({});
+    await tracer.stop();
+  }
+  expect(seen).toEqual(['/v1/traces proxied', '/v1/traces']);
+});
+
+test('the Kubernetes API is reached through the proxy, or directly if that fails', async () => {
+  const account = dirname(at.caFile);
+  const files = { token: 'token', namespace: 'own', 'ca.crt': readFileSync(at.caFile) };
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(account, name), content);
+  const pod = { KUBERNETES_SERVICE_HOST: outside, KUBERNETES_SERVICE_PORT: new URL(at.tls).port };
+  const tunnels = (): number => proxyLog.split('): CONNECT ').length;
+  const before = tunnels();
+  for (const proxy of [at.proxy, at.proxy.replace('secret', 'other')])
+    await createApiServer({ ...pod, HTTPS_PROXY: proxy }, account).get('pods', z.unknown());
+  expect(seen).toEqual(Array(2).fill('/api/v1/namespaces/own/pods'));
+  await expect.poll(tunnels).toBe(before + 2);
 });

@@ -1,31 +1,10 @@
 /** Markdown as elements. Its raw HTML stays text and its images are not loaded, so nothing runs. */
+import { decodeHTMLStrict } from 'entities';
 import { lexer, type MarkedToken, type Token } from 'marked';
 import { type ComponentChildren, h, type VNode } from 'preact';
 
 const all = (tokens: readonly Token[]): ComponentChildren[] =>
   tokens.map((token) => elementOf(token as MarkedToken));
-
-const entities: Readonly<Record<string, string>> = {
-  '&amp;': '&',
-  '&lt;': '<',
-  '&gt;': '>',
-  '&quot;': '"',
-  '&apos;': "'",
-  '&nbsp;': '\u00a0',
-  '&copy;': '©',
-  '&reg;': '®',
-  '&trade;': '™',
-  '&middot;': '·',
-  '&ndash;': '–',
-  '&mdash;': '—',
-  '&hellip;': '…',
-  '&larr;': '←',
-  '&rarr;': '→',
-};
-
-/** The page's policy forbids the browser's HTML parser, so only the usual entities are known. */
-const unescaped = (text: string): string =>
-  text.replace(/&[a-z]+;/g, (entity) => entities[entity] ?? entity);
 
 function elementOf(token: MarkedToken): ComponentChildren {
   switch (token.type) {
@@ -73,7 +52,7 @@ function elementOf(token: MarkedToken): ComponentChildren {
     case 'image':
       return `[${token.text || 'image'}]`;
     case 'text':
-      return token.tokens ? all(token.tokens) : unescaped(token.text);
+      return token.tokens ? all(token.tokens) : decodeHTMLStrict(token.text);
     case 'escape':
       return token.text;
     case 'space':
@@ -107,7 +86,17 @@ function tokensOf(text: string): Token[] | null {
   }
 }
 
+/** Metadata in YAML or TOML before the text, which as Markdown would be a heading. */
+const frontMatter = /^(---|\+\+\+)[ \t]*\r?\n(\S[\s\S]*?)\r?\n(?:\1|\.\.\.)[ \t]*(?:\r?\n|$)/;
+
 export function Markdown({ text }: { text: string }): VNode {
-  const tokens = tokensOf(text);
-  return tokens === null ? <pre>{text}</pre> : <div class="markdown">{all(tokens)}</div>;
+  const [head = '', , metadata] = frontMatter.exec(text) ?? [];
+  const tokens = tokensOf(text.slice(head.length));
+  if (tokens === null) return <pre>{text}</pre>;
+  return (
+    <div class="markdown">
+      {metadata !== undefined && <pre>{metadata}</pre>}
+      {all(tokens)}
+    </div>
+  );
 }

@@ -5,9 +5,9 @@
  */
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { FileEntry } from '../../../src/client/generated/types.ts';
-import { request, urlOf } from '../api.ts';
-import { size } from '../format.ts';
+import type { ExtractedText, FileEntry } from '../../../src/client/generated/types.ts';
+import { get, request, urlOf } from '../api.ts';
+import { count, size } from '../format.ts';
 import { charsetOf, decode, isText, legacyCharsets } from './charset.ts';
 import { Empty } from './layout.tsx';
 import { Markdown } from './markdown.tsx';
@@ -36,6 +36,8 @@ interface Source {
   readonly url: string;
   readonly signal: AbortSignal;
   readonly file: FileEntry;
+  /** null if search has no text of the file. */
+  readonly extracted: Promise<ExtractedText | null>;
 }
 
 async function wholeOf({ url, signal, file }: Source, type: string, max: number): Promise<Blob> {
@@ -92,13 +94,33 @@ function Text(props: TextProps): VNode {
   );
 }
 
+/** These are text, but not such as people can read. */
+const encodedTypes = /\/(rtf|rfc822|mbox)$/;
+
+const Extracted = ({ text, nextOffset }: ExtractedText): VNode => (
+  <>
+    <Empty>
+      This is the text that search has read from the file.
+      {nextOffset !== null && ` Only the first ${count(nextOffset)} characters are shown.`}
+    </Empty>
+    <pre>{text}</pre>
+  </>
+);
+
 /** The bytes decide, because many kinds of text have a media type of their own, or none. */
-async function textPreview({ url, signal, file }: Source, type: string): Promise<VNode> {
+async function textPreview(source: Source, type: string): Promise<VNode> {
+  const { url, signal, file } = source;
   const isCut = (file.bytes ?? 0) > textBytesMax;
   const headers: Record<string, string> = isCut ? { range: `bytes=0-${textBytesMax - 1}` } : {};
   const bytes = new Uint8Array(await (await request(url, { signal, headers })).arrayBuffer());
-  if (!type.startsWith('text/') && !isText(bytes))
-    throw new Error('it is not text, an image, a PDF, video or audio');
+  const isBinary = !type.startsWith('text/') && !isText(bytes);
+  const extracted = await source.extracted;
+  if (extracted !== null && (isBinary || encodedTypes.test(extracted.mediaType)))
+    return <Extracted {...extracted} />;
+  if (isBinary)
+    throw new Error(
+      'it is not text, an image, a PDF, video or audio, and search has no text of it',
+    );
   return <Text {...{ bytes, type, file }} />;
 }
 
@@ -128,15 +150,34 @@ async function previewOf(source: Source): Promise<VNode> {
   return media(isOpen ? url : await blobUrlOf(source, 'application/octet-stream'));
 }
 
+/** A preview does not wait long for an index that is catching up. */
+async function extractedTextOf(cid: string, file: FileEntry): Promise<ExtractedText | null> {
+  if (file.type !== 'file' || /^(image|video|audio)\//.test(file.mediaType ?? '')) return null;
+  const query = { cid, path: file.path, length: textBytesMax, timeoutMs: 2000 };
+  return get<ExtractedText>(urlOf(['v1', 'search', 'text'], query)).catch(() => null);
+}
+
 export function Preview({ cid, file }: { cid: string; file: FileEntry }): VNode {
   const url = urlBelow('content', cid, file.path);
   const [shown, setShown] = useState<{ url: string; view: VNode } | null>(null);
+  const [unread, setUnread] = useState<{ url: string; why: string } | null>(null);
   useEffect(() => {
     const ended = new AbortController();
-    void previewOf({ url, signal: ended.signal, file })
+    const extracted = extractedTextOf(cid, file);
+    void extracted.then((found) => {
+      if (found?.unread && !ended.signal.aborted) setUnread({ url, why: found.unread });
+    });
+    void previewOf({ url, signal: ended.signal, file, extracted })
       .catch(({ message }: Error) => <NoPreview why={message} />)
       .then((view) => ended.signal.aborted || setShown({ url, view }));
     return () => ended.abort();
   }, [url]);
-  return <div class="preview">{shown?.url === url ? shown.view : <Empty>Loading…</Empty>}</div>;
+  return (
+    <div class="preview">
+      {unread?.url === url && (
+        <Empty>Search has read only a part of this file: {unread.why}.</Empty>
+      )}
+      {shown?.url === url ? shown.view : <Empty>Loading…</Empty>}
+    </div>
+  );
 }

@@ -29,9 +29,13 @@ export function htmlHandler(sink: TextSink): MarkupHandler {
   /** A link or a footnote mark is apart from a word beside it, but not from punctuation. */
   let separatesWords = false;
   let endsInWord = false;
+  /** An anchor that is no link, and the number of a printed page, may stand inside a word. */
+  let isLink = false;
+  let isPageMark = false;
 
   function separate(name: string): void {
-    if (/^(a|sup|del|q)$/.test(name)) separatesWords = true;
+    if (name === 'a') separatesWords ||= isLink;
+    else if (/^(sup|del|q)$/.test(name)) separatesWords = true;
     else if (name !== 'sub') sink.separate(separatorOf(name));
   }
 
@@ -42,7 +46,9 @@ export function htmlHandler(sink: TextSink): MarkupHandler {
   }
 
   return {
-    open: (name, { href, src, alt = '' }) => {
+    open: (name, { href, src, alt = '', type, role }) => {
+      isPageMark = type === 'pagebreak' || role === 'doc-pagebreak';
+      if (name === 'a') isLink = href !== undefined;
       if (hiddenBy === 'rp' && name === 'rt') hiddenBy = null;
       if (hiddenBy !== null) return;
       if (hidden.has(name)) hiddenBy = name;
@@ -54,6 +60,7 @@ export function htmlHandler(sink: TextSink): MarkupHandler {
       if (name === 'img') addCollapsed(sink, `${alt} `);
     },
     close: (name) => {
+      isPageMark = false;
       if (hiddenBy === name || (hiddenBy === 'rp' && name === 'ruby')) hiddenBy = null;
       if (hiddenBy !== null || hidden.has(name)) return;
       if (name === 'ruby') endReadings();
@@ -62,7 +69,7 @@ export function htmlHandler(sink: TextSink): MarkupHandler {
       else separate(name);
     },
     text: (raw) => {
-      if (hiddenBy !== null) return;
+      if (hiddenBy !== null || (isPageMark && /^\[?(\d+|[ivxlc]+)\]?$/i.test(raw))) return;
       const text = raw.replaceAll('\u00ad', '');
       if (isReading) readings += text;
       if (isReading || text === '') return;

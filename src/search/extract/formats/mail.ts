@@ -1,12 +1,9 @@
 /** Reads a mail or a mailbox: the main headers, the body and the attachments. */
 import PostalMime, { type Address } from 'postal-mime';
 import { decodeText } from '../decode-text.ts';
-import { mailboxSeparator } from '../media-type.ts';
-import { addLine, type TextSink } from '../text-sink.ts';
+import { emlxLength, mailboxSeparator } from '../media-type.ts';
+import { addLine, createTextSink, type ReadAttachment, type TextSink } from '../text-sink.ts';
 import { readHtml } from './html.ts';
-
-/** Adds the text of an attached file, if it has any. */
-export type ReadAttachment = (name: string, bytes: Uint8Array) => Promise<void>;
 
 const addressText = (address: Address): string =>
   [address.name, ...(address.group?.map(addressText) ?? [address.address])]
@@ -21,33 +18,58 @@ function sourceOf(bytes: Uint8Array): Uint8Array | string {
   return /charset\s*=/i.test(text) ? bytes : decodeText(bytes).text.trimStart();
 }
 
+/** Apple Mail has a length before the mail, and a property list after it. */
+function withoutEmlxFrame(bytes: Uint8Array): Uint8Array {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const start = emlxLength.exec(buffer.toString('latin1', 0, 200))?.[0].length;
+  if (start === undefined) return bytes;
+  const end = buffer.lastIndexOf('<?xml');
+  return buffer.subarray(start, end > start && buffer.includes('<plist', end) ? end : undefined);
+}
+
+const wordsOf = (text: string): string[] => text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
+
+/** The plain alternative mostly repeats the HTML, so only its lines with other words are added. */
+function readAlternatives(html: string, plain: string, sink: TextSink): void {
+  const shown = createTextSink();
+  readHtml(html, { ...shown, link: sink.link });
+  const text = shown.text();
+  sink.add(text);
+  const known = new Set(wordsOf(text));
+  for (const line of plain.split('\n'))
+    if (wordsOf(line).some((word) => !known.has(word))) addLine(sink, line);
+}
+
 export async function readMail(
   bytes: Uint8Array,
   sink: TextSink,
   readAttachment: ReadAttachment,
 ): Promise<void> {
-  const source = sourceOf(bytes);
-  const mail = await PostalMime.parse(source);
-  const { from, to = [], cc = [], subject, date, text = '', html } = mail;
+  const mail = await PostalMime.parse(withoutEmlxFrame(Buffer.from(sourceOf(bytes))));
+  const { from, to = [], cc = [], bcc = [], replyTo = [], subject, date, text = '', html } = mail;
   const addresses = (list: readonly Address[]): string => list.map(addressText).join(', ');
   const headers = Object.entries({
     Subject: subject,
     From: from && addressText(from),
     To: addresses(to),
     Cc: addresses(cc),
+    Bcc: addresses(bcc),
+    'Reply-To': addresses(replyTo),
     Date: date?.replace(/T.*/, ''),
   }).filter(([, value]) => value);
   // It is named like a mail, but is none.
-  if (headers.length === 0 && html === undefined) return sink.add(decodeText(bytes).text);
+  if (headers.length === 0 && html === undefined && mail.attachments.length === 0)
+    return sink.add(decodeText(bytes).text);
   for (const [name, value] of headers) addLine(sink, `${name}: ${value}`);
   sink.separate('\n\n');
-  // The plain alternative is often only a note that the mail is in HTML.
   if (html === undefined) sink.add(text);
-  else readHtml(html, sink);
-  for (const { filename, content } of mail.attachments) {
+  else readAlternatives(html, text, sink);
+  for (const { filename, mimeType, content } of mail.attachments) {
     sink.separate('\n\n');
     addLine(sink, filename ?? '');
-    await readAttachment(filename ?? '', new Uint8Array(content as ArrayBuffer));
+    if (/pkcs7-mime$|pgp-encrypted$/.test(mimeType)) sink.omit('it is encrypted or sealed');
+    else if (!mimeType.endsWith('-signature'))
+      await readAttachment(filename ?? '', new Uint8Array(content as ArrayBuffer));
   }
 }
 

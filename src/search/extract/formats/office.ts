@@ -1,8 +1,14 @@
 /** Reads Word and PowerPoint documents (docx, pptx), and what all Office Open XML has in common. */
 import { posix } from 'node:path';
-import { addLine, type Separator, type TextSink } from '../text-sink.ts';
+import { addLine, type ReadAttachment, type Separator, type TextSink } from '../text-sink.ts';
 import { type MarkupHandler, namesOf } from './markup.ts';
 import { resolvePart, type ZipParts } from './zip-parts.ts';
+
+/** Where the text of a document goes, and that of the files in it. */
+export interface Output {
+  readonly sink: TextSink;
+  readonly readAttachment: ReadAttachment;
+}
 
 export interface Relationship {
   readonly id: string;
@@ -30,12 +36,15 @@ const separators = new Map<string, Separator>([
   ['cr', '\n'],
   ['comment', '\n'],
   ['tab', '\t'],
+  ['ptab', '\t'],
   ['footnoteReference', ' '],
   ['endnoteReference', ' '],
 ]);
 /** The parts with more text that a part may refer to. */
 const attached = namesOf(`header footer footnotes endnotes comments notesSlide diagramData chart
   drawing`);
+/** Whole files in a document: text in another format, documents, and objects of other programs. */
+const embedded = namesOf('aFChunk package oleObject');
 
 /** Word, PowerPoint, comments and drawings all keep text in `t`, within paragraphs `p`. */
 function textHandler(sink: TextSink): MarkupHandler {
@@ -63,33 +72,51 @@ function textHandler(sink: TextSink): MarkupHandler {
   };
 }
 
-/** Reads the notes, comments, headers and drawings of a part, and its hyperlinks. */
-export async function readAttached(
+/** Reads a part that the document refers to, or notes that it is missing. */
+export async function readPart(
   parts: ZipParts,
   part: string,
   sink: TextSink,
+  handler: MarkupHandler = textHandler(sink),
+): Promise<void> {
+  if (!parts.has(part)) sink.omit(`a part is missing: ${part || 'it has no name'}`);
+  await parts.read(part, handler);
+}
+
+/** Reads the notes, comments, headers, drawings, embedded files and hyperlinks of a part. */
+export async function readAttached(
+  parts: ZipParts,
+  part: string,
+  output: Output,
   seen = new Set<string>(),
 ): Promise<void> {
+  const { sink, readAttachment } = output;
   for (const { type, target } of await relationshipsOf(parts, part)) {
     if (type === 'hyperlink') sink.link(target);
-    if (!attached.has(type) || seen.has(target)) continue;
+    // The workbook of a chart repeats its labels.
+    const isFile = embedded.has(type) && !part.includes('/charts/');
+    if (!(isFile || attached.has(type)) || seen.has(target)) continue;
     seen.add(target);
     sink.separate('\n\n');
-    await parts.read(target, textHandler(sink));
-    await readAttached(parts, target, sink, seen);
+    if (isFile) await readAttachment(posix.basename(target), await parts.bytes(target));
+    else {
+      await readPart(parts, target, sink);
+      await readAttached(parts, target, output, seen);
+    }
   }
 }
 
-export async function readTextPart(parts: ZipParts, part: string, sink: TextSink): Promise<void> {
-  sink.separate('\n\n');
-  await parts.read(part, textHandler(sink));
-  await readAttached(parts, part, sink);
+export async function readTextPart(parts: ZipParts, part: string, output: Output): Promise<void> {
+  output.sink.separate('\n\n');
+  await readPart(parts, part, output.sink);
+  await readAttached(parts, part, output);
 }
 
-export async function readSlides(parts: ZipParts, main: string, sink: TextSink): Promise<void> {
+export async function readSlides(parts: ZipParts, main: string, output: Output): Promise<void> {
   const targets = new Map(
     (await relationshipsOf(parts, main)).map(({ id, target }) => [id, target]),
   );
+  // The list of sections names the slides again, by numbers that are no relationships.
   for (const { id = '' } of await parts.elements(main, 'sldId'))
-    await readTextPart(parts, targets.get(id) ?? '', sink);
+    if (targets.has(id)) await readTextPart(parts, targets.get(id) ?? '', output);
 }

@@ -3,7 +3,7 @@
 import { officeTypes } from '../media-type.ts';
 import { addCollapsed, type TextSink, unreadable } from '../text-sink.ts';
 import { htmlHandler } from './html.ts';
-import { readSlides, readTextPart, relationshipsOf } from './office.ts';
+import { type Output, readSlides, readTextPart, relationshipsOf } from './office.ts';
 import { readOpenDocument } from './open-document.ts';
 import { readWorkbook } from './workbook.ts';
 import { openZipParts, resolvePart, type ZipParts } from './zip-parts.ts';
@@ -43,13 +43,18 @@ async function readPackage(parts: ZipParts, sink: TextSink): Promise<string[]> {
     },
     text: (text) => isShown && addCollapsed(sink, text),
   });
-  return order.flatMap((id) => items.get(id) ?? []).filter(parts.has);
+  const chapters = order.flatMap((id) => items.get(id) ?? []);
+  for (const chapter of chapters)
+    if (!parts.has(chapter)) sink.omit(`a part is missing: ${chapter}`);
+  return chapters.filter(parts.has);
 }
 
 /** Reads the chapters of an EPUB book, in reading order. */
 async function readEpub(parts: ZipParts, sink: TextSink): Promise<void> {
   const listed = await readPackage(parts, sink);
-  const chapters = new Set([...listed, ...parts.names.filter((name) => /\.x?html?$/i.test(name))]);
+  const known = new Set(listed.map((name) => name.toLowerCase()));
+  const others = parts.names.filter((name) => !known.has(name.toLowerCase()));
+  const chapters = new Set([...listed, ...others.filter((name) => /\.x?html?$/i.test(name))]);
   // Books without DRM list their fonts there, too.
   const encrypted = await parts.elements('META-INF/encryption.xml', 'CipherReference');
   if (encrypted.some(({ URI = '' }) => chapters.has(resolvePart('', URI))))
@@ -66,16 +71,19 @@ async function readEpub(parts: ZipParts, sink: TextSink): Promise<void> {
 export async function readZipped(
   bytes: Uint8Array,
   mediaType: string,
-  sink: TextSink,
+  output: Output,
 ): Promise<string> {
+  const { sink } = output;
   checkIsZip(bytes);
   const parts = await openZipParts(bytes);
   const main = (await relationshipsOf(parts, '')).find(({ type }) => type === 'officeDocument');
-  const folder = /^(word|xl|ppt)\//.exec(main?.target ?? '')?.[1] as keyof typeof officeTypes;
+  const folder = /^(word|xl|ppt)\//.exec(
+    main?.target.toLowerCase() ?? '',
+  )?.[1] as keyof typeof officeTypes;
   if (main !== undefined && folder !== undefined) {
     if (!parts.has(main.target)) throw unreadable(`it has no ${main.target}`);
     const { read, types } = officeReaders[folder];
-    await read(parts, main.target, sink);
+    await read(parts, main.target, output);
     return types.test(mediaType) ? mediaType : officeTypes[folder];
   }
   let declared = '';

@@ -72,6 +72,11 @@ const alone: [ReasonCode, () => Component][] = [
   ],
   ['file-unusable', () => withFiles({ lacksCaKey: true })],
   ['handshakes-fail', () => withFiles({ isCutOff: true, lastRefusal })],
+  [
+    'indexing-stalled',
+    () =>
+      agentComponent({ ...fineAgent, files: [{ code: 'indexing-stalled', detail: 'it waits' }] }),
+  ],
   ['mesh-link-silent', () => meshComponent({ ...fineMesh, silent: ['b'] })],
   ['corrupt', () => agentComponent({ ...fineAgent, corrupt: true })],
   ['identity-clash', () => agentComponent({ ...fineAgent, identityClash: true })],

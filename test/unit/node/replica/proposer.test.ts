@@ -1,4 +1,4 @@
-import { Counter } from 'prom-client';
+import { Counter } from '@prometheus-io/client';
 import { describe, expect, test } from 'vitest';
 import type { Clock } from '../../../../src/base/clock.ts';
 import { AgentError } from '../../../../src/base/error.ts';

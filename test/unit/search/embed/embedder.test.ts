@@ -12,9 +12,11 @@ import { defaultModel, readModel } from '../../../../src/search/embed/model-file
 import type { RowReader } from '../../../../src/search/jobs/row-reader.ts';
 import { runVectorJob } from '../../../../src/search/jobs/vector-job.ts';
 
+/** The status 0 stands for no answer. */
 async function serve(answer: (body: string, request: IncomingMessage) => [number, unknown]) {
   const server = createServer(async (request, response) => {
     const [status, body] = answer(await text(request), request);
+    if (status === 0) return;
     response.writeHead(status, { 'retry-after': '0.001' }).end(JSON.stringify(body));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -26,8 +28,8 @@ async function serve(answer: (body: string, request: IncomingMessage) => [number
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, dir };
 }
 
-const embedderAt = (embedder: string, more = {}) =>
-  createEmbedder(indexSchema.parse({ embedder, model: 'm', ...more }), '');
+const embedderAt = (embedder: string, more = {}, requestMsMax?: number) =>
+  createEmbedder(indexSchema.parse({ embedder, model: 'm', ...more }), '', requestMsMax);
 const vectorsFor = (body: string) => ({
   data: (JSON.parse(body).input as string[])
     .map((one, index) => ({ index, embedding: [one.length, 0] }))
@@ -59,7 +61,7 @@ test('an endpoint gets one batch with the key, is asked again after 429, and its
   expect(embedder.status()).toEqual({ name: 'm', state: 'ready', detail: null });
 });
 
-test.each([400, 403, 429, 500, 503])(
+test.each([400, 403, 413, 429, 500, 503, 504])(
   'a text that is refused with %i fails alone',
   async (status) => {
     const { url } = await serve((body) =>
@@ -121,11 +123,9 @@ test.each([200, 400, 401, 403, 500])(
   },
 );
 
-test('a job embeds every text but the one that is refused, and names its file', async () => {
-  const { url } = await serve((body) =>
-    body.includes('long') ? [500, 'too large'] : [200, vectorsFor(body)],
-  );
-  const entries = ['long', 'short'].map((body, at) => ({
+/** What a job writes for files with these texts. */
+async function rowsFor(url: string, texts: readonly string[]): Promise<unknown[]> {
+  const entries = texts.map((body, at) => ({
     key: `$bw/text/c/00000${at}/000000`,
     value: { path: `${body}.txt`, mediaType: 'text/plain', body },
   }));
@@ -153,7 +153,14 @@ test('a job embeds every text but the one that is refused, and names its file', 
       finish: add,
     },
   );
-  expect(written).toMatchObject([
+  return written;
+}
+
+test('a job embeds every text but the one that is refused, and names its file', async () => {
+  const { url } = await serve((body) =>
+    body.includes('long') ? [500, 'too large'] : [200, vectorsFor(body)],
+  );
+  expect(await rowsFor(url, ['long', 'short'])).toMatchObject([
     {
       key: '$bw/failed/c/000000',
       value: { path: 'long.txt', error: expect.stringMatching('500') },
@@ -161,4 +168,58 @@ test('a job embeds every text but the one that is refused, and names its file', 
     { key: '$bw/vector/c/000001/000000/000000' },
     { key: '$bw/pin/c' },
   ]);
+});
+
+const inputOf = (body: string): string[] => JSON.parse(body).input;
+
+test('a chunk that has more tokens than the model takes is embedded in parts', async () => {
+  const { url } = await serve((body) =>
+    inputOf(body).some(({ length }) => length > 400) ? [400, 'too long'] : [200, vectorsFor(body)],
+  );
+  expect(await rowsFor(url, ['word '.repeat(200)])).toMatchObject([
+    { key: '$bw/vector/c/000000/000000/000000' },
+    { key: '$bw/pin/c' },
+  ]);
+});
+
+test.each([413, 504, 0])(
+  'a batch that gets %i is halved, and later ones stay small',
+  async (status) => {
+    const refused: number[] = [];
+    const { url } = await serve((body) => {
+      const { length } = inputOf(body);
+      if (length <= 2) return [200, vectorsFor(body)];
+      refused.push(length);
+      return [status, 'too much'];
+    });
+    const embedder = embedderAt(url, {}, status === 0 ? 500 : undefined);
+    for (const _ of [1, 2]) expect(await embedder.embed([...'abcdefgh'])).toHaveLength(8);
+    expect(refused).toEqual([8, 4]);
+  },
+);
+
+test('an endpoint that never answers is unavailable, and no text is blamed', async () => {
+  const embedder = embedderAt((await serve(() => [0, null])).url, {}, 20);
+  await expect(embedder.embed(['a', 'b'])).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('no answer within 20 ms'),
+  });
+});
+
+test('queries and documents get their prefixes', async () => {
+  const seen: string[] = [];
+  const { url } = await serve((body) => {
+    seen.push(...inputOf(body));
+    return [200, vectorsFor(body)];
+  });
+  const embedder = embedderAt(url, { queryPrefix: 'query:', documentPrefix: 'passage: ' });
+  await embedder.embed(['a'], 'query');
+  await embedder.embed(['b']);
+  expect(seen).toEqual(['query: a', 'passage: b']);
+});
+
+test('a chunk of Korean for an endpoint has at most 510 letters', async () => {
+  const [chunks = []] = await embedderAt('http://127.0.0.1').chunk(['한국어문장'.repeat(500)]);
+  expect(chunks.map(({ text }) => text).join('')).toHaveLength(2500);
+  for (const { text } of chunks) expect(text.normalize('NFD').length).toBeLessThanOrEqual(510);
 });

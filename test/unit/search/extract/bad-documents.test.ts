@@ -1,8 +1,8 @@
 /** Documents that cannot be read, and files without text, through the real extraction process. */
-import { strToU8, zipSync } from 'fflate';
 import { afterAll, expect, test } from 'vitest';
 import { createExtractor } from '../../../../src/search/extract/extractor.ts';
 import { pdfOf } from '../pdf.ts';
+import { docx, relation, zipOf } from './zip.ts';
 
 const extractor = createExtractor(32 * 1024 * 1024);
 afterAll(extractor.stop);
@@ -14,18 +14,6 @@ const read = (name: string, bytes: Uint8Array) =>
     read: async function* () {
       yield bytes;
     },
-  });
-
-const zipOf = (parts: Record<string, string>): Buffer =>
-  Buffer.from(
-    zipSync(Object.fromEntries(Object.entries(parts).map(([name, text]) => [name, strToU8(text)]))),
-  );
-const relation = (type: string, target: string): string =>
-  `<Relationship Id="${type}" Type="x/${type}" Target="${target}"/>`;
-const docx = (text: string): Buffer =>
-  zipOf({
-    'word/document.xml': `<w:p><w:t>${text}</w:t></w:p>`,
-    '_rels/.rels': relation('officeDocument', 'word/document.xml'),
   });
 
 /** Changes the unpacked size that the directory states for the first part. */
@@ -51,6 +39,16 @@ test.each([
   ['understated.docx', claiming(docx('a'.repeat(9999)), 100), /too many bytes/],
   ['cut.docx', docx('text').subarray(0, 90), /the document cannot be read/],
   ['other.docx', zipOf({ 'a.txt': 'text' }), /ZIP file without a document/],
+  [
+    'no-strings.xlsx',
+    zipOf({
+      '_rels/.rels': relation('officeDocument', 'xl/workbook.xml'),
+      'xl/workbook.xml': '<sheet name="S" r:id="worksheet"/>',
+      'xl/_rels/workbook.xml.rels': relation('worksheet', 's.xml'),
+      'xl/s.xml': '<row><c t="s"><v>0</v></c></row>',
+    }),
+    /its shared strings are missing/,
+  ],
   ['locked.xlsx', compound, /it is encrypted/],
   ['locked.odt', zipOf({ 'META-INF/manifest.xml': '<m:encryption-data/>' }), /it is encrypted/],
   [

@@ -41,3 +41,18 @@ test.each([
   const original = readFileSync(join(folder, 'py.mbox'), 'utf8');
   expect(await textOf(original.replace(/^From .*/gm, change))).toEqual(await textOf(original));
 });
+
+test.each([
+  ['bare.mbox', ['osprey', 'kestrel', 'harrier']],
+  ['twice.mbox', ['osprey', 'kestrel', 'harrier']],
+  ['Inbox', ['osprey', 'kestrel', 'harrier']],
+  ['1001.emlx', ['osprey']],
+])('%s gives each mail and nothing else, with either line end', async (name, words) => {
+  const original = readFileSync(join(folder, '../mbox-separators', name), 'utf8');
+  for (const end of ['\n', '\r\n']) {
+    const bytes = Buffer.from(original.replace(/\r?\n/g, end));
+    const { sections } = await extract(bytes, await mediaTypeOf(name, bytes));
+    const bodies = sections.join('').match(/^(?!\w+: ).+/gm);
+    expect(bodies).toEqual(words.map((word) => `The ${word} invoice.`));
+  }
+});

@@ -13,7 +13,7 @@ import {
 } from '../../../../src/search/packs/pack-reader.ts';
 import type { PackStore } from '../../../../src/search/packs/pack-store.ts';
 import { packNameOf } from '../../../../src/search/plan/packs.ts';
-import { indexerVersion, requestIndexing } from '../../../../src/search/plan/rows.ts';
+import { indexerVersion, putRow, requestIndexing } from '../../../../src/search/plan/rows.ts';
 import { type PackedKind, packedKinds } from '../../../../src/wire/reserved-keys.ts';
 import { createCatalogFile, named } from '../../../search-conformance/fixture.ts';
 import { allocate, cidOf, pin } from '../../catalog/log-writer.ts';
@@ -31,6 +31,8 @@ function open(files: number) {
     term: 1,
     wallMs: 0,
     embedded: 0,
+    mediaType: 'text/csv',
+    unread: null as string | null,
     /** Runs before each pack is stored, and before each request to the embedder. */
     onPack: (): void => undefined,
     onEmbed: (): void => undefined,
@@ -61,7 +63,8 @@ function open(files: number) {
     content: { ls: async () => listing, held: async () => [cid] },
     extractor: {
       extract: async ({ name }: { name: string }) => ({
-        mediaType: 'text/plain',
+        mediaType: state.mediaType,
+        unread: name === '0' ? state.unread : null,
         isPlain: true,
         sections: [`text of ${name}`],
         links: [],
@@ -289,4 +292,35 @@ test('a pin is indexed again if a pack is lost or unpinned, once its own content
   expect(await isQueued()).toBe(true);
   await settle();
   await expectWhole();
+});
+
+test.each([
+  ['application/pdf', 40],
+  ['text/csv', 20],
+])(
+  'a pin of %s that extractor 2 has read gets %i embeddings in all',
+  async (mediaType, embedded) => {
+    const { state, apply, reader, settle, expectWhole } = open(20);
+    state.mediaType = mediaType;
+    await settle();
+    apply([putRow('pin', cid, { indexer: 2, hasText: true, model: 'm', isPacked: true })]);
+    await settle();
+    await expectWhole();
+    expect(state.embedded).toBe(embedded);
+    expect(await reader.rows('pin', [cid])).toMatchObject([
+      { value: { indexer: indexerVersion, model: 'm' } },
+    ]);
+  },
+);
+
+test('a file that was partly read has a row with the reason, which goes with its pin', async () => {
+  const { state, apply, reader, settle } = open(20);
+  state.unread = 'page 2';
+  await settle();
+  const { entries } = await reader.list('partial', { limit: 10 });
+  expect(entries).toMatchObject([{ value: { path: '0', reason: 'page 2' } }]);
+  expect((await reader.counts()).partial).toBe(1);
+  apply([{ type: 'pin.rm', cid, expectedVersion: null }]);
+  await settle();
+  expect((await reader.counts()).partial).toBe(0);
 });

@@ -1,0 +1,125 @@
+/** Files with other files in them, and what is said about a part that is not read. */
+import { expect, test } from 'vitest';
+import { extract } from '../../../../src/search/extract/extract-text.ts';
+import { mediaTypeOf } from '../../../../src/search/extract/media-type.ts';
+import { pdfOf, pdfWith, pdfWithPages } from '../pdf.ts';
+import { docx, relation, zipOf } from './zip.ts';
+
+async function read(name: string, content: Buffer | string) {
+  const bytes = Buffer.from(content);
+  const { sections, unread } = await extract(
+    bytes,
+    await mediaTypeOf(name, bytes.subarray(0, 8192)),
+  );
+  return { text: sections.join(''), unread };
+}
+
+function mailWith(attachments: Record<string, Buffer>): Buffer {
+  const parts = Object.entries(attachments).map(
+    ([name, bytes]) =>
+      `--b\nContent-Type: application/octet-stream; name="${name}"\n` +
+      `Content-Transfer-Encoding: base64\n\n${bytes.toString('base64')}\n`,
+  );
+  const head = 'From: a@example.org\nSubject: Files\nContent-Type: multipart/mixed; boundary=b';
+  return Buffer.from(`${head}\n\n--b\n\nSee these.\n${parts.join('')}--b--\n`);
+}
+
+const referring = (type: string, target: string, more = {}): Buffer =>
+  docx('Outer', { 'word/_rels/document.xml.rels': relation(type, target), ...more });
+const picture = Buffer.from('R0lGODlhAQABAAAAACH5BAEKAAEALAAAAAABAAEAAAICTAEAOw==', 'base64');
+const drawn = '0 0 100 100 re f';
+const written = 'BT /F1 12 Tf 72 720 Td (Words) Tj ET';
+const nested = [1, 2, 3, 4].reduce((inner, at) => mailWith({ [`${at}.eml`]: inner }), mailWith({}));
+
+test.each([
+  ['a.eml', mailWith({ 'a.pdf': pdfOf('Walrus'), 'logo.gif': picture }), 'Walrus', null],
+  [
+    'a.eml',
+    mailWith({ 'a.pdf': pdfOf('x').subarray(0, 60) }),
+    'See',
+    /^a.pdf: the PDF cannot be read/,
+  ],
+  [
+    'a.eml',
+    mailWith({ 'a.zip': zipOf({ a: 'b' }) }),
+    'See',
+    /^a.zip: no text .* application\/zip$/,
+  ],
+  ['a.eml', mailWith({ 'a.pdf': pdfWith(drawn) }), 'See', /^a.pdf: page 1: pictures and scanned/],
+  ['a.eml', nested, 'See', /^4.eml: 3.eml: 2.eml: 1.eml: .* only 3 levels deep$/],
+  ['a.pdf', pdfWithPages([written, '', written]), 'Words', null],
+  [
+    'a.pdf',
+    pdfWithPages([written, ...Array(7).fill(drawn)]),
+    'Words',
+    /^pages 2, 3, 4, 5, 6 and 2 more: /,
+  ],
+  ['a.docx', referring('package', 'in.docx', { 'word/in.docx': docx('Inner') }), 'Inner', null],
+  ['a.docx', referring('aFChunk', 'in.rtf', { 'word/in.rtf': '{\\rtf1 Inner}' }), 'Inner', null],
+  [
+    'a.docx',
+    referring('footer', 'Footer1.xml', { 'word/footer1.xml': '<t>Foot</t>' }),
+    'Foot',
+    null,
+  ],
+  ['a.docx', referring('footer', 'gone.xml'), 'Outer', /^a part is missing: word\/gone.xml$/],
+  [
+    'a.docx',
+    referring('oleObject', 'o.bin', { 'word/o.bin': new Uint8Array(99) }),
+    'Outer',
+    /^o.bin: /,
+  ],
+])('%s, case %#, gives its text and says what it lacks', async (name, bytes, word, why) => {
+  const { text, unread } = await read(name, bytes);
+  expect(text).toContain(word);
+  expect(unread).toEqual(why === null ? null : expect.stringMatching(why));
+});
+
+test('only the first reasons are kept', async () => {
+  const archives = Array.from({ length: 50 }, (_, at) => [`${at}.zip`, zipOf({ a: 'b' })]);
+  const { unread } = await read('a.eml', mailWith(Object.fromEntries(archives)));
+  expect(unread).toMatch(/^0.zip: [^;]*; 1.zip: [^;]*; 2.zip: [^;]*; and more$/);
+});
+
+test('the plain part of a mail adds only what its HTML lacks', async () => {
+  const head = 'Subject: S\nContent-Type: multipart/alternative; boundary=b';
+  const html = 'Content-Type: text/html\n\n<p>Dear <b>Ann</b></p>';
+  const { text } = await read(
+    'a.eml',
+    `${head}\n\n--b\n\nDear *Ann*\nCode 77\n--b\n${html}\n--b--`,
+  );
+  expect(text).toBe('Subject: S\n\nDear Ann\nCode 77');
+});
+
+test('a line of a body that begins with From does not start a mail', async () => {
+  const body = 'From here on\nNote: the walrus';
+  const { text } = await read('a.mbox', `From \nSubject: S\nTo: a@example.org\n\n${body}\n`);
+  expect(text).toContain(body);
+});
+
+test('a contact is read across folds within a character, in quoted-printable, and without its photo', async () => {
+  const lines = [
+    'BEGIN:VCARD',
+    'FN:J\xc3\r\n \xbcrgen',
+    'ADR;CHARSET=UTF-8;ENCODING=QUOTED-PRINTABLE:K=C3=\r\n=B6ln',
+    'PHOTO;ENCODING=b:AAAA\r\n BBBB',
+    'NOTE:one\\, two\\nthree',
+  ];
+  const { text } = await read('', Buffer.from(lines.join('\r\n'), 'latin1'));
+  expect(text).toMatch(/^BEGIN:VCARD\nFN:Jürgen\nADR.*:Köln\nNOTE:one, two\nthree$/);
+});
+
+test.each([
+  ['single letters', '(a b c d e f) Tj', 'a b c d e f'],
+  ['letters a space apart', '[(a) -280 (b) -280 (c) -280 (d) -280 (e)] TJ', 'a b c d e'],
+  ['short words', '[(it) -280 (is) -280 (on) -280 (us)] TJ', 'it is on us'],
+  ['wide letters', '[(N) -400 (E) -400 (W) -900 (Y) -400 (O) -400 (R) -400 (K)] TJ', 'NEW YORK'],
+])('a line of %s in a PDF keeps its words', async (_, operator, wanted) => {
+  const { text } = await read('a.pdf', pdfWith(`BT /F1 12 Tf 72 720 Td ${operator} ET`));
+  expect(text).toBe(wanted);
+});
+
+test('the number of a printed page does not split a word, and a link does', async () => {
+  const html = 'du<span role="doc-pagebreak">12</span>gong sea<a href="x">cow</a>';
+  expect((await read('a.html', html)).text).toBe('dugong sea cow');
+});
