@@ -1,132 +1,225 @@
-/** One script of `ipfs-cluster-ctl` and `ipfs` commands, run against ipfs-cluster and against us. */
+/**
+ * One script for each of five clients, run against ipfs-cluster and against a node with each engine.
+ * A step prints the same on all of them, unless it is named `differs WHAT`: that one must work with
+ * ipfs-cluster, and raise an error here that names what the manual lists.
+ */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { commandsOf } from '../../src/http/compat/kubo/dialect.ts';
 import { type Cluster, createCluster, freePorts, until } from '../e2e/cluster.ts';
+import { nodeBinary } from '../e2e/program.ts';
 import { daemonBinary } from './binaries.ts';
 import {
+  type ForeignDaemon,
   type ForeignKubo,
-  type ForeignService,
   startKubo,
   startService,
 } from './foreign-daemons.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'bellwether-cluster-api-'));
+const scripts = join(import.meta.dirname, 'clients');
+const root = join(import.meta.dirname, '../..');
+const pythonPackages = join(root, 'node_modules/.cache/python-clients');
+const manual = fs.readFileSync(join(root, 'docs/cluster-api.md'), 'utf8');
+const folder = fs.mkdtempSync(join(tmpdir(), 'bellwether-cluster-api-'));
 const at = (...names: string[]): string => join(folder, ...names);
-const [port = 0, proxyPort = 0] = await freePorts(2);
-let kubo: ForeignKubo;
-let service: ForeignService;
-let cluster: Cluster;
+const portOf = (url: string): number => Number(new URL(url).port);
 
-beforeAll(async () => {
-  mkdirSync(at('site', 'deep', 'empty'), { recursive: true });
-  mkdirSync(at('client'));
-  writeFileSync(at('site', 'deep', 'large.bin'), randomBytes(700_000));
-  writeFileSync(at('site', 'ü +#?.txt'), 'hello');
-  writeFileSync(at('site', 'nothing'), '');
-  writeFileSync(at('site', '.hidden'), 'left out');
-  symlinkSync('nothing', at('site', 'link'));
-  for (const name of ['a', 'b', 'c', 'd']) writeFileSync(at(name), `file ${name}`);
-  kubo = await startKubo(at('kubo'));
-  service = await startService({ folder: at('service'), kubo: kubo.url });
-  cluster = await createCluster({
-    names: ['master-1'],
-    configOf: () => ({ clusterApi: { port, proxyPort }, replication: { min: 1, max: 100 } }),
-  });
+interface Server {
+  /** Also the folder in which its scripts run. */
+  readonly name: string;
+  readonly rest: number;
+  readonly rpc: number;
+  /** The port that speaks as a plain kubo does. */
+  readonly kubo: number;
+  readonly token: string;
+}
+
+const daemons: ForeignDaemon[] = [];
+const clusters: Cluster[] = [];
+const servers: Server[] = [];
+let ownKubo: ForeignKubo;
+
+async function kept<Daemon extends ForeignDaemon>(starting: Promise<Daemon>): Promise<Daemon> {
+  const daemon = await starting;
+  daemons.push(daemon);
+  return daemon;
+}
+
+function writeFiles(): void {
+  const file = (...names: string[]): string => at('files', ...names);
+  fs.mkdirSync(file('site', 'deep', 'empty'), { recursive: true });
+  fs.mkdirSync(file('client'));
+  fs.writeFileSync(file('site', 'deep', 'large.bin'), randomBytes(700_000));
+  fs.writeFileSync(file('site', 'ü +#?.txt'), 'hello');
+  fs.writeFileSync(file('site', 'nothing'), '');
+  fs.writeFileSync(file('site', '.hidden'), 'left out');
+  fs.symlinkSync('nothing', file('site', 'link'));
+  fs.writeFileSync(file('small.bin'), randomBytes(5000));
+  for (const name of ['a', 'b', 'c', 'd']) fs.writeFileSync(file(name), `file ${name}`);
+}
+
+async function startTheirs(): Promise<Server> {
+  const kubo = await kept(startKubo(at('their-kubo')));
+  const { url, proxy } = await kept(startService({ folder: at('service'), kubo: kubo.url }));
+  const hasMetrics = async () =>
+    (await (await fetch(`${url}/monitor/metrics/freespace`)).text()).includes('peer') || null;
+  await until('the peer reports its space', hasMetrics, { deadlineMs: 40_000 });
+  return { name: 'theirs', rest: portOf(url), rpc: proxy, kubo: portOf(kubo.url), token: 'none' };
+}
+
+async function startOurs(name: string, config: object): Promise<Server> {
+  const [port = 0, proxyPort = 0] = await freePorts(2);
+  const own = { clusterApi: { port, proxyPort }, replication: { min: 1, max: 100 }, ...config };
+  const cluster = await createCluster({ names: ['master-1'], configOf: () => own });
+  clusters.push(cluster);
   cluster.startAll();
   await cluster.leader();
-  const hasMetrics = async () =>
-    (await (await fetch(`${service.url}/monitor/metrics/freespace`)).text()).includes('peer') ||
-    null;
-  await until('the peer reports its space', hasMetrics, { deadlineMs: 40_000 });
-}, 90_000);
+  return { name, rest: port, rpc: proxyPort, kubo: proxyPort, token: cluster.token('master-1') };
+}
+
+beforeAll(async () => {
+  const wanted = ['--requirement', join(scripts, 'requirements.txt')];
+  if (!fs.existsSync(pythonPackages))
+    await execa('python3', ['-m', 'pip', 'install', '--target', pythonPackages, ...wanted]);
+  writeFiles();
+  ownKubo = await kept(startKubo(at('own-kubo')));
+  const ipfs = { mode: 'external', url: ownKubo.url };
+  servers.push(await startTheirs());
+  servers.push(await startOurs('embedded', {}));
+  servers.push(await startOurs('kubo', { content: { engine: 'kubo' }, daemons: { ipfs } }));
+  for (const { name } of servers)
+    fs.cpSync(at('files'), at(name), { recursive: true, verbatimSymlinks: true });
+}, 240_000);
 
 afterAll(async () => {
-  await Promise.all([cluster?.stop(), service?.end(), kubo?.end()]);
-  rmSync(folder, { recursive: true, force: true });
+  await Promise.all(clusters.map((cluster) => cluster.stop()));
+  await Promise.all(daemons.map((daemon) => daemon.end()));
+  fs.rmSync(folder, { recursive: true, force: true });
 });
 
-/** Each line is one step. The lists of ipfs-cluster have no order. */
-const script = `
-ctl add --name first --metadata team=web --wait a
-site=$(ctl add -r -Q --name site --rmin 1 --rmax 1 site); echo $site
-ctl add -r --cid-version 1 --hidden --no-stream site
-ctl --enc=json add -w a b | jq -c '[.name, .cid, .size]'
-ctl add -r -w c site/deep b a; ipfs add -w b a
-ctl add -r --raw-leaves site; ctl add --raw-leaves site/deep/large.bin; ipfs add -q --raw-leaves b
-peer=$(ctl --enc=json id | jq -r .id); placed=$(ctl add -Q --wait --rmin 1 --rmax 1 --allocations $peer d)
-ctl pin ls $placed; ctl pin add --wait -r 1 --allocations $peer --name placed $placed
-ctl pin add --rmin 3 --rmax 2 $placed; echo $?
-ctl pin add --no-status -r 1 --metadata note=$(seq -s, 200) $placed > /dev/null; ctl --enc=json pin ls $placed | jq -c .
-ctl pin add --wait --name deep --expire-in 100h /ipfs/$site/deep
-deep=$(ipfs ls $site | awk '/deep/ {print $1}'); echo $deep
-ctl pin ls | sort
-ctl --enc=json pin ls $site | jq -c 'del(.shard_size)'
-ctl pin update --wait $site $(ipfs add -Q b) && ctl pin ls | sort
-ctl status $site
-ctl status --filter error
-ctl recover $site; ctl recover --local $site; ctl recover
-ctl pin rm --wait $deep
-ctl pin ls $deep; echo $?
-ctl pin rm $deep; echo $?
-ctl status $deep
-ctl peers ls | grep -c 'Sees 0 other peers'; ctl id | grep -c Addresses; ctl version | cut -c1-5
-ctl health alerts; ctl health metrics freespace | wc -l
-ipfs add -r site; ipfs add -q --cid-version 1 c
-ipfs ls $site; ipfs ls -s $site/deep; ipfs ls $site/deep/large.bin
-ipfs cat "$site/ü +#?.txt"; ipfs cat -o 262140 -l 9 $site/deep/large.bin | sha256sum
-ipfs cat $site; echo $?
-ipfs dag export $site > site.car; sha256sum < site.car
-ipfs pin rm $site; ipfs pin ls $site; echo $?
-ctl --enc=json add --format car site.car | jq -c '[.name, .cid, .bytes]'
-ipfs dag import site.car
-ipfs pin add $deep; ipfs pin ls $deep
-ipfs pin update $deep $(ipfs add -Q c)
-block=$(ipfs block put a); ipfs block get $block
-node=$(echo '{"n":[1,2.5],"to":{"/":"'$block'"}}' | ipfs dag put); echo $node
-ipfs dag get $node; ipfs dag get $node/n/1; ipfs dag get $node/to; ipfs dag get $site
-ipfs pin ls | sort
-ctl --enc=json ipfs gc | jq -c '.peer_map[] | [.peer, .error]'; ctl ipfs gc --local | grep -c CIDs:
-`;
+type Script = (server: Server) => [program: string, ...args: string[]];
 
-/** Returns the output of each step, without peer ids, node names and times. */
-async function runScript(rest: number, rpc: number, token: string): Promise<string[]> {
-  const address = (number: number): string => `/ip4/127.0.0.1/tcp/${number}`;
-  const steps = script.trim().split('\n');
-  const text = [
-    `ctl() { "$CTL" --host ${address(rest)} --force-http --basic-auth "me:$TOKEN" "$@"; }`,
-    `ipfs() { "$IPFS" --api ${address(rpc)} --api-auth "bearer:$TOKEN" "$@"; }`,
-    ...steps.map((step, i) => `echo "== ${i + 1}"; ${step}`),
-  ].join('\n');
+const inBash =
+  (file: string): Script =>
+  ({ rest, rpc, kubo }) => {
+    const address = (port: number): string => `/ip4/127.0.0.1/tcp/${port}`;
+    const lines = fs.readFileSync(join(scripts, file), 'utf8').trim().split('\n').slice(1);
+    const text = [
+      `ctl() { "$CTL" --host ${address(rest)} --force-http --basic-auth "me:$TOKEN" "$@"; }`,
+      `ipfs() { "$IPFS" --api ${address(rpc)} --api-auth "bearer:$TOKEN" "$@"; }`,
+      `as_kubo() { "$IPFS" --api ${address(kubo)} --api-auth "bearer:$TOKEN" "$@"; }`,
+      'settle() { until ctl status $1 | grep -q " PINNED"; do sleep 0.2; done; }',
+      'differs() { echo "== differs $1"; shift; said=$("$@" 2>&1) || echo "raised $said"; }',
+      ...lines.map((line, i) => (line.startsWith('differs') ? line : `echo == ${i + 2}; ${line}`)),
+    ];
+    return ['bash', '-c', text.join('\n')];
+  };
+
+const withPort =
+  (program: string, file: string): Script =>
+  ({ rpc, token }) => [program, join(scripts, file), `${rpc}`, token];
+
+/** Returns the output of each step by its name, without peer ids, node names and times. */
+async function stepsOf(script: Script, server: Server) {
+  const [program, ...args] = script(server);
   const env = {
     CTL: daemonBinary('ipfs-cluster-ctl'),
     IPFS: daemonBinary('ipfs'),
-    IPFS_PATH: at('client'),
-    TOKEN: token,
+    IPFS_PATH: at(server.name, 'client'),
+    TOKEN: server.token,
+    PYTHONPATH: pythonPackages,
+    PYTHONDONTWRITEBYTECODE: '1',
   };
-  const how = { cwd: folder, env, reject: false, stdin: 'ignore', timeout: 100_000 } as const;
-  const { stdout, stderr } = await execa('bash', ['-c', text], how);
-  // Some steps fail on purpose. ipfs-cluster-ctl prints its errors as output.
-  expect(stderr.match(/error.*/gi), stderr).toHaveLength(2);
-  expect(stdout.match(/An error occurred|Incorrect Usage/g), stdout).toHaveLength(3);
-  return stdout
+  const how = { cwd: at(server.name), env, stdin: 'ignore', timeout: 150_000 } as const;
+  const { stdout, stderr } = await execa(program, args, how);
+  const steps = `${stdout}\n`
     .replace(/12D3Koo\w+/g, 'PEER')
     .replace(/^ +> \S+ +: /gm, 'NODE: ')
     .replace(/\d{4}-\d\d-\d\d[ T][\d:.]+( \+0000 UTC|Z)?/g, 'TIME')
     .replace(/ \| Priority: \w+/g, '')
-    .split(/== (?=\d+\n)/)
-    .slice(1);
+    .split('== ')
+    .slice(1)
+    .map((step) => step.split(/\n(.*)/s, 2) as [string, string]);
+  return { steps: new Map(steps), stderr };
 }
 
-test('the script prints the same', async () => {
-  const [theirs, ours] = await Promise.all([
-    runScript(Number(new URL(service.url).port), service.proxy, 'none'),
-    runScript(port, proxyPort, cluster.token('master-1')),
-  ]);
-  expect(theirs[1]).toMatch(/^2\nQm\w{44}\n$/);
-  expect(ours).toEqual(theirs);
-  expect(ours).toHaveLength(script.trim().split('\n').length);
+/** The last column counts the errors of the commands that fail on purpose. */
+test.each<[string, Script, number]>([
+  ['ipfs-cluster-ctl', inBash('ctl.steps'), 5],
+  ['ipfs', inBash('ipfs.steps'), 4],
+  ['kubo-rpc-client', withPort(nodeBinary(), 'with-kubo-rpc-client.ts'), 0],
+  ['ipfshttpclient', withPort('python3', 'with_ipfshttpclient.py'), 0],
+  ['aioipfs', withPort('python3', 'with_aioipfs.py'), 0],
+])('%s gets the same results', async (_client, script, errors) => {
+  const runs = await Promise.all(servers.map((server) => stepsOf(script, server)));
+  const [theirs = new Map<string, string>()] = runs.map(({ steps }) => steps);
+  expect(theirs.size).toBeGreaterThan(20);
+  for (const [name, said] of theirs)
+    expect.soft(said.startsWith('raised'), `${name}: ${said}`).toBe(name.startsWith('fails:'));
+  for (const [i, { steps, stderr }] of runs.entries()) {
+    const same = [...steps].filter(([name]) => !name.startsWith('differs '));
+    // ipfs-cluster-ctl prints its errors as output.
+    const seen = `${stderr}${same}`.match(/^Error: .*|An error occurred|Incorrect Usage/gm) ?? [];
+    expect.soft(seen, stderr).toHaveLength(errors);
+    expect([...steps.keys()]).toEqual([...theirs.keys()]);
+    for (const [name, said] of i === 0 ? [] : steps) {
+      const [, what] = /^differs (.*)/.exec(name) ?? [];
+      const where = `${servers[i]?.name}, step ${name}`;
+      if (what === undefined) expect.soft(said, where).toBe(theirs.get(name));
+      else {
+        expect.soft(said, where).toMatch(new RegExp(`^raised .*${what}`, 's'));
+        expect.soft(manual.includes(what.split(/[=/]/, 1).join()), where).toBe(true);
+      }
+    }
+  }
+});
+
+async function answerOf(port: number, path: string, init: RequestInit = {}) {
+  const answer = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST', ...init });
+  const origin = answer.headers.get('access-control-allow-origin');
+  return { status: answer.status, origin, text: await answer.text() };
+}
+
+const emptyFolder = 'bafyaabakaieac';
+const preflight = { origin: 'http://localhost:3000', 'access-control-request-method': 'POST' };
+
+test.each<[string, RequestInit?]>([
+  ['/api/v0/nothing'],
+  ['/api/v0/id', { method: 'GET' }],
+  ['/api/v0/add', { method: 'OPTIONS', headers: preflight }],
+  ['/api/v0/id', { headers: { origin: preflight.origin } }],
+  ['/api/v0/cat'],
+  [`/api/v0/cat?arg=${emptyFolder}`],
+  [`/api/v0/ls/${emptyFolder}?s=True&size=F`],
+  [`/api/v0/ls?arg=${emptyFolder}&size=maybe&resolve-type=false`],
+  ['/api/v0/block/stat?arg=nothing'],
+])("%s %j gets kubo's status", async (path, init) => {
+  const answers = await Promise.all(servers.map(({ kubo }) => answerOf(kubo, path, init)));
+  const [theirs, ...ours] = answers.map(({ status, origin }) => ({ status, origin }));
+  expect(ours).toEqual([theirs, theirs]);
+});
+
+test("every short name of a served command's options is kubo's", async () => {
+  const flags = await ownKubo.ipfs('commands', '--flags');
+  for (const { name, options = [] } of commandsOf({} as never, '0')) {
+    const words = `ipfs ${name.replaceAll('/', ' ')}`;
+    const pairs = flags.matchAll(new RegExp(`^${words} --(\\S+) / ${words} --?(\\S+)$`, 'gm'));
+    const theirs = Object.fromEntries([...pairs].map(([, long, short]) => [short, long]));
+    expect(Object.assign({}, ...options.map(({ short }) => short)), name).toMatchObject(theirs);
+  }
+});
+
+test('a node with a kubo describes that kubo, and leaves its configuration, keys and files', async () => {
+  const { rest = 0, rpc = 0 } = servers.at(-1) ?? {};
+  expect(JSON.parse((await answerOf(rpc, '/api/v0/id')).text).ID).toBe(ownKubo.peerId);
+  const repo = JSON.parse((await answerOf(rpc, '/api/v0/repo/stat')).text);
+  expect(repo).toMatchObject({ RepoPath: ownKubo.folder, StorageMax: 10e9 });
+  const metrics = await answerOf(rest, '/monitor/metrics/freespace', { method: 'GET' });
+  expect(Number(JSON.parse(metrics.text)[0].value)).toBeLessThan(repo.StorageMax);
+  for (const words of ['files ls', 'key list', 'config show'])
+    expect(await ownKubo.ipfs(...words.split(' '))).not.toContain('made');
 });

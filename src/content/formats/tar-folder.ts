@@ -216,7 +216,7 @@ async function packInto<Item extends TarItem>(
   pack: tar.Pack,
   items: Items<Item>,
   read: ReadItem<Item>,
-  { out, mtime }: { out: PassThrough; mtime: Date },
+  { out, mtime, folderSuffix }: { out: PassThrough; mtime: Date; folderSuffix: string },
 ): Promise<void> {
   const closed = new AbortController();
   out.once('close', () => closed.abort());
@@ -227,7 +227,7 @@ async function packInto<Item extends TarItem>(
     while (out.writableNeedDrain) await once(out, 'drain', { signal: closed.signal });
     const { path, type, bytes } = item;
     if (type === 'directory') {
-      pack.entry({ name: `${path}/`, type: 'directory', mode: 0o755, mtime });
+      pack.entry({ name: path + folderSuffix, type: 'directory', mode: 0o755, mtime });
       continue;
     }
     if (item.symlink) {
@@ -247,13 +247,15 @@ async function packInto<Item extends TarItem>(
 export function writeTar<Item extends TarItem>(
   items: Items<Item>,
   read: ReadItem<Item>,
-  { mtime = new Date() } = {},
+  { mtime = new Date(), folderSuffix = '/' } = {},
 ): Readable {
   const pack = tar.pack();
   const out = new PassThrough();
   pipeline(pack as unknown as NodeJS.ReadableStream, out).catch((error: Error) =>
     out.destroy(error),
   );
-  packInto(pack, items, read, { out, mtime }).catch((error: Error) => pack.destroy(error));
+  packInto(pack, items, read, { out, mtime, folderSuffix }).catch((error: Error) =>
+    pack.destroy(error),
+  );
   return out;
 }

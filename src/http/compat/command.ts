@@ -5,7 +5,7 @@ import { type OptionRules, type Options, optionsOf } from './options.ts';
 
 /** An upload is a write with a multipart body. */
 export type Kind = 'read' | 'write' | 'upload';
-export type Handler = (options: Options, exchange: Exchange) => unknown;
+type Handler = (options: Options, exchange: Exchange) => unknown;
 
 export function command(
   method: Verb,
@@ -26,8 +26,9 @@ export function command(
   };
 }
 
-/** The releases whose answers these ports follow. Clients compare the part before the plus. */
+/** The releases whose answers these ports follow. Clients compare only the numbers in front. */
 export const versionsOf = (own: string) => ({
   cluster: `1.1.6+bellwether.${own}`,
-  kubo: `0.43.0+bellwether.${own}`,
+  // kubo's own suffixes follow a hyphen, and clients cut there.
+  kubo: `0.43.0-bellwether.${own}`,
 });

@@ -1,12 +1,15 @@
 /** Reads the query of a compatible request. An option that we can't honour is refused by name. */
 import type { FastifyRequest } from 'fastify';
-import { AgentError } from '../../base/error.ts';
+import type { AgentError } from '../../base/error.ts';
+import { ProblemError } from '../../base/problem-error.ts';
 
 export interface OptionRules {
   /** Options that the handler reads, or that change nothing on a server. `*` ends a prefix. */
   readonly known?: readonly string[];
   /** Options that are accepted only with one of these values. */
   readonly fixed?: Readonly<Record<string, readonly string[]>>;
+  /** The option that each short name stands for. */
+  readonly short?: Readonly<Record<string, string>>;
 }
 
 export interface Options {
@@ -23,40 +26,57 @@ export const rpcPrefix = '/api/v0/';
 
 export const off = ['false'];
 
+/** The refusal of a request as it is written, before its command has run. */
+export const malformed = (text: string): AgentError =>
+  new ProblemError('bad-request', text, { isMalformed: true });
+
 export const unsupported = (what: string, instead = ''): AgentError =>
-  new AgentError(
-    'bad-request',
-    `${what} is not supported by Bellwether${instead && `; ${instead}`}`,
+  malformed(`${what} is not supported by Bellwether${instead && `; ${instead}`}`);
+
+/** Both programs take these spellings. */
+function booleanOf(text: string): boolean | undefined {
+  if (/^(1|t|true)$/i.test(text)) return true;
+  return /^(0|f|false)$/i.test(text) ? false : undefined;
+}
+
+/** The query, with long names in place of short ones. */
+function queryOf(url: string, rules: readonly OptionRules[]): URLSearchParams {
+  const given = new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : '');
+  const long = new Map(rules.flatMap((each) => Object.entries(each.short ?? {})));
+  return new URLSearchParams(
+    [...given].map(([name, value]): [string, string] => [long.get(name) ?? name, value]),
   );
+}
 
 export function optionsOf(request: FastifyRequest, rules: readonly OptionRules[]): Options {
-  const { url, routeOptions } = request;
-  const query = new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : '');
+  const query = queryOf(request.url, rules);
   // kubo reads a flag without a value as true. ipfs-cluster reads any such option as not given.
-  const isKubo = routeOptions.url?.startsWith(rpcPrefix) === true;
+  const isKubo = request.routeOptions.url?.startsWith(rpcPrefix) === true;
+  const flagOf = (value: string): boolean | undefined =>
+    value === '' && isKubo ? true : booleanOf(value);
   const known = rules.flatMap((each) => each.known ?? []);
   const fixed = new Map(rules.flatMap((each) => Object.entries(each.fixed ?? {})));
   const isKnown = (name: string): boolean =>
     known.some((each) => (each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name));
   for (const [name, given] of query) {
     const values = fixed.get(name);
-    const mayBeFlag = values === undefined || values.some((one) => /^(true|false)$/.test(one));
-    const value = given === '' && isKubo && mayBeFlag ? 'true' : given;
+    const isFlag = values?.some((one) => /^(true|false)$/.test(one)) ?? given === '';
+    const value = isFlag ? String(flagOf(given) ?? given) : given;
     if (value === '' || isKnown(name) || values?.includes(value)) continue;
     const instead = values?.[0] === undefined ? '' : `it takes ${values[0]}`;
     throw unsupported(`the option ${name}=${value.slice(0, 200)}`, instead);
   }
   const wrong = (name: string, takes: string): AgentError =>
-    new AgentError('bad-request', `the option ${name} takes ${takes}, not ${query.get(name)}`);
+    malformed(`the option ${name} takes ${takes}, not ${query.get(name)}`);
   const text = (name: string): string | undefined => query.get(name) || undefined;
   return {
     text,
     flag: (name, otherwise = false) => {
       const value = query.get(name);
       if (value === null || (value === '' && !isKubo)) return otherwise;
-      if (/^(|1|t|true)$/i.test(value)) return true;
-      if (/^(0|f|false)$/i.test(value)) return false;
-      throw wrong(name, 'true or false');
+      const flag = flagOf(value);
+      if (flag === undefined) throw wrong(name, 'true or false');
+      return flag;
     },
     integer: (name) => {
       const value = text(name);

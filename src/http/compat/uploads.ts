@@ -6,9 +6,9 @@ import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import type { AddEntry } from '../../content/api.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
-import { writtenLinksOf } from '../../content/formats/dag.ts';
 import { childrenOf, sourceOf } from '../../content/formats/folder-entries.ts';
-import type { ImportProfile } from '../../content/formats/import-profile.ts';
+import { createHashing, type Tree, treeOf } from '../../content/formats/hash-only.ts';
+import { type FileShape, kuboTree } from '../../content/formats/import-profile.ts';
 import { loadEntry } from '../../content/formats/resolve-path.ts';
 import type { Upload } from '../../pinset/pins/adds.ts';
 import { blockLoader } from '../../pinset/references.ts';
@@ -18,25 +18,42 @@ import { noteSubjects } from '../server/audit-trail.ts';
 import { reading } from '../server/request-body.ts';
 import type { Exchange } from '../server/route.ts';
 import { filesOf, multipartType } from './multipart.ts';
-import { type OptionRules, type Options, off, unsupported } from './options.ts';
+import { malformed, type OptionRules, type Options, off, unsupported } from './options.ts';
 
 type Deps = Pick<Agent, 'block' | 'pinset'>;
 
 /** The options of `add` that kubo and ipfs-cluster share. */
 export const addRules: OptionRules = {
-  known: ['cid-version', 'raw-leaves', 'wrap-with-directory', 'recursive', 'hidden', 'progress'],
-  fixed: { chunker: ['size-262144'], hash: ['sha2-256'], nocopy: off },
+  known: [
+    'cid-version',
+    'raw-leaves',
+    'wrap-with-directory',
+    'recursive',
+    'hidden',
+    'progress',
+    'chunker',
+  ],
+  fixed: { hash: ['sha2-256'], nocopy: off },
 };
 
 const rootsMax = 10_000;
 
-function profileOf(options: Options): ImportProfile {
-  const version = options.integer('cid-version') ?? 0;
-  const hasRawLeaves = options.flag('raw-leaves', version === 1);
-  if (version === 0) return hasRawLeaves ? 'kubo-raw-leaves' : 'unixfs-v0-2015';
-  if (version === 1 && hasRawLeaves) return 'kubo-cidv1';
-  const instead = 'it takes version 0, or version 1 with raw leaves';
-  throw unsupported(`cid-version=${version} with raw-leaves=${hasRawLeaves}`, instead);
+const chunkBytes = { min: 1024, max: 1024 * 1024 };
+
+function leafBytesOf(chunker = 'default'): number {
+  if (chunker === 'default') return kuboTree.leafBytes;
+  const bytes = Number(/^size-(\d{1,7})$/.exec(chunker)?.[1]);
+  if (bytes >= chunkBytes.min && bytes <= chunkBytes.max) return bytes;
+  const instead = `it takes size-${chunkBytes.min} to size-${chunkBytes.max}`;
+  throw unsupported(`the option chunker=${chunker.slice(0, 200)}`, instead);
+}
+
+function shapeOf(options: Options): FileShape {
+  const cidVersion = options.integer('cid-version') ?? 0;
+  if (cidVersion !== 0 && cidVersion !== 1)
+    throw malformed(`the option cid-version takes 0 or 1, not ${cidVersion}`);
+  const hasRawLeaves = options.flag('raw-leaves', cidVersion === 1);
+  return { ...kuboTree, cidVersion, hasRawLeaves, leafBytes: leafBytesOf(options.text('chunker')) };
 }
 
 export function withFiles<T>(
@@ -45,7 +62,7 @@ export function withFiles<T>(
 ): Promise<T> {
   const { body, headers } = request;
   if (!(body instanceof Readable))
-    throw new AgentError('bad-request', `the request has no file: send ${multipartType}`);
+    throw malformed(`the request has no file: send ${multipartType}`);
   return reading(body, async (own) => {
     const files = filesOf(own, headers['content-type'] ?? '');
     return use(files).finally(() => void files.return(null).catch(() => undefined));
@@ -67,9 +84,8 @@ export interface Added {
 }
 
 /** One top-level entry of an upload. */
-export interface AddedRoot {
+export interface AddedRoot extends Tree {
   readonly name: string;
-  readonly cid: CID;
   /** The paths of its folders as the client named them, its own included. */
   readonly folders: ReadonlySet<string>;
   /** The position of each path below it in the upload. */
@@ -85,7 +101,16 @@ export function addFiles(
   options: Options,
   fields: PinFields | null,
 ): Promise<AddedRoot[]> {
-  const how = { ...uploadOf(fields), profile: profileOf(options) };
+  const profile = shapeOf(options);
+  async function store(entries: AsyncIterable<AddEntry>): Promise<Tree> {
+    const { item } = await agent.pinset.pins.add({ entries }, { ...uploadOf(fields), profile });
+    noteSubjects(exchange.request, [item.cid]);
+    const stored = parseCid(item.cid, 'cid');
+    const cid = item.given === undefined ? stored : stored.toV0();
+    const load = blockLoader(agent, cid);
+    return treeOf(cid, await load(cid), load);
+  }
+  const treeFrom = options.flag('only-hash') ? createHashing(profile) : store;
   const wraps = options.flag('wrap-with-directory');
   return withFiles(exchange, async (files) => {
     const roots: AddedRoot[] = [];
@@ -121,19 +146,16 @@ export function addFiles(
         throw new AgentError('too-large', `over ${rootsMax} top-level entries; wrap them`);
       const folders = new Set(wraps ? [''] : []);
       const positions = new Map<string, number>();
-      const entries = entriesOf(name, folders, positions);
-      const { item } = await agent.pinset.pins.add({ entries }, how);
-      const cid = parseCid(item.cid, 'cid');
-      roots.push({ name, cid: item.given === undefined ? cid : cid.toV0(), folders, positions });
-      noteSubjects(exchange.request, [item.cid]);
+      const tree = await treeFrom(entriesOf(name, folders, positions));
+      roots.push({ ...tree, name, folders, positions });
     }
     return roots;
   });
 }
 
 /** Lists an upload as kubo does: the files as they came, then the folders by name, inner first. */
-export async function* addedIn(agent: Deps, root: AddedRoot): AsyncGenerator<Added> {
-  const load = blockLoader(agent, root.cid);
+export async function* addedIn(root: AddedRoot): AsyncGenerator<Added> {
+  const { load } = root;
   const positionOf = ({ name }: Added): number => root.positions.get(name) ?? 0;
 
   async function* below(at: Added, wantsFolders: boolean): AsyncGenerator<Added> {
@@ -153,9 +175,7 @@ export async function* addedIn(agent: Deps, root: AddedRoot): AsyncGenerator<Add
     if (isFolder === wantsFolders) yield at;
   }
 
-  const block = await load(root.cid);
-  const size = writtenLinksOf(root.cid, block).reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
-  const top = { name: root.name, cid: root.cid, size: size + block.length };
+  const top = { name: root.name, cid: root.cid, size: root.size };
   // A file without a name is called by its CID.
   if (root.name === '' && root.folders.size === 0) return yield { ...top, name: `${root.cid}` };
   yield* below(top, false);

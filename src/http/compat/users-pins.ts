@@ -1,20 +1,49 @@
 /** The pins as the ports of ipfs-cluster and kubo show them: only those that a user asked for. */
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
+import { cidOf } from '../../content/formats/cid-reference.ts';
 import type { WriteOptions } from '../../pinset/api.ts';
-import { isUsersPin, type StoredPin } from '../../pinset/pins/listing.ts';
+import { isUsersPin, type ShownPin, type StoredPin } from '../../pinset/pins/listing.ts';
 import type { Pinset } from '../../pinset/pinset.ts';
+import { directLabel, rawCidOf } from '../../replication/adoption/their-pins.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
+import { mapped } from './streams.ts';
 
 type Pins = Pinset['pins'];
 
-/** `text` is a CID or a path. */
-export async function findPin(pins: Pins, text: string): Promise<StoredPin | null> {
-  const pin = await pins.latest(text);
-  return pin !== null && isUsersPin(pin) ? pin : null;
+type Spelled = Pick<StoredPin, 'cid' | 'given' | 'labels'>;
+export type Listed<Pin> = Pin & { readonly isDirect: boolean };
+export type ListedPin = Listed<StoredPin>;
+
+/** An adopted direct pin is stored as a pin of its raw block, and shown under its own CID. */
+export function asListed<Pin extends Spelled>(pin: Pin): Listed<Pin> {
+  const { [directLabel]: given, ...labels } = pin.labels;
+  const isDirect = given !== undefined && rawCidOf(given) === pin.cid;
+  return isDirect ? { ...pin, given, labels, isDirect } : { ...pin, isDirect };
 }
 
-export async function existingPin(pins: Pins, text: string): Promise<StoredPin> {
+export const listedPins = (pins: Pins): AsyncIterable<ListedPin> =>
+  mapped(pins.ofUsers(), asListed<StoredPin>);
+
+/** Looks for the pin of `text` with `read`, and then for a direct pin of that CID. */
+export async function findWith<Pin extends StoredPin | ShownPin>(
+  read: (text: string) => Promise<Pin | null>,
+  text: string,
+): Promise<Listed<Pin> | null> {
+  const pin = await read(text);
+  if (pin !== null && isUsersPin(pin)) return asListed(pin);
+  const cid = text.replace(/^\/ipfs\//, '');
+  const raw = rawCidOf(cid);
+  const block = raw === null ? null : await read(raw);
+  const listed = block && asListed(block);
+  return listed?.isDirect === true && cidOf(listed.given) === cidOf(cid) ? listed : null;
+}
+
+/** `text` is a CID or a path. */
+export const findPin = (pins: Pins, text: string): Promise<ListedPin | null> =>
+  findWith(pins.latest, text);
+
+export async function existingPin(pins: Pins, text: string): Promise<ListedPin> {
   const pin = await findPin(pins, text);
   if (pin === null) throw new AgentError('not-found', 'pin is not part of the pinset');
   return pin;
@@ -25,7 +54,7 @@ export async function pinAll(
   pins: Pins,
   items: readonly { readonly cid: string; readonly fields: PinFields }[],
   options: WriteOptions,
-): Promise<StoredPin[]> {
+): Promise<ListedPin[]> {
   const asked = items.map((item) => ({ action: 'pin' as const, ...item }));
   const { results } = await pins.change(asked, options);
   return Promise.all(results.map(({ cid }) => existingPin(pins, cid)));
@@ -36,14 +65,14 @@ export const pinOne = async (
   cid: string,
   fields: PinFields,
   options: WriteOptions,
-): Promise<StoredPin> => present((await pinAll(pins, [{ cid, fields }], options))[0], 'its pin');
+): Promise<ListedPin> => present((await pinAll(pins, [{ cid, fields }], options))[0], 'its pin');
 
 /** Removes the pins together, and returns them as they were. */
 export async function unpinAll(
   pins: Pins,
   texts: readonly string[],
   options: WriteOptions,
-): Promise<StoredPin[]> {
+): Promise<ListedPin[]> {
   const found = await Promise.all(texts.map((text) => existingPin(pins, text)));
   const asked = found.map(({ cid }) => ({ action: 'unpin' as const, cid }));
   await pins.change(asked, options);

@@ -1,4 +1,4 @@
-/** Streams a UnixFS tree as a tar archive, whose one top entry is named by its CID. */
+/** Streams a UnixFS tree as a tar archive, whose one top entry is named by its CID by default. */
 
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
@@ -48,10 +48,11 @@ export async function* tarOf(
   root: CID,
   load: BlockLoader,
   share: ReadShare,
+  { name = `${root}`, folderSuffix = '/' } = {},
 ): AsyncGenerator<Uint8Array> {
   const read = ({ entry, bytes }: Item): Uint8Array | AsyncIterable<Uint8Array> =>
     linkTargetOf(entry) ??
     fileBytes(entry, { start: 0, end: bytes }, (cid) => loadEntry(cid, load), share);
   // A fixed time, so that the same tree always gives the same archive.
-  yield* writeTar(itemsOf(root, [`${root}`], load), read, { mtime: new Date(0) });
+  yield* writeTar(itemsOf(root, [name], load), read, { mtime: new Date(0), folderSuffix });
 }

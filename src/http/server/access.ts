@@ -35,6 +35,8 @@ export interface AccessRules {
   readonly access: Omit<AccessServices, 'audit'>;
   /** Serve probes and metrics without a token, under any host name. */
   readonly openProbes: boolean;
+  /** Refuse a wrong token also where none is needed. */
+  readonly refusesWrongTokens?: boolean;
 }
 
 export interface Access {
@@ -142,7 +144,8 @@ export function createAccess(rules: AccessRules): Access {
     if (given !== undefined && isOwnToken(given)) return owner;
     // An API token is checked even where none is needed, so that its holder learns of its end.
     if (given?.startsWith(apiTokenPrefix)) return tokens.verify(given, false);
-    if (!write && !beyondLoopback) return null;
+    const isWrong = given !== undefined && rules.refusesWrongTokens === true;
+    if (!write && !beyondLoopback && !isWrong) return null;
     throw new AgentError(
       'unauthorized',
       `${given === undefined ? 'no token was sent' : 'the token is wrong'}: send ` +

@@ -1,5 +1,6 @@
 /** Another program's API, served on a port of its own under the access rules of ours. */
 import type { FastifyReply } from 'fastify';
+import type { AgentError } from '../../base/error.ts';
 import type { Scope } from '../../wire/api-token.ts';
 import type { Problem } from './problem.ts';
 import type { Route } from './route.ts';
@@ -9,8 +10,8 @@ export interface Dialect {
   readonly setting: string;
   readonly routes: readonly Route[];
   errorOf(problem: Problem): { readonly status: number; readonly body: object };
-  /** The message for a method and path that no route has. */
-  unknown(request: string): string;
+  /** The refusal of a method and path that no route has. */
+  unknown(method: string, path: string): AgentError;
 }
 
 /** A dialect's writes concern content and pins, except that collecting garbage is maintenance. */

@@ -133,6 +133,7 @@ export function createHttpServer(
     token: agent.token,
     access: agent.access,
     openProbes,
+    refusesWrongTokens: dialect !== undefined,
   });
   const gate = createReadGate();
   const routes = dialect?.routes ?? routesOf(agent, metrics, version, gateway);
@@ -182,10 +183,14 @@ export function createHttpServer(
   const unknownPath = metrics.observer('unknown');
   const answerUnknown = createUnknown(routes);
   app.setNotFoundHandler(async (request, reply) => {
+    if (dialect && request.method === 'OPTIONS') {
+      // A browser's preflight has no token. Like that of a new kubo, the answer allows no origin.
+      access.checkHost(request);
+      return reply.code(204).header('vary', 'Origin').send();
+    }
     // An unauthorised client must not learn which paths exist.
     await access.check(request, false);
-    if (dialect)
-      throw new AgentError('not-built', dialect.unknown(`${request.method} ${pathOf(request)}`));
+    if (dialect) throw dialect.unknown(request.method, pathOf(request));
     answerUnknown(request, reply);
     unknownPath(reply.statusCode, reply.elapsedTime / 1000);
     return reply;

@@ -5,7 +5,7 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import type { ClusterPinRow, Digests } from '../../catalog/cluster-pins.ts';
 import { givenLabel } from '../../catalog/given-cid.ts';
 import { type Copies, copiesOf, type PinPolicy } from '../../catalog/pin-request.ts';
-import { cidText, pinnableCid, rawCode } from '../../content/formats/cid-text.ts';
+import { cidText, pinnableCid, rawCode, wantedCid } from '../../content/formats/cid-text.ts';
 import { type ClusterAllocation, isOurs, markName } from '../../daemons/cluster/rest.ts';
 import { labelsOf, metadataIn, piecesOf } from './metadata-labels.ts';
 
@@ -34,6 +34,12 @@ export const isDirect = (pin: TheirPin): boolean =>
 export function ourCidOf(pin: TheirPin): CidText {
   const cid = pinnableCid(pin.cid, 'the CID');
   return cidText(isDirect(pin) ? CID.createV1(rawCode, cid.multihash) : cid);
+}
+
+/** The CID of the same block as raw bytes; null if the text is no CID that we can hold. */
+export function rawCidOf(text: string): CidText | null {
+  const cid = wantedCid(text);
+  return cid && cidText(CID.createV1(rawCode, cid.multihash));
 }
 
 /** Null for a CID that we cannot hold. */

@@ -111,6 +111,8 @@ const own: Readonly<Record<string, string>> = {
   'content/transfer/legacy/block-server.ts': 'names that this very module gave to bitswap',
   'content/formats/file-nodes.ts': 'none: it only encodes dag-pb',
   'content/formats/legacy/mended-dag.ts': 'nodes of a pin, which the agent has decoded before',
+  'content/formats/dag-edges.ts': 'a verified block that linksOf has decoded before',
+  'content/formats/hash-only.ts': 'blocks that it has encoded itself',
   'content/formats/dag-walk.ts': 'CIDs that it has encoded itself',
   'content/stores/embedded/row-salvage.ts': 'rows that this node wrote; a damaged one is skipped',
   'content/thread/embedded-engine.ts': 'listings from a thread of this process',

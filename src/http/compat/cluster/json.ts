@@ -8,6 +8,7 @@ import * as labelling from '../../../replication/adoption/metadata-labels.ts';
 import type { MemberRow } from '../../../status/status-document.ts';
 import type { PinFields } from '../../../wire/pin-fields.ts';
 import type { OptionRules, Options } from '../options.ts';
+import type { ListedPin } from '../users-pins.ts';
 
 const everywhere = -1;
 /** Our highest maximum stands for "every peer". */
@@ -78,13 +79,13 @@ const metadataOf = ({ labels }: Pick<StoredPin, 'labels'>) =>
 const isOnEveryPeer = ({ max, on }: Pick<StoredPin, 'max' | 'on'>): boolean =>
   max === copiesMax && on === undefined;
 
-export function pinJson(pin: StoredPin) {
+export function pinJson(pin: ListedPin) {
   const isEverywhere = isOnEveryPeer(pin);
   return {
     replication_factor_min: isEverywhere ? everywhere : pin.min,
     replication_factor_max: isEverywhere ? everywhere : pin.max,
     name: pin.name,
-    mode: 'recursive',
+    mode: pin.isDirect ? 'direct' : 'recursive',
     shard_size: 0,
     user_allocations: null,
     expire_at: pin.expiresAtMs === null ? never : new Date(pin.expiresAtMs).toISOString(),
@@ -94,7 +95,7 @@ export function pinJson(pin: StoredPin) {
     cid: pin.given,
     type: 'pin',
     allocations: isEverywhere ? [] : pin.allocation.peers,
-    max_depth: -1,
+    max_depth: pin.isDirect ? 0 : -1,
     reference: null,
     timestamp: new Date(pin.createdAtMs).toISOString(),
   };

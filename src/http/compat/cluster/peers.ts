@@ -1,10 +1,10 @@
 /** The routes of ipfs-cluster's REST API about peers. Our masters and workers are its peers. */
 
-import { AgentError } from '../../../base/error.ts';
 import type { MemberRow } from '../../../status/status-document.ts';
 import type { Agent } from '../../agent.ts';
 import type { Route } from '../../server/route.ts';
 import { command, versionsOf } from '../command.ts';
+import { addressesOf, isUp, peersOf } from '../members.ts';
 import { sendLines } from '../streams.ts';
 
 type Deps = Pick<Agent, 'member' | 'pinset' | 'status'>;
@@ -12,18 +12,6 @@ type Deps = Pick<Agent, 'member' | 'pinset' | 'status'>;
 /** How long a client may rely on a metric. */
 const metricMs = 30_000;
 const metricNames = ['freespace', 'ping'];
-
-export async function peersOf(agent: Deps): Promise<{ self: MemberRow; peers: MemberRow[] }> {
-  const { members, node } = await agent.status();
-  const self = members.find(({ peerId }) => peerId === node.peerId);
-  if (self === undefined) throw new AgentError('unavailable', 'this node has not joined yet');
-  return { self, peers: members.filter(({ role }) => role === 'master' || role === 'worker') };
-}
-
-const isUp = ({ state }: MemberRow): boolean => state === 'alive' || state === 'suspect';
-
-const addressesOf = ({ addresses, peerId }: MemberRow): string[] =>
-  addresses.map((address) => (address.includes('/p2p/') ? address : `${address}/p2p/${peerId}`));
 
 function idJson(peer: MemberRow, peers: readonly MemberRow[], version: string) {
   return {
@@ -56,13 +44,15 @@ function metricJson(name: string, { peerId, lastSeenMs }: MemberRow, value: stri
 
 async function metricsOf(agent: Deps, name: string) {
   if (!metricNames.includes(name)) return [];
-  const metrics = [];
-  for (const peer of (await peersOf(agent)).peers.filter(isUp)) {
-    const free = (await agent.member(peer.name))?.resources?.diskFreeBytes ?? null;
-    if (name === 'ping') metrics.push(metricJson(name, peer, `{"peername":"${peer.name}"}`));
-    else if (free !== null) metrics.push(metricJson(name, peer, String(free)));
-  }
-  return metrics;
+  const peers = (await peersOf(agent)).peers.filter(isUp);
+  if (name === 'ping')
+    return peers.map((peer) => metricJson(name, peer, `{"peername":"${peer.name}"}`));
+  // What the store still takes, which kubo's StorageMax or a quota may limit.
+  const stores = await agent.pinset.stores.usage();
+  return peers.flatMap((peer) => {
+    const usage = stores.find(({ peerId }) => peerId === peer.peerId)?.usage;
+    return usage ? metricJson(name, peer, String(usage.bytesFree)) : [];
+  });
 }
 
 async function graphOf(agent: Deps) {

@@ -18,12 +18,21 @@ import type { Agent } from '../../agent.ts';
 import { writeOptionsOf } from '../../server/fields.ts';
 import type { Exchange, Route } from '../../server/route.ts';
 import { command } from '../command.ts';
+import { peersOf } from '../members.ts';
 import { type OptionRules, type Options, off, unsupported } from '../options.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
 import { addCars, addedIn, addFiles, addRules } from '../uploads.ts';
-import { existingPin, fieldsOf, findPin, pinOne, unpinAll } from '../users-pins.ts';
+import {
+  asListed,
+  existingPin,
+  fieldsOf,
+  findPin,
+  findWith,
+  listedPins,
+  pinOne,
+  unpinAll,
+} from '../users-pins.ts';
 import { copiesMax, expiryOf, pinJson, pinRules, policyIn, statesIn, statusJson } from './json.ts';
-import { peersOf } from './peers.ts';
 
 type Deps = Pick<Agent, 'block' | 'pinset' | 'status' | 'member'>;
 
@@ -96,7 +105,7 @@ async function* added(agent: Deps, options: Options, exchange: Exchange): AsyncG
   }
   for (const root of await addFiles(agent, exchange, options, policy)) {
     const allocations = (await agent.pinset.pins.latest(`${root.cid}`))?.allocation.peers;
-    for await (const { name, cid, size } of addedIn(agent, root))
+    for await (const { name, cid, size } of addedIn(root))
       yield { name, cid: `${cid}`, size, allocations };
   }
 }
@@ -108,12 +117,8 @@ async function shownPeers(agent: Deps, options: Options): Promise<MemberRow[]> {
 
 async function statusOf(agent: Deps, text: string, peers: readonly MemberRow[]) {
   const cid = await agent.pinset.references.resolveCid(text);
-  const pin = await agent.pinset.pins.withCopies(cid);
-  return statusJson(
-    isNameReference(text) ? cid : text,
-    pin !== null && isUsersPin(pin) ? pin : null,
-    peers,
-  );
+  const pin = await findWith(agent.pinset.pins.withCopies, cid);
+  return statusJson(isNameReference(text) ? cid : text, pin, peers);
 }
 
 /** A filter leaves out the peers in other states, and the pins that have no peer left. */
@@ -126,7 +131,7 @@ async function* statuses(agent: Deps, options: Options, filter = options.text('f
   if (cids !== undefined) return;
   const read = (after: string | null) => agent.pinset.pins.page({ after, limit: pageSize });
   for await (const { pins } of pagesOf(read))
-    for (const pin of pins.filter(isUsersPin)) {
+    for (const pin of pins.filter(isUsersPin).map(asListed)) {
       const status = statusJson(pin.given, pin, peers);
       const rows = Object.entries(status.peer_map);
       const kept = rows.filter(([, row]) => states?.has(row.status) ?? true);
@@ -186,7 +191,7 @@ export function createRestPinRoutes(agent: Deps): Route[] {
     const types = options.text('filter')?.split(',') ?? ['all'];
     if (types.some((type) => !pinTypes.includes(type)))
       throw new AgentError('bad-request', 'invalid filter value');
-    const listed = types.includes('all') || types.includes('pin') ? pins.ofUsers() : [];
+    const listed = types.includes('all') || types.includes('pin') ? listedPins(pins) : [];
     return sendLines(reply, mapped(listed, pinJson), noContent);
   }
 

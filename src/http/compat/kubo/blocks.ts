@@ -19,16 +19,16 @@ import type { Agent } from '../../agent.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';
 import { writeOptionsOf } from '../../server/fields.ts';
 import { readersOf } from '../../server/readers.ts';
-import type { Exchange, Route } from '../../server/route.ts';
+import type { Exchange } from '../../server/route.ts';
 import { bytesOf } from '../multipart.ts';
-import type { OptionRules, Options } from '../options.ts';
+import type { OptionRules } from '../options.ts';
 import { sendLines } from '../streams.ts';
 import { uploadOf, withFiles } from '../uploads.ts';
 import { pinOne } from '../users-pins.ts';
-import { argumentsOf, rpc } from './command.ts';
+import { type Call, one, type RpcCommand } from './command.ts';
 import { byteHeaders, startOf, targetOf } from './reads.ts';
 
-type Deps = Pick<Agent, 'block' | 'cat' | 'pinset' | 'status'>;
+type Deps = Pick<Agent, 'block' | 'pinset'>;
 
 const blockBytesMax = 2 * 1024 * 1024;
 const blocksMax = 10_000;
@@ -60,26 +60,27 @@ interface Put {
   readonly answer: (cid: CID, bytes: Uint8Array) => object;
 }
 
-async function put(agent: Deps, options: Options, exchange: Exchange, how: Put) {
-  const pins = options.flag('pin');
+async function put(agent: Deps, call: Call, how: Put) {
+  const pins = call.options.flag('pin');
   const answers: object[] = [];
-  await withFiles(exchange, async (files) => {
+  await withFiles(call, async (files) => {
     for await (const { content } of files) {
       if (answers.length === blocksMax)
         throw new AgentError('too-large', `the request has over ${blocksMax} blocks`);
       const bytes = how.convert(await bytesOf(content, blockBytesMax, 'a block'));
       const cid = CID.create(how.version, how.codec.code, await sha256.digest(bytes));
-      await store(agent, cid, bytes, pins, exchange);
+      await store(agent, cid, bytes, pins, call);
       answers.push(how.answer(cid, bytes));
     }
   });
-  return sendLines(exchange.reply, answers);
+  return sendLines(call.reply, answers);
 }
 
-function putBlock(agent: Deps, options: Options, exchange: Exchange) {
+function putBlock(agent: Deps, call: Call) {
+  const { options } = call;
   const format = options.text('format');
   const name = format === undefined ? options.text('cid-codec') : (formats[format] ?? format);
-  return put(agent, options, exchange, {
+  return put(agent, call, {
     codec: codecOf(name ?? 'raw'),
     version: format === 'v0' ? 0 : 1,
     convert: (bytes) => bytes,
@@ -87,12 +88,13 @@ function putBlock(agent: Deps, options: Options, exchange: Exchange) {
   });
 }
 
-function putNode(agent: Deps, options: Options, exchange: Exchange) {
+function putNode(agent: Deps, call: Call) {
+  const { options } = call;
   const input = codecOf(options.text('input-codec') ?? 'dag-json');
   const codec = codecOf(options.text('store-codec') ?? 'dag-cbor');
   const convert = (bytes: Uint8Array): Uint8Array => transcode(bytes, input, codec);
   const answer = (cid: CID): object => ({ Cid: { '/': `${cid}` } });
-  return put(agent, options, exchange, { codec, version: 1, convert, answer });
+  return put(agent, call, { codec, version: 1, convert, answer });
 }
 
 /** A path follows names in UnixFS folders, and fields in other nodes. */
@@ -125,24 +127,53 @@ const sha2 = ['sha2-256'];
 const blockRules: OptionRules = {
   known: ['cid-codec', 'format', 'pin', 'allow-big-block'],
   fixed: { mhtype: sha2, mhlen: ['-1', '32'] },
+  short: { f: 'format' },
 };
 const nodeRules: OptionRules = {
   known: ['store-codec', 'input-codec', 'pin', 'allow-big-block'],
   fixed: { hash: sha2, version: ['1'] },
 };
 
-export const createRpcBlockRoutes = (agent: Deps): Route[] => [
-  rpc('block/put', 'upload', [blockRules], (...how) => putBlock(agent, ...how)),
-  rpc('dag/put', 'upload', [nodeRules], (...how) => putNode(agent, ...how)),
-  // kubo-rpc-client follows the path of a `dag.get` itself, and sends it along.
-  rpc('block/get', 'read', [{ known: ['path', 'local-resolve'] }], async (options, exchange) => {
-    readersOf(agent)(exchange).reserve(blockBytesMax / 2);
-    const { cid, load } = await targetOf(agent, argumentsOf(options).join());
-    return sendBlock(exchange, await load(cid));
-  }),
-  rpc('dag/get', 'read', [{ known: ['output-codec'] }], async (options, exchange) => {
-    readersOf(agent)(exchange).reserve(blockBytesMax / 2);
-    const codec = codecOf(options.text('output-codec') ?? 'dag-json');
-    return sendBlock(exchange, encodeNode(codec, await nodeAt(agent, argumentsOf(options).join())));
-  }),
+async function blockAt(agent: Deps, call: Call): Promise<{ cid: CID; bytes: Uint8Array }> {
+  readersOf(agent)(call).reserve(blockBytesMax / 2);
+  const { cid, load } = await targetOf(agent, call.args.join());
+  return { cid, bytes: await load(cid) };
+}
+
+export const blockCommands = (agent: Deps): RpcCommand[] => [
+  {
+    name: 'block/put',
+    kind: 'upload',
+    options: [blockRules],
+    run: (call) => putBlock(agent, call),
+  },
+  { name: 'dag/put', kind: 'upload', options: [nodeRules], run: (call) => putNode(agent, call) },
+  {
+    name: 'block/get',
+    kind: 'read',
+    args: one,
+    // kubo-rpc-client follows the path of a `dag.get` itself, and sends it along.
+    options: [{ known: ['path', 'local-resolve'] }],
+    run: async (call) => sendBlock(call, (await blockAt(agent, call)).bytes),
+  },
+  {
+    name: 'block/stat',
+    kind: 'read',
+    args: one,
+    run: async (call) => {
+      const { cid, bytes } = await blockAt(agent, call);
+      return { Key: `${cid}`, Size: bytes.length };
+    },
+  },
+  {
+    name: 'dag/get',
+    kind: 'read',
+    args: one,
+    options: [{ known: ['output-codec'] }],
+    run: async (call) => {
+      readersOf(agent)(call).reserve(blockBytesMax / 2);
+      const codec = codecOf(call.options.text('output-codec') ?? 'dag-json');
+      return sendBlock(call, encodeNode(codec, await nodeAt(agent, call.args.join())));
+    },
+  },
 ];

@@ -1,4 +1,6 @@
-/** The commands of kubo's RPC that read files, folders and DAGs, and say who answers. */
+/** The commands of kubo's RPC that read files and folders. */
+import { pipeline } from 'node:stream';
+import { createGzip } from 'node:zlib';
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
 import type { BlockLoader } from '../../../content/formats/car-file.ts';
@@ -6,18 +8,17 @@ import { cidReferenceOf } from '../../../content/formats/cid-reference.ts';
 import { cidText, parseCid, rawCode } from '../../../content/formats/cid-text.ts';
 import { sizeOf } from '../../../content/formats/file-bytes.ts';
 import { childrenOf, sourceOf } from '../../../content/formats/folder-entries.ts';
+import { treeOf } from '../../../content/formats/hash-only.ts';
 import { loadEntry, readError, resolvePath } from '../../../content/formats/resolve-path.ts';
-import { carStream } from '../../../content/formats/scoped-car.ts';
 import { blockLoader } from '../../../pinset/references.ts';
 import type { Agent } from '../../agent.ts';
+import { tarOf } from '../../gateway/tar-archive.ts';
 import { readersOf } from '../../server/readers.ts';
-import type { Exchange, Route } from '../../server/route.ts';
-import { versionsOf } from '../command.ts';
-import { type Options, off, unsupported } from '../options.ts';
+import { malformed, type Options, off, unsupported } from '../options.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
-import { argumentsOf, rpc } from './command.ts';
+import { type Call, one, type RpcCommand, some } from './command.ts';
 
-type Deps = Pick<Agent, 'block' | 'cat' | 'status'>;
+type Deps = Pick<Agent, 'block' | 'cat'>;
 
 /** Stored bytes are untrusted, so a browser must not sniff or run them. */
 export const byteHeaders = {
@@ -35,7 +36,7 @@ export interface Start {
   readonly load: BlockLoader;
 }
 
-export function startOf(agent: Deps, path: string): Start {
+export function startOf(agent: Pick<Deps, 'block'>, path: string): Start {
   if (path.startsWith('/ipns/')) throw unsupported('a path under /ipns/');
   const { cid, spelling, names } = cidReferenceOf(path);
   const parsed = parseCid(cid, 'cid');
@@ -43,7 +44,7 @@ export function startOf(agent: Deps, path: string): Start {
   return { root, names, load: blockLoader(agent, root) };
 }
 
-export async function targetOf(agent: Deps, path: string) {
+export async function targetOf(agent: Pick<Deps, 'block'>, path: string) {
   const { root, names, load } = startOf(agent, path);
   return { cid: await resolvePath(root, names, load), load };
 }
@@ -57,14 +58,15 @@ async function entryAt(agent: Deps, path: string) {
 }
 
 /** The range applies to the files joined. */
-async function cat(agent: Deps, options: Options, exchange: Exchange) {
-  const reader = readersOf(agent)(exchange);
+async function cat(agent: Deps, call: Call) {
+  const { options } = call;
+  const reader = readersOf(agent)(call);
   let offset = options.integer('offset') ?? 0;
   let left = options.integer('length') ?? Number.POSITIVE_INFINITY;
   if (offset < 0 || left < 0)
     throw new AgentError('bad-request', 'offset and length cannot be negative');
   const spans: { cid: string; offset: number; length: number }[] = [];
-  for (const path of argumentsOf(options)) {
+  for (const path of call.args) {
     const { cid, entry } = await entryAt(agent, path);
     if (entry.type === 'directory' || entry.type === 'object')
       throw new AgentError('bad-request', `this dag node is a ${entry.type}`);
@@ -78,7 +80,7 @@ async function cat(agent: Deps, options: Options, exchange: Exchange) {
   async function* bytes(): AsyncGenerator<Uint8Array> {
     for (const { cid, ...span } of spans) yield* agent.cat(cid, '', span);
   }
-  return sendPieces(exchange.reply, bytes(), { ...byteHeaders, 'x-content-length': total });
+  return sendPieces(call.reply, bytes(), { ...byteHeaders, 'x-content-length': total });
 }
 
 async function linkJson(name: string, cid: CID, bytes: number | undefined, load?: BlockLoader) {
@@ -105,9 +107,10 @@ async function* linksAt(agent: Deps, path: string, options: Options): AsyncGener
     for (const { Hash, Tsize } of entry.node.Links) yield await linkJson('', Hash, Tsize, own);
 }
 
-function ls(agent: Deps, options: Options, exchange: Exchange) {
-  readersOf(agent)(exchange);
-  const paths = argumentsOf(options);
+function ls(agent: Deps, call: Call) {
+  const { options } = call;
+  readersOf(agent)(call);
+  const paths = call.args;
   async function* lines(): AsyncGenerator<object> {
     for (const Hash of paths)
       for await (const link of linksAt(agent, Hash, options))
@@ -121,48 +124,82 @@ function ls(agent: Deps, options: Options, exchange: Exchange) {
     }
     yield ']}\n';
   }
-  if (options.flag('stream')) return sendLines(exchange.reply, lines());
-  return sendPieces(exchange.reply, joined(whole()), jsonHeaders);
+  if (options.flag('stream')) return sendLines(call.reply, lines());
+  return sendPieces(call.reply, joined(whole()), jsonHeaders);
 }
 
-async function exportDag(agent: Deps, options: Options, exchange: Exchange) {
-  const reader = readersOf(agent)(exchange);
+function gzipped(bytes: AsyncIterable<Uint8Array>, level: number): AsyncIterable<Uint8Array> {
+  // The last stream is destroyed with any error, so its reader gets it.
+  return pipeline(bytes, createGzip({ level }), () => undefined);
+}
+
+/** As in kubo, a file is sent in a tar archive unless it is only to be compressed. */
+async function get(agent: Deps, call: Call) {
+  const { options, reply } = call;
+  const compresses = options.flag('compress');
+  const level = options.integer('compression-level') ?? -1;
+  if (compresses && level !== -1 && (level < 1 || level > 9))
+    throw malformed('compression level must be between 1 and 9');
+  const reader = readersOf(agent)(call);
   reader.reserve(Number.POSITIVE_INFINITY);
-  const { cid, load } = await targetOf(agent, argumentsOf(options).join());
-  const scope = { scope: 'all', bytes: null, hasDuplicates: false } as const;
-  const car = carStream(load, { target: cid, proof: [] }, scope, reader.share);
-  return sendPieces(exchange.reply, car, byteHeaders);
+  const path = call.args.join();
+  const { cid, entry, load } = await entryAt(agent, path);
+  const isBare = compresses && !options.flag('archive');
+  if (isBare && (entry.type === 'directory' || entry.type === 'object'))
+    throw new AgentError('bad-request', 'file is not regular');
+  const { spelling, names } = cidReferenceOf(path);
+  const name = names.at(-1) ?? spelling;
+  if (name === '.' || name === '..' || name.includes('/'))
+    throw new AgentError('bad-request', `an archive can't have an entry ${JSON.stringify(name)}`);
+  // `ipfs get` refuses a folder's name that ends in a slash.
+  const naming = { name, folderSuffix: '' };
+  const bytes = isBare ? agent.cat(cidText(cid), '') : tarOf(cid, load, reader.share, naming);
+  // Clients draw their progress from it.
+  const length =
+    entry.type === 'directory' ? treeOf(cid, await load(cid), load).size : sizeOf(entry);
+  return sendPieces(reply, compresses ? gzipped(bytes, level) : bytes, {
+    ...byteHeaders,
+    'content-type': compresses ? 'application/gzip' : 'application/x-tar',
+    'x-content-length': length,
+  });
 }
 
-export const createRpcReadRoutes = (agent: Deps, version: string): Route[] => [
-  rpc('cat', 'read', [{ known: ['offset', 'length', 'progress'] }], (options, exchange) =>
-    cat(agent, options, exchange),
-  ),
-  rpc(
-    'ls',
-    'read',
-    [{ known: ['resolve-type', 'size', 'stream'], fixed: { long: off } }],
-    (...how) => ls(agent, ...how),
-  ),
-  rpc('dag/export', 'read', [{ known: ['progress'], fixed: { 'local-only': off } }], (...how) =>
-    exportDag(agent, ...how),
-  ),
-  rpc('version', 'read', [{ known: ['number', 'commit', 'repo', 'all'] }], () => ({
-    Version: versionsOf(version).kubo,
-    Commit: '',
-    Repo: '',
-    System: `${process.arch}/${process.platform}`,
-    Golang: '',
-  })),
-  rpc(
-    'id',
-    'read',
-    [{ known: ['format'], fixed: { 'peerid-base': ['b58mh'] } }],
-    async (options) => {
-      const { peerId } = (await agent.status()).node;
-      if ((options.text('arg') ?? peerId) !== peerId) throw unsupported('the id of another peer');
-      const AgentVersion = `bellwether/${version}`;
-      return { ID: peerId, PublicKey: '', Addresses: [], AgentVersion, Protocols: [] };
-    },
-  ),
+export const readCommands = (agent: Deps): RpcCommand[] => [
+  {
+    name: 'cat',
+    kind: 'read',
+    args: some,
+    options: [
+      {
+        known: ['offset', 'length', 'progress'],
+        short: { o: 'offset', l: 'length', p: 'progress' },
+      },
+    ],
+    run: (call) => cat(agent, call),
+  },
+  {
+    name: 'ls',
+    kind: 'read',
+    args: some,
+    options: [
+      {
+        known: ['resolve-type', 'size', 'stream'],
+        fixed: { long: off },
+        short: { v: 'headers', l: 'long', s: 'stream' },
+      },
+    ],
+    run: (call) => ls(agent, call),
+  },
+  {
+    name: 'get',
+    kind: 'read',
+    args: one,
+    options: [
+      {
+        known: ['output', 'archive', 'compress', 'compression-level', 'progress'],
+        short: { o: 'output', a: 'archive', C: 'compress', l: 'compression-level', p: 'progress' },
+      },
+    ],
+    run: (call) => get(agent, call),
+  },
 ];

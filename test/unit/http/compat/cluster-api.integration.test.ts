@@ -10,6 +10,7 @@ import { cidOf } from '../../../../src/content/formats/cid-reference.ts';
 import { createDialect as restDialect } from '../../../../src/http/compat/cluster/dialect.ts';
 import { createDialect as rpcDialect } from '../../../../src/http/compat/kubo/dialect.ts';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
+import { directLabel, rawCidOf } from '../../../../src/replication/adoption/their-pins.ts';
 import { adoptionState } from '../../../../src/wire/adoption-rows.ts';
 import type { Role } from '../../../../src/wire/member.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
@@ -169,18 +170,22 @@ const form = (): FormData => {
 test.each([
   ['add?chunker=rabin', 'chunker=rabin is not supported'],
   ['add?nocopy=true', 'nocopy=true is not supported'],
-  ['add?only-hash=true', 'only-hash=true is not supported'],
-  ['add?only-hash', 'only-hash=true is not supported'],
-  ['add?n=', 'n=true is not supported'],
+  ['add?s=size-1048577', 'it takes size-1024 to size-1048576'],
+  ['add?trickle=True', 'trickle=true is not supported'],
+  ['add?t', 'trickle=true is not supported'],
+  ['add?replication-min=3', 'replication-min=3 is not supported'],
   ['add?to-files=/a', 'to-files=/a is not supported'],
-  ['add?cid-version=1&raw-leaves=false', 'cid-version=1 with raw-leaves=false'],
+  ['add?cid-version=2', 'cid-version takes 0 or 1'],
   ['add?pin=maybe', 'pin takes true or false'],
   ['dag/put', 'the float 1.0'],
   [`pin/add?arg=${hello}&recursive=false`, 'recursive=false is not supported'],
+  ['pin/update?arg=a&arg=b&arg=c', 'takes 2 of the argument arg, and got 3'],
+  ['stats/bw?poll', 'poll=true is not supported'],
   ['files/ls', 'has no POST /api/v0/files/ls; it takes a POST of add, block/get'],
 ])("%s is refused by name in kubo's format", async (path, why) => {
   const { rpc, agent } = await setUp();
-  const { body } = await post(`${rpc}/api/v0/${path}`, { body: form() });
+  const { status, body } = await post(`${rpc}/api/v0/${path}`, { body: form() });
+  expect([400, 500]).toContain(status);
   expect(body).toEqual({ Message: expect.stringContaining(why), Code: 0, Type: 'error' });
   expect((await agent.pins(null, 1)).pins).toEqual([]);
 });
@@ -205,6 +210,53 @@ test('ipfs-cluster takes an option without a value as not given', async () => {
   expect((await agent.pins(null, 2)).pins).toMatchObject([{ expiresAt: null }]);
 });
 
+test("kubo's spellings of flags, options and arguments are read alike", async () => {
+  const { rpc, pinned } = await setUp();
+  const run = async (path: string, init?: RequestInit) =>
+    (await fetch(`${rpc}/api/v0/${path}`, { method: 'POST', headers, ...init })).text();
+  const wrapped = await run('add?trickle=False&nocopy=0&w=True&pin=F', { body: form() });
+  expect([wrapped.trim().split('\n').length, await pinned()]).toEqual([2, []]);
+  await run(`pin/add/${hello}?r=T&n=greeting`);
+  expect(await run(`pin/ls/${hello}?s&n=greet`)).toContain('"Name":"greeting"');
+  const body = new FormData();
+  body.set('file', new File([`${hello}\r\n`], 'stdin'));
+  await run('pin/rm', { body });
+  expect(await pinned()).toEqual([]);
+});
+
+test('only-hash gives the CIDs of an add, and stores nothing', async () => {
+  const { ipfs, agent } = await setUp();
+  const files = [
+    { path: 'site/large', content: randomBytes(5000) },
+    { path: 'site/deep/empty', content: '' },
+    { path: 'alone', content: randomBytes(3000) },
+  ];
+  const how = { chunker: 'size-1024', cidVersion: 1 } as const;
+  const hashed = await all(ipfs.addAll(files, { ...how, onlyHash: true }));
+  expect((await agent.pins(null, 1)).pins).toEqual([]);
+  expect(hashed).toEqual(await all(ipfs.addAll(files, how)));
+  expect(await all(ipfs.refs(`${hashed.at(-1)?.cid}`))).toHaveLength(3);
+});
+
+test('an adopted direct pin is read and removed under its own CID', async () => {
+  const { agent, rest, ipfs, cluster } = await setUp();
+  const labels = { [directLabel]: hello, team: 'web' };
+  await agent.propose(pinPut(rawCidOf(hello) ?? '', { labels }), {
+    idempotency: null,
+    timeoutMs: 1,
+  });
+  const direct = { cid: hello, mode: 'direct', max_depth: 0, metadata: { team: 'web' } };
+  expect((await post(`${rest}/allocations/${hello}`, { method: 'GET' })).body).toMatchObject(
+    direct,
+  );
+  expect((await cluster.status(hello)).peerMap['peer-1']?.status).toBe('pin_queued');
+  expect(await cluster.statusAll()).toMatchObject([{ cid: hello }]);
+  expect(await all(ipfs.pin.ls({ type: 'direct' }))).toMatchObject([{ type: 'direct' }]);
+  expect(await all(ipfs.pin.ls({ type: 'recursive' }))).toEqual([]);
+  await cluster.unpin(hello);
+  expect((await agent.pins(null, 1)).pins).toEqual([]);
+});
+
 test.each([0, 10, 100_000])('an upload that ends after %i bytes pins nothing', async (length) => {
   const { rpc, agent } = await setUp();
   const body = `--b\r\nContent-Disposition: form-data; name="f"; filename="a"\r\n\r\n${'x'.repeat(length)}`;
@@ -221,7 +273,11 @@ test("both ports have the HTTP port's access rules", async () => {
   for (const url of [`${rest}/pins/${hello}`, `${rpc}/api/v0/pin/add?arg=${hello}`]) {
     const statusWith = async (own: Record<string, string>, at = url) =>
       (await post(at, { headers: own })).status;
-    expect(await statusWith({})).toBe(401);
+    // kubo has no 401, and some of its clients take one for success.
+    const denied = url.startsWith(rpc) ? 403 : 401;
+    expect(await statusWith({})).toBe(denied);
+    const read = url.startsWith(rpc) ? `${rpc}/api/v0/version` : `${rest}/pins/nothing/unknown`;
+    expect(await statusWith({ authorization: 'Bearer wrong' }, read)).toBe(denied);
     expect(await statusWith({ ...headers, origin: 'https://other.example' })).toBe(403);
     expect(
       await statusWith(headers, url.replace(rest, leecher.rest).replace(rpc, leecher.rpc)),

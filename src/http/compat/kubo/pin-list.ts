@@ -1,0 +1,102 @@
+/** `pin ls` of kubo's RPC, which lists the cluster's pins, or the blocks below them. */
+import { AgentError } from '../../../base/error.ts';
+import { edgesBelow, noteSeen, type Seen } from '../../../content/formats/dag-edges.ts';
+import type { Agent } from '../../agent.ts';
+import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
+import { findPin, type ListedPin, listedPins } from '../users-pins.ts';
+import { type Call, type RpcCommand, some } from './command.ts';
+import { admitWalk } from './dags.ts';
+import { startOf, targetOf } from './reads.ts';
+
+type Deps = Pick<Agent, 'block' | 'pinset'>;
+
+interface Row {
+  readonly Cid: string;
+  readonly Type: string;
+  readonly Name: string;
+}
+
+const notPinned = (path: string): AgentError =>
+  new AgentError('not-found', `path '${path}' is not pinned`);
+
+const rowOf = ({ given, isDirect, name }: ListedPin): Row => ({
+  Cid: given,
+  Type: isDirect ? 'direct' : 'recursive',
+  Name: name,
+});
+
+async function* pinRows({ pinset }: Deps, { args, options }: Call): AsyncGenerator<Row> {
+  const type = options.text('type') ?? 'all';
+  const hasType = (row: Row): boolean => type === 'all' || type === row.Type;
+  for (const path of args) {
+    const pin = await findPin(pinset.pins, path);
+    if (pin === null || !hasType(rowOf(pin))) throw notPinned(path);
+    yield rowOf(pin);
+  }
+  if (args.length > 0) return;
+  const part = options.text('name') ?? '';
+  for await (const row of mapped(listedPins(pinset.pins), rowOf))
+    if (hasType(row) && row.Name.includes(part)) yield row;
+}
+
+/** The blocks below the pins that are no pins themselves. A pin without a copy has none yet. */
+async function* blocksBelowPins(agent: Deps, signal: AbortSignal) {
+  const seen: Seen = new Map();
+  const roots: string[] = [];
+  for await (const { given, isDirect, bytes } of listedPins(agent.pinset.pins)) {
+    if (isDirect) continue;
+    noteSeen(seen, startOf(agent, given).root, 0);
+    if (bytes !== null) roots.push(given);
+  }
+  for (const given of roots) {
+    const { root, load } = startOf(agent, given);
+    for await (const { to } of edgesBelow(root, { load, signal, seen })) yield { cid: to, root };
+  }
+}
+
+async function* indirectRows(agent: Deps, call: Call): AsyncGenerator<Row> {
+  const blocks = blocksBelowPins(agent, admitWalk(agent, call));
+  if (call.args.length === 0)
+    return yield* mapped(blocks, ({ cid }) => ({ Cid: `${cid}`, Type: 'indirect', Name: '' }));
+  const wanted = new Map<string, { path: string; Cid: string }>();
+  for (const path of call.args) {
+    const { cid } = await targetOf(agent, path);
+    wanted.set(`${cid.toV1()}`, { path, Cid: `${cid}` });
+  }
+  for await (const { cid, root } of blocks) {
+    const key = `${cid.toV1()}`;
+    const found = wanted.get(key);
+    if (found !== undefined) yield { Cid: found.Cid, Type: `indirect through ${root}`, Name: '' };
+    wanted.delete(key);
+    if (wanted.size === 0) return;
+  }
+  throw notPinned([...wanted.values()][0]?.path ?? '');
+}
+
+function list(agent: Deps, call: Call) {
+  const { options, reply } = call;
+  const hasNames = options.flag('names') || options.text('name') !== undefined;
+  const fieldsOf = ({ Type, Name }: Row) => ({ Type, ...(hasNames && { Name }) });
+  const rows = (options.text('type') === 'indirect' ? indirectRows : pinRows)(agent, call);
+  if (options.flag('stream'))
+    return sendLines(
+      reply,
+      mapped(rows, (row) => ({ Cid: row.Cid, ...fieldsOf(row) })),
+    );
+  const keys = mapped(rows, (row) => `${JSON.stringify(row.Cid)}:${JSON.stringify(fieldsOf(row))}`);
+  return sendPieces(reply, joined(enclosed('{"Keys":{', keys, '}}\n')), jsonHeaders);
+}
+
+export const pinListCommand = (agent: Deps): RpcCommand => ({
+  name: 'pin/ls',
+  kind: 'read',
+  args: { ...some, min: 0 },
+  options: [
+    {
+      known: ['quiet', 'stream', 'names', 'name', 'paths'],
+      fixed: { type: ['all', 'recursive', 'direct', 'indirect'] },
+      short: { q: 'quiet', s: 'stream', n: 'name', t: 'type' },
+    },
+  ],
+  run: (call) => list(agent, call),
+});
