@@ -94,6 +94,7 @@ gateway:
   domain: null # NAME.DOMAIN and CID.ipfs.DOMAIN get an origin of their own
   proxies: [] # addresses or networks whose X-Forwarded headers are believed
   requestsPerVisitor: 16 # more wait for their turn
+  accessLog: null # a file that gets one line of JSON for each request
 
 log:
   keepEntries: 10000      # entries kept for lagging members; older state comes as a snapshot

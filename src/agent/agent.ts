@@ -28,7 +28,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
     { stop: context.folder.release },
     { stop: context.metrics.stop },
     // The API is up before the join and until the rest has stopped, so that probes cover both.
-    ...(ports ? createPorts(agent, config, tls, ports) : []),
+    ...(ports ? createPorts(agent, context, tls, ports) : []),
     eventStore(context),
     services.access,
     createService(

@@ -15,6 +15,7 @@ export const inlineQueries: ReadonlySet<QueryName> = new Set([
   'names.get',
   'names.find',
   'public.has',
+  'public.byCid',
   'monitoring.changed',
   'ballots.get',
   'operations',

@@ -2,6 +2,8 @@
  * The reserved rows of names. `$bw/name/NAME` has a name's versions. `$bw/name-surplus/NAME` exists
  * while it has more of them than it keeps, so the leader finds those names without reading all.
  * `$bw/name-alias/ALIAS` leads from a domain or an IPNS name to its name.
+ * `$bw/name-domain/DOMAIN` leads from one of its further domains. Release 0.3 neither reads nor
+ * removes those rows, so one counts only while the name's settings list the domain.
  * A version's number is the index of the entry that made it, and is never used twice.
  */
 import type { DatabaseSync } from 'node:sqlite';
@@ -9,7 +11,7 @@ import { z } from 'zod';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
-import { anyValue, defineRow } from '../wire/row.ts';
+import { anyValue, defineRow, type Row } from '../wire/row.ts';
 import { allPages, defineQuery, pageArgs } from './query.ts';
 import { type IndexRecord, indexGet, indexKeys, indexList, readRow } from './query-index.ts';
 
@@ -21,6 +23,8 @@ export interface NameVersion {
   readonly atMs: Ms;
   /** Identifies the request that made it, if that had an idempotency key. */
   readonly request?: string;
+  /** Set if the version before it was public until this move, and may lend it its files. */
+  readonly hasPreviousFiles?: true;
 }
 
 /** A version as it is first written. It takes its number and time from the row. */
@@ -66,6 +70,12 @@ export interface NameSettings {
   readonly public: boolean;
   /** A host name of its own at the public gateway. */
   readonly domain: string | null;
+  /** Host names that redirect to `domain`. They lapse if release 0.3 changes that. */
+  readonly furtherDomains: { readonly to: string; readonly from: readonly string[] } | null;
+  /** Whether visitors get listings, archives and blocks, and may ask by CID. */
+  readonly listing: boolean;
+  /** How long after a move the files that only the previous version has are served. */
+  readonly previousFilesMs: Ms;
   /** null until it has a key. */
   readonly ipns: Ipns | null;
   readonly follow: Follow | null;
@@ -75,6 +85,9 @@ export const settingsDefault: NameSettings = {
   keep: 10,
   public: false,
   domain: null,
+  furtherDomains: null,
+  listing: true,
+  previousFilesMs: 0,
   ipns: null,
   follow: null,
 };
@@ -95,6 +108,14 @@ export interface NameValue {
 const nameRows = defineRow(`${reservedPrefix}name/`, anyValue<NameValue>());
 const surplusRows = defineRow(`${reservedPrefix}name-surplus/`, z.object({}));
 const aliasRows = defineRow(`${reservedPrefix}name-alias/`, z.object({ name: z.string() }));
+const domainRows = defineRow(`${reservedPrefix}name-domain/`, z.object({ name: z.string() }));
+
+export const furtherDomainsOf = ({ domain, furtherDomains }: NameSettings): readonly string[] =>
+  furtherDomains?.to === domain ? furtherDomains.from : [];
+
+/** The first is the one that the others redirect to. */
+export const domainsOf = (settings: NameSettings): string[] =>
+  settings.domain === null ? [] : [settings.domain, ...furtherDomainsOf(settings)];
 
 function nameRecord({ key, value, version, updatedAtMs }: IndexRecord): NameRecord {
   const { versions, settings } = value as unknown as NameRecord;
@@ -117,8 +138,34 @@ export const namesGet = defineQuery(z.object({ name: z.string() }), (db, { name 
 /** The name with this name, domain or IPNS name, or null. */
 export const namesFind = defineQuery(z.object({ id: z.string() }), (db, { id }) => {
   const name = readRow(db, aliasRows, id)?.value.name ?? id;
-  return namesGet(db, { name });
+  const further = name === id && readRow(db, domainRows, id);
+  if (!further) return namesGet(db, { name });
+  const record = namesGet(db, { name: further.value.name });
+  return record && furtherDomainsOf(record.settings).includes(id) ? record : null;
 });
+
+export type DomainRow = Row<{ readonly name: string }>;
+
+/** The rows that exist for these further domains. */
+export const namesDomainRows = defineQuery(
+  z.object({ domains: z.array(z.string()) }),
+  (db, { domains }): DomainRow[] =>
+    domains.flatMap((domain) => readRow(db, domainRows, domain) ?? []),
+);
+
+/** The commands that leave the name rows for `wanted`. `rows` are those of its old and new ones. */
+export function writeDomains(
+  name: string,
+  wanted: readonly string[],
+  rows: readonly DomainRow[],
+): SimpleCommand[] {
+  const dropped = rows.filter(({ id, value }) => value.name === name && !wanted.includes(id));
+  const added = wanted.flatMap((domain) => {
+    const row = rows.find(({ id }) => id === domain);
+    return row?.value.name === name ? [] : domainRows.put(domain, { name }, row?.version ?? 0);
+  });
+  return [...dropped.map(({ id, version }) => domainRows.remove(id, version)), ...added];
+}
 
 export const namesList = defineQuery(z.object(pageArgs), (db, { after, limit }) => {
   const from = after === null ? null : nameRows.at(after).key;

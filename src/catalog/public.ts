@@ -24,12 +24,13 @@ export const publicPinsMax = 10_000;
 const marks = (row: Row<z.infer<typeof markSchema>> | null, pin: PinRecord | null): boolean =>
   pin !== null && row?.value.createdIndex === pin.createdIndex;
 
-function isPublicRoot(db: DatabaseSync, cid: CidText): boolean {
+function isPublicRoot(db: DatabaseSync, cid: CidText, isByCid = false): boolean {
   const row = readRow(db, markRows, cid);
   if (row !== null && marks(row, pinsGet(db, { cid }))) return true;
   const isCurrent = namesHolding(db, cid).some((name) => {
     const record = namesGet(db, { name });
-    return record?.settings.public === true && record.versions[0].cid === cid;
+    if (record === null || (isByCid && !record.settings.listing)) return false;
+    return record.settings.public && record.versions[0].cid === cid;
   });
   return isCurrent && pinsGet(db, { cid }) !== null;
 }
@@ -37,6 +38,11 @@ function isPublicRoot(db: DatabaseSync, cid: CidText): boolean {
 /** Whether this CID is the root of something public. */
 export const publicHas = defineQuery(z.object({ cid: z.string() }), (db, { cid }) =>
   isPublicRoot(db, cid),
+);
+
+/** Whether visitors may start at this root's CID. A name without listings is reached by name. */
+export const publicByCid = defineQuery(z.object({ cid: z.string() }), (db, { cid }) =>
+  isPublicRoot(db, cid, true),
 );
 
 /** Those of the CIDs that are the root of something public. */

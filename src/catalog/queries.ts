@@ -9,6 +9,7 @@ import { clusterPinsGet, clusterPinsList } from './cluster-pins.ts';
 import { holdsGet } from './holds.ts';
 import {
   namesCount,
+  namesDomainRows,
   namesFind,
   namesGet,
   namesList,
@@ -17,7 +18,7 @@ import {
   namesWithSurplus,
 } from './names.ts';
 import { sizesMissing, sizesUnused } from './pin-sizes.ts';
-import { publicAmong, publicHas, publicList } from './public.ts';
+import { publicAmong, publicByCid, publicHas, publicList } from './public.ts';
 import type { Query } from './query.ts';
 import { federationGet } from './query-federation.ts';
 import { pinsSorted } from './query-files.ts';
@@ -104,12 +105,14 @@ const table = {
   'indexing.counts': indexingCounts,
   'names.get': namesGet,
   'names.find': namesFind,
+  'names.domainRows': namesDomainRows,
   'names.list': namesList,
   'names.count': namesCount,
   'names.withIpns': namesWithIpns,
   'names.withSurplus': namesWithSurplus,
   'names.superseded': namesSuperseded,
   'public.has': publicHas,
+  'public.byCid': publicByCid,
   'public.among': publicAmong,
   'public.list': publicList,
   'monitoring.changed': monitoringChanged,

@@ -17,7 +17,13 @@ import { changePins, unpinReplaced } from './pins/changes.ts';
 import { reindex } from './pins/indexing.ts';
 import { catchUp, latestPin, listPins, pinNow, usersPins } from './pins/listing.ts';
 import { collectGarbage, retryPins, scrubNode, usageOfStores, verifyPin } from './pins/upkeep.ts';
-import { isPublicRoot, publicRoots, setPublic, withPublicMarks } from './public/marks.ts';
+import {
+  isPublicRoot,
+  publicRoots,
+  setPublic,
+  siteWarnings,
+  withPublicMarks,
+} from './public/marks.ts';
 import { resolveCid, resolveGraphNode, resolveName } from './references.ts';
 import { releaseOldVersions, releaseReplacedPins } from './releases.ts';
 import { createProviderHints } from './requests/provider-hints.ts';
@@ -123,7 +129,12 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
     references: bound(deps, { resolveCid, resolveName, resolveGraphNode }),
     requests: createPinningRequests(deps, hints),
     published: {
-      ...bound(deps, { has: isPublicRoot, roots: publicRoots, set: setPublic }),
+      ...bound(deps, {
+        has: isPublicRoot,
+        roots: publicRoots,
+        set: setPublic,
+        check: siteWarnings,
+      }),
       mark: <Item extends { readonly cid: string }>(items: readonly Item[]) =>
         withPublicMarks(deps, items),
     },

@@ -43,7 +43,9 @@ function sync(node: string, page: string, ...flags: string[]): Promise<Ended> {
 async function targetAt(node: string): Promise<string | number> {
   const port = ports[names.indexOf(node)];
   const answer = await fetch(`http://127.0.0.1:${port}/routing/v1/ipns/${ipns}`);
-  return answer.ok ? (await verifyRecord(ipns, await answer.bytes())).value : answer.status;
+  const isRecord = answer.headers.get('content-type')?.includes('ipns-record');
+  if (isRecord) return (await verifyRecord(ipns, await answer.bytes())).value;
+  return answer.ok ? 'no record' : answer.status;
 }
 
 const nameAt = (node: string): Promise<Name | null> =>
@@ -134,5 +136,5 @@ test('name rm deletes an IPNS key only after a confirmation', async () => {
   expect(await nameAt('master-1')).toMatchObject({ ipns });
   const { out } = await cli('master-1', 'name', 'rm', 'site', '--delete-key');
   expect(out).toContain(`deleted the key of /ipns/${ipns}`);
-  expect(await targetAt('master-1')).toBe(404);
+  expect(await targetAt('master-1')).toBe('no record');
 });

@@ -45,6 +45,7 @@ const agent = {
   propose,
   copiesDefault: { min: 2, max: 3 },
   freshness: () => ({ appliedIndex: bench.log.index() }),
+  status: async () => ({ members: [] }),
   mayWriteNewFormats: async () => true,
   search: () => ({ isEnabled: false }),
   identity: () => ({ vault }),
@@ -56,8 +57,8 @@ const move = (name: string, cid: string, more: Partial<Move> = {}) =>
 const { first, second, own } = recordedCids;
 await propose(pinPut(own, { name: 'own' }));
 await propose(markPublic(present(queries['pins.get'](bench.db, { cid: own }), 'the pin')));
-await move('site', first);
-await move('site', second, { settings: { keep: 1, public: true, domain: 'example.org' } });
+await move('site', first, { settings: { public: true, previousFilesMs: 60_000, listing: false } });
+await move('site', second, { settings: { keep: 1, domain: ['example.org', 'www.example.org'] } });
 await renewRecord(agent, changeOf('site'));
 await move('theirs', own, {
   follow: () => ({ source: '/ipns/example.net', seen: [], error: null }),

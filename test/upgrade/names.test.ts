@@ -1,8 +1,12 @@
-/** Names beside members of release 0.2.0: before the upgrade has ended, and if one goes back. */
+/** Names beside members of earlier releases: before the upgrade has ended, and if one goes back. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { request } from 'undici';
 import { expect, onTestFinished, test } from 'vitest';
-import { createClient } from '../../src/client/index.ts';
+import { type Client, createClient, type InputOf } from '../../src/client/index.ts';
 import { nobodysCid } from '../conformance/content.ts';
-import { createCluster } from '../e2e/cluster.ts';
+import { createCluster, freePorts } from '../e2e/cluster.ts';
+import { jsonOf, runCommand } from '../e2e/command.ts';
 import { programOfCommit, releasedCommits } from './releases.ts';
 
 const deadline = { timeout: 60_000, interval: 100 };
@@ -53,4 +57,62 @@ test('a name waits for the last upgrade, and an old member counts its holds', as
   expect(await worker.getPin({ cid })).toMatchObject({ name: 'site' });
   expect((await master.deleteName({ name: 'site' })).unpinned).toEqual([cid]);
   await expect.poll(async () => (await worker.listPins()).pins, deadline).toEqual([]);
+});
+
+test("a site's settings beside release 0.3.0, whose gateway shows no more than was asked", async () => {
+  const released = programOfCommit(releasedCommits['0.3.0']);
+  const names = ['master-1', 'worker-1'];
+  const ports = await freePorts(2);
+  const cluster = await createCluster({
+    names,
+    programOf: (name) => (name === 'worker-1' ? released : undefined),
+    configOf: (name) => ({ gateway: { port: ports[names.indexOf(name)], host: '127.0.0.1' } }),
+  });
+  onTestFinished(cluster.stop);
+  cluster.startAll();
+  await cluster.leader();
+  const [fresh, old] = names.map((name) => {
+    const client = createClient({ urls: [cluster.node(name).url], token: cluster.token(name) });
+    onTestFinished(() => client.close());
+    return client;
+  }) as [Client, Client];
+  async function add(file: string): Promise<string> {
+    const folder = join(cluster.dir, file);
+    mkdirSync(folder);
+    writeFileSync(join(folder, file), file);
+    const words = ['add', folder, '--json', '--data', cluster.node('master-1').data];
+    return jsonOf<{ cid: string }>(await runCommand(cluster.program, words)).cid;
+  }
+  /** The statuses at the new gateway and at the old one. */
+  const statusesOf = (host: string, file: string) => () =>
+    Promise.all(
+      ports.map(async (port) => {
+        const answer = await request(`http://127.0.0.1:${port}/${file}`, { headers: { host } });
+        await answer.body.dump();
+        return answer.statusCode;
+      }),
+    );
+  const set = (client: Client, body: InputOf<'putName'>['body'], name = 'site') =>
+    client.putName({ name, body });
+  const [one, two, three] = [await add('1.js'), await add('2.js'), await add('3.js')];
+  const domain = ['a.example', 'b.example'];
+  const site = { cid: one, public: true, domain, previousFilesMs: 3_600_000 };
+  await expect.poll(() => set(fresh, site), deadline).toMatchObject({ domains: domain });
+  await expect(set(fresh, { cid: one, listing: false })).rejects.toThrow('unlike worker-1');
+  await set(fresh, { cid: two });
+  await expect.poll(statusesOf('a.example', '1.js'), deadline).toEqual([200, 404]);
+  expect(await statusesOf('b.example', '2.js')()).toEqual([301, 404]);
+
+  await set(old, { cid: three });
+  await expect.poll(statusesOf('a.example', '2.js'), deadline).toEqual([404, 404]);
+  expect(await fresh.getName({ name: 'site' })).toMatchObject({ domains: domain });
+  await set(old, { cid: three, domain: null });
+  await expect.poll(statusesOf('b.example', '3.js'), deadline).toEqual([404, 404]);
+
+  await set(fresh, { cid: three, domain });
+  await old.deleteName({ name: 'site' });
+  await set(old, { cid: one, public: true });
+  expect(await statusesOf('b.example', '1.js')()).toEqual([404, 404]);
+  await set(fresh, { cid: two, public: true, domain }, 'other');
+  expect((await statusesOf('b.example', '2.js')())[0]).toBe(301);
 });

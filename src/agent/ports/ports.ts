@@ -8,9 +8,9 @@ import type { Agent } from '../../http/agent.ts';
 import type { Dialect } from '../../http/server/dialect.ts';
 import type { HttpServer, HttpServerOptions } from '../../http/server/server.ts';
 import type { TlsCredentials } from '../../node/access/tls-files.ts';
-import type { Config } from '../../node/config/config.ts';
 import { version } from '../../system/version.ts';
 import type { PortOptions, RunningAgent } from '../api.ts';
+import type { Context } from '../context.ts';
 import { createService, type Part, type Service, started } from '../parts.ts';
 import { serveMcp } from './mcp.ts';
 import { serveGateway } from './public-gateway.ts';
@@ -27,7 +27,7 @@ const close = (open: Pick<OpenPort, 'close'> | null): unknown => open?.close();
 
 export function createPorts(
   agent: RunningAgent,
-  config: Config,
+  { config, metrics }: Pick<Context, 'config' | 'metrics'>,
   tls: TlsCredentials | null,
   { print, onListening }: PortOptions,
 ): Part[] {
@@ -35,7 +35,10 @@ export function createPorts(
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
     print(`http: ${request}: ${text}`);
   };
-  const gateway = createService(() => serveGateway(agent, config.gateway, print, onBug), close);
+  const gateway = createService(
+    () => serveGateway(agent, config.gateway, { metrics, print, onBug }),
+    close,
+  );
 
   /** Throws `port-in-use`. */
   async function listen(port: number, dialect?: LoadDialect): Promise<OpenPort> {

@@ -5,12 +5,19 @@ import type { Agent } from '../../http/agent.ts';
 import { watchCertificate } from '../../node/access/served-certificate.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import type { GatewayConfig } from '../../node/config/gateway-schema.ts';
-import type { PublicAddress } from '../../pinset/public/address.ts';
+import type { AgentMetrics } from '../../node/telemetry/metrics.ts';
+import type { PublicGateway } from '../../pinset/public/address.ts';
 import { statusUrlOf } from './status-url.ts';
 
 export interface GatewayService {
-  readonly address: PublicAddress;
+  readonly address: PublicGateway;
   close(): Promise<void>;
+}
+
+interface Reporting {
+  readonly metrics: Pick<AgentMetrics, 'registry'>;
+  readonly print: (line: string) => void;
+  readonly onBug: (error: unknown, request: string) => void;
 }
 
 export const gatewayTlsOf = ({ tls }: GatewayConfig) => tls && { ...tls, setting: 'gateway.tls' };
@@ -19,13 +26,16 @@ export const gatewayTlsOf = ({ tls }: GatewayConfig) => tls && { ...tls, setting
 export async function serveGateway(
   agent: Agent,
   config: GatewayConfig,
-  print: (line: string) => void,
-  onBug: (error: unknown, request: string) => void,
+  { metrics, print, onBug }: Reporting,
 ): Promise<GatewayService | null> {
   const { port, host, domain } = config;
   if (port === null) return null;
   const { createPublicServer } = await import('../../http/gateway/public/server.ts');
   const { createPublicContent } = await import('../../pinset/public/content.ts');
+  const { createTraffic } = await import('../../pinset/public/traffic.ts');
+  const { openAccessLog } = await import('../../http/gateway/public/access-log.ts');
+  const traffic = createTraffic(metrics.registry);
+  const log = config.accessLog === null ? null : await openAccessLog(config.accessLog, print);
   const paths = gatewayTlsOf(config);
   const first = await loadTls(paths);
   const certificate =
@@ -40,15 +50,16 @@ export async function serveGateway(
       onFailure: (text, error) => print(`gateway: ${text}: ${errorText(error)}`),
     });
   const content = createPublicContent(agent);
-  const server = createPublicServer(content, { ...config, port, certificate, onBug });
+  const server = createPublicServer(content, { ...config, port, certificate, traffic, log, onBug });
   const scheme = certificate ? 'https' : 'http';
   const url = statusUrlOf(host, await server.listen(), networkInterfaces(), scheme);
   print(`the public gateway answers on ${url}`);
   return {
-    address: { url, domain },
+    address: { url, domain, traffic },
     close: async () => {
       await Promise.all([certificate?.stop(), server.close()]);
       content.close();
+      await log?.flushed();
     },
   };
 }

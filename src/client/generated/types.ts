@@ -1081,7 +1081,9 @@ export interface Operations {
         cid: string;
         keep?: number;
         public?: boolean;
-        domain?: string | null;
+        domain?: (string | string[]) | null;
+        listing?: boolean;
+        previousFilesMs?: number;
       };
     };
     answer: NameWritten;
@@ -1121,7 +1123,10 @@ export interface Operations {
       expectedVersion?: number;
       keep?: number;
       public?: boolean;
-      domain?: string;
+      /** One domain or several; the others redirect to the first */
+      domain?: string | string[];
+      listing?: boolean;
+      previousFilesMs?: number;
       min?: number;
       max?: number;
       index?: boolean;
@@ -2925,6 +2930,12 @@ export interface Name {
   cidPublic: boolean;
   /** A host name of its own at the public gateway */
   domain: string | null;
+  /** All its host names; the others redirect to the first */
+  domains: string[];
+  /** Whether visitors get listings, archives and blocks, and may ask by CID */
+  listing: boolean;
+  /** How long after a move the previous version's files are served */
+  previousFilesMs: number;
   /** At this node's public gateway, if it has one and this is public */
   url: string | null;
   /** The number of versions that stay pinned */
@@ -2936,6 +2947,16 @@ export interface Name {
   followError: string | null;
 }
 export interface FreshName extends Name {
+  /** What this node's public gateway has answered for it; null without a gateway */
+  traffic: {
+    since: string;
+    requests: number;
+    bytes: number;
+    /** The number of responses with each status */
+    statuses: {
+      [k: string]: number;
+    };
+  } | null;
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */
@@ -2956,12 +2977,20 @@ export interface NameWritten {
   cidPublic: boolean;
   /** A host name of its own at the public gateway */
   domain: string | null;
+  /** All its host names; the others redirect to the first */
+  domains: string[];
+  /** Whether visitors get listings, archives and blocks, and may ask by CID */
+  listing: boolean;
+  /** How long after a move the previous version's files are served */
+  previousFilesMs: number;
   /** At this node's public gateway, if it has one and this is public */
   url: string | null;
   /** The number of versions that stay pinned */
   keep: number;
   /** False if the name pointed to this CID already */
   moved: boolean;
+  /** The lines of its _redirects and _headers that are not honoured */
+  warnings: string[];
 }
 export interface NameRemoved {
   name: string;
@@ -3038,6 +3067,8 @@ export interface PublicWritten {
   public: boolean;
   /** At this node's public gateway, if it has one and this is public */
   url: string | null;
+  /** The lines of its _redirects and _headers that are not honoured */
+  warnings: string[];
 }
 export interface PinRequestList {
   count: number;

@@ -6,6 +6,7 @@ import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '../../content/formats/folder-entries.ts';
 import { type Entry, loadEntry } from '../../content/formats/resolve-path.ts';
 import { collected, givingBack, sendBytes, started } from '../server/byte-range.ts';
+import { encodingFor } from './compression.ts';
 import { fileTypeOf, headBytes } from './file-type.ts';
 import { formatTypes } from './formats.ts';
 import { folderPage } from './pages.ts';
@@ -30,26 +31,45 @@ export function bytesOf(found: Found, file: Entry, span?: Span): AsyncIterable<U
 export const typeOf = (found: Found, file: Entry, name: string): Promise<string> =>
   fileTypeOf(name, () => collected(bytesOf(found, file, { offset: 0, length: headBytes })));
 
+/** The type that a site gives the file, or else its own. */
+async function servedTypeOf(found: Found, file: Entry, name: string): Promise<string> {
+  if (linkTargetOf(file) !== null) return 'inode/symlink';
+  const given = found.site?.headers.get('content-type')?.at(-1);
+  return given || typeOf(found, file, found.query.filename || name);
+}
+
 /** A symbolic link is not followed. Its target is the response. */
-export function sendFile(found: Found, file: Entry, name: string): Promise<unknown> {
-  const { filename, download } = found.query;
-  const etag = `"${found.target}"`;
+export async function sendFile(found: Found, file: Entry, name: string): Promise<unknown> {
+  const { request, reply, site, query } = found;
   const link = linkTargetOf(file);
   const size = link?.length ?? sizeOf(file);
   async function* linkBytes({ offset, length }: Span = { offset: 0, length: size }) {
     if (link !== null) yield link.subarray(offset, offset + length);
   }
+  const read = link === null ? (span?: Span) => bytesOf(found, file, span) : linkBytes;
+  // Elsewhere a 304 needs no type, and so none of the file's bytes.
+  const siteType = site && (await servedTypeOf(found, file, name));
+  const encoding = siteType ? encodingFor(request.headers, siteType, size) : null;
+  // A weak tag matches no `If-Range`, so a download is never resumed in another encoding.
+  const etag = `${encoding === null ? '' : 'W/'}"${found.target}"`;
   return unlessCached(found, etag, async () => {
     found.reader.reserve(size);
-    const type = link === null ? await typeOf(found, file, filename || name) : 'inode/symlink';
-    if (filename || download === 'true') nameAs(found, 'inline', name || `${file.cid}`);
-    const read = link === null ? (span?: Span) => bytesOf(found, file, span) : linkBytes;
-    return sendBytes(found, { etag, type, size }, read, givingBack(found.reader.signal));
+    const type = siteType ?? (await servedTypeOf(found, file, name));
+    if (query.filename || query.download === 'true') nameAs(found, 'inline', name || `${file.cid}`);
+    const small = encoding && (await site?.compressor({ cid: file.cid, size, read }, encoding));
+    if (!small)
+      return sendBytes(found, { etag, type, size }, read, givingBack(found.reader.signal));
+    reply.header('content-encoding', encoding).header('content-length', small.length);
+    return reply.header('content-type', type).send(request.method === 'HEAD' ? undefined : small);
   });
 }
 
 /** The file at this path, or null if there is none. */
-export async function fileAt(found: Found, start: CID, names: readonly string[]) {
+export async function fileAt(
+  found: Found,
+  start: CID,
+  names: readonly string[],
+): Promise<Entry | null> {
   try {
     const entry = await entryOf(found, (await found.walk(start, names)).target);
     return entry.type === 'file' || entry.type === 'raw' ? entry : null;
@@ -59,11 +79,17 @@ export async function fileAt(found: Found, start: CID, names: readonly string[])
   }
 }
 
-export async function sendFolder(found: Found, folder: Directory): Promise<unknown> {
+export const indexOf = (found: Found): Promise<Entry | null> =>
+  fileAt(found, found.target, ['index.html']);
+
+export async function sendFolder(
+  found: Found,
+  folder: Directory,
+  index: Entry | null,
+): Promise<unknown> {
   const { blocks, names } = found;
   const redirect = redirectToSlash(found);
   if (redirect !== null) return redirect;
-  const index = await fileAt(found, found.target, ['index.html']);
   if (index !== null) return sendFile(found, index, 'index.html');
   const source = sourceOf(async (cid) => {
     const block = await blocks.load(cid);

@@ -16,20 +16,53 @@ function textOf(head: Uint8Array): string | null {
   }
 }
 
+/** Mirrors keep the names of the programs that made their pages. */
+const programEnding = /\.(php\d?|phtml|aspx?|jsp|cfm|cgi|pl)$/i;
+
+/** What follows the white space and the comments at the start. Markup may have any encoding. */
+function markupOf(head: Uint8Array): string {
+  const text = Buffer.from(head).toString('latin1');
+  return text.replace(/^(\xef\xbb\xbf)?(\s|<!--(?:(?!-->).)*-->)*/s, '');
+}
+
+/** A longer file is judged by the tokens in its head. */
+function isJson(text: string, isWhole: boolean): boolean {
+  if (!/^\s*[[{]/.test(text)) return false;
+  if (!isWhole) {
+    const bare = text.replace(/"([^"\\\n]|\\.)*("|\\?$)|true|false|null/g, '0');
+    // Values that follow each other without a comma are lines of a log.
+    return /^[\s\d{}[\],:.eE+-]*[a-z]{0,4}$/.test(bare) && !/[\]}]\s*[[{\d]/.test(bare);
+  }
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 async function sniffed(head: Uint8Array): Promise<string> {
+  const markup = markupOf(head);
+  if (/^(<\?xml[^>]*>\s*)?<svg[\s>]/i.test(markup)) return 'image/svg+xml';
+  if (/^<(!doctype html|html|head|body)[\s>]/i.test(markup)) return 'text/html';
   const text = textOf(head);
-  if (text !== null && /^\s*(<\?xml[^>]*>\s*)?<svg[\s>]/i.test(text)) return 'image/svg+xml';
-  if (text !== null && /^\s*<(!doctype html|html|head|body)[\s>]/i.test(text)) return 'text/html';
+  if (text !== null && isJson(text, head.length < headBytes)) return 'application/json';
   if (text !== null && !/^(%PDF-|<\?xml)/.test(text)) return 'text/plain';
   const found = await fileTypeFromBuffer(head).catch(() => undefined);
   return found?.mime ?? unknownType;
+}
+
+function typeByName(name: string): string | null {
+  // Browsers run no script that has the table's type for it.
+  if (/\.cjs$/i.test(name)) return 'text/javascript';
+  return programEnding.test(name) ? null : typeByExtension(name);
 }
 
 export async function fileTypeOf(
   name: string,
   readHead: () => Promise<Uint8Array>,
 ): Promise<string> {
-  const type = typeByExtension(name) ?? (await sniffed(await readHead()));
+  const type = typeByName(name) ?? (await sniffed(await readHead()));
   // A page names its own encoding, which a charset here would override.
   return type.startsWith('text/') && type !== 'text/html' ? `${type}; charset=utf-8` : type;
 }

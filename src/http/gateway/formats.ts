@@ -49,6 +49,10 @@ export interface Negotiated {
 const formatOf = (range: string): Format | undefined =>
   formats.find((one) => formatTypes[one] === range.split(';')[0]?.trim().toLowerCase());
 
+/** Whether it asks for a block, an archive or a record. Pages ask for JSON and CBOR files too. */
+export const isForPrograms = (format: Format | null): boolean =>
+  format !== null && format !== 'json' && format !== 'cbor';
+
 export const isUnixfs = (code: number): boolean => code === dagPbCode || code === rawCode;
 
 /** Whether a block with this codec has the format as it is stored. */

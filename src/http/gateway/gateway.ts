@@ -9,15 +9,17 @@ import { ProblemError, wrongField } from '../../base/problem-error.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
 import { inlineBytesMax } from '../../content/formats/dag.ts';
+import type { Directory } from '../../content/formats/folder-entries.ts';
 import { type PathWalk, readError, walkPath } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
 import type { Blocks, OpenBlocks } from '../../pinset/pins/blocks.ts';
 import type { AdmitReader } from '../server/readers.ts';
 import { sendBlock, sendCar, sendDocument } from './block-responses.ts';
-import { entryOf, sendFile, sendFolder, sendTar } from './file-responses.ts';
-import { isUnixfs, type Negotiated, negotiate, servableAccept } from './formats.ts';
-import { sendByRule } from './missing-paths.ts';
+import { entryOf, indexOf, sendFile, sendFolder, sendTar } from './file-responses.ts';
+import { isForPrograms, isUnixfs, type Negotiated, negotiate, servableAccept } from './formats.ts';
+import { sendAsPage, sendInPlace } from './missing-paths.ts';
 import { type Found, type GatewayRequest, partsOf, urlPathOf } from './response.ts';
+import { createSiteEntry } from './site.ts';
 
 /** Stored pages are untrusted. Where they share an origin, this gives each one of its own. */
 export const sandbox =
@@ -55,6 +57,23 @@ function refuseUnknown({ request }: GatewayRequest, thrown: unknown): never {
   throw new ProblemError('not-found', thrown.message, { status: 412 });
 }
 
+function unlessMissing(thrown: unknown): null {
+  if (thrown instanceof AgentError && thrown.code === 'not-found') return null;
+  throw thrown;
+}
+
+const missing = ({ mount, start, names }: GatewayRequest): AgentError => {
+  const root = mount.isFilesOnly ? mount.contentPath : start;
+  return new AgentError('not-found', `${[root, ...names].join('/')} does not exist`);
+};
+
+async function sendDirectory(found: Found, folder: Directory): Promise<unknown> {
+  const index = await indexOf(found);
+  if (index !== null) return sendFolder(found, folder, index);
+  if (found.mount.isFilesOnly) return (await sendInPlace(found)) ?? Promise.reject(missing(found));
+  return (await sendAsPage(found)) ?? sendFolder(found, folder, null);
+}
+
 async function send(found: Found): Promise<unknown> {
   const { format, target } = found;
   if (format === 'car') return sendCar(found);
@@ -64,7 +83,7 @@ async function send(found: Found): Promise<unknown> {
     throw new AgentError('bad-request', 'only /ipns/KEY without a path has an IPNS record');
   if (!isUnixfs(target.code) || format?.startsWith('dag-')) return sendDocument(found);
   const entry = await entryOf(found, target);
-  if (entry.type === 'directory') return sendFolder(found, entry);
+  if (entry.type === 'directory') return sendDirectory(found, entry);
   return sendFile(found, entry, found.names.at(-1) ?? '');
 }
 
@@ -86,6 +105,8 @@ export function createGateway(open: OpenBlocks, admit: AdmitReader): Gateway {
     return walked;
   };
 
+  const enterSite = createSiteEntry();
+
   return async (asked) => {
     const { request, reply, start, names, mount } = asked;
     reply.header('x-content-type-options', 'nosniff').header('vary', 'Accept');
@@ -95,18 +116,29 @@ export function createGateway(open: OpenBlocks, admit: AdmitReader): Gateway {
     const isAboveRoot = names.length === 0 && !partsOf(asked).path.endsWith('/');
     if (request.headers['service-worker'] === 'script' && isAboveRoot)
       throw new AgentError('bad-request', 'a service worker must be a file inside a folder');
+    const isForProgram = isForPrograms(negotiated.format);
+    if (isForProgram && mount.isFilesOnly)
+      throw new AgentError('forbidden', 'this site serves only its files');
     const reader = admit(asked);
-    const blocks = await open(start, reader.signal).catch((thrown) => refuseUnknown(asked, thrown));
+    const openAt = (root: CID): Promise<Blocks> => (mount.open ?? open)(root, reader.signal);
+    const blocks = await openAt(start).catch((thrown) => refuseUnknown(asked, thrown));
     const walk = walkerOf(blocks);
-    const opened = { ...asked, ...negotiated, reader, blocks, walk };
+    const site = mount.prefix === '' && !isForProgram ? await enterSite(asked, blocks) : null;
+    const opened = { ...asked, ...negotiated, reader, blocks, walk, site };
     reply.header('x-ipfs-path', urlPathOf(mount.contentPath, names) + finalSlashOf(asked));
 
+    async function openPrevious(): Promise<Found | null> {
+      const { previous } = mount;
+      const old = previous && (await openAt(previous).catch(unlessMissing));
+      if (!old) return null;
+      const root = await walk(previous, []);
+      return { ...opened, ...root, start: previous, blocks: old, walk: walkerOf(old) };
+    }
+
     async function sendMissing(thrown: unknown): Promise<unknown> {
-      const isMissing = thrown instanceof AgentError && thrown.code === 'not-found';
-      if (!isMissing || mount.prefix !== '' || negotiated.format !== null) throw thrown;
-      return (
-        (await sendByRule({ ...opened, ...(await walk(start, [])) })) ?? Promise.reject(thrown)
-      );
+      unlessMissing(thrown);
+      const root = { ...opened, ...(await walk(start, [])) };
+      return (await sendInPlace(root, openPrevious)) ?? Promise.reject(missing(asked));
     }
 
     function sendFound(walked: PathWalk): Promise<unknown> {

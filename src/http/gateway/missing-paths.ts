@@ -1,64 +1,88 @@
-/** Answers a path that a site lacks by the rules of its `_redirects` file. */
+/**
+ * Answers a path that a site lacks, with the first of these that exists: PATH.html, the file of the
+ * previous version, the target of a rule in `_redirects`, and 404.html. Each function resolves with
+ * null if it has no answer.
+ */
 import { unescape as percentDecoded } from 'node:querystring';
-import { errorText } from '../../base/error.ts';
-import { ProblemError } from '../../base/problem-error.ts';
 import { sizeOf } from '../../content/formats/file-bytes.ts';
-import { savedText } from '../../system/saved-text.ts';
-import { collected, started } from '../server/byte-range.ts';
+import { sitePathOf } from '../../pinset/public/path-pattern.ts';
+import {
+  isRedirection,
+  locationOf,
+  type Outcome,
+  outcomesOf,
+} from '../../pinset/public/redirects-file.ts';
+import { started } from '../server/byte-range.ts';
 import { bytesOf, fileAt, sendFile, typeOf } from './file-responses.ts';
-import { parseRedirects, type Rule, redirectsBytesMax, ruleFor } from './redirects-file.ts';
-import { type Found, partsOf } from './response.ts';
+import { type Found, partsOf, urlPathOf } from './response.ts';
 
-/** The site is wrong, not the request. */
-const brokenSite = (text: string): ProblemError =>
-  new ProblemError('bad-request', text, { status: 500 });
+const errorPage: Outcome = { to: '/404.html', status: 404 };
 
-async function rulesOf(root: Found): Promise<Rule[]> {
-  const file = await fileAt(root, root.start, ['_redirects']);
-  if (file === null) return [];
-  if (sizeOf(file) > redirectsBytesMax)
-    throw brokenSite(`_redirects has more than ${redirectsBytesMax} bytes`);
-  const bytes = await collected(bytesOf(root, file));
-  try {
-    // A comment in another encoding does no harm.
-    return parseRedirects(savedText(bytes) ?? bytes.toString());
-  } catch (thrown) {
-    throw brokenSite(errorText(thrown));
-  }
+type OpenPrevious = () => Promise<Found | null>;
+
+const withEnding = (names: readonly string[]): string[] => [
+  ...names.slice(0, -1),
+  `${names.at(-1)}.html`,
+];
+
+/** Sends the file at these names. An error page keeps its own type and the gateway's caching. */
+async function sendAt(found: Found, names: readonly string[], status = 200): Promise<unknown> {
+  const { request, reply, mount } = found;
+  const file = await fileAt(found, found.start, names);
+  if (file === null) return null;
+  const name = names.at(-1) ?? '';
+  if (status === 200) return answered(sendFile({ ...found, target: file.cid }, file, name));
+  found.reader.reserve(sizeOf(file));
+  const type = await typeOf(found, file, name);
+  const body = request.method === 'HEAD' ? undefined : await started(bytesOf(found, file));
+  reply.header('etag', `"${file.cid}"`).header('cache-control', mount.pageCacheControl);
+  return answered(reply.code(status).type(type).send(body));
 }
 
-/** The visitor's query follows that of the rule. */
-function locationOf(to: string, search: string): string {
-  const [, base = '', fragment = ''] = /^([^#]*)(.*)$/s.exec(to) ?? [];
-  const query = base.includes('?') ? search.replace('?', '&') : search;
-  const ascii = (text: string): string => text.replace(/[^!-~]+/g, encodeURIComponent);
-  return ascii(base) + query + ascii(fragment);
+/** A reply resolves with nothing once it is sent, which must not count as no answer. */
+async function answered(sending: unknown): Promise<true> {
+  await sending;
+  return true;
 }
 
-/** `root` has the names that were asked for, and the site as its target. null: no rule applies. */
-export async function sendByRule(root: Found): Promise<unknown> {
-  const { request, reply, start, mount } = root;
-  const rule = ruleFor(await rulesOf(root), root.names);
-  if (rule === null) return null;
-  if (rule.status >= 300 && rule.status < 400) {
-    reply.header('cache-control', mount.pageCacheControl);
-    return reply.redirect(locationOf(rule.to, partsOf(root).search), rule.status);
-  }
-  const asked = rule.to
-    .replace(/[?#].*/s, '')
-    .split('/')
-    .filter(Boolean);
-  const path = asked.map((name) => percentDecoded(name));
-  for (const names of [path, [...path, 'index.html']]) {
-    const file = await fileAt(root, start, names);
-    if (file === null) continue;
-    const name = names.at(-1) ?? '';
-    if (rule.status === 200) return sendFile({ ...root, target: file.cid }, file, name);
-    root.reader.reserve(sizeOf(file));
-    const type = await typeOf(root, file, name);
-    const body = request.method === 'HEAD' ? undefined : await started(bytesOf(root, file));
-    reply.header('cache-control', mount.pageCacheControl);
-    return reply.code(rule.status).type(type).send(body);
-  }
-  return null;
+function redirect({ reply, mount }: Found, location: string, status: number): Promise<true> {
+  reply.header('cache-control', mount.pageCacheControl);
+  return answered(reply.redirect(location, status));
+}
+
+/** Answers `/PATH` with PATH.html. `/PATH/` leads there, since its relative links would break. */
+export async function sendAsPage(found: Found): Promise<unknown> {
+  const { site, start, names } = found;
+  if (site === null || names.length === 0) return null;
+  const { path, search } = partsOf(found);
+  if (!path.endsWith('/')) return sendAt(found, withEnding(names));
+  const page = await fileAt(found, start, withEnding(names));
+  return page && redirect(found, urlPathOf('', names) + search, 301);
+}
+
+async function sendOutcome(found: Found, outcome: Outcome): Promise<unknown> {
+  const { to, status } = outcome;
+  if (isRedirection(outcome))
+    return redirect(found, locationOf(outcome, partsOf(found).search), status);
+  const sent = to.replace(/[?#].*/s, '').split('/');
+  const names = sent.filter(Boolean).map((name) => percentDecoded(name));
+  return (
+    (await sendAt(found, names, status)) ??
+    (await sendAt(found, [...names, 'index.html'], status)) ??
+    (names.length === 0 ? null : sendAt(found, withEnding(names), status))
+  );
+}
+
+export async function sendInPlace(found: Found, openPrevious?: OpenPrevious): Promise<unknown> {
+  if (found.site === null) return null;
+  const page = await sendAsPage(found);
+  if (page !== null) return page;
+  const path = sitePathOf(partsOf(found).path);
+  const outcomes = [...outcomesOf(found.site.redirects, path), errorPage];
+  // A rule that says where a file went, or that it is gone, wins over the previous version.
+  const mayLend = outcomes[0]?.status === 200 || outcomes[0]?.status === 404;
+  const previous = mayLend && (await openPrevious?.());
+  let answer = previous ? await sendAt(previous, found.names) : null;
+  for (const outcome of outcomes) answer ??= await sendOutcome(found, outcome);
+  return answer;
 }

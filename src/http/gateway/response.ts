@@ -1,9 +1,12 @@
 /** What all responses of the gateways share: the resolved request, and its caching headers. */
 import type { CID } from 'multiformats/cid';
 import type { PathWalk } from '../../content/formats/resolve-path.ts';
-import type { Blocks } from '../../pinset/pins/blocks.ts';
+import type { Blocks, OpenBlocks } from '../../pinset/pins/blocks.ts';
+import type { SiteHeaders } from '../../pinset/public/headers-file.ts';
+import type { Redirect } from '../../pinset/public/redirects-file.ts';
 import type { Reader } from '../server/readers.ts';
 import type { Exchange } from '../server/route.ts';
+import type { Compressor } from './compression.ts';
 import type { GatewayQuery, Negotiated } from './formats.ts';
 
 /** How a port presents the content below one CID. */
@@ -20,6 +23,20 @@ export interface Mount {
    * refused, a browser gets a document's block, and a CAR is named after its root.
    */
   readonly isLenient: boolean;
+  /** Replaces the gateway's own rule for the CIDs that a request may start at. */
+  readonly open?: OpenBlocks | undefined;
+  /** Set if only files are served: no listing, archive or block. */
+  readonly isFilesOnly?: boolean;
+  /** The version that lends the files which this one lacks. */
+  readonly previous?: CID | null;
+}
+
+/** What applies to a request for a page or a file at a site's own origin. */
+export interface Site {
+  readonly redirects: readonly Redirect[];
+  /** Those of this path. */
+  readonly headers: SiteHeaders;
+  readonly compressor: Compressor;
 }
 
 export interface GatewayRequest extends Exchange {
@@ -34,6 +51,7 @@ export interface Found extends GatewayRequest, PathWalk, Negotiated {
   readonly reader: Reader;
   readonly blocks: Blocks;
   readonly walk: (start: CID, names: readonly string[]) => Promise<PathWalk>;
+  readonly site: Site | null;
 }
 
 /** What a response of about one block reserves. */
@@ -59,14 +77,15 @@ export function redirectToSlash(found: Found): unknown {
 
 /** Sends a 304 if the client has this version; otherwise what `send` makes. */
 export async function unlessCached(
-  { request, reply, mount }: Found,
+  { request, reply, mount, site }: Found,
   etag: string,
   send: () => Promise<unknown>,
   cacheControl = mount.cacheControl,
 ): Promise<unknown> {
   const known = request.headers['if-none-match']?.split(',') ?? [];
   const bare = (tag: string): string => tag.trim().replace(/^W\//, '');
-  reply.header('etag', etag).header('cache-control', cacheControl);
+  const own = site?.headers.get('cache-control')?.join(', ');
+  reply.header('etag', etag).header('cache-control', own ?? cacheControl);
   if (known.some((tag) => [bare(etag), '*'].includes(bare(tag)))) return reply.code(304).send();
   try {
     return await send();

@@ -1,5 +1,5 @@
 /** The routes of the HTTP port: our API, the private gateway, and the APIs that share its port. */
-import type { PublicAddress } from '../../pinset/public/address.ts';
+import type { PublicGateway } from '../../pinset/public/address.ts';
 import type { Agent } from '../agent.ts';
 import { createCompatRoutes } from '../compat/dashboard/routes.ts';
 import { createPinningRoutes } from '../compat/pinning/routes.ts';
@@ -41,7 +41,7 @@ export function routesOf(
   agent: Agent,
   metrics: ReturnType<typeof createHttpMetrics>,
   version: string,
-  gateway: PublicAddress | null,
+  gateway: PublicGateway | null,
 ): Route[] {
   const { pinset } = agent;
   const routes: Route[] = [

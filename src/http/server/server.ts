@@ -10,7 +10,7 @@ import Fastify from 'fastify';
 import { z } from 'zod';
 import { AgentError, systemCode } from '../../base/error.ts';
 import { validatorOf } from '../../base/validation.ts';
-import type { PublicAddress } from '../../pinset/public/address.ts';
+import type { PublicGateway } from '../../pinset/public/address.ts';
 import type { Agent } from '../agent.ts';
 import { createAccess } from './access.ts';
 import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
@@ -43,7 +43,7 @@ export interface HttpServerOptions {
   readonly openProbes?: boolean;
   readonly version: string;
   /** Where this node's public gateway is, if it has one. */
-  readonly gateway?: PublicAddress | null | undefined;
+  readonly gateway?: PublicGateway | null | undefined;
   /** Called for every internal error; the client gets a neutral text. */
   readonly onBug: (error: unknown, request: string) => void;
 }

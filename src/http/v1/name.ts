@@ -6,14 +6,14 @@ import { z } from 'zod';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
-import type { NameRecord, NameSettings } from '../../catalog/names.ts';
+import { domainsOf, type NameRecord, type NameSettings } from '../../catalog/names.ts';
 import { carType } from '../../content/formats/media-type.ts';
 import { nameField } from '../../content/formats/name-reference.ts';
 import type { Reading } from '../../pinset/api.ts';
 import type { Destination, Move, Moved } from '../../pinset/names/changes.ts';
-import { keepMax, noName } from '../../pinset/names/rules.ts';
-import { type PublicAddress, publicUrlOf } from '../../pinset/public/address.ts';
-import { domainPattern } from '../../wire/domain.ts';
+import { domainsMax, keepMax, noName, previousFilesMsMax } from '../../pinset/names/rules.ts';
+import { type PublicGateway, publicUrlOf } from '../../pinset/public/address.ts';
+import { asciiDomain, isSiteDomain, takesDomain } from '../../wire/domain.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
 import {
@@ -34,8 +34,10 @@ import { type Exchange, type Route, route, type Sent } from '../server/route.ts'
 const params = z.object({ name: nameField });
 const readQuery = z.strictObject({ consistency, timeoutMs });
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
-const takesDomain = 'It takes a domain in lower case, such as www.example.org';
-const domain = z.string().regex(domainPattern, takesDomain).includes('.', takesDomain);
+const oneDomain = z.string().overwrite(asciiDomain).refine(isSiteDomain, takesDomain);
+const domain = z
+  .union([oneDomain, z.array(oneDomain).max(domainsMax)])
+  .describe('One domain or several; the others redirect to the first');
 const ifMatch = { 'If-Match': 'The version in quotes that the name must have' };
 const moveHeaders = {
   ...ifMatch,
@@ -48,16 +50,24 @@ const timeText = (wallMs: number): string => new Date(wallMs).toISOString();
 
 export function createNameRoutes(
   agent: Pick<Agent, 'pinset' | 'query'>,
-  address: PublicAddress | null,
+  address: PublicGateway | null,
 ): Route[] {
   const { names, published } = agent.pinset;
   const gatewayDomain = address?.domain ?? null;
 
   function shownSettings(name: string, cid: string, settings: NameSettings) {
-    const { ipns, public: isPublic, domain, keep } = settings;
+    const { ipns, public: isPublic, domain, listing, previousFilesMs, keep } = settings;
     const url = isPublic ? publicUrlOf(address, { name, cid, domain }) : null;
     const key = { ipns: ipns?.id ?? null, ipnsKeyMissing: ipns?.isKeyMissing === true };
-    return { ...key, public: isPublic, domain, url, keep };
+    const site = { domain, domains: domainsOf(settings), listing, previousFilesMs, url };
+    return { ...key, public: isPublic, ...site, keep };
+  }
+
+  function trafficOf(name: string): Sent<'FreshName'>['traffic'] {
+    if (address === null) return null;
+    const { bytes, statuses } = address.traffic.of(name);
+    const requests = Object.values(statuses).reduce((sum, count) => sum + count, 0);
+    return { since: timeText(address.traffic.sinceMs), requests, bytes, statuses };
   }
 
   function shown(record: NameRecord, cidPublic: boolean): Sent<'Name'> {
@@ -78,7 +88,9 @@ export function createNameRoutes(
   async function written(name: string, done: Moved): Promise<Sent<'NameWritten'>> {
     const { cid, version, settings, moved } = done;
     const cidPublic = settings.public || (await published.has(cid));
-    return { name, cid, version, ...shownSettings(name, cid, settings), cidPublic, moved };
+    const warnings = settings.public ? await published.check(cid) : [];
+    const outcome = { cidPublic, moved, warnings };
+    return { name, cid, version, ...shownSettings(name, cid, settings), ...outcome };
   }
 
   async function read(name: string, how: Reading, { reply }: Exchange) {
@@ -138,7 +150,8 @@ export function createNameRoutes(
         const { record, fresh } = await read(params.name, query, exchange);
         exchange.reply.header('etag', `"${record.versions[0].version}"`);
         const cidPublic = await published.has(record.versions[0].cid);
-        return withFreshness(exchange.reply, fresh, shown(record, cidPublic));
+        const traffic = trafficOf(record.name);
+        return withFreshness(exchange.reply, fresh, { ...shown(record, cidPublic), traffic });
       },
     }),
     route({
@@ -198,6 +211,8 @@ export function createNameRoutes(
         keep: z.int().min(1).max(keepMax).optional(),
         public: z.boolean().optional(),
         domain: domain.nullable().optional(),
+        listing: z.boolean().optional(),
+        previousFilesMs: z.int().min(0).max(previousFilesMsMax).optional(),
       }),
       headers: { ...moveHeaders, 'If-None-Match': '* : the name must not exist yet' },
       answers: {
@@ -218,6 +233,8 @@ export function createNameRoutes(
         keep: wholeNumber(1, keepMax).optional(),
         public: z.stringbool().optional(),
         domain: domain.optional(),
+        listing: z.stringbool().optional(),
+        previousFilesMs: wholeNumber(0, previousFilesMsMax).optional(),
         min: wholeNumber(1, 100).optional(),
         max: wholeNumber(1, 100).optional(),
         index: z.stringbool().default(true),

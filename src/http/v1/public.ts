@@ -16,7 +16,8 @@ export function createPublicRoutes(
 ): Route[] {
   async function set(text: string, isPublic: boolean, { timeoutMs }: z.infer<typeof query>) {
     const state = await published.set(text, { isPublic, timeoutMs });
-    return { ...state, url: state.public ? publicUrlOf(address, state) : null };
+    const warnings = isPublic ? await published.check(state.cid) : [];
+    return { ...state, url: state.public ? publicUrlOf(address, state) : null, warnings };
   }
 
   return [

@@ -1,7 +1,7 @@
 /** The section `gateway`: the public gateway's port. */
 import { isIP } from 'node:net';
 import { z } from 'zod';
-import { domainPattern } from '../../wire/domain.ts';
+import { asciiDomain, domainPattern } from '../../wire/domain.ts';
 import { listenHost } from './addresses.ts';
 
 const pemFile = z.string('must be the path of a PEM file').min(1);
@@ -21,7 +21,8 @@ export const gatewaySchema = z.strictObject({
   /** Its subdomains are the origins of names and CIDs. */
   domain: z
     .string()
-    .regex(domainPattern, 'must be a domain in lower case, without a scheme or a port')
+    .overwrite(asciiDomain)
+    .regex(domainPattern, 'must be a domain, without a scheme or a port')
     .nullable()
     .default(null),
   /** Their `X-Forwarded-*` headers name the visitor, the host and the scheme. */
@@ -31,5 +32,7 @@ export const gatewaySchema = z.strictObject({
     .default([]),
   /** More requests of one visitor wait for their turn. */
   requestsPerVisitor: z.int().min(1).max(256).default(16),
+  /** Gets one line of JSON for each request. */
+  accessLog: z.string('must be the path of a file').min(1).nullable().default(null),
 });
 export type GatewayConfig = z.infer<typeof gatewaySchema>;

@@ -81,6 +81,7 @@ const descriptions: Readonly<Record<string, string>> = {
   'gateway.domain': 'Domain whose subdomains are the origins of public sites',
   'gateway.proxies': 'Proxies whose X-Forwarded headers are believed',
   'gateway.requestsPerVisitor': 'Requests of one visitor that run at once',
+  'gateway.accessLog': 'File with one line for each request to the public gateway',
   'log.keepEntries': 'Log entries kept for lagging members',
   'log.cutEntries': 'Applied entries between log compactions',
   'alerts.receivers': 'Where this node sends alerts',

@@ -4,10 +4,12 @@ import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import {
   type Follow,
+  furtherDomainsOf,
   type NameRecord,
   type NameSettings,
   type NameVersion,
   settingsDefault,
+  writeDomains,
   writeName,
 } from '../../catalog/names.ts';
 import { copiesOf, type PinPut } from '../../catalog/pin-request.ts';
@@ -38,6 +40,7 @@ export interface Move extends NameChange {
   readonly request?: string | null;
   /** Set if the move comes from a followed name. Gives what is to be stored of that. */
   readonly follow?: (old: NameRecord | null) => Follow;
+  readonly isRollback?: boolean;
 }
 
 /** A CID or `@NAME[/path]`; or one of the name's versions, by default the previous one. */
@@ -89,12 +92,27 @@ async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | n
   const { name, gatewayDomain = null } = move;
   const before = old?.settings ?? settingsDefault;
   const after = rules.settingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
+  if (before.listing && !after.listing) rules.checkHiding((await deps.status()).members);
   for (const { id, host, as } of rules.claimsOf(name, { before, after }, gatewayDomain)) {
     const { value: owner } = await deps.query('names.find', { id }, localRead);
     if (owner !== null && owner.name !== name)
       throw new AgentError('conflict', `${host} is the ${as} of the name ${owner.name}`);
   }
   return after;
+}
+
+/** The commands for the rows of further domains. `after` is null if the name is removed. */
+async function planDomains(
+  deps: PinsetDeps,
+  name: string,
+  old: NameRecord | null,
+  after: NameSettings | null,
+): Promise<SimpleCommand[]> {
+  const wanted = after === null ? [] : furtherDomainsOf(after);
+  const domains = [...new Set([...(old?.settings.furtherDomains?.from ?? []), ...wanted])];
+  if (domains.length === 0) return [];
+  const { value: rows } = await deps.query('names.domainRows', { domains }, localRead);
+  return writeDomains(name, wanted, rows);
 }
 
 /** `making` are the commands that pin the new version if it has no pin. */
@@ -104,12 +122,14 @@ async function planMove(
   old: NameRecord | null,
   making: readonly [PinPut, ...SimpleCommand[]],
 ): Promise<Plan<Moved>> {
-  const { name, request = null } = move;
+  const { name, request = null, isRollback } = move;
   const [{ cid }] = making;
   const settings = await checkedSettings(deps, move, old);
   const hold = rules.holdCommands(name, await holdsOf(deps, cid, localRead), making);
   const isFollowing = move.follow !== undefined;
-  const commands = rules.moveCommands(old, { name, cid, settings, request, isFollowing }, hold);
+  const wanted = { name, cid, settings, request, isFollowing, isRollback };
+  const domains = await planDomains(deps, name, old, settings);
+  const commands = rules.moveCommands(old, wanted, [...hold, ...domains]);
   if (old?.versions[0].cid === cid)
     return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
   if (old === null) await checkNewName(deps);
@@ -140,7 +160,7 @@ export function moveName(deps: PinsetDeps, move: Move, to: Destination): Promise
     const before = await currentPinOf(deps, old);
     const put = newPin(target, { name, on: before?.on }, before ?? deps.copiesDefault);
     const indexing = deps.search().isEnabled ? [requestIndexing(target.cid)] : [];
-    return planMove(deps, move, old, [put, ...indexing]);
+    return planMove(deps, { ...move, isRollback: 'version' in to }, old, [put, ...indexing]);
   });
 }
 
@@ -166,6 +186,7 @@ export async function addVersion(
   // The move checks these again. Here they save an upload that would be refused.
   const known = await readName(deps, move);
   rules.checkVersion(name, known, expectedVersion);
+  await checkedSettings(deps, move, known);
   if (known === null) await checkNewName(deps);
   const before = await currentPinOf(deps, known);
   await placementBeforeUpload(deps, wanted, before);
@@ -237,6 +258,7 @@ export function removeName(
     rules.checkVersion(name, old, expectedVersion);
     if (old === null) throw rules.noName(name);
     const commands = await planTrim(deps, old, { kept: 0, confirmMany });
+    commands.push(...(await planDomains(deps, name, old, null)));
     const unpinned = commands.flatMap((one) => (one.type === 'pin.rm' ? [one.cid] : []));
     const last = { cid: old.versions[0].cid, ipns: old.settings.ipns?.id ?? null };
     return { commands, result: (index) => ({ name, index: index ?? 0, unpinned, ...last }) };

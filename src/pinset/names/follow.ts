@@ -8,7 +8,7 @@ import { wrongField } from '../../base/problem-error.ts';
 import type { Follow, NameRecord, SeenRecord } from '../../catalog/names.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { verifyRecord } from '../../content/ipns/records.ts';
-import { domainPattern } from '../../wire/domain.ts';
+import { asciiDomain, isSiteDomain } from '../../wire/domain.ts';
 import type { PinsetDeps } from '../api.ts';
 import { changeSettings, type Moved, moveName, type NameChange } from './changes.ts';
 import type { Sources } from './ipns-sources.ts';
@@ -24,10 +24,11 @@ export function sourceOf(text: string): string {
     .trim()
     .replace(/^(\/ipns\/|ipns:\/\/)/, '')
     .replace(/\/$/, '');
-  const domain = name.toLowerCase();
-  const id = ipnsIdOf(name) ?? (domainPattern.test(domain) && domain.includes('.') ? domain : null);
+  const domain = asciiDomain(name);
+  const id = ipnsIdOf(name) ?? (isSiteDomain(domain) ? domain : null);
   if (id !== null) return `/ipns/${id}`;
-  throw wrongField('source', text, 'It takes /ipns/KEY or /ipns/DOMAIN, without a path');
+  const takes = 'It takes /ipns/KEY or /ipns/DOMAIN';
+  throw wrongField('source', text, name.includes('/') ? `${takes}, without a path` : takes);
 }
 
 const isOlder = (one: SeenRecord, other: SeenRecord): boolean =>

@@ -3,15 +3,18 @@
  * writes the name and the holds on its pins. A move removes no pin: the release loop does.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { CidText, LogIndex } from '../../base/brand.ts';
+import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
+import { listOf } from '../../base/words.ts';
 import { type Holds, holdForName, release } from '../../catalog/holds.ts';
 import {
+  domainsOf,
   type Follow,
   type NameRecord,
   type NameSettings,
   type NameVersion,
+  type NewVersion,
   namesMax,
   settingsDefault,
   writeName,
@@ -23,12 +26,17 @@ import { type Replicated, supersedes } from '../pins/rules.ts';
 import { subdomainOf } from '../public/address.ts';
 
 export const keepMax = 50;
+export const domainsMax = 20;
+export const previousFilesMsMax: Ms = 30 * 24 * 3_600_000;
 /** Versions pile up while none is verified. A verified one gets past the first limit. */
 export const versionsMax = { unverified: 100, verified: 200 };
 
 /** What is left out stays as it is. */
 export type WantedSettings = {
-  readonly [K in 'keep' | 'public' | 'domain']?: NameSettings[K] | undefined;
+  readonly [K in 'keep' | 'public' | 'listing' | 'previousFilesMs']?: NameSettings[K] | undefined;
+} & {
+  /** They replace all that the name has. The others redirect to the first. */
+  readonly domain?: string | readonly string[] | null | undefined;
 };
 
 export const noName = (name: string): AgentError =>
@@ -67,17 +75,51 @@ export function checkRoom({ name, versions }: NameRecord, pin: Replicated | null
   throw new AgentError('conflict', `name ${name} has ${versions.length} versions. ${remedy}`);
 }
 
+function domainSettingsOf(
+  wanted: string | readonly string[] | null,
+): Pick<NameSettings, 'domain' | 'furtherDomains'> {
+  const [to = null, ...from] = new Set([wanted ?? []].flat());
+  return { domain: to, furtherDomains: to === null || from.length === 0 ? null : { to, from } };
+}
+
 export function settingsOf(
   name: string,
   old: NameRecord | null,
   wanted: WantedSettings & { readonly follow?: Follow | undefined },
 ): NameSettings {
   const given = Object.entries(wanted).filter(([, value]) => value !== undefined);
-  const settings = { ...(old?.settings ?? settingsDefault), ...Object.fromEntries(given) };
+  const settings: NameSettings = {
+    ...(old?.settings ?? settingsDefault),
+    ...Object.fromEntries(given),
+    ...(wanted.domain !== undefined && domainSettingsOf(wanted.domain)),
+  };
+  if (wanted.previousFilesMs && settings.keep < 2)
+    throw new AgentError('conflict', `name ${name} keeps no previous version; set keep to 2`);
   // Its owner could link to any block of this cluster, and so make that public.
   if (settings.public && settings.follow !== null)
     throw new AgentError('conflict', `name ${name} cannot both be public and follow another`);
   return settings;
+}
+
+/** A gateway of an earlier release would go on showing what the name wants hidden. */
+export function checkHiding(
+  members: readonly { readonly name: string; readonly version?: string | null }[],
+): void {
+  const older = members.filter(({ version }) => !version || /^0\.[0-3]\./.test(version));
+  if (older.length === 0) return;
+  throw new AgentError(
+    'conflict',
+    'listings can be turned off once every member is known to run release 0.4 or later, unlike ' +
+      `${listOf(older.map(({ name }) => name))}; earlier releases would still show them`,
+  );
+}
+
+/** The previous version, while the files that only it has are served. */
+export function lendingVersionOf({ versions, settings }: NameRecord, wallMs: Ms): CidText | null {
+  const [{ hasPreviousFiles, atMs }, previous] = versions;
+  const { previousFilesMs } = settings;
+  const isLending = hasPreviousFiles && previousFilesMs > 0 && wallMs < atMs + previousFilesMs;
+  return isLending ? (previous?.cid ?? null) : null;
 }
 
 /** An address that a change gives to a name. No other name may be found by its `id`. */
@@ -101,13 +143,14 @@ export function claimsOf(
     const host = `${name}.${gatewayDomain}`;
     claims.push({ id: host, host, as: 'domain' });
   }
-  const { domain: host } = after;
-  if (host === null || host === before.domain) return claims;
-  claims.push({ id: host, host, as: 'domain' });
-  const sub = subdomainOf(host, gatewayDomain);
-  if (sub?.space === 'name') return [...claims, { id: sub.id, host, as: 'address' }];
-  if (sub !== null || host === gatewayDomain)
-    throw new AgentError('conflict', `${host} is an address of the public gateway itself`);
+  const had = domainsOf(before);
+  for (const host of domainsOf(after).filter((one) => !had.includes(one))) {
+    claims.push({ id: host, host, as: 'domain' });
+    const sub = subdomainOf(host, gatewayDomain);
+    if (sub?.space === 'name') claims.push({ id: sub.id, host, as: 'address' });
+    else if (sub !== null || host === gatewayDomain)
+      throw new AgentError('conflict', `${host} is an address of the public gateway itself`);
+  }
   return claims;
 }
 
@@ -138,12 +181,14 @@ export interface WantedMove {
   readonly request: string | null;
   /** Whether the move comes from the name that this one follows. */
   readonly isFollowing: boolean;
+  /** A rollback takes the version that it leaves offline at once. */
+  readonly isRollback?: boolean | undefined;
 }
 
 /** `hold` are the commands that keep the CID pinned. A name that points to it keeps its version. */
 export function moveCommands(
   old: NameRecord | null,
-  { name, cid, settings, request, isFollowing }: WantedMove,
+  { name, cid, settings, request, isFollowing, isRollback }: WantedMove,
   hold: readonly SimpleCommand[],
 ): SimpleCommand[] {
   if (old?.versions[0].cid === cid) {
@@ -155,7 +200,13 @@ export function moveCommands(
       'conflict',
       `name ${name} follows ${settings.follow.source}; 'bellwether name unfollow' ends that`,
     );
-  const versions = [{ cid, ...(request !== null && { request }) }, ...(old?.versions ?? [])];
+  const staysPublic = old?.settings.public === true && settings.public;
+  const newest: NewVersion = {
+    cid,
+    ...(request !== null && { request }),
+    ...(staysPublic && settings.previousFilesMs > 0 && !isRollback && { hasPreviousFiles: true }),
+  };
+  const versions = [newest, ...(old?.versions ?? [])];
   return [...writeName(name, old, { versions, settings }), ...hold];
 }
 

@@ -1,9 +1,15 @@
 /** The URLs of public content at this node's gateway. */
+import type { Traffic } from './traffic.ts';
 
 export interface PublicAddress {
   /** Of the port itself, such as `http://10.0.0.1:8080`. */
   readonly url: string;
   readonly domain: string | null;
+}
+
+/** What the HTTP API knows of this node's public gateway. */
+export interface PublicGateway extends PublicAddress {
+  readonly traffic: Traffic;
 }
 
 /** What has a name is reached by it. */
@@ -27,6 +33,10 @@ export function subdomainOf(host: string, domain: string | null): Subdomain | nu
   const [, id, space = 'name'] = /^([^.]+)(?:\.(ipfs|ipns))?$/.exec(labels) ?? [];
   return id === undefined ? null : { space: space as Subdomain['space'], id };
 }
+
+/** The domain that one label stands for: `-` is a dot, and `--` a hyphen. */
+export const inlinedDomainOf = (label: string): string =>
+  label.replace(/--?/g, (hyphens) => (hyphens === '-' ? '.' : '-'));
 
 /** null if this node has no public gateway. */
 export function publicUrlOf(address: PublicAddress | null, what: Published): string | null {

@@ -12,7 +12,7 @@ import type { NameRecord } from '../../catalog/names.ts';
 import { cidText, inlineBytes } from '../../content/formats/cid-text.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { type CatalogReader, type Fresh, localRead, type PinsetDeps } from '../api.ts';
-import { type OpenBlocks, pinCidCharactersMax } from '../pins/blocks.ts';
+import { type Blocks, type OpenBlocks, pinCidCharactersMax } from '../pins/blocks.ts';
 import { createBlockIndex } from './block-index.ts';
 
 const indexWaitMs: Ms = 5000;
@@ -25,6 +25,10 @@ const answersMax = 2000;
 
 export interface PublicContent {
   readonly open: OpenBlocks;
+  /** Opens a version that a public name serves, which need not be public by its CID. */
+  readonly openVersion: OpenBlocks;
+  /** Whether this is the CID of a public pin, or of a public name with listings. */
+  isRoot(cid: CidText): Promise<boolean>;
   /** A public root that has the block, or null. Throws `overloaded` while that is unknown. */
   rootOf(cid: CID): Promise<CidText | null>;
   /** The public name with this name, domain or IPNS name, or null. */
@@ -65,7 +69,7 @@ export function createPublicContent(deps: Deps): PublicContent {
 
   const isPublic = async (cid: CidText): Promise<boolean> =>
     cid.length <= pinCidCharactersMax &&
-    cached(cid, (): Promise<Fresh<boolean>> => deps.query('public.has', { cid }, localRead));
+    cached(cid, (): Promise<Fresh<boolean>> => deps.query('public.byCid', { cid }, localRead));
 
   async function list(): Promise<void> {
     const { value, appliedIndex } = await deps.query('public.list', {}, localRead);
@@ -116,8 +120,27 @@ export function createPublicContent(deps: Deps): PublicContent {
     return block;
   }
 
+  const blocksBelow = (root: CidText | null, signal: AbortSignal): Blocks => ({
+    load: async (cid) => {
+      signal.throwIfAborted();
+      return inlineBytes(cid) ?? loadBelow(root ?? (await mustHaveRoot(cid)), cid);
+    },
+    rememberLinks: () => undefined,
+  });
+
   return {
     rootOf,
+    isRoot: isPublic,
+    openVersion: async (start, signal) => {
+      if (inlineBytes(start) !== null) return blocksBelow(null, signal);
+      const cid = cidText(start);
+      async function isPinned(): Promise<Fresh<boolean>> {
+        const { value: pin, ...fresh } = await deps.query('pins.get', { cid }, localRead);
+        return { ...fresh, value: pin !== null };
+      }
+      if (await cached(`pin ${cid}`, isPinned)) return blocksBelow(cid, signal);
+      throw new AgentError('not-found', `${cid} is not published here`);
+    },
     nameOf: async (id) => {
       if (id.length > 253) return null;
       const find = () => deps.query('names.find', { id: ipnsIdOf(id) ?? id }, localRead);
@@ -127,13 +150,7 @@ export function createPublicContent(deps: Deps): PublicContent {
     open: async (start, signal) => {
       // Anybody can write an identity CID with any links, so each of those needs a root of its own.
       const root = inlineBytes(start) === null ? await mustHaveRoot(start) : null;
-      return {
-        load: async (cid) => {
-          signal.throwIfAborted();
-          return inlineBytes(cid) ?? loadBelow(root ?? (await mustHaveRoot(cid)), cid);
-        },
-        rememberLinks: () => undefined,
-      };
+      return blocksBelow(root, signal);
     },
     close: () => {
       isClosed = true;

@@ -1,12 +1,18 @@
 /** Makes pins public or private, and tells what is public. */
 
 import type { CidText, Ms } from '../../base/brand.ts';
+import { asAgentError } from '../../base/error.ts';
 import type { PublicRoots } from '../../catalog/public.ts';
+import { parseCid } from '../../content/formats/cid-text.ts';
 import { commit } from '../../node/replica/commit.ts';
+import { within } from '../../system/deadline.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import { latestRead, localRead, type PinsetDeps, type Reading } from '../api.ts';
-import { resolveCid } from '../references.ts';
+import { blockLoader, resolveCid } from '../references.ts';
 import { publishCommands, unpublishCommands } from './rules.ts';
+
+/** Content that no node has yet must not hold up the answer to a change. */
+const checkMsMax: Ms = 2000;
 
 /** Whether the CID is a public pin or a public name's current version. */
 export const isPublicRoot = async (
@@ -26,6 +32,18 @@ export async function withPublicMarks<T extends { readonly cid: CidText }>(
 
 export const publicRoots = async (deps: PinsetDeps): Promise<PublicRoots> =>
   (await deps.query('public.list', {}, localRead)).value;
+
+/** Names the lines of a site's `_redirects` and `_headers` that the gateway does not honour. */
+export async function siteWarnings(deps: PinsetDeps, cid: CidText): Promise<string[]> {
+  const { readSiteRules } = await import('./site-rules.ts');
+  const root = parseCid(cid, 'cid');
+  const reading = readSiteRules(root, blockLoader(deps, root));
+  try {
+    return [...(await within(checkMsMax, 'reading them', reading)).warnings];
+  } catch (thrown) {
+    return [`_redirects and _headers are not checked: ${asAgentError(thrown).message}`];
+  }
+}
 
 /** A public name's current version stays public in any case, and the answer says so. */
 export async function setPublic(

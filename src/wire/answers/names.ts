@@ -10,6 +10,8 @@ const follows = text.nullable().describe('The IPNS or DNSLink name that moves it
 
 const cidPublic = flag.describe('Whether its CID is public: by any name, or as a pin');
 
+const warnings = texts.describe('The lines of its _redirects and _headers that are not honoured');
+
 const fields = {
   name: text,
   cid: text,
@@ -19,6 +21,9 @@ const fields = {
   public: flag.describe('Whether the public gateway serves its current version'),
   cidPublic,
   domain: text.nullable().describe('A host name of its own at the public gateway'),
+  domains: texts.describe('All its host names; the others redirect to the first'),
+  listing: flag.describe('Whether visitors get listings, archives and blocks, and may ask by CID'),
+  previousFilesMs: int.describe("How long after a move the previous version's files are served"),
   url,
   keep: int.describe('The number of versions that stay pinned'),
 };
@@ -29,11 +34,21 @@ export const Name = z.object({
   follows,
   followError: text.nullable().describe('Why the last check of that name failed'),
 });
-export const FreshName = Name.extend(freshness);
+const traffic = z
+  .object({
+    since: time,
+    requests: int,
+    bytes: int,
+    statuses: z.record(text, int).describe('The number of responses with each status'),
+  })
+  .nullable()
+  .describe("What this node's public gateway has answered for it; null without a gateway");
+export const FreshName = Name.extend({ traffic, ...freshness });
 export const NamePage = z.object({ names: z.array(Name), next, ...freshness });
 export const NameWritten = z.object({
   ...fields,
   moved: flag.describe('False if the name pointed to this CID already'),
+  warnings,
 });
 export const NameHistory = z.object({
   name: text,
@@ -66,7 +81,7 @@ export const NameRemoved = z.object({
   cidPublic,
   ipns: text.nullable().describe('The IPNS name whose secret key was deleted with it'),
 });
-export const PublicWritten = z.object({ cid: text, public: flag, url });
+export const PublicWritten = z.object({ cid: text, public: flag, url, warnings });
 export const PublicList = z.object({
   names: z.array(z.object({ name: text, cid: text, domain: text.nullable(), url })),
   pins: z.array(z.object({ cid: text, name: text, url })),

@@ -12,9 +12,15 @@ import { ipnsIdOf } from '../../../src/content/ipns/ipns-id.ts';
 import { readNameKey, verifyRecord } from '../../../src/content/ipns/records.ts';
 import { filesOf } from '../../../src/http/compat/multipart.ts';
 import { negotiate } from '../../../src/http/gateway/formats.ts';
-import { parseRedirects, ruleFor } from '../../../src/http/gateway/redirects-file.ts';
 import { isTooDeep, lossOf } from '../../../src/http/server/json-body.ts';
 import { createHttpServer } from '../../../src/http/server/server.ts';
+import { headersAt, parseHeaders } from '../../../src/pinset/public/headers-file.ts';
+import { sitePathOf } from '../../../src/pinset/public/path-pattern.ts';
+import {
+  locationOf,
+  outcomesOf,
+  parseRedirects,
+} from '../../../src/pinset/public/redirects-file.ts';
 import { targetOf } from '../../../src/pinset/references.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import { decodeText } from '../../../src/search/extract/decode-text.ts';
@@ -86,7 +92,12 @@ export const fromPeople: Decoders = {
     const files = filesOf(Readable.from([Buffer.from(bytes)]), 'multipart/form-data; boundary=b');
     for await (const { content } of files) for await (const _ of content ?? []);
   },
-  parseRedirects: asText((text) => ruleFor(parseRedirects(text), ['a', 'b'])),
+  parseRedirects: asText((text) =>
+    outcomesOf(parseRedirects(text).rules, sitePathOf('/a/b')).map((one) =>
+      locationOf(one, '?d=1'),
+    ),
+  ),
+  parseHeaders: asText((text) => headersAt(parseHeaders(text).rules, sitePathOf('/a/b.js'))),
   negotiate: asText((accept) => negotiate({}, accept)),
   ipnsIdOf: asText(ipnsIdOf),
   readNameKey,

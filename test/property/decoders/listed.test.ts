@@ -118,7 +118,7 @@ const own: Readonly<Record<string, string>> = {
   'content/thread/embedded-engine.ts': 'listings from a thread of this process',
   'content/formats/scoped-car.ts': 'CIDs that it has encoded itself',
   'content/formats/folder-entries.ts': 'CIDs that the exporter has decoded',
-  'http/gateway/file-type.ts': 'only whether the first bytes of a file are text',
+  'http/gateway/file-type.ts': 'only whether the first bytes of a file are text or JSON',
   'content/stores/kubo/pin-keeper.ts': 'a verified block that linksOf has decoded before',
   'content/pins/kubo/pin-audit.ts': "CIDs of the local kubo's pins; an error only ends the audit",
   'content/stores/kubo/kubo-api.ts': "CIDs of the local kubo's pins; an error only ends a repair",

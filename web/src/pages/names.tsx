@@ -2,6 +2,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type {
+  FreshName,
   Name,
   NameDiff,
   NameHistory,
@@ -11,10 +12,10 @@ import type {
 } from '../../../src/client/generated/types.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
-import { moment, plural, shortCid } from '../format.ts';
+import { count, duration, moment, plural, shortCid, size } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Badge, Blocked, Card, Empty, Facts, Loaded, Table } from '../parts/layout.tsx';
-import { PublicLink, PublicMark, PublishButton } from '../parts/publishing.tsx';
+import { PublicLink, PublicMark, PublishButton, warningsText } from '../parts/publishing.tsx';
 import { goTo, linkTo, type Params } from '../route.ts';
 
 /** A cluster has no more. */
@@ -48,9 +49,9 @@ export const giveName = (cid: string): Promise<void> =>
       confirm: 'Save',
     },
     async ({ name = '' }) => {
-      await send('PUT', urlOf(['v1', 'names', name]), { cid });
+      const done = await send<NameWritten>('PUT', urlOf(['v1', 'names', name]), { cid });
       goTo('files', { name });
-      return `@${name} points to it.`;
+      return `@${name} points to it.${warningsText(done)}`;
     },
   );
 
@@ -102,8 +103,8 @@ const rollBack = (name: Name, { version, createdAt }: Version): Promise<void> =>
       confirm: 'Roll back',
     },
     async () => {
-      await send('POST', urlAt(name, 'rollback'), { to: version });
-      return `@${name.name} has the content of version ${version} again.`;
+      const done = await send<NameWritten>('POST', urlAt(name, 'rollback'), { to: version });
+      return `@${name.name} has the content of version ${version} again.${warningsText(done)}`;
     },
   );
 
@@ -215,8 +216,33 @@ function Versions({ name, blocked }: Changing & { name: Name }): VNode {
   );
 }
 
+function Visitors({ traffic }: Pick<FreshName, 'traffic'>): VNode {
+  if (traffic === null)
+    return (
+      <Card title="Visitors">
+        <Empty>Each public gateway counts its own visitors, and this node has none.</Empty>
+      </Card>
+    );
+  const statuses = Object.entries(traffic.statuses).map(([status, responses]) => [
+    `Status ${status}`,
+    count(responses),
+  ]);
+  const since = <span class="muted">at this node, since {moment(traffic.since)}</span>;
+  return (
+    <Card title="Visitors" aside={since}>
+      <Facts
+        of={{
+          Requests: count(traffic.requests),
+          Sent: size(traffic.bytes),
+          ...Object.fromEntries(statuses),
+        }}
+      />
+    </Card>
+  );
+}
+
 export function NameDetail({ params, blocked }: Changing & { params: Params }): VNode {
-  const live = useLive<Name>(urlOf(['v1', 'names', params.name ?? '']));
+  const live = useLive<FreshName>(urlOf(['v1', 'names', params.name ?? '']));
   const buttons = (name: Name): VNode => (
     <>
       <a href={linkTo('files', { cid: name.cid, name: name.name })}>Open</a>
@@ -260,10 +286,16 @@ export function NameDetail({ params, blocked }: Changing & { params: Params }): 
               of={{
                 Updated: moment(name.updatedAt),
                 Copies: <a href={linkTo('content', { cid: name.cid })}>Copies and policy</a>,
+                ...(name.domains.length > 0 && { Domains: name.domains.join(', ') }),
+                ...(!name.listing && { Listings: 'off' }),
+                ...(name.previousFilesMs > 0 && {
+                  'Previous files': `for ${duration(name.previousFilesMs)} after a move`,
+                }),
                 ...(name.follows !== null && { Follows: name.follows }),
               }}
             />
           </Card>
+          {name.public && <Visitors traffic={name.traffic} />}
           {params.changes !== undefined && <Changes name={name.name} to={params.changes} />}
           <Versions name={name} blocked={blocked} />
         </>

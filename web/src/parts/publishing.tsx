@@ -11,6 +11,20 @@ interface Published {
   readonly cidPublic?: boolean;
 }
 
+interface Checked {
+  /** The lines of `_redirects` and `_headers` that are not honoured. */
+  readonly warnings: readonly string[];
+}
+
+const warningsShown = 5;
+
+/** Follows the message of a change that makes a site public. */
+export function warningsText({ warnings }: Checked): string {
+  const more = warnings.length - warningsShown;
+  const shown = [...warnings.slice(0, warningsShown), ...(more > 0 ? [`And ${more} more`] : [])];
+  return shown.map((warning) => ` ${warning}.`).join('');
+}
+
 /** Follows the name of a pin in a list. */
 export const PublicMark = ({ of }: { of: Pick<Published, 'public'> }): VNode | null =>
   of.public ? (
@@ -41,7 +55,7 @@ interface ButtonProps {
   readonly title: string;
   readonly isPublic: boolean;
   readonly blocked: string | null;
-  set(isPublic: boolean): Promise<Omit<Published, 'url'>>;
+  set(isPublic: boolean): Promise<Omit<Published, 'url'> & Checked>;
 }
 
 export function PublishButton({ title, isPublic, blocked, set }: ButtonProps): VNode {
@@ -59,7 +73,7 @@ export function PublishButton({ title, isPublic, blocked, set }: ButtonProps): V
       if (!now.public) return `${title} is private.`;
       return isPublic
         ? `${title} stays public, because a public name points to it.`
-        : `${title} is public.`;
+        : `${title} is public.${warningsText(now)}`;
     });
   return (
     <button type="button" disabled={blocked !== null} onClick={toggle}>

@@ -8,21 +8,31 @@ import type { AddressInfo, Socket } from 'node:net';
 import Fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError, systemCode } from '../../../base/error.ts';
-import { ProblemError } from '../../../base/problem-error.ts';
+import { ProblemError, wrongField } from '../../../base/problem-error.ts';
 import type { ServedCertificate } from '../../../node/access/api.ts';
 import { bareHost } from '../../../node/config/addresses.ts';
 import type { GatewayConfig } from '../../../node/config/gateway-schema.ts';
 import type { OpenBlocks } from '../../../pinset/pins/blocks.ts';
 import type { PublicContent } from '../../../pinset/public/content.ts';
+import { otherSites, type Traffic } from '../../../pinset/public/traffic.ts';
 import { problemAnswer, problemOf } from '../../server/problem.ts';
 import { createReadGate } from '../../server/read-gate.ts';
 import { createReaders, type ReadBudget } from '../../server/readers.ts';
 import type { Exchange } from '../../server/route.ts';
 import { followCertificate, listenHostOf, tlsOptions } from '../../server/tls.ts';
 import { createGateway } from '../gateway.ts';
-import { createRouting } from './routing.ts';
+import { partsOf } from '../response.ts';
+import type { AccessLog } from './access-log.ts';
+import { createRouting, routingPrefix } from './routing.ts';
 import { createSites } from './sites.ts';
-import { createBlockPace, createTurns, limitConnections, visitorOf } from './visitors.ts';
+import {
+  type BlockPace,
+  createBlockPace,
+  createTurns,
+  limitConnections,
+  visitorOf,
+} from './visitors.ts';
+import { createVisits } from './visits.ts';
 
 const connectionsMax = 2048;
 const streamsPerConnectionMax = 128;
@@ -40,12 +50,15 @@ const cors = {
   'access-control-allow-origin': '*',
   'access-control-allow-methods': methods,
   'access-control-allow-headers': 'Content-Type, Range, User-Agent, X-Requested-With',
-  'access-control-expose-headers': 'Content-Length, Content-Range, X-Ipfs-Path, X-Ipfs-Roots',
+  'access-control-expose-headers':
+    'Content-Length, Content-Range, X-Chunked-Output, X-Ipfs-Path, X-Ipfs-Roots, X-Stream-Output',
 };
 
-export interface PublicServerOptions extends Omit<GatewayConfig, 'tls' | 'port'> {
+export interface PublicServerOptions extends Omit<GatewayConfig, 'tls' | 'port' | 'accessLog'> {
   readonly port: number;
   readonly certificate: ServedCertificate | null;
+  readonly traffic: Pick<Traffic, 'count'>;
+  readonly log: AccessLog | null;
   readonly onBug: (error: unknown, request: string) => void;
 }
 
@@ -57,8 +70,7 @@ export interface PublicServer {
   readonly server: FastifyInstance;
 }
 
-function paced(open: OpenBlocks): OpenBlocks {
-  const pace = createBlockPace();
+function paced(open: OpenBlocks, pace: BlockPace): OpenBlocks {
   return async (start, signal) => {
     const blocks = await open(start, signal);
     return { ...blocks, load: (cid) => blocks.load(cid).then(pace) };
@@ -70,8 +82,11 @@ export function createPublicServer(
   options: PublicServerOptions,
 ): PublicServer {
   const { certificate, proxies, onBug } = options;
-  const gateway = createGateway(paced(content.open), createReaders(undefined, budget));
-  const sites = createSites(content, gateway, options.domain);
+  const pace = createBlockPace();
+  const gateway = createGateway(paced(content.open, pace), createReaders(undefined, budget));
+  const openVersion = paced(content.openVersion, pace);
+  const sites = createSites({ ...content, openVersion }, gateway, options.domain);
+  const visits = createVisits(options.traffic, options.log);
   const routing = createRouting(content, sites.sendRecord);
   const takeTurn = createTurns(options.requestsPerVisitor);
   const gate = createReadGate();
@@ -101,7 +116,10 @@ export function createPublicServer(
     connectionTimeout: idleMsMax,
     exposeHeadRoutes: false,
     forceCloseConnections: true,
-    frameworkErrors: (thrown, _request, reply) => void refuse(thrown, reply),
+    frameworkErrors: (thrown, request, reply) => {
+      visits.begin({ request, reply });
+      refuse(thrown, reply);
+    },
   });
   app.server.maxConnections = connectionsMax;
   app.server.on('connection', limitConnections(proxies));
@@ -112,11 +130,13 @@ export function createPublicServer(
   followCertificate(app, certificate);
   app.setErrorHandler((thrown, _request, reply) => refuse(thrown, reply));
   app.addHook('onRequest', (request, reply, done) => {
+    visits.begin({ request, reply });
     reply.headers(cors);
     if (request.method === 'OPTIONS') return void reply.header('allow', methods).send();
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       reply.header('allow', methods);
-      throw new ProblemError('bad-request', 'this gateway is read-only', { status: 405 });
+      const status = request.url.startsWith(routingPrefix) ? 501 : 405;
+      throw new ProblemError('bad-request', 'this gateway is read-only', { status });
     }
     const ended = new AbortController();
     const { socket } = request.raw;
@@ -130,11 +150,23 @@ export function createPublicServer(
     takeTurn(request.ip ?? '', ended.signal, () => gate(done));
   });
 
+  /** Caddy asks this before it obtains a certificate on demand. */
+  async function answerProxy(exchange: Exchange): Promise<unknown> {
+    const domain = new URLSearchParams(partsOf(exchange).search).get('domain');
+    if (!domain) throw wrongField('query.domain', undefined, 'It takes a host name');
+    if (!(await sites.isOurs(domain)))
+      throw new AgentError('not-found', 'nothing is published at that domain');
+    return exchange.reply.header('cache-control', 'no-store').send('ok\n');
+  }
+
   async function handle(exchange: Exchange): Promise<unknown> {
     const { request, reply } = exchange;
     const place = await sites.placeOf(exchange);
+    if (place?.record) visits.name(exchange, place.record.name);
+    if (place?.space === 'ipfs') visits.name(exchange, otherSites.cid);
     if (place !== null) return sites.send(exchange, place);
-    if (request.url.startsWith('/routing/v1/')) return routing(exchange);
+    if (request.url.startsWith(routingPrefix)) return routing(exchange);
+    if (partsOf(exchange).path === '/ask') return answerProxy(exchange);
     if (request.url === '/livez') return reply.header('cache-control', 'no-store').send('ok\n');
     throw new AgentError('not-found', 'this gateway serves /ipfs/CID and /ipns/NAME');
   }

@@ -1,6 +1,6 @@
 /**
  * Finds what a public request asks for, from its host and its path:
- * - `NAME.DOMAIN`, a name's own domain, `KEY.ipns.DOMAIN` and `CID.ipfs.DOMAIN` are origins of one
+ * - `NAME.DOMAIN`, a name's own domain, `ID.ipns.DOMAIN` and `CID.ipfs.DOMAIN` are origins of one
  *   site each, with all their paths.
  * - On any other host, `/ipfs/CID` and `/ipns/NAME` share an origin and are sandboxed.
  */
@@ -8,10 +8,16 @@
 import { AgentError } from '../../../base/error.ts';
 import { wrongField } from '../../../base/problem-error.ts';
 import { validatorOf } from '../../../base/validation.ts';
-import type { NameRecord } from '../../../catalog/names.ts';
+import { furtherDomainsOf, type NameRecord } from '../../../catalog/names.ts';
 import { cidText, inlineBytes } from '../../../content/formats/cid-text.ts';
-import { labelCharactersMax, subdomainOf } from '../../../pinset/public/address.ts';
+import { lendingVersionOf } from '../../../pinset/names/rules.ts';
+import {
+  inlinedDomainOf,
+  labelCharactersMax,
+  subdomainOf,
+} from '../../../pinset/public/address.ts';
 import type { PublicContent } from '../../../pinset/public/content.ts';
+import { asciiDomain, domainPattern } from '../../../wire/domain.ts';
 import type { Exchange } from '../../server/route.ts';
 import { gatewayQuery, negotiate } from '../formats.ts';
 import { type Gateway, namesOf, sandbox, startOf } from '../gateway.ts';
@@ -35,6 +41,8 @@ interface Place {
   /** As it was sent, with its first slash. */
   readonly path: string;
   readonly hasOwnOrigin: boolean;
+  /** The public name that `id` stands for, if there is one. */
+  readonly record: NameRecord | null;
 }
 
 function decodedPath(path: string): string {
@@ -50,74 +58,112 @@ export interface Sites {
   /** null if the request is for no content. */
   placeOf(exchange: Exchange): Promise<Place | null>;
   send(exchange: Exchange, place: Place): Promise<unknown>;
+  /** Whether a proxy should obtain a certificate for this host. */
+  isOurs(host: string): Promise<boolean>;
 }
 
 export function createSites(
-  { nameOf }: Pick<PublicContent, 'nameOf'>,
+  { nameOf, isRoot, openVersion }: Pick<PublicContent, 'nameOf' | 'isRoot' | 'openVersion'>,
   serve: Gateway,
   domain: string | null,
 ): Sites {
   const sendRecord = createRecords(nameOf);
 
+  /** What a host is the origin of, or null if it is a shared one. */
+  async function originOf(host: string): Promise<Pick<Place, 'space' | 'id' | 'record'> | null> {
+    const named = async (id: string) => ({ space: 'ipns', id, record: await nameOf(id) }) as const;
+    const sub = subdomainOf(host, domain);
+    if (sub?.space === 'ipfs') return { space: 'ipfs', id: sub.id, record: null };
+    // A name's own domain never takes over the address of other public content.
+    const byLabel = sub && (await named(sub.id));
+    if (byLabel?.record) return byLabel;
+    if (host === domain || !host.includes('.')) return null;
+    const byDomain = await named(sub?.space === 'ipns' ? inlinedDomainOf(sub.id) : host);
+    return byDomain.record ? byDomain : byLabel;
+  }
+
   async function placeOf(exchange: Exchange): Promise<Place | null> {
     const { path } = partsOf(exchange);
-    const host = hostOf(exchange);
-    const own = { path, hasOwnOrigin: true };
-    const sub = subdomainOf(host, domain);
-    // A name's own domain never takes over the address of other public content.
-    const isTaken = sub !== null && (sub.space !== 'name' || (await nameOf(sub.id)) !== null);
-    if (!isTaken && host !== domain && host.includes('.') && (await nameOf(host)) !== null)
-      return { space: 'ipns', id: host, ...own };
-    if (sub !== null) return { space: sub.space === 'ipfs' ? 'ipfs' : 'ipns', id: sub.id, ...own };
-    const [, space, id = '', below = ''] = /^\/(ipfs|ipns)\/([^/]*)(.*)$/s.exec(path) ?? [];
-    if (space === undefined) return null;
-    return {
-      space: space as Place['space'],
-      id: decodedPath(id),
-      path: below,
-      hasOwnOrigin: false,
-    };
+    const origin = await originOf(hostOf(exchange));
+    if (origin !== null) return { ...origin, path, hasOwnOrigin: true };
+    const [, space, sent = '', below = ''] = /^\/(ipfs|ipns)\/([^/]*)(.*)$/s.exec(path) ?? [];
+    if (space !== 'ipfs' && space !== 'ipns') return null;
+    const id = decodedPath(sent);
+    const record = space === 'ipns' ? await nameOf(id) : null;
+    return { space, id, record, path: below, hasOwnOrigin: false };
   }
 
   /** The labels of the subdomain that has this content, or null if there can be none. */
-  function labelsOf({ space, id }: Place, record: NameRecord | null): string | null {
+  function labelsOf({ space, id, record }: Place): string | null {
     if (space === 'ipns') return record?.name ?? null;
     const cid = cidText(startOf(id));
     return cid.length <= labelCharactersMax ? `${cid}.ipfs` : null;
   }
 
+  function mountOf(record: NameRecord | null) {
+    if (record === null) return cachingOfCids;
+    const lending = lendingVersionOf(record, Date.now());
+    const previous = lending === null ? null : startOf(lending);
+    const isFilesOnly = !record.settings.listing;
+    return { ...cachingOfNames, open: openVersion, isFilesOnly, previous };
+  }
+
+  /** Inner blocks and other spellings of a CID are too many to have certificates. */
+  async function isOurs(typed: string): Promise<boolean> {
+    const host = asciiDomain(typed);
+    if (!domainPattern.test(host)) return false;
+    const origin = await originOf(host);
+    if (origin === null) return host === domain;
+    return origin.space === 'ipfs' ? isRoot(origin.id) : origin.record !== null;
+  }
+
   async function send(exchange: Exchange, place: Place): Promise<unknown> {
     const { request, reply } = exchange;
-    const { space, id, path, hasOwnOrigin } = place;
+    const { space, id, path, hasOwnOrigin, record } = place;
+    if (hasOwnOrigin && space === 'ipfs' && id.length > labelCharactersMax)
+      throw wrongField(
+        'Host',
+        id,
+        `A DNS label has ${labelCharactersMax} characters; use /ipfs/CID`,
+      );
+    if (
+      record !== null &&
+      id === hostOf(exchange) &&
+      furtherDomainsOf(record.settings).includes(id)
+    )
+      return redirectTo(exchange, `${record.settings.domain}${portOf(exchange)}`, path);
     const checked = validateQuery(request.query);
     if ('error' in checked) throw checked.error;
     const query = checked.value as ReturnType<typeof gatewayQuery.parse>;
-    const record = space === 'ipns' ? await nameOf(id) : null;
     if (space === 'ipns' && record === null)
       throw new AgentError('not-found', `the name ${id.slice(0, 253)} is not published here`);
     const { format } = negotiate(query, request.headers.accept);
     if (space === 'ipns' && format === 'ipns-record' && /^\/?$/.test(path))
       return sendRecord(exchange, id);
     const start = startOf(record?.versions[0].cid ?? id);
-    const caching = record === null ? cachingOfCids : cachingOfNames;
     // Programs that verify blocks need no origin, and may have no DNS for one.
-    const labels = format === null && hostOf(exchange) === domain ? labelsOf(place, record) : null;
-    if (labels !== null) {
-      const origin = `${request.protocol}://${labels}.${request.host}`;
-      reply.header('cache-control', mutable).header('vary', 'Accept');
-      return reply.redirect(origin + (path || '/') + partsOf(exchange).search, 301);
-    }
+    const labels = format === null && hostOf(exchange) === domain ? labelsOf(place) : null;
+    if (labels !== null) return redirectTo(exchange, `${labels}.${request.host}`, path);
     // Whoever writes an identity CID chooses its content, so that runs no script.
     if (record === null && inlineBytes(start) !== null)
       reply.header('content-security-policy', "sandbox; default-src 'none'");
     else if (!hasOwnOrigin) reply.header('content-security-policy', sandbox);
     const contentPath = record === null ? `/ipfs/${start}` : `/ipns/${id}`;
     const prefix = hasOwnOrigin ? '' : contentPath;
-    const mount: Mount = { contentPath, prefix, isLenient: false, ...caching };
+    const mount: Mount = { contentPath, prefix, isLenient: false, ...mountOf(record) };
     return serve({ request, reply, query, start, names: namesOf(decodedPath(path)), mount });
   }
 
-  return { placeOf, send, sendRecord };
+  return { placeOf, send, sendRecord, isOurs };
 }
 
 const hostOf = ({ request }: Exchange): string => request.hostname.toLowerCase().replace(/\.$/, '');
+
+const portOf = ({ request }: Exchange): string => /:\d+$/.exec(request.host)?.[0] ?? '';
+
+function redirectTo(exchange: Exchange, host: string, path: string): unknown {
+  const { request, reply } = exchange;
+  const below = path.startsWith('/') ? path : '/';
+  reply.header('cache-control', mutable).header('vary', 'Accept');
+  return reply.redirect(`${request.protocol}://${host}${below}${partsOf(exchange).search}`, 301);
+}

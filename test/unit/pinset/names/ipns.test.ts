@@ -54,15 +54,16 @@ test('a record follows each move and is renewed daily, and its sequence only ris
 });
 
 test('a private name gets no record, and an expired one is not served', async () => {
-  const { id, set, sign, idOf, call, statusOf } = await setUp();
+  const { id, set, sign, idOf, call, statusOf, visit } = await setUp();
   await set('draft', b);
   await sign();
   expect(await idOf('draft')).toBeNull();
   passMs(8 * dayMs);
   expect(await statusOf(`/routing/v1/ipns/${id}`)).toBe(503);
   await call('PUT', '/v1/names/site', { cid: a, public: false });
-  for (const path of [`/routing/v1/ipns/${id}`, `/ipns/${id}?format=ipns-record`, `/ipns/${id}/`])
+  for (const path of [`/ipns/${id}?format=ipns-record`, `/ipns/${id}/`])
     expect(await statusOf(path)).toBe(404);
+  expect((await visit(`/routing/v1/ipns/${id}`)).body).toContain('is not published here');
 });
 
 test('a follower signs only while a worker leads', async () => {
@@ -111,14 +112,14 @@ test('after a restore the record is served on, and the exported key signs above 
 });
 
 test('an imported key replaces another only on request, and belongs to one name', async () => {
-  const { id, call, set, served, statusOf, rows } = await setUp();
+  const { id, call, set, served, visit, rows } = await setUp();
   const put = (name: string, file: Uint8Array | string, replace = false) =>
     call('PUT', `/v1/names/${name}/key`, { secret: Buffer.from(file).toString('base64'), replace });
   const key = await generateNameKey();
   expect((await put('site', key.secret)).status).toBe(409);
   expect((await put('site', key.secret, true)).body.ipns).toBe(key.id);
   expect((await served(key.id)).value).toBe(`/ipfs/${a}`);
-  expect(await statusOf(`/routing/v1/ipns/${id}`)).toBe(404);
+  expect((await visit(`/routing/v1/ipns/${id}`)).body).toContain('is not published here');
   await set('other', b);
   expect((await put('other', key.secret)).body.detail).toContain('IPNS name of site');
   const mixed = Buffer.concat([key.secret.subarray(0, 36), Buffer.alloc(32, 1)]);

@@ -1,6 +1,7 @@
 /** A node's API and its public gateway, on one real catalog. */
 
 import * as dagPb from '@ipld/dag-pb';
+import { Registry } from '@prometheus-io/client';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, onTestFinished } from 'vitest';
@@ -10,6 +11,7 @@ import {
 } from '../../../../../src/http/gateway/public/server.ts';
 import { gatewaySchema } from '../../../../../src/node/config/gateway-schema.ts';
 import { createPublicContent } from '../../../../../src/pinset/public/content.ts';
+import { createTraffic } from '../../../../../src/pinset/public/traffic.ts';
 import { useNodes } from '../../../pinset/names/cluster.ts';
 
 /** A UnixFS folder with these entries, whatever their names. */
@@ -26,11 +28,15 @@ export function useGateways() {
   return (options: Partial<PublicServerOptions> = {}) => {
     const node = nodeOf();
     const bugs: unknown[] = [];
+    const registry = new Registry();
+    const traffic = createTraffic(registry);
     const content = createPublicContent(node.agent);
     const gateway = createPublicServer(content, {
       ...gatewaySchema.parse({ host: '127.0.0.1', domain: 'example.org' }),
       port: 0,
       certificate: null,
+      traffic,
+      log: null,
       onBug: (bug) => bugs.push(bug),
       ...options,
     });
@@ -60,6 +66,6 @@ export function useGateways() {
     }
 
     const statusOf = async (url: string): Promise<number> => (await visit(url)).statusCode;
-    return { ...node, gateway, visit, statusOf, put, publish };
+    return { ...node, gateway, registry, traffic, visit, statusOf, put, publish };
   };
 }

@@ -1,8 +1,9 @@
 /** The origins of public sites, their `_redirects`, their headers, and the router. */
 import { buffer } from 'node:stream/consumers';
+import { CID } from 'multiformats/cid';
+import { identity } from 'multiformats/hashes/identity';
 import { expect, test } from 'vitest';
 import { createReadMemory } from '../../../../../src/content/formats/read-memory.ts';
-import { parseRedirects } from '../../../../../src/http/gateway/redirects-file.ts';
 import { tarOf } from '../../../../../src/http/gateway/tar-archive.ts';
 import { folderBytes, useGateways } from './gateway.ts';
 
@@ -73,7 +74,7 @@ test('a domain belongs to one name at a time', async () => {
   const { root, call, publish, statusOf } = await setUp();
   const taken = await call('PUT', '/v1/names/other', { cid: root, domain: 'www.example.com' });
   expect([taken.status, taken.body.detail]).toEqual([409, expect.stringContaining('name site')]);
-  for (const domain of ['nodot', 'Example.com', '10.0.0.1', 'a.com/b'])
+  for (const domain of ['nodot', 'a.com:80', '10.0.0.1', 'a.com/b', 'a b.com', ['a.com', 'b']])
     expect((await call('PUT', '/v1/names/other', { cid: root, domain })).status).toBe(400);
   await call('DELETE', '/v1/names/site');
   expect(await statusOf('www.example.com/')).toBe(404);
@@ -115,18 +116,6 @@ test.each([
   expect([statusCode, headers.location]).toEqual([302, '/new#top']);
 });
 
-test.each([
-  ['/a', 'FROM TO'],
-  ['a /b', 'begins with /'],
-  ['/a/*/b /c', 'only at its end'],
-  ['/a /b 305', 'STATUS'],
-  ['/a https://example.net 200', 'for a redirect a URL'],
-  ['/a javascript:alert(1)', 'for a redirect a URL'],
-  ['/:a/:a /b', 'twice'],
-])('the rule %s is refused with its line', (rule, why) => {
-  expect(() => parseRedirects(`/ok /fine\n${rule}`)).toThrow(new RegExp(`line 2: .*${why}`));
-});
-
 test.each(['..', 'a/b', ''])('an archive takes no entry named %j', async (name) => {
   const { put, blocks } = gatewayOf();
   const root = await put(0x70, folderBytes({ [name]: await put(0x55, Buffer.from('x')) }));
@@ -144,4 +133,90 @@ test('the router names the address that the client used, which only a proxy may 
     const answer = await visit(`/routing/v1/providers/${cids['here.txt']}`, forwarded);
     expect(answer.json().Providers).toMatchObject([{ Schema: 'peer', Addrs: [address] }]);
   }
+});
+
+test('further domains redirect to the first, and belong to one name too', async () => {
+  const { root, call, visit, publish, statusOf, rows } = await setUp();
+  const domain = ['WWW.Example.com.', 'bücher.example', 'my-shop.example.com', 'www.example.com'];
+  const { body } = await call('PUT', '/v1/names/site', { cid: root, domain });
+  expect(body).toMatchObject({
+    domain: 'www.example.com',
+    domains: ['www.example.com', 'xn--bcher-kva.example', 'my-shop.example.com'],
+  });
+  const { statusCode, headers } = await visit('xn--bcher-kva.example:8443//a%20b?c=d');
+  expect([statusCode, headers.location]).toEqual([301, 'http://www.example.com:8443//a%20b?c=d']);
+  for (const label of ['www-example-com', 'my--shop-example-com'])
+    expect((await visit(`${label}.ipns.example.org/`)).body).toBe('home');
+  for (const taken of ['my-shop.example.com', ['new.example', 'my-shop.example.com']])
+    expect((await call('PUT', '/v1/names/other', { cid: root, domain: taken })).status).toBe(409);
+
+  await publish('site', root, { domain: ['my-shop.example.com', 'www.example.com'] });
+  const hosts = ['my-shop.example.com/', 'www.example.com/', 'xn--bcher-kva.example/'];
+  expect(await Promise.all(hosts.map(statusOf))).toEqual([200, 301, 404]);
+  await call('DELETE', '/v1/names/site');
+  expect(rows().filter((row) => row.includes('example'))).toEqual([]);
+});
+
+test('a proxy learns which hosts are ours', async () => {
+  const { root, cids, store, set, publish, statusOf } = await setUp();
+  await publish('site', root, { domain: ['www.example.com', 'example.com'] });
+  const draft = (await store({ a: 'draft' })).root;
+  await set('draft', draft);
+  const ours = ['www.example.com', 'EXAMPLE.com.', 'example.org', 'site.example.org'];
+  for (const host of [...ours, 'www-example-com.ipns.example.org', `${root}.ipfs.example.org`])
+    expect(await statusOf(`/ask?domain=${host}`), host).toBe(200);
+  const others = ['site', 'a.example.com', 'draft.example.org', 'a.site.example.org', '10.0.0.1'];
+  const byCid = [draft, cids['here.txt'], 'bafkqaaa'].map((cid) => `${cid}.ipfs.example.org`);
+  for (const host of [...others, ...byCid])
+    expect(await statusOf(`/ask?domain=${host}`), host).toBe(404);
+  expect(await statusOf('/ask')).toBe(400);
+});
+
+test('a CID that is too long for a DNS label is refused there, and served by its path', async () => {
+  const { statusOf } = gatewayOf();
+  const cid = CID.createV1(0x55, identity.digest(Buffer.alloc(40, 'a')));
+  const urls = [`${cid}.ipfs.example.org/`, `example.org/ipfs/${cid}`];
+  expect(await Promise.all(urls.map(statusOf))).toEqual([400, 200]);
+});
+
+test('the router filters its provider', async () => {
+  const { root, visit } = await setUp();
+  for (const [query, count] of Object.entries({
+    'filter-addrs=HTTP,webtransport': 1,
+    'filter-addrs=!quic-v1': 1,
+    'filter-addrs=&filter-protocols=': 1,
+    'filter-protocols=unknown,transport-ipfs-gateway-http': 1,
+    'filter-addrs=https,unknown': 0,
+    'filter-addrs=tcp,!ip4': 0,
+    'filter-protocols=transport-bitswap': 0,
+  })) {
+    const answer = await visit(`/routing/v1/providers/${root}?${query}`);
+    expect(answer.json().Providers, query).toHaveLength(count);
+  }
+});
+
+test('the router has the status codes of its spec', async () => {
+  const { root, visit } = await setUp();
+  const key = 'k51qzi5uqu5dhlbegona8wfyei6jnjuhrulz3t8femxtfmak9134qpqncw3poc';
+  for (const [path, accept, status, type] of [
+    [`providers/${root}`, 'application/x-ndjson', 200, 'application/x-ndjson'],
+    [`providers/${root}`, 'text/html', 406, 'text/plain'],
+    ['providers/nonsense', '', 422, 'text/plain'],
+    [`peers/${key}`, '', 200, 'application/json'],
+    ['peers/nonsense', '', 422, 'text/plain'],
+    [`ipns/${key}`, 'application/vnd.ipfs.ipns-record', 200, 'text/plain'],
+    [`ipns/${key}`, 'application/json', 406, 'text/plain'],
+    ['ipns/nonsense', '', 400, 'text/plain'],
+    [`dht/closest/peers/${key}`, '', 501, 'text/plain'],
+    ['other/path', '', 400, 'text/plain'],
+  ] as const) {
+    const { statusCode, headers } = await visit(`/routing/v1/${path}`, { accept });
+    expect([statusCode, headers['content-type']], path).toEqual([
+      status,
+      expect.stringContaining(type),
+    ]);
+  }
+  const { statusCode, headers } = await visit(`/routing/v1/ipns/${key}`, {}, 'PUT');
+  expect(statusCode).toBe(501);
+  expect(headers['access-control-expose-headers']).toContain('X-Stream-Output');
 });

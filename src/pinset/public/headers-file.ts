@@ -1,0 +1,76 @@
+/** The rules of a site's `_headers` file: a path on one line, and its headers on the next ones. */
+import { capturesOf, type PathPattern, patternOf, type SitePath } from './path-pattern.ts';
+import { linesOf, type Problem, type RuleFile, skipped } from './rule-file.ts';
+
+/** Proxies refuse a response whose head is much longer. */
+const headBytesMax = 16 * 1024;
+const lineBytesMax = 8 * 1024;
+
+/** The values of each header, by its name in lower case. */
+export type SiteHeaders = ReadonlyMap<string, readonly string[]>;
+
+export interface HeaderRule {
+  readonly path: PathPattern;
+  readonly headers: SiteHeaders;
+}
+
+const refusals: readonly (readonly [name: RegExp, why: string])[] = [
+  [
+    /^(content-(length|encoding|range)|transfer-encoding|accept-ranges|trailer|te)$/,
+    'it would change the framing of the response',
+  ],
+  [
+    /^(connection|keep-alive|upgrade|alt-svc|http2-settings|proxy-.*|x-accel-.*|x-sendfile)$/,
+    'it would steer the connection or a proxy',
+  ],
+  [/^(age|allow|content-location|date|etag|server|x-ipfs-.*)$/, 'the gateway sets that header'],
+  [/^location$/, 'redirects belong in _redirects'],
+  [/^clear-site-data$/, 'it would clear the cookies of other sites too'],
+  [/^basic-auth$/, 'there is NO password protection, and this file is public too'],
+];
+
+/** The name and the value, or the reason why the line is not honoured. */
+function headerOf(line: string): readonly [name: string, value: string] | string {
+  const [, written, value = ''] = /^([a-z][\w-]*)[ \t]*:[ \t]*(.*)$/is.exec(line) ?? [];
+  if (written === undefined) return 'a line is a path, or NAME: VALUE';
+  if (line.length > lineBytesMax) return `a header has at most ${lineBytesMax} bytes`;
+  if (/[^\t -~]/.test(value)) return 'a value has only printable ASCII characters';
+  const name = written.toLowerCase();
+  if (name === 'set-cookie' && /[;,]\s*domain\s*=/i.test(value))
+    return 'a cookie with a Domain would reach other sites';
+  return refusals.find(([pattern]) => pattern.test(name))?.[1] ?? [name, value];
+}
+
+export function parseHeaders(text: string): RuleFile<HeaderRule> {
+  const rules: HeaderRule[] = [];
+  const problems: Problem[] = [];
+  let headers: Map<string, string[]> | null = null;
+  for (const line of linesOf(text)) {
+    if (/^(\/|\*|https?:\/\/)/i.test(line.text)) {
+      const path = patternOf(line.text.replace(/\s#.*/s, '').trim());
+      headers = new Map();
+      if (typeof path === 'string') problems.push(skipped(line, `${path}; so are its headers`));
+      else rules.push({ path, headers });
+      continue;
+    }
+    const header = headerOf(line.text);
+    if (typeof header === 'string') problems.push(skipped(line, header));
+    else if (headers === null) problems.push(skipped(line, 'a path comes before its headers'));
+    else headers.set(header[0], [...(headers.get(header[0]) ?? []), header[1]]);
+    // It may be a path without its slash, whose headers must not go to the path before it.
+    if (typeof header === 'string' && !/[\s:]/.test(line.text)) headers = null;
+  }
+  return { rules, problems };
+}
+
+/** Of several matching rules with one header the last counts. Headers beyond 16 KiB are dropped. */
+export function headersAt(rules: readonly HeaderRule[], path: SitePath): SiteHeaders {
+  const matching = rules.filter((rule) => capturesOf(rule.path, path) !== null);
+  const all = new Map(matching.flatMap(({ headers }) => [...headers]));
+  let bytes = 0;
+  for (const [name, values] of all) {
+    bytes += values.reduce((sum, value) => sum + name.length + value.length, 0);
+    if (bytes > headBytesMax) all.delete(name);
+  }
+  return all;
+}
