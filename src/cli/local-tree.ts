@@ -41,6 +41,8 @@ export interface TreeFilter {
   /** Whether entries whose name starts with a dot are included. @default true */
   readonly hidden?: boolean | undefined;
   readonly exclude?: readonly string[] | undefined;
+  /** Leaves out the entries that it refuses, without a notice. */
+  readonly includes?: ((path: string) => boolean) | undefined;
   /** Whether `/.well-known`, which sites need, is included although hidden entries are not. */
   readonly keepsWellKnown?: boolean;
 }
@@ -123,16 +125,20 @@ function excludes({ globs }: Walk, path: string, isFolder: boolean): boolean {
 
 async function walk(found: Walk, below: string): Promise<void> {
   const { top, items } = found;
-  const { hidden = true, keepsWellKnown = false } = found.filter;
+  const { hidden = true, keepsWellKnown = false, includes } = found.filter;
   const folder = join(top, below);
   const names = await readdir(folder, 'buffer').catch((cause: unknown) => {
-    throw unreadable(folder, cause);
+    throw unreadable(folder, cause, below === '' ? null : below);
   });
   for (const raw of names.sort(Buffer.compare)) {
     const name = raw.toString('utf8');
     const isHidden = name.startsWith('.');
     const path = below === '' ? name : `${below}/${name}`;
     if (excludes(found, path, false)) continue;
+    if (includes?.(path) === false) {
+      excludes(found, path, true); // so that a glob for this folder counts as matched
+      continue;
+    }
     if (isHidden && !hidden && !(keepsWellKnown && path === '.well-known')) {
       if (!excludes(found, path, true)) found.hiddenLeftOut.push(path);
       continue;

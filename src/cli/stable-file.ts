@@ -5,6 +5,7 @@
 import { type BigIntStats, constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { setTimeout as wait } from 'node:timers/promises';
+import { systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
 import { ExitError } from './exit-code.ts';
 
@@ -19,8 +20,12 @@ export interface StableFile {
   close(): Promise<void>;
 }
 
-export const unreadable = (path: string, cause: unknown): ExitError =>
-  new ExitError('failure', `${path} can't be read: ${systemReason(cause)}`, { cause });
+/** `glob` leaves the entry out. A denial keeps no cause: its advice is for data folders. */
+export function unreadable(path: string, cause: unknown, glob: string | null = null): ExitError {
+  const text = `${path} can't be read: ${systemReason(cause)}`;
+  if (systemCode(cause) !== 'EACCES') return new ExitError('failure', text, { cause });
+  return new ExitError('failure', glob ? `${text}; --exclude '${glob}' leaves it out` : text);
+}
 
 export const changed = (path: string): ExitError =>
   new ExitError(
@@ -47,7 +52,7 @@ async function* chunksOf(file: FileHandle, expected: number, bytesMax: number) {
 /** `followLink` is false for a file that was listed in a folder, where links are left out. */
 export async function openStable(path: string, followLink: boolean): Promise<StableFile> {
   const fail = (cause: unknown): never => {
-    throw cause instanceof ExitError ? cause : unreadable(path, cause);
+    throw cause instanceof ExitError ? cause : unreadable(path, cause, followLink ? null : path);
   };
   // Opening a pipe that has taken the file's place would block.
   const flags = constants.O_RDONLY | constants.O_NONBLOCK | (followLink ? 0 : constants.O_NOFOLLOW);

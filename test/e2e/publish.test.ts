@@ -90,6 +90,39 @@ test('visitors see each synced version, and the one beyond --keep is released', 
   expect(await visit('blog')).toBe('two');
 });
 
+test("an earlier version's files are private, unless the name opts to serve them", async () => {
+  const sync = (n: number, ...flags: string[]): Promise<string> =>
+    cidAfter('sync', folderOf(`app-${n}`, { [`${n}.js`]: `chunk ${n}` }), 'app', ...flags);
+  const chunks = (...all: number[]) => Promise.all(all.map((n) => visit('app', `${n}.js`)));
+  await sync(1, '--public');
+  await sync(2);
+  expect(await chunks(1, 2)).toEqual([404, 'chunk 2']);
+
+  await cli('name', 'set', 'app', '--no-public');
+  const third = await sync(3, '--public', '--previous-files', '1h');
+  expect(await chunks(2, 3)).toEqual([404, 'chunk 3']);
+  const { cid: file } = await client.getFilePath({ cid: third, path: '3.js' });
+  await sync(4);
+  expect(await chunks(2, 3, 4)).toEqual([404, 'chunk 3', 'chunk 4']);
+  expect([await visit(`${third}.ipfs`, '3.js'), await visit(`${file}.ipfs`)]).toEqual([404, 404]);
+  await cli('name', 'rollback', 'app');
+  expect(await chunks(3, 4)).toEqual(['chunk 3', 404]);
+
+  await cli('name', 'set', 'app', '--no-listing');
+  const hidden = [visit('app'), visit('app', '?format=tar'), visit(`${third}.ipfs`, '3.js')];
+  expect([...(await Promise.all(hidden)), ...(await chunks(3))]).toEqual([
+    404,
+    403,
+    404,
+    'chunk 3',
+  ]);
+  const counted = async () => (await client.getName({ name: 'app' })).traffic?.statuses;
+  await expect.poll(counted, deadline).toEqual({ 200: 6, 403: 1, 404: 5 });
+  const headers = { authorization: `Bearer ${cluster.token('master-1')}` };
+  const metrics = await (await fetch(`${url}/metrics`, { headers })).text();
+  expect(metrics).toContain('bellwether_gateway_requests_total{site="app",status="403"} 1');
+});
+
 test('hidden files stay out of what is public, and secrets stop the command', async () => {
   const files = { 'index.html': 'home', '.env': 'A=1', '.git/HEAD': 'x', '.well-known/a': 'known' };
   const folder = folderOf('shop', files);
@@ -152,7 +185,7 @@ test("a name's own domain cannot take the address of another name", async () => 
 
 test('a running watch leaves a name private or removed once it is taken down', async () => {
   const folder = folderOf('live', { 'index.html': 'one' });
-  const words = ['sync', folder, 'live', '--watch', '--public', '--data', data];
+  const words = ['sync', folder, 'live', '--watch', '--rest', '500ms', '--public', '--data', data];
   const watch = spawn(nodeBinary(), [cluster.program, ...words], {
     env: { ...process.env, ...env },
     stdio: 'ignore',

@@ -15,6 +15,7 @@ import { wholeNumber } from '../option-values.ts';
 import { keepOption } from '../pin-options.ts';
 import { isConfirmed } from '../prompt.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
+import { siteSettingsOf, warnOfRules, withSiteOptions } from '../site-options.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, tableOf } from '../table.ts';
 import { publicText } from './public.ts';
@@ -26,7 +27,7 @@ interface Options {
   readonly keep?: number;
   readonly from?: number;
   readonly public?: boolean;
-  readonly domain?: string | false;
+  readonly domain?: string[] | false;
   readonly to?: number;
   readonly limit?: number;
   readonly ifVersion?: number;
@@ -65,11 +66,13 @@ async function set(context: Context): Promise<void> {
     cid: args[1] ?? `@${nameIn(context)}`,
     keep,
     public: isPublic,
-    domain: domain === false ? null : domain,
+    ...siteSettingsOf(context),
+    ...(domain === false && { domain: null }),
   };
   if (isPublic ?? (await currentOf(context, nameIn(context)))?.public)
     await guardStored(context, body.cid);
   const done = await client.putName({ name: nameIn(context), expectedVersion, body });
+  warnOfRules(context, done);
   print(done, () => movedText(done));
 }
 
@@ -82,6 +85,7 @@ async function rollback(context: Context): Promise<void> {
     if (earlier !== undefined) await guardStored(context, earlier.cid);
   }
   const done = await context.client.rollbackName({ name, expectedVersion, body: { to } });
+  warnOfRules(context, done);
   context.print(done, () => movedText(done));
 }
 
@@ -207,17 +211,15 @@ export function addNameCommands(program: Command, act: Act): void {
       .description(description)
       .argument('<name>', 'lower-case letters, digits and hyphens')
       .option('--if-version <version>', 'only if it is at this version; 0: absent', wholeNumber);
-  withSecretOption(change('set', 'point a name to a CID, and pin that'))
+  const setting = withSecretOption(change('set', 'point a name to a CID, and pin that'))
     .argument(
       '[cid]',
       'CID, @NAME[/path], /ipfs/CID, ipfs://CID or gateway URL (default: its current one)',
     )
     .addOption(keepOption())
     .option('--public', 'let the public gateway serve its current version')
-    .option('--no-public', 'make it private again')
-    .option('--domain <domain>', 'a host name of its own at the public gateway')
-    .option('--no-domain', 'remove its host name')
-    .action(act(set));
+    .option('--no-public', 'make it private again');
+  withSiteOptions(setting).option('--no-domain', 'remove its host names').action(act(set));
   name.command('ls').description('list names and their current versions').action(act(list));
   name
     .command('history')

@@ -1,6 +1,7 @@
 /** The `public` command, and what other commands do and print for `--public`. */
 import type { Command } from 'commander';
 import type { Act, Context } from '../command.ts';
+import { warnOfRules } from '../site-options.ts';
 import { tableOf } from '../table.ts';
 
 /** `url` is null if the node that answered has no public gateway. */
@@ -10,9 +11,11 @@ export const publicText = (url: string | null): string =>
     : `public at ${url}\n`;
 
 /** Applies `--public` or `--no-public` to a pin, and returns the line that says so. */
-export async function markAsAsked({ client, options }: Context, cid: string): Promise<string> {
+export async function markAsAsked(context: Context, cid: string): Promise<string> {
+  const { client, options } = context;
   if (options.public === undefined) return '';
   const done = await (options.public ? client.publishPin({ cid }) : client.unpublishPin({ cid }));
+  warnOfRules(context, done);
   if (!done.public) return 'not public, unless it is part of something that is\n';
   return (options.public ? '' : "still a public name's version, so ") + publicText(done.url);
 }

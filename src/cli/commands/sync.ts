@@ -8,13 +8,16 @@ import { reportError } from '../connection.ts';
 import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import { type TreeFilter, treeOf } from '../local-tree.ts';
-import { repeated, wholeNumber } from '../option-values.ts';
+import { durationMs, repeated, wholeNumber } from '../option-values.ts';
 import { keepOption, waitOption } from '../pin-options.ts';
 import { withSecretOption } from '../publish-guard.ts';
+import { withSiteOptions } from '../site-options.ts';
+import { gitFilterOf } from '../sync/git-files.ts';
 import type { Listing } from '../sync/local-dag.ts';
 import { clean, firstOf } from '../table.ts';
 
 const leftOutShownMax = 20;
+const restMsDefault = 2000;
 
 /** Returns a function that lists the folder, and names each entry once that it leaves out. */
 function listerOf({ io, options }: Context, folder: string): () => Promise<Listing> {
@@ -27,7 +30,8 @@ function listerOf({ io, options }: Context, folder: string): () => Promise<Listi
   }
   return async () => {
     const listedMs = Date.now();
-    const tree = await treeOf(folder, { hidden, exclude, keepsWellKnown: true });
+    const includes = options.gitignore === true ? await gitFilterOf(folder) : undefined;
+    const tree = await treeOf(folder, { hidden, exclude, includes, keepsWellKnown: true });
     if (!tree.isFolder)
       throw new ExitError('usage', `${folder} is a file; add it, then run 'bellwether name set'`);
     tell(tree.hiddenLeftOut, 'hidden; --hidden includes such entries');
@@ -42,17 +46,27 @@ async function sync(context: Context): Promise<void> {
   const { name = '', path } = nameReferenceOf(`@${given.replace(/^@/, '')}`) ?? {};
   if (path !== '')
     throw new ExitError('usage', `${given} has a path, but a sync moves a whole name`);
+  const { watch, rest, gitignore, allowEmpty } = context.options;
+  if (rest !== undefined && watch !== true)
+    throw new ExitError('usage', '--rest is the wait of a watch, so it needs --watch');
   // With the young generation of a short command, collections take a quarter of a sync's time.
   limitYoungGeneration();
   const list = listerOf(context, folder);
   const first = await list();
+  if (gitignore === true && allowEmpty !== true && first.tree.files === 0)
+    throw new ExitError('usage', `git would add no file of ${folder}; leave out --gitignore`);
   for (const glob of first.tree.unmatched)
     context.io.err(`bellwether: ${clean(unmatchedText(glob))}\n`);
   const { createSync } = await import('../sync/sync-folder.ts');
   const syncFolder = createSync(context, name);
-  if (context.options.watch !== true) return syncFolder(first);
+  if (watch !== true) return syncFolder(first);
   const { watchFolder } = await import('../sync/watch-folder.ts');
+  const { createStoredVersion } = await import('../sync/stored-version.ts');
   const exit = await watchFolder({
+    restMs: (rest as number | undefined) ?? restMsDefault,
+    allowsLoss: allowEmpty === true,
+    stored: createStoredVersion(context, name),
+    tell: (text) => context.io.err(`bellwether: ${clean(text)}\n`),
     list,
     sync: syncFolder,
     report: (thrown) => reportError(thrown, context.io, context.json),
@@ -61,14 +75,19 @@ async function sync(context: Context): Promise<void> {
 }
 
 export function addSyncCommand(program: Command, act: Act): void {
-  withSecretOption(program.command('sync'))
+  const command = withSecretOption(program.command('sync'))
     .description('make a folder the next version of a name, sending only what changed')
     .argument('<path>', 'the folder')
     .argument('<name>', 'lower-case letters, digits and hyphens')
     .option('--watch', 'sync again after each change, until Ctrl-C')
+    .option(
+      '--rest <duration>',
+      'how long a watched folder must be unchanged (default: 2s)',
+      durationMs,
+    )
     .addOption(waitOption())
-    .option('--public', 'let the public gateway serve the name from now on')
-    .option('--domain <domain>', 'a host name of its own at the public gateway')
+    .option('--public', 'let the public gateway serve the name from now on');
+  withSiteOptions(command)
     .addOption(keepOption())
     .option('--min <copies>', 'copies that are enough (default: as the last version)', wholeNumber)
     .option('--max <copies>', 'copies to make (default: as the last version)', wholeNumber)
@@ -78,8 +97,12 @@ export function addSyncCommand(program: Command, act: Act): void {
       "leave out what matches, such as '*.map' or drafts/; repeat for each glob",
       repeated,
     )
+    .option('--gitignore', 'leave out what git would')
     .option('--no-index', 'do not extract, embed or search its text')
-    .option('--allow-empty', 'confirm, although the folder has no files')
+    .option(
+      '--allow-empty',
+      'confirm, although the folder has no files; a watch holds nothing back',
+    )
     .option('--full', 'read and send every file, whatever has changed')
     .action(act(sync));
 }

@@ -25,6 +25,10 @@ export interface Listing {
   readonly tree: Tree;
   /** The wall time before the first entry was listed. */
   readonly listedMs: number;
+  /** The files that stay as the stored version has them, by their paths. They are not read. */
+  readonly kept?: ReadonlyMap<string, HashedFile>;
+  /** Throws if the folder is no longer as it was listed. */
+  readonly confirm?: () => Promise<void>;
 }
 
 export interface LocalDag {
@@ -56,7 +60,7 @@ export async function readBlocks(
 }
 
 export async function localDagOf(
-  { folder, tree, listedMs }: Listing,
+  { folder, tree, listedMs, kept }: Listing,
   known: FileCache,
   onBytes: (count: number) => void,
 ): Promise<LocalDag> {
@@ -87,8 +91,8 @@ export async function localDagOf(
     if (item.type === 'directory') return void folders.set(item.path, new Map());
     const path = join(folder, item.path);
     const stamp = stampOf(item);
-    const node = known.get(stamp) ?? (await read(path));
-    if (isSettled(item, listedMs)) cache.set(stamp, node);
+    const node = kept?.get(item.path) ?? known.get(stamp) ?? (await read(path));
+    if (isSettled(item, listedMs) && !kept?.has(item.path)) cache.set(stamp, node);
     files.set(walkKey(node.cid), path);
     if (node.secret !== null) secrets.set(item.path, node.secret);
     link(item.path, node);

@@ -9,6 +9,7 @@ import { ExitError } from '../exit-code.ts';
 import { createProgress } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
 import { guardTree } from '../publish-guard.ts';
+import { type SiteSettings, siteSettingsOf, warnOfRules } from '../site-options.ts';
 import { clean, sizeOf } from '../table.ts';
 import { waitForCopies, waitLimitMs } from '../upload.ts';
 import { type Comparison, compare, deltaCar } from './delta.ts';
@@ -20,7 +21,6 @@ const changesShownMax = 100;
 export interface SyncOptions {
   readonly keep?: number;
   readonly public?: true;
-  readonly domain?: string;
   readonly min?: number;
   readonly max?: number;
   readonly index: boolean;
@@ -60,10 +60,9 @@ const isLost = (thrown: unknown): boolean =>
 const isIncomparable = (thrown: unknown): boolean =>
   thrown instanceof AgentError && ['bad-request', 'too-large'].includes(thrown.code);
 
-interface Settings {
+interface Settings extends SiteSettings {
   readonly keep?: number | undefined;
   readonly public?: true | undefined;
-  readonly domain?: string | undefined;
 }
 
 interface Target {
@@ -202,8 +201,9 @@ async function report(
  * changes later holds, so a name stays private or removed when it is taken down.
  */
 export function createSync(context: Context, name: string): (listing: Listing) => Promise<void> {
-  const { keep, public: isPublic, domain } = optionsOf(context);
-  let settings: Settings = { keep, public: isPublic, domain };
+  const { keep, public: isPublic } = optionsOf(context);
+  let settings: Settings = { keep, public: isPublic, ...siteSettingsOf(context) };
+  let warned = '';
   let hasExisted = false;
   /** The last attempt. It may have been committed although it failed. */
   let tried: { readonly cid: string; readonly after: number } | null = null;
@@ -218,6 +218,7 @@ export function createSync(context: Context, name: string): (listing: Listing) =
     if (old !== null && old.cid === tried?.cid && old.version !== tried.after) settings = {};
     if (old?.public) settings = { ...settings, public: undefined };
     const dag = await hashFolder(context, listing);
+    await listing.confirm?.();
     if (settings.public || old?.public)
       guardTree(context, folder, tree, (path) => dag.secrets.get(path) ?? null);
     if (tree.files === 0 && old !== null && old.cid !== `${dag.root}`)
@@ -229,6 +230,8 @@ export function createSync(context: Context, name: string): (listing: Listing) =
     hasExisted = true;
     if (isPublic && !sent.public)
       context.io.err(`bellwether: @${name} was made private meanwhile, and stays so\n`);
+    if (`${sent.warnings}` !== warned) warnOfRules(context, sent);
+    warned = `${sent.warnings}`;
     await report(context, listing, dag, sent);
   };
 }

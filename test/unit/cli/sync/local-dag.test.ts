@@ -7,7 +7,6 @@ import { treeOf } from '../../../../src/cli/local-tree.ts';
 import { deltaCar } from '../../../../src/cli/sync/delta.ts';
 import { readCache, writeCache } from '../../../../src/cli/sync/file-cache.ts';
 import { localDagOf } from '../../../../src/cli/sync/local-dag.ts';
-import { watchFolder } from '../../../../src/cli/sync/watch-folder.ts';
 import { scratchHome } from '../command-line.ts';
 
 function setUp() {
@@ -21,7 +20,7 @@ function setUp() {
     return dag;
   }
   write('site/b.txt');
-  return { write, list, hash, file: write('site/a.txt', 'one') };
+  return { write, hash, file: write('site/a.txt', 'one') };
 }
 
 test('a file is read again only if it may have changed', async () => {
@@ -51,32 +50,4 @@ test('a file that changes between hashing and sending fails the upload', async (
   const dag = await hash();
   write('site/a.txt', 'other');
   await expect(buffer(deltaCar(dag, new Set(), () => undefined))).rejects.toThrow('a.txt changed');
-});
-
-test('a watch syncs a folder at rest, retries a failure, and ends on a refusal', async () => {
-  const { write, list } = setUp();
-  const log: string[] = [];
-  const failures = [null, 'no leader', null, 'refused'];
-  const edits = new Set([3, 4, 7]);
-  let round = 0;
-  const exit = await watchFolder({
-    list,
-    sync: async ({ tree }) => {
-      log.push(`round ${round}: ${tree.files} files`);
-      const failure = failures.shift();
-      if (failure) throw failure;
-    },
-    report: (thrown) => (thrown === 'refused' ? 6 : 5),
-    pause: async () => {
-      round += 1;
-      if (edits.has(round)) write(`site/${round}.txt`);
-    },
-  });
-  expect(exit).toBe(6);
-  expect(log).toEqual([
-    'round 1: 2 files',
-    'round 5: 4 files',
-    'round 6: 4 files',
-    'round 8: 5 files',
-  ]);
 });

@@ -1,4 +1,5 @@
 /** `sync` against the HTTP API on a real catalog and a real content engine. */
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -157,4 +158,64 @@ test('a takedown during a sync holds', async () => {
   write('site/b.txt');
   meanwhile.push(() => call('PUT', '/v1/names/site', { cid, public: false }));
   expect(await sync('--public')).toMatchObject({ moved: true, public: false });
+});
+
+test('whatever makes a site public names the lines that are not honoured', async () => {
+  const { folder, write, cli, sync } = await setUp();
+  write('site/_redirects', 'https://old.example.net/* https://example.org/:splat 301!\n/* /a 200');
+  write('site/_headers', '/*\n  X-Frame-Options: DENY\n  Content-Length: 1');
+  const named = /_redirects, line 1: .*names a host.*\n.*_headers, line 3: .*framing.*\n$/;
+  expect(await sync()).toMatchObject({ warnings: [] });
+  for (const words of [
+    ['name', 'set', 'site', '--public'],
+    ['sync', folder, 'site'],
+    ['pin', 'add', '@site', '--public'],
+  ])
+    expect(await cli(...words)).toMatchObject({ code: 0, err: expect.stringMatching(named) });
+  write('site/_redirects', '/* /a 200');
+  expect((await sync()).warnings).toHaveLength(1);
+  expect((await cli('name', 'rollback', 'site')).err).toMatch(named);
+});
+
+test('domains are taken as people type them, and the settings of a site stay', async () => {
+  const { folder, write, cli, json, sync } = await setUp();
+  write('site/a.txt');
+  const typed = ['--domain', 'WWW.Example.com.', '--domain', 'bücher.example'];
+  const site = { domains: ['www.example.com', 'xn--bcher-kva.example'], previousFilesMs: 600_000 };
+  expect(await sync(...typed, '--previous-files', '10m')).toMatchObject({ ...site, listing: true });
+  write('site/b.txt');
+  expect(await sync()).toMatchObject(site);
+  expect(await json('name', 'set', 'site', '--no-domain', '--previous-files', '0')).toMatchObject({
+    domains: [],
+    previousFilesMs: 0,
+  });
+  const refused = await cli('sync', folder, 'site', '--domain', 'https://example.com/');
+  expect([refused.code, refused.err]).toEqual([2, expect.stringMatching(/--domain.*scheme/s)]);
+  expect((await cli('sync', folder, 'site', '--rest', '1s')).code).toBe(2);
+});
+
+test('--gitignore leaves out what git would, with a repository and without', async () => {
+  const { folder, write, cli, sync } = await setUp();
+  const git = (at: string, ...words: string[]) => execFileSync('git', ['-C', at, ...words]);
+  async function synced(): Promise<string[]> {
+    const paths = (await engine.ls((await sync('--gitignore')).cid, '', { timeoutMs: 10_000 })).map(
+      ({ path }) => path,
+    );
+    return paths.filter((path) => path.includes('.')).sort();
+  }
+  write('site/.gitignore', '*.log\n!keep.log\n/build/\n');
+  write('site/docs/.gitignore', 'draft.*\r\n');
+  const kept = ['a b.txt', 'docs/build/ü.txt', 'keep.log'];
+  for (const path of [...kept, 'a.log', 'build/x.js', 'docs/draft.md']) write(`site/${path}`);
+  expect(await synced()).toEqual(kept);
+
+  git(join(folder, '..'), 'init', '--quiet');
+  write('.gitignore', 'keep.log\n*.txt\n');
+  git(folder, 'add', '--force', 'a.log');
+  write('site/theme/.gitignore', 'cache.css');
+  for (const path of ['cache.css', 'main.css']) write(`site/theme/${path}`);
+  git(join(folder, 'theme'), 'init', '--quiet');
+  expect(await synced()).toEqual(['a.log', 'keep.log', 'theme/main.css']);
+  const ignored = await cli('sync', join(folder, 'build'), 'other', '--gitignore');
+  expect([ignored.code, ignored.err]).toEqual([2, expect.stringContaining('git would add no')]);
 });

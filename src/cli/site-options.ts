@@ -1,0 +1,56 @@
+/** The options with which `sync` and `name set` configure a site, and the notes on its rules. */
+import { type Command, InvalidArgumentError } from 'commander';
+import { asciiDomain, isSiteDomain, takesDomain } from '../wire/domain.ts';
+import type { Context } from './command.ts';
+import { waitMs } from './option-values.ts';
+import { clean } from './table.ts';
+
+interface SiteOptions {
+  readonly domain?: string[] | false;
+  readonly listing?: boolean;
+  readonly previousFiles?: number;
+}
+
+/** What is left out stays as it is. */
+export interface SiteSettings {
+  readonly domain?: string | string[] | undefined;
+  readonly listing?: boolean | undefined;
+  readonly previousFilesMs?: number | undefined;
+}
+
+function domains(text: string, before: readonly string[] | false = []): string[] {
+  const domain = asciiDomain(text);
+  if (isSiteDomain(domain)) return [...(before || []), domain];
+  throw new InvalidArgumentError(`${takesDomain}; repeat the option for each.`);
+}
+
+export const withSiteOptions = (command: Command): Command =>
+  command
+    .option(
+      '--domain <domain>',
+      'a host name of its own at the public gateway; further ones redirect to the first',
+      domains,
+    )
+    .option('--listing', 'give visitors folder listings and archives (default for a new name)')
+    .option('--no-listing', 'give visitors only files, and only by the name')
+    .option(
+      '--previous-files <duration>',
+      'after each move, serve the files that only the previous version has for this long; 0: never',
+      waitMs,
+    );
+
+export function siteSettingsOf({ options }: Context): SiteSettings {
+  const { domain, listing, previousFiles } = options as SiteOptions;
+  const given = domain || undefined;
+  // Agents of release 0.3 take only one.
+  return {
+    domain: given?.length === 1 ? given[0] : given,
+    listing,
+    previousFilesMs: previousFiles,
+  };
+}
+
+/** Agents of release 0.3 send no `warnings`. */
+export function warnOfRules({ io }: Context, { warnings = [] }: { warnings?: string[] }): void {
+  for (const warning of warnings) io.err(`bellwether: ${clean(warning)}\n`);
+}

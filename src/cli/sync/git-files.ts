@@ -1,0 +1,56 @@
+/**
+ * Asks git which entries of a folder it would add. Only git knows all that decides this: the
+ * `.gitignore` files above and below, the user's own patterns, and what is tracked all the same.
+ */
+import { existsSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join, posix } from 'node:path';
+import { type RunResult, tryRun } from '../../system/run.ts';
+import { ExitError } from '../exit-code.ts';
+
+const listing = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
+
+/** A repository's configuration could otherwise start a program. */
+const git = (...args: string[]): Promise<RunResult> =>
+  tryRun('git', ['-c', 'core.fsmonitor=', ...args], { env: { LC_ALL: 'C' } });
+
+/** Outside a repository an empty one stands in, so that the ignore files still count. */
+async function listWithoutRepository(folder: string): Promise<RunResult> {
+  const empty = await mkdtemp(join(tmpdir(), 'bellwether-git-'));
+  try {
+    await git('init', '--bare', '--template=', empty);
+    return await git('-C', folder, '--git-dir', empty, '--work-tree', '.', ...listing);
+  } finally {
+    await rm(empty, { recursive: true, force: true });
+  }
+}
+
+async function pathsIn(folder: string): Promise<string[]> {
+  const first = await git('-C', folder, ...listing);
+  const isOutside = first.stderr.includes('not a git repository');
+  const { stdout, stderr, failure, code } = isOutside ? await listWithoutRepository(folder) : first;
+  if (code === 'ENOENT')
+    throw new ExitError('usage', '--gitignore needs git, which is not on PATH');
+  if (failure !== null)
+    throw new ExitError('failure', `--gitignore: ${stderr.split('\n')[0] || failure}`);
+  return stdout.split('\0').filter(Boolean);
+}
+
+/** Returns whether git would add the file at a path, or anything in the folder there. */
+export async function gitFilterOf(top: string): Promise<(path: string) => boolean> {
+  const included = new Set<string>();
+  async function addBelow(below: string): Promise<void> {
+    for (const listed of await pathsIn(join(top, below))) {
+      const path = posix.join(below, listed).replace(/\/$/, '');
+      // On macOS git composes the characters of a name, and the file system may not.
+      let at = path.normalize();
+      for (; at !== '.' && !included.has(at); at = posix.dirname(at)) included.add(at);
+      // git lists a submodule or a repository inside this one, but not its files.
+      if (path !== below && existsSync(join(top, path, '.git'))) await addBelow(path);
+    }
+  }
+  // The listing that follows says what is wrong with any other path.
+  if (existsSync(`${top}/`)) await addBelow('.');
+  return (path) => included.has(path.normalize());
+}
