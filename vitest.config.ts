@@ -55,6 +55,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   // .ci/long
   ['filecoin', /^test\/filecoin\//, agents],
   ['opensearch', /^test\/opensearch\//, slowAgents],
+  ['sites', /^test\/sites\//, slowAgents],
   ['containers', /^test\/containers\//, slowAgents],
   ['daemons-long', /^test\/daemons\/.*\.long\.test\.ts$/, agents],
   ['disk-faults', /^test\/disk-faults\/.*\.long\.test\.ts$/, slowAgents],
