@@ -33,6 +33,8 @@ export interface ClusterPinRow {
   readonly writtenAtMs: Ms;
   /** Our pin was not made from theirs. */
   readonly isOwn: boolean;
+  /** Its id in their Pinning Service API, if that may have made the pin. */
+  readonly requestId?: string;
 }
 
 const rows = defineRow(`${reservedPrefix}cluster-pin/`, anyValue<ClusterPinRow>());

@@ -180,10 +180,15 @@ function urlsOf(options: ConnectionOptions, env: Io['env']): string[] {
   });
 }
 
-export function clientOf(options: ConnectionOptions, io: Io): Client {
+/** The certificates of `--ca-file` or its variable; null if there is neither. */
+export function caOf(options: ConnectionOptions, io: Io): string[] | null {
   const caFile = options.caFile ?? expandHome(io.env.BELLWETHER_CA_FILE ?? '', io.env);
   const source = options.caFile === undefined ? 'BELLWETHER_CA_FILE' : '--ca-file';
-  const ca = caFile === '' ? null : readCaFile(caFile, source);
+  return caFile === '' ? null : readCaFile(caFile, source);
+}
+
+export function clientOf(options: ConnectionOptions, io: Io): Client {
+  const ca = caOf(options, io);
   function addressOf(url: string): AddressOptions {
     const token = tokenOf(url, options, io);
     if (!url.startsWith('https:')) return { url, token };

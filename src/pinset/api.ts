@@ -97,5 +97,5 @@ export interface PinsetDeps extends CatalogReader, Adding {
   search(): Pick<SearchApi, 'isEnabled'>;
   identity(): Pick<IdentityApi, 'vault'>;
   readonly operations: Pick<Operations, 'paused'>;
-  readonly daemons: Pick<DaemonServices, 'one' | 'kuboIdOf' | 'adoptedPeerAt'>;
+  readonly daemons: Pick<DaemonServices, 'one' | 'kuboIdOf' | 'adoptedPeerAt' | 'leftoversOf'>;
 }

@@ -40,3 +40,15 @@ export const adoptionState = defineRow(
 export const adoptionProgress = defineRow(`${reservedPrefix}adoption/node/`, anyValue<Progress>());
 /** Exists once pins have come with the allocations that an ipfs-cluster gave them. */
 export const takeOver = defineRow(`${reservedPrefix}adoption/taken-over`, anyValue<object>());
+
+export const leftoversMax = 10_000;
+
+/** The pins in a node's kubo that no agent made. Those without a name are listed. */
+export const leftoversSchema = z.object({
+  /** False if the node stores its copies itself. */
+  hasKubo: z.boolean(),
+  named: z.int().min(0),
+  unnamed: z.int().min(0),
+  pins: z.array(z.object({ cid: z.string(), isInPinset: z.boolean() })).max(leftoversMax),
+});
+export type Leftovers = z.infer<typeof leftoversSchema>;

@@ -124,6 +124,8 @@ const servicePorts = new Map<string, readonly number[]>();
 export interface ForeignService extends ForeignDaemon {
   /** The port of its IPFS proxy. */
   readonly proxy: number;
+  /** The port of its Pinning Service API. */
+  readonly pinning: number;
 }
 
 export interface ServiceOptions {
@@ -165,7 +167,7 @@ export async function startService(options: ServiceOptions): Promise<ForeignServ
   const answers = () => fetch(`${url}/id`);
   const name = 'ipfs-cluster-service';
   const started = await start({ name, args: ['daemon'], folder, env, answers });
-  return { ...started, url, proxy, swarm, peerId: idIn(join(folder, 'identity.json')) };
+  return { ...started, url, proxy, pinning, swarm, peerId: idIn(join(folder, 'identity.json')) };
 }
 
 export interface FollowOptions {

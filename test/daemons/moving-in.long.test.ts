@@ -12,11 +12,20 @@ import { identity } from 'multiformats/hashes/identity';
 import { expect, onTestFinished, test } from 'vitest';
 import { runProgram } from '../../src/cli/program.ts';
 import { cidOf } from '../../src/content/formats/cid-reference.ts';
+import { foreignTemplate } from '../../src/daemons/cluster/template.ts';
+import { isAgentsPin } from '../../src/daemons/kubo/agent-pins.ts';
 import type { ShownPin } from '../../src/pinset/pins/listing.ts';
+import { type Leftovers, takeOver } from '../../src/wire/adoption-rows.ts';
 import type { Rebalance } from '../../src/wire/node-message.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
 import { nodeBinary } from '../e2e/program.ts';
-import { type ForeignService, startKubo, startService } from './foreign-daemons.ts';
+import {
+  type ForeignService,
+  serveJson,
+  startFollow,
+  startKubo,
+  startService,
+} from './foreign-daemons.ts';
 
 const poll = <T>(ask: () => Promise<T>) => expect.poll(ask, { timeout: 60_000, interval: 500 });
 
@@ -25,7 +34,10 @@ interface TheirPin {
   readonly name: string;
   readonly type: string;
   readonly allocations: string[];
+  readonly timestamp: string;
 }
+
+type KuboResult = Leftovers & { readonly node: string };
 
 async function linesAt<T>(url: string, init?: RequestInit): Promise<T[]> {
   const answer = await fetch(url, init);
@@ -101,6 +113,8 @@ async function startSite(names: readonly string[], engine: 'kubo' | 'ipfs-cluste
   const ours = async (...filters: string[]): Promise<ShownPin[]> =>
     JSON.parse((await cli('pin', 'ls', '--json', ...filters)).out);
   return {
+    folder,
+    secret,
     kubos,
     peers,
     cluster,
@@ -233,8 +247,112 @@ test('three peers with 300 mixed pins move in without copying a block', async ()
     return [large, sharded, named].map((cid) => all.includes(cidOf(cid).slice(8)));
   };
   await expect.poll(left, { timeout: 120_000, interval: 3000 }).toEqual([false, false, true]);
+  await poll(site.rebalance).toMatchObject({ state: 'waiting', waitsFor: 'operator' });
+  await cli('config', 'set', 'replication.rebalance', 'true');
   const moved = async () => (await site.kuboPins()).slice(1).join();
   await expect.poll(moved, { timeout: 120_000, interval: 2000 }).toMatch(RegExp(heavy.join('|')));
+});
+
+test("a cluster with a stopped peer and a stranger's follower moves in", async () => {
+  const names = ['master-1', 'master-2', 'worker-1'];
+  const site = await startSite(names, 'kubo');
+  const { kubos, cli, add, url } = site;
+  const [first, second, stopped] = site.peers as [ForeignService, ForeignService, ForeignService];
+  const template = await serveJson(() =>
+    foreignTemplate({ clusterName: 'ipfs-cluster' }, site.secret, [
+      `/ip4/127.0.0.1/tcp/${first.swarm}/p2p/${first.peerId}`,
+    ]),
+  );
+  onTestFinished(template.close);
+  const strangersKubo = await startKubo(join(site.folder, 'stranger'));
+  onTestFinished(strangersKubo.end);
+  const follower = await startFollow({
+    folder: join(site.folder, 'follower'),
+    name: 'theirs',
+    kubo: strangersKubo.url,
+    initUrl: template.url,
+  });
+  onTestFinished(follower.end);
+  const listed = async () => (await linesAt<{ id: string }>(`${url}/peers`)).map(({ id }) => id);
+  const addOn = (...peers: ForeignService[]) =>
+    add(`replication=${peers.length}&user-allocations=${peers.map(({ peerId }) => peerId)}`);
+  const onStopped = await addOn(first, stopped);
+  const removed = await addOn(first, second);
+  const everywhere: string[] = [];
+  while (everywhere.length < 4) everywhere.push(await add('local=true'));
+  const addToKubo = async (i: number, ...flags: string[]): Promise<string> => {
+    const file = join(site.folder, 'users-file');
+    writeFileSync(file, randomBytes(50));
+    return (await kubos[i]?.ipfs('add', '-Q', ...flags, file)) ?? '';
+  };
+  const requested = await addToKubo(0, '--pin=false');
+  const body = JSON.stringify({ cid: requested, name: 'asked', meta: { app: 'a' } });
+  await fetch(`http://127.0.0.1:${first.pinning}/pins`, { method: 'POST', body });
+  for (const cid of [onStopped, ...everywhere, requested])
+    await poll(async () => (await site.kuboPins())[2]).toContain(cid);
+  await poll(async () => (await site.kuboPins())[1]).toContain(removed);
+  const named = await addToKubo(1, '--pin-name=mine');
+  const unnamed = await addToKubo(1);
+  await poll(listed).toContain(follower.peerId);
+  await stopped.end();
+  await poll(listed).not.toContain(stopped.peerId);
+
+  site.cluster.startAll();
+  await site.cluster.voters(3);
+  const adopt = (...words: string[]) => cli('adopt', 'ipfs-cluster', ...words);
+  await poll(async () => (await adopt(url, '--dry-run')).out).toMatch(
+    /master-1.*master-2|master-2.*master-1/s,
+  );
+  const refused = await adopt(url);
+  expect(refused).toMatchObject({ code: 4, out: expect.stringContaining(stopped.peerId) });
+  expect(await site.ours()).toEqual([]);
+  expect(await adopt(url, '--confirm-unseen')).toMatchObject({ code: 0 });
+  await poll(() => site.ours('--state', 'pinned')).toHaveLength(7);
+  const { timestamp = '' } = (await site.their(onStopped)) ?? {};
+  expect(Date.parse((await site.our(onStopped))?.createdAt ?? '')).toBe(Date.parse(timestamp));
+  expect((await cli('config', 'get', 'replication.max')).out).toContain('100');
+
+  // The second peer stops before a removal, so it never unpins that.
+  await second.end();
+  await site.post(removed, 'DELETE');
+  await poll(listed).not.toContain(second.peerId);
+  expect((await adopt(url, '--confirm-unseen')).out).toContain('removed 1');
+  await first.end();
+  await poll(() => site.ours('--state', 'pinned')).toHaveLength(6);
+  const done = await adopt('--finish', '--json');
+  expect([done.code, done.err, follower.alive()]).toEqual([0, '', true]);
+  const result = JSON.parse(done.out) as { requests: number; kubos: KuboResult[] };
+  const behind = names.map((name) => result.kubos.find(({ node }) => node === name)?.pins ?? []);
+  expect(behind[1]).toContainEqual({ cid: removed, isInPinset: false });
+  expect(behind[1]).toContainEqual({ cid: unnamed, isInPinset: false });
+  expect(behind[2]).toContainEqual({ cid: onStopped, isInPinset: true });
+  for (const [i, list] of (await site.kuboPins()).entries()) {
+    const others = list
+      .split('\n')
+      .map((line) => line.split(' '))
+      .filter(([cid = '', , name = '']) => !isAgentsPin(cid, name) && !cid.startsWith('QmUNLL'))
+      .flatMap(([cid]) => (cid === named ? [] : cid));
+    expect(others.sort(), names[i]).toEqual(behind[i]?.map(({ cid }) => cid).sort());
+  }
+  const { out } = await adopt('--finish');
+  expect(out).toContain(`${removed}: not in the pinset`);
+
+  const request = `${site.envOf().BELLWETHER_URL}/pinning/pins/${requested}`;
+  const headers = { authorization: `Bearer ${site.envOf().BELLWETHER_TOKEN}` };
+  expect(result.requests).toBe(6);
+  expect(await (await fetch(request, { headers })).json()).toMatchObject({
+    status: 'pinned',
+    pin: { name: 'asked', meta: { app: 'a' } },
+  });
+
+  // Removing what is listed harms no copy.
+  for (const [i, pins] of behind.entries())
+    for (const { cid } of pins) await kubos[i]?.ipfs('pin', 'rm', cid);
+  await Promise.all(kubos.map((kubo) => kubo.ipfs('repo', 'gc')));
+  for (const cid of [onStopped, ...everywhere])
+    expect((await cli('pin', 'verify', cid)).code).toBe(0);
+  expect((await adopt('--finish')).out).toContain('The kubo of worker-1 has only our pins.');
+  console.log(refused.out, refused.err, out);
 });
 
 test('with the engine ipfs-cluster, rules and rebalancing move the pins in the kubos', async () => {
@@ -311,6 +429,8 @@ test('with the engine ipfs-cluster both sides have one pinset', async () => {
     verified: 1,
   });
   await poll(site.theirs).toMatchObject([{ cid: old, metadata: { team: 'web' } }]);
+  const taken = await cli('index', 'get', 'content_metadata', takeOver.at().key);
+  expect(taken.code, taken.err).toBe(0);
 
   const added = await add('replication=2&name=new');
   const leaving = await add('replication=2&cid-version=1');

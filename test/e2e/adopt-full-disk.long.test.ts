@@ -19,7 +19,7 @@ async function servePins(): Promise<number> {
     return `${JSON.stringify({ cid: `${cid}`, name: '', ...factors, allocations: ['theirs'] })}\n`;
   });
   const server = createServer(({ url }, response) =>
-    response.end(url === '/peers' ? '{"id":"theirs"}\n' : lines.join('')),
+    response.end(url === '/peers' ? '{"id":"theirs","ipfs":{"id":"kubo"}}\n' : lines.join('')),
   );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());

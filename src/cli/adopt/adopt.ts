@@ -5,10 +5,18 @@ import type { Adoption, Client } from '../../client/index.ts';
 import type { TheirPin } from '../../replication/adoption/their-pins.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Context } from '../command.ts';
+import { caOf } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import { clean, tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
+import {
+  type DefaultCopies,
+  defaultCopiesText,
+  planDefaultCopies,
+  setDefaultCopies,
+} from './default-copies.ts';
 import { pageBytesMax, readCluster, type TheirCluster } from './their-cluster.ts';
+import { idsOf, type UnseenPeer, unseenPeersOf, unseenText } from './unseen-peers.ts';
 
 const pageEntriesMax = 300;
 const listedMax = 20;
@@ -43,12 +51,13 @@ interface Removing {
 }
 
 export async function removeAll(client: Client, cids: readonly string[], how: Removing) {
-  const sum = { removed: 0, kept: 0, allowed: Number.POSITIVE_INFINITY };
+  const sum = { removed: 0, kept: 0, requests: 0, allowed: Number.POSITIVE_INFINITY };
   for (let at = 0; at < cids.length; at += pageEntriesMax) {
     const body = { cids: cids.slice(at, at + pageEntriesMax), ...how };
-    const { removed, kept, allowed } = await client.adoptRemovals({ body });
+    const { removed, kept, requests, allowed } = await client.adoptRemovals({ body });
     sum.removed += removed;
     sum.kept += kept;
+    sum.requests += requests;
     sum.allowed = allowed;
   }
   return sum;
@@ -93,7 +102,28 @@ export function listText(title: string, items: readonly { cid: string; reason: s
 }
 
 type Plan = Awaited<ReturnType<typeof takeAll>> &
-  Pick<TheirCluster, 'refused'> & { readonly removed: number; readonly kept: number };
+  Pick<TheirCluster, 'refused'> & {
+    readonly removed: number;
+    readonly kept: number;
+    readonly unseen: readonly UnseenPeer[];
+    readonly defaults: DefaultCopies | null;
+    /** The nodes that take no more content. */
+    readonly full: readonly string[];
+  };
+
+/** ipfs-cluster lets a kubo grow beyond its StorageMax, and a node does not. */
+async function fullNodes(client: Client): Promise<string[]> {
+  const { nodes } = await client.getUsage({ limit: 1 });
+  return nodes.filter(({ bytesFree }) => bytesFree === 0).map(({ node }) => node);
+}
+
+function fullText(full: readonly string[]): string {
+  if (full.length === 0) return '';
+  return wrapped(
+    `No adds or new copies fit on ${full.join(', ')}. If the disk has room, raise kubo's limit ` +
+      'with ipfs config Datastore.StorageMax, and restart that kubo.\n',
+  );
+}
 
 function planText(plan: Plan): string {
   const rows: [number, string][] = [
@@ -112,7 +142,10 @@ function planText(plan: Plan): string {
     'them in place, first start an agent with the engine kubo on each machine.\n';
   return (
     `${peersText(plan.peers)}\n${alone === 0 ? '' : wrapped(warning)}` +
+    unseenText(plan.unseen) +
     counts.map(([count, what]) => `${String(count).padStart(7)}  ${what}\n`).join('') +
+    (plan.defaults === null ? '' : wrapped(defaultCopiesText(plan.defaults))) +
+    fullText(plan.full) +
     listText('These move with a loss:', plan.notes) +
     listText("These can't move, and stay pinned in kubo:", plan.refused)
   );
@@ -124,18 +157,29 @@ export async function adopt(context: Context, url: string): Promise<void> {
   const how = { keep: options.keepRemoved === true, confirmMany: options.confirmMany === true };
   // A row that is written after this list must not be compared with an older pinset.
   const known = await adoptedCids(client);
-  const theirs = await readCluster(url, options.authFile as string | undefined);
+  const authFile = options.authFile as string | undefined;
+  const theirs = await readCluster(url, { authFile, ca: caOf(options, io) });
   const gone = known.filter((cid) => !theirs.pins.has(cid) && !theirs.unread.has(cid));
   const { refused } = theirs;
   const planned = await takeAll(context, theirs, true);
-  const { allowed, ...removals } = await removeAll(client, gone, { ...how, dryRun: true });
-  const plan = { ...planned, ...removals, refused };
+  const removals = await removeAll(client, gone, { ...how, dryRun: true });
+  const unseen = unseenPeersOf(theirs, planned.peers);
+  const defaults = await planDefaultCopies(client, theirs, io.env);
+  const findings = { refused, unseen, defaults, full: await fullNodes(client) };
+  const plan = { ...planned, removed: removals.removed, kept: removals.kept, ...findings };
   if (!json) io.out(planText(plan));
   if (dryRun) return print({ dryRun, ...plan }, () => 'This was a dry run: nothing is changed.\n');
 
+  if (unseen.length > 0 && options.confirmUnseen !== true)
+    throw new ExitError(
+      'conflict',
+      `nothing was adopted, because these peers can't be seen: ${idsOf(unseen)}. Start them and ` +
+        'their kubos, or repeat with --confirm-unseen',
+    );
   const taken = await takeAll(context, theirs, false);
+  if (defaults?.obstacle === null) await setDefaultCopies(client, defaults);
   // An empty pinset is more often a peer that has lost its state.
-  const isMany = plan.removed > (theirs.pins.size === 0 ? 1 : allowed);
+  const isMany = plan.removed > (theirs.pins.size === 0 ? 1 : removals.allowed);
   if (isMany && !how.confirmMany)
     throw new ExitError(
       'conflict',
@@ -143,7 +187,7 @@ export async function adopt(context: Context, url: string): Promise<void> {
         'pinset, repeat with --confirm-many; --keep-removed keeps them',
     );
   const { removed, kept } = await removeAll(client, gone, how);
-  print({ dryRun, ...taken, removed, kept, refused }, () =>
+  print({ dryRun, ...taken, removed, kept, ...findings }, () =>
     wrapped(
       `Adopted ${taken.new}, changed ${taken.changed}, removed ${removed}. The nodes now verify ` +
         'their copies. Repeat this to catch up; then stop the peers and run --finish.\n',

@@ -8,8 +8,10 @@ import type { Context } from '../command.ts';
 import { copiesText } from '../commands/pin.ts';
 import { ExitError } from '../exit-code.ts';
 import { clean, tableOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 import { hasCopies } from '../upload.ts';
 import { adoptedCids, listText, removeAll } from './adopt.ts';
+import { leftoversOf, leftoversText } from './leftovers.ts';
 
 const pollMs = 500;
 const stalledMsDefault = 120_000;
@@ -66,12 +68,28 @@ const resultText = ({ peers }: Adoption): string =>
     ]),
   );
 
+function lastWords({ peers }: Adoption, requests: number): string {
+  const alone = peers.filter(({ node }) => node === null).map(({ id, name }) => name || id);
+  const lines = [
+    requests > 0 && `The Pinning Service API lists ${plural(requests, 'pin')} under their old ids.`,
+    alone.length > 0 &&
+      `These peers have no node, and may still run: ${clean(alone.join(', '))}. What is pinned ` +
+        'through them does not arrive here.',
+    'Finished. Do not start the ipfs-cluster peers again.',
+  ];
+  return lines.flatMap((line) => (line ? wrapped(`${line}\n`) : [])).join('');
+}
+
 export async function finish({ client, io, options, print }: Context): Promise<void> {
   const before = await client.getAdoption();
   const cids = await adoptedCids(client);
   const { members } = await client.listMembers();
-  const nodes = members.filter(({ role }) => role === 'master' || role === 'worker').length;
-  const unverified = before.isFinishing ? [] : await unverifiedIn(client, new Set(cids), nodes);
+  const nodes = members
+    .filter(({ role }) => role === 'master' || role === 'worker')
+    .map(({ name }) => name);
+  const unverified = before.isFinishing
+    ? []
+    : await unverifiedIn(client, new Set(cids), nodes.length);
   if (unverified.length > 0) {
     io.err(listText('These lack verified copies:', unverified));
     const count = plural(unverified.length, 'pin');
@@ -81,6 +99,10 @@ export async function finish({ client, io, options, print }: Context): Promise<v
     return print(before, () => 'Every adopted pin is verified. Nothing is changed.\n');
   const stalledMs = (options.wait as number | undefined) ?? stalledMsDefault;
   const done = await handedOver(client, await client.finishAdoption(), stalledMs);
-  await removeAll(client, cids, { keep: true });
-  print(done, () => `${resultText(done)}\nFinished. Do not start the ipfs-cluster peers again.\n`);
+  const { requests } = await removeAll(client, cids, { keep: true });
+  const kubos = await leftoversOf(client, nodes);
+  print(
+    { ...done, requests, kubos },
+    () => `${resultText(done)}\n${leftoversText(kubos)}${lastWords(done, requests)}`,
+  );
 }

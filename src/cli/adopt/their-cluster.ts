@@ -1,4 +1,5 @@
 /** Reads the peers and the pinset of a running ipfs-cluster. A cut-off list is an error. */
+import { getCACertificates } from 'node:tls';
 import { AgentError, errorText } from '../../base/error.ts';
 import { readSecret } from '../../daemons/authorization.ts';
 import { eachAllocation, listPeers } from '../../daemons/cluster/rest.ts';
@@ -60,6 +61,7 @@ function compactor(): (pin: TheirPin) => TheirPin {
     metadata: pin.metadata,
     expire_at: pin.expire_at,
     timestamp: pin.timestamp,
+    shard_size: pin.shard_size,
   });
 }
 
@@ -100,11 +102,28 @@ function sorted(all: TheirPin[]): Omit<TheirCluster, 'peers'> {
   return { pins, refused, unread };
 }
 
-export async function readCluster(address: string, authFile?: string): Promise<TheirCluster> {
+function hintOf(cause: unknown): string {
+  if (cause instanceof AgentError && cause.code === 'unauthorized')
+    return 'give its credentials with --auth-file';
+  if (/certificate/i.test(errorText(cause))) return '--ca-file names the CAs to trust';
+  return "is it a running peer's REST API?";
+}
+
+export interface Credentials {
+  readonly authFile: string | undefined;
+  /** PEM certificates. They may be meant for the agent, so the usual ones are trusted too. */
+  readonly ca: readonly string[] | null;
+}
+
+export async function readCluster(
+  address: string,
+  { authFile, ca }: Credentials,
+): Promise<TheirCluster> {
   const url = urlOf(address);
   const base = `${url.origin}${url.pathname}`.replace(/\/$/, '');
   const authorization = authorizationOf(url, authFile);
-  const client = createDaemonClient({ url: base, authorization, tls: null });
+  const tls = ca && { ca: [...getCACertificates(), ...ca].join('\n'), serverName: null };
+  const client = createDaemonClient({ url: base, authorization, tls });
   const all: TheirPin[] = [];
   const compact = compactor();
   try {
@@ -132,11 +151,9 @@ export async function readCluster(address: string, authFile?: string): Promise<T
     return { peers, ...sorted(all) };
   } catch (cause) {
     if (cause instanceof ExitError) throw cause;
-    const isRefused = cause instanceof AgentError && cause.code === 'unauthorized';
-    const hint = isRefused
-      ? 'give its credentials with --auth-file'
-      : "is it a running peer's REST API?";
-    throw new ExitError('failure', `${base} was not read: ${errorText(cause)}; ${hint}`, { cause });
+    throw new ExitError('failure', `${base} was not read: ${errorText(cause)}; ${hintOf(cause)}`, {
+      cause,
+    });
   } finally {
     await client.close();
   }

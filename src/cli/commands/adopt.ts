@@ -32,6 +32,7 @@ export function addAdoptCommand(program: Command, act: Act): void {
     .argument('[url]', "a peer's REST API, such as http://127.0.0.1:9094")
     .option('--dry-run', 'only print what would be done')
     .option('--auth-file <file>', "file with USER:PASSWORD or a bearer token for the peer's API")
+    .option('--confirm-unseen', "go on although peers that hold copies can't be seen")
     .option('--confirm-many', 'follow many removals')
     .addOption(
       new Option('--keep-removed', 'keep the pins that ipfs-cluster no longer lists').conflicts(
@@ -42,6 +43,7 @@ export function addAdoptCommand(program: Command, act: Act): void {
       new Option('--finish', 'make the kubo pins of the stopped peers ours').conflicts([
         'authFile',
         'confirmMany',
+        'confirmUnseen',
         'keepRemoved',
       ]),
     )

@@ -236,5 +236,6 @@ export const operations = {
   listAdoptedPins: { method: 'GET', path: '/v1/adoption/pins', effect: 'none' },
   adoptRemovals: { method: 'POST', path: '/v1/adoption/removals', effect: 'cluster' },
   finishAdoption: { method: 'POST', path: '/v1/adoption/finish', effect: 'cluster' },
+  listKuboLeftovers: { method: 'GET', path: '/v1/adoption/leftovers/{name}', effect: 'none' },
   getOpenApi: { method: 'GET', path: '/openapi.json', effect: 'none' },
 } as const satisfies Record<string, Operation>;

@@ -2302,6 +2302,7 @@ export interface Operations {
           expire_at?: string | null;
           timestamp?: string | null;
           origins?: string[] | null;
+          shard_size?: number;
           replication_factor_min: number;
           replication_factor_max: number;
           allocations: string[] | null;
@@ -2339,6 +2340,13 @@ export interface Operations {
   finishAdoption: {
     input: Record<string, never>;
     answer: Adoption;
+  };
+  /** The pins in a member's kubo that no agent made */
+  listKuboLeftovers: {
+    input: {
+      name: string;
+    };
+    answer: KuboLeftovers;
   };
   /** This description */
   getOpenApi: {
@@ -4278,8 +4286,22 @@ export interface AdoptedRemovals {
   removed: number;
   /** Pins that stay, because they were made here or are needed */
   kept: number;
+  /** Pins that have become pinning requests, at the end of an adoption */
+  requests: number;
   /** The removals that need no confirmation */
   allowed: number;
+}
+export interface KuboLeftovers {
+  /** False if the node stores its copies itself */
+  hasKubo: boolean;
+  /** Pins with a name, which a user has made */
+  named: number;
+  unnamed: number;
+  /** The first 10,000 pins without a name */
+  pins: {
+    cid: string;
+    isInPinset: boolean;
+  }[];
 }
 export interface OpenApiDocument {
   openapi: string;

@@ -37,20 +37,24 @@ export function identityIn(folder: string): string | null {
 }
 
 const section = z.record(z.string(), z.unknown()).nullish();
+const factorsSchema = z.object({ min: z.int(), max: z.int() });
 const serviceSchema = z.looseObject({
+  cluster: section,
   consensus: section,
   api: z.looseObject({ restapi: section }).nullish(),
 });
 
-/** What a folder's `service.json` says about consensus and the REST API; null: it has none. */
+/** What a folder's `service.json` says about consensus, factors and the API; null: it has none. */
 export function readServiceFile(folder: string) {
   const file = join(folder, 'service.json');
   if (!existsSync(file)) return null;
   try {
-    const { consensus, api } = serviceSchema.parse(JSON.parse(readFileSync(file, 'utf8')));
+    const { cluster, consensus, api } = serviceSchema.parse(JSON.parse(readFileSync(file, 'utf8')));
     const rest = api?.restapi ?? {};
     const url = firstUrl(rest.http_listen_multiaddress);
+    const { replication_factor_min: min, replication_factor_max: max } = cluster ?? {};
     return {
+      factors: factorsSchema.safeParse({ min, max }).data,
       isRaft: consensus?.raft != null,
       needsPassword: rest.basic_auth_credentials != null,
       url: url !== null && rest.ssl_cert_file ? url.replace('http:', 'https:') : url,

@@ -38,6 +38,7 @@ export const allocationSchema = z.looseObject({
   expire_at: z.string().max(64).nullish(),
   timestamp: z.string().max(64).nullish(),
   origins: z.array(text).nullish(),
+  shard_size: z.number().optional(),
   replication_factor_min: z.int(),
   replication_factor_max: z.int(),
   allocations: z.array(peerId).max(peersMax).nullable(),

@@ -14,19 +14,28 @@ const types = ['recursive', 'direct'] as const;
 const lineSchema = z.object({ Cid: z.string(), Name: z.string().default('') });
 const listBytesMax = 256 * 1024 * 1024;
 
-/** Lists all recursive and direct pins. `onPart` is called as data arrives. */
+/** Visits all recursive and direct pins. `onPart` is called as data arrives. */
+export async function eachPin(
+  client: DaemonClient,
+  { signal, onPart = () => undefined }: { signal: AbortSignal; onPart?: () => void },
+  visit: (cid: string, pin: KuboPin) => void,
+): Promise<void> {
+  for (const type of types) {
+    const query = { type, stream: true, names: true };
+    const ask = { ...rpc('pin/ls', signal), query, bytesMax: listBytesMax, onPart };
+    await client.each(lineSchema, ask, ({ Cid, Name }) =>
+      visit(Cid, { name: Name, direct: type === 'direct' }),
+    );
+  }
+}
+
 export async function listPins(
   client: DaemonClient,
   signal: AbortSignal,
   onPart: () => void,
 ): Promise<Map<string, KuboPin>> {
   const pins = new Map<string, KuboPin>();
-  for (const type of types) {
-    const query = { type, stream: true, names: true };
-    const ask = { ...rpc('pin/ls', signal), query, bytesMax: listBytesMax, onPart };
-    for (const { Cid, Name } of await client.lines(lineSchema, ask))
-      pins.set(Cid, { name: Name, direct: type === 'direct' });
-  }
+  await eachPin(client, { signal, onPart }, (cid, pin) => pins.set(cid, pin));
   return pins;
 }
 

@@ -89,4 +89,17 @@ export const createAdoptionRoutes = ({ adoption }: Pick<Pinset, 'adoption'>): Ro
     answers: { ...shown, 409: { description: 'A peer still runs' } },
     handle: () => adoption.finish(),
   }),
+  route({
+    operationId: 'listKuboLeftovers',
+    method: 'GET',
+    url: '/v1/adoption/leftovers/{name}',
+    summary: "The pins in a member's kubo that no agent made",
+    access: 'local-write',
+    params: z.strictObject({ name: z.string().min(1).max(256) }),
+    answers: {
+      200: { description: 'Their numbers, and those without a name', schema: 'KuboLeftovers' },
+      404: { description: 'There is no such member' },
+    },
+    handle: ({ params }) => adoption.leftovers(params.name),
+  }),
 ];

@@ -23,6 +23,7 @@ import type { Config } from '../../node/config/config.ts';
 import type { DataFolder } from '../../node/datadir/data-folder.ts';
 import { sendingKeyText } from '../../node/trust/network-key-ring.ts';
 import { createHandOver } from '../../replication/adoption/hand-over.ts';
+import { createLeftovers } from '../../replication/adoption/leftovers.ts';
 import { createFederation, type FederationNode } from '../../replication/federation/federation.ts';
 import {
   createFollowerCopies,
@@ -32,6 +33,7 @@ import { createKuboPeering } from '../../replication/federation/kubo-peering.ts'
 import { createMirror } from '../../replication/federation/mirror.ts';
 import { createPeerPinsets } from '../../replication/federation/peer-pinsets.ts';
 import { createPinGuard } from '../../replication/federation/pin-guard.ts';
+import type { Leftovers } from '../../wire/adoption-rows.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 
@@ -58,6 +60,8 @@ export interface DaemonServices extends Daemons {
   kuboIdOf(member: string): Promise<string | null>;
   /** Where another member's adopted peer still listens; null if it does not, or nobody answers. */
   adoptedPeerAt(member: string): Promise<string | null>;
+  /** The pins in a member's kubo that no agent made. */
+  leftoversOf(member: string): Promise<Leftovers>;
   /** The cluster that this node's follower follows, and the URL of its configuration. */
   follows(): { readonly clusterName: string; readonly url: string };
   /** The configuration for followers. Throws `unavailable` before there is a federation. */
@@ -129,6 +133,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   });
   const { engine } = config.content;
   const handOver = createHandOver({ ...common, engine, daemons: () => daemons });
+  const leftovers = createLeftovers({ node, engine, daemons: () => daemons });
   const { goneElsewhere } = peerPinsets;
   const mirror = createMirror({
     ...common,
@@ -168,10 +173,12 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       followers.start();
       peerPinsets.serve();
       handOver.start();
+      leftovers.serve();
     },
     followerCopies: followers.of,
     kuboIdOf: peering.kuboIdOf,
     adoptedPeerAt: handOver.adoptedPeerAt,
+    leftoversOf: leftovers.of,
     stop: async (how) => {
       await Promise.all([
         mirror.stop(),

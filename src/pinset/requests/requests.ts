@@ -1,6 +1,6 @@
 /** Adds, replaces, removes and reads the requests of the IPFS Pinning Service API. */
 import { randomUUID } from 'node:crypto';
-import type { CidText } from '../../base/brand.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { release } from '../../catalog/holds.ts';
 import { commit, type Plan } from '../../node/replica/commit.ts';
@@ -13,7 +13,7 @@ import { pinNow } from '../pins/listing.ts';
 import { resolveToText, targetOf } from '../references.ts';
 import { createListing, type ListQuery, type RequestPage, type RequestStatus } from './listing.ts';
 import type { ProviderHints } from './provider-hints.ts';
-import { type PinningRequest, readRow, replacedRows, requestRows } from './rows.ts';
+import { adoptedIdRows, type PinningRequest, readRow, replacedRows, requestRows } from './rows.ts';
 import { progressOf, requestCommands } from './rules.ts';
 
 export interface PinningRequests {
@@ -38,6 +38,11 @@ export async function planRelease(
   return held.flatMap((holds) => release(holds, { keepPin, ofPins }));
 }
 
+function timeIn(id: string): Ms | null {
+  const time = /^(\d{1,14})-/.exec(id)?.[1];
+  return time === undefined ? null : Number(time);
+}
+
 export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): PinningRequests {
   const queues = new Map<CidText, Promise<unknown>>();
   let newestMs = 0;
@@ -48,9 +53,16 @@ export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): P
     return { requestid: id, created, pin, delegates: await hints.delegates(), ...progress };
   }
 
+  async function createdMsOf(id: string): Promise<Ms | null> {
+    const time = timeIn(id);
+    if (time !== null || !/^\w{1,256}$/.test(id)) return time;
+    const { value } = await deps.query('index.get', adoptedIdRows.at(id), latestRead());
+    return adoptedIdRows.read(value)?.value.createdMs ?? null;
+  }
+
   async function find(id: string): Promise<Row<PinningRequest>> {
-    const time = /^(\d{1,14})-/.exec(id)?.[1];
-    const row = time && (await readRow(deps, requestRows, Number(time), latestRead()));
+    const createdMs = await createdMsOf(id);
+    const row = createdMs !== null && (await readRow(deps, requestRows, createdMs, latestRead()));
     if (row && row.value.id === id) return row;
     throw new AgentError('not-found', `there is no pin request ${JSON.stringify(id.slice(0, 80))}`);
   }
@@ -60,6 +72,7 @@ export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): P
     const request = await find(id);
     const replaced = await readRow(deps, replacedRows, request.value.createdMs, localRead);
     const removal = [requestRows.remove(request.id, request.version)];
+    if (timeIn(id) === null) removal.push(adoptedIdRows.remove(id));
     if (replaced !== null) removal.push(replacedRows.remove(replaced.id, replaced.version));
     return { cids: [...(replaced?.value.cids ?? []), request.value.cid], removal };
   }

@@ -5,6 +5,8 @@
  * - Each request holds its CID (catalog/holds.ts).
  * - A request that replaced others still holds their CIDs, and lists them in a row of its own.
  *   Release 0.2.0 does not read that row, and counts these holds like those of any request.
+ * - The id of a request begins with its creation time. One that came from ipfs-cluster has a CID
+ *   for its id, and a row that gives the time.
  */
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
@@ -37,6 +39,10 @@ export type Replaced = z.infer<typeof replacedSchema>;
 
 export const requestRows = defineRow(`${privatePrefixes.pinning}request/`, requestSchema);
 export const replacedRows = defineRow(`${privatePrefixes.pinning}replaced/`, replacedSchema);
+export const adoptedIdRows = defineRow(
+  `${privatePrefixes.pinning}adopted/`,
+  z.object({ createdMs: z.number() }),
+);
 
 /** The id of a request's rows. */
 export const idOf = (createdMs: Ms): string => String(lastMs - createdMs).padStart(14, '0');

@@ -13,6 +13,7 @@ import {
   writeRow,
 } from '../../catalog/cluster-pins.ts';
 import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
+import { withDateOf } from '../../catalog/pin-date.ts';
 import { type Copies, type PinPolicy, pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
@@ -26,9 +27,11 @@ import {
   isDirect,
   isPart,
   isSharded,
+  mayBeRequest,
   policyOf,
   primaryOf,
   type TheirPin,
+  withDate,
   writtenAtMsOf,
 } from './their-pins.ts';
 
@@ -60,6 +63,7 @@ export const rowOf = (listed: readonly TheirPin[], known: SharedPin): ClusterPin
     digests: digestsOf(primary),
     writtenAtMs: writtenAtMsOf(primary),
     isOwn: known.pin !== null && (isNewer(known) || known.row?.isOwn === true),
+    ...(mayBeRequest(primary) && { requestId: primary.cid }),
   };
 };
 
@@ -85,11 +89,12 @@ const union = (ours: PinRecord, theirs: PinPolicy): PinPolicy => ({
 function merged(ours: PinRecord, theirs: PinPolicy, changed: readonly string[]): PinPolicy {
   const from = (field: (typeof sharedFields)[number]) => (changed.includes(field) ? theirs : ours);
   const given = ours.labels[givenLabel];
+  const labels = withDateOf(ours.labels, from('labels').labels);
   return {
     name: from('name').name,
     min: from('copies').min,
     max: from('copies').max,
-    labels: { ...from('labels').labels, ...(given !== undefined && { [givenLabel]: given }) },
+    labels: { ...labels, ...(given !== undefined && { [givenLabel]: given }) },
     expiresAtMs: from('expiry').expiresAtMs,
   };
 }
@@ -133,7 +138,8 @@ export function intakeOf(
     if (wasRemoved) return result('removed-here', row);
     if (isPackPin(policy) || (policy.expiresAtMs ?? Infinity) <= context.nowMs)
       return result('skipped', bare);
-    const put = pinPut(cid, policy, { expectedVersion: 0 });
+    const labels = withDate(policy.labels, primary);
+    const put = pinPut(cid, { ...policy, labels }, { expectedVersion: 0 });
     const made = isDirect(primary) ? put : withGiven(put, primary.cid);
     const holders = holdersOf(whole, context);
     const placed = holders.length === 0 ? [] : [firstAllocation(cid, holders, context.term)];

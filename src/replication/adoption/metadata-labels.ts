@@ -3,6 +3,7 @@
  * continues in the labels `KEY+1`, `KEY+2` and so on.
  */
 import { givenLabel } from '../../catalog/given-cid.ts';
+import { dateLabel } from '../../catalog/pin-date.ts';
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -35,7 +36,7 @@ export function labelsOf(metadata: Texts): { labels: Texts; lost: string[] } {
     const fits = own.every(
       ([name], i) => name.length <= keyCharactersMax && (i === 0 || !Object.hasOwn(metadata, name)),
     );
-    const isReserved = key === givenLabel || key === '__proto__';
+    const isReserved = key === givenLabel || key === dateLabel || key === '__proto__';
     if (fits && !isReserved && labels.length + own.length <= labelsMax) labels.push(...own);
     else lost.push(key);
   }

@@ -4,6 +4,7 @@ import { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { ClusterPinRow, Digests } from '../../catalog/cluster-pins.ts';
 import { givenLabel } from '../../catalog/given-cid.ts';
+import { dateLabel } from '../../catalog/pin-date.ts';
 import { type Copies, copiesOf, type PinPolicy } from '../../catalog/pin-request.ts';
 import { cidText, pinnableCid, rawCode, wantedCid } from '../../content/formats/cid-text.ts';
 import { type ClusterAllocation, isOurs, markName } from '../../daemons/cluster/rest.ts';
@@ -36,11 +37,25 @@ export function ourCidOf(pin: TheirPin): CidText {
   return cidText(isDirect(pin) ? CID.createV1(rawCode, cid.multihash) : cid);
 }
 
-/** The CID of the same block as raw bytes; null if the text is no CID that we can hold. */
-export function rawCidOf(text: string): CidText | null {
+/** The CID of our pin for a kubo pin; null if the text is no CID that we can hold. */
+export function heldCidOf(text: string, direct: boolean): CidText | null {
   const cid = wantedCid(text);
-  return cid && cidText(CID.createV1(rawCode, cid.multihash));
+  return cid && cidText(direct ? CID.createV1(rawCode, cid.multihash) : cid);
 }
+
+/** The CID of the same block as raw bytes. */
+export const rawCidOf = (text: string): CidText | null => heldCidOf(text, true);
+
+/**
+ * Whether their Pinning Service API may have made the pin. It leaves no mark, but it sets no
+ * expiry, and no shard size as `ipfs-cluster-ctl add` does.
+ */
+export const mayBeRequest = (pin: TheirPin): boolean =>
+  pin.shard_size === 0 &&
+  pin.type === 'pin' &&
+  !isDirect(pin) &&
+  !isOurs(pin) &&
+  expiresAtMsOf(pin) === null;
 
 /** Null for a CID that we cannot hold. */
 export function adoptableCidOf(pin: TheirPin): CidText | null {
@@ -96,10 +111,17 @@ export function policyOf(pin: TheirPin, usual: Copies): { policy: PinPolicy; not
   return { policy, notes };
 }
 
+/** The labels of a new pin, with the date of theirs. */
+export function withDate(labels: PinPolicy['labels'], theirs: TheirPin): PinPolicy['labels'] {
+  const atMs = writtenAtMsOf(theirs);
+  return atMs === 0 ? labels : { ...labels, [dateLabel]: `${atMs}` };
+}
+
 /** Our labels as their metadata. It keeps what they have and our labels could not hold. */
 function metadataFor(labels: PinPolicy['labels'], theirs: TheirPin): Record<string, string> {
   const own = new Map(Object.entries(metadataIn(labels)));
   own.delete(givenLabel);
+  own.delete(dateLabel);
   own.delete(directLabel);
   const old = metadataOf(theirs);
   for (const key of labelsOf(old).lost) if (!own.has(key)) own.set(key, old[key] ?? '');

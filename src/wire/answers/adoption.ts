@@ -29,5 +29,15 @@ export const AdoptedCids = z.object({ cids: texts, next });
 export const AdoptedRemovals = z.object({
   removed: int,
   kept: int.describe('Pins that stay, because they were made here or are needed'),
+  requests: int.describe('Pins that have become pinning requests, at the end of an adoption'),
   allowed: int.describe('The removals that need no confirmation'),
+});
+
+export const KuboLeftovers = z.object({
+  hasKubo: flag.describe('False if the node stores its copies itself'),
+  named: int.describe('Pins with a name, which a user has made'),
+  unnamed: int,
+  pins: z
+    .array(z.object({ cid: text, isInPinset: flag }))
+    .describe('The first 10,000 pins without a name'),
 });

@@ -13,6 +13,7 @@ import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
 import { rowsInPackText } from '../../../src/search/packs/format.ts';
+import { leftoversSchema } from '../../../src/wire/adoption-rows.ts';
 import { Daemon, DaemonList, DaemonLogs } from '../../../src/wire/answers/daemons.ts';
 import {
   possessionSchema,
@@ -63,6 +64,7 @@ const schemas = Object.entries<unknown>({
   ...operationMessages,
   ...searchMessages,
   upkeepRequestSchema,
+  leftoversSchema,
   daemonRequestSchema,
   daemonListSchema: DaemonList,
   daemonLogsSchema: DaemonLogs,

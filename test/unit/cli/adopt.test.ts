@@ -1,15 +1,28 @@
 /** `adopt ipfs-cluster` against a real catalog, and a server that lists pins as a peer does. */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer, type RequestListener } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
 import { expect, onTestFinished, test } from 'vitest';
+import { present } from '../../../src/base/assert.ts';
 import { AgentError } from '../../../src/base/error.ts';
+import { readRow } from '../../../src/catalog/query-index.ts';
 import { cidOf } from '../../../src/content/formats/cid-reference.ts';
 import { versionsOf } from '../../../src/http/compat/command.ts';
-import { commandLine } from './command-line.ts';
+import { createSettings } from '../../../src/monitoring/settings.ts';
+import { createSharedRows } from '../../../src/monitoring/shared-rows.ts';
+import { createLiveConfig } from '../../../src/node/config/cluster-settings.ts';
+import { type Config, loadConfig } from '../../../src/node/config/config.ts';
+import { localRead } from '../../../src/pinset/api.ts';
+import { adoptionProgress, adoptionState, takeOver } from '../../../src/wire/adoption-rows.ts';
+import { createCa, type Issued } from '../../certificates.ts';
+import type { TestAgent } from '../http/test-agent.ts';
+import { commandLine, scratchHome } from './command-line.ts';
 
 const hashOf = (n: number) => create(0x12, createHash('sha256').update(`${n}`).digest());
 const qm = (n: number): string => CID.createV0(hashOf(n)).toString();
@@ -23,35 +36,74 @@ const pinOf = (n: number, fields: object = {}) => ({
   allocations: ['theirs-1', 'theirs-2'],
   metadata: null,
   expire_at: '0001-01-01T00:00:00Z',
-  timestamp: '2024-01-01T00:00:00Z',
+  timestamp: '2023-01-01T00:00:00Z',
   ...fields,
 });
 
-async function setUp(pins: object[]) {
+const timestampMs = Date.parse('2023-01-01T00:00:00Z');
+const date = { '$bw/created': `${timestampMs}` };
+
+/** Gives the agent the real cluster-wide settings. */
+function useSettings(agent: TestAgent): Config {
+  const flags = { role: 'master', nodeId: 'a', data: '/nowhere' };
+  const live = createLiveConfig(loadConfig({ file: null, env: {}, flags }));
+  const rows = createSharedRows({
+    appliedIndex: () => agent.bench.catalog.appliedIndex(),
+    query: (name, args) => agent.query(name, args, localRead) as never,
+    catchUp: async () => undefined,
+    propose: async (command) => agent.bench.run(command),
+    onChange: ({ settings }) => live.apply(settings.values),
+  });
+  const settings = createSettings(live.config, rows, Date.now);
+  Object.assign(agent, { monitoring: () => ({ settings }) });
+  return live.config;
+}
+
+async function setUp(pins: object[], tls?: Issued) {
   const line = await commandLine();
   line.agent.verifiedCopiesOf = (cid) => line.agent.pinOf(cid)?.min ?? 0;
-  Object.assign(line.agent.daemons, { kuboIdOf: async () => 'kubo-1' });
-  const theirs = { pins, isCut: false, peer: 'theirs-1', version: '1.1.6' };
-  const server = createServer(({ url }, response) => {
+  const leftoversOf = async () => ({ hasKubo: true, named: 0, unnamed: 0, pins: [] });
+  Object.assign(line.agent.daemons, { kuboIdOf: async () => 'kubo-1', leftoversOf });
+  const config = useSettings(line.agent);
+  const theirs = { pins, isCut: false, peer: 'theirs-1', version: '1.1.6', down: '' };
+  const answer: RequestListener = ({ url }, response) => {
     const { version } = theirs;
     const addresses = [`/ip4/127.0.0.1/tcp/${port}/p2p/theirs1`];
+    const other = theirs.peer === 'theirs-1' ? 'theirs-2' : 'another';
     const peers = [
       { id: theirs.peer, peername: 'one', version, addresses, ipfs: { id: 'kubo-1' } },
-    ];
+      { id: other, peername: 'two', version, addresses, ipfs: { id: 'kubo-2' } },
+    ].filter(({ id }) => id !== theirs.down);
     const items = url === '/peers' ? peers : theirs.pins;
     response.write(items.map((item) => `${JSON.stringify(item)}\n`).join(''));
     if (theirs.isCut && url !== '/peers') response.addTrailers({ 'X-Stream-Error': 'it broke' });
     response.end();
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
+  };
+  const server = tls
+    ? createTlsServer({ cert: readFileSync(tls.certFile), key: readFileSync(tls.keyFile) }, answer)
+    : createServer(answer);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
   const { port } = server.address() as AddressInfo;
-  async function adopt(...flags: string[]) {
-    const ran = await line.run(['adopt', 'ipfs-cluster', `127.0.0.1:${port}`, '--json', ...flags]);
+  const url = `${tls ? 'https://' : ''}127.0.0.1:${port}`;
+  async function command(...words: string[]) {
+    const ran = await line.run(['adopt', 'ipfs-cluster', '--json', ...words]);
     return { ...JSON.parse(ran.out.split('\n')[0] || '{}'), ...ran };
   }
+  /** Finishes with the peers stopped, and the node's hand-over reported. */
+  async function finish() {
+    server.close();
+    const { version } = await line.agent.pinset.adoption.finish().then(stateRow);
+    const counts = { taken: 0, removed: 0, left: 0 };
+    const progress = { stateVersion: version, ...counts, isDone: true, obstacle: null };
+    line.agent.bench.run(adoptionProgress.put('peer-1', progress));
+    return command('--finish');
+  }
+  const stateRow = () => present(readRow(line.agent.bench.db, adoptionState, ''), 'the state');
+  const adopt = (...flags: string[]) => command(url, ...flags);
   const ours = (n: number) => line.agent.pinOf(cidOf(qm(n)));
-  return { ...line, bench: line.agent.bench, pinOf: line.agent.pinOf, theirs, adopt, ours };
+  const { bench, pinOf } = line.agent;
+  return { ...line, bench, pinOf, config, theirs, adopt, finish, ours };
 }
 
 test('a pin arrives whole, allocated to the node on its kubo, and a dry run changes nothing', async () => {
@@ -96,9 +148,9 @@ test('direct, sharded and twin pins move, and one that cannot is named', async (
     refused: [{ cid: foreign, reason: expect.stringContaining('codec 0x78') }],
   });
   const block = find(CID.createV1(0x55, hashOf(1)).toString());
-  expect(block?.labels).toEqual({ 'ipfs-cluster.direct': qm(1) });
+  expect(block?.labels).toEqual({ 'ipfs-cluster.direct': qm(1), ...date });
   expect(ours(2)?.allocation.peers).toEqual(['peer-1']);
-  expect(ours(5)?.labels).toEqual({ team: 'a', $cid: qm(5) });
+  expect(ours(5)?.labels).toEqual({ team: 'a', $cid: qm(5), ...date });
   expect([1, 3, 4, 6].map(ours)).toEqual([null, null, null, null]);
 });
 
@@ -151,7 +203,8 @@ test('--finish needs an adoption, verified copies and stopped peers', async () =
   const finish = () => run(['adopt', 'ipfs-cluster', '--finish']);
   expect((await finish()).err).toContain('nothing is adopted');
   await adopt();
-  expect((await finish()).err).toContain('stop these ipfs-cluster peers: one (127.0.0.1:');
+  // The second peer listens too, but no node uses its kubo.
+  expect((await finish()).err).toMatch(/stop these ipfs-cluster peers: one \(127.0.0.1:\d+\)\n/);
   const { pins } = await agent.pins(null, 1);
   const copies = [{ node: 'm1', status: { lastError: "kubo's disk is full" } }] as never;
   const lacking = pins.map((pin) => ({ ...pin, verified: 0, copies }));
@@ -168,14 +221,111 @@ test("a Bellwether node's own port is refused", async () => {
   expect(bench.log.index()).toBe(before);
 });
 
-test('with the engine ipfs-cluster, no adoption is left for rebalancing to wait for', async () => {
-  const { adopt, agent, run } = await setUp([pinOf(1)]);
+test('with the engine ipfs-cluster, rebalancing waits only for the operator', async () => {
+  const { adopt, agent, run, bench } = await setUp([pinOf(1)]);
   const status = await agent.status();
   agent.status = async () => ({
     ...status,
     content: { ...status.content, engine: 'ipfs-cluster' },
   });
   expect(await adopt()).toMatchObject({ code: 0, new: 1 });
+  expect(readRow(bench.db, takeOver, '')).not.toBeNull();
   const { err } = await run(['adopt', 'ipfs-cluster', '--finish']);
   expect(err).toContain('nothing is adopted yet; restart the agents with the engine kubo');
+});
+
+test('an allocated peer that is down stops the adoption, unless its node is known', async () => {
+  const { adopt, theirs, bench } = await setUp([pinOf(1), pinOf(2), pinOf(3, { allocations: [] })]);
+  const before = bench.log.index();
+  theirs.down = 'theirs-2';
+  const unseen = [{ id: 'theirs-2', name: '', pins: 2 }];
+  expect(await adopt('--dry-run')).toMatchObject({ code: 0, unseen });
+  expect(await adopt()).toMatchObject({ code: 4, err: expect.stringContaining('theirs-2') });
+  expect(bench.log.index()).toBe(before);
+  expect(await adopt('--confirm-unseen')).toMatchObject({ code: 0, new: 3, unseen });
+  theirs.down = '';
+  await adopt();
+  theirs.down = 'theirs-1';
+  expect(await adopt()).toMatchObject({ code: 0, unseen: [] });
+});
+
+test("a pin keeps its date through changes on both sides, and users don't see the label", async () => {
+  const { adopt, theirs, run } = await setUp([pinOf(1)]);
+  await adopt();
+  await run(['pin', 'add', qm(1), '--label', 'own=1']);
+  theirs.pins = [pinOf(1, { metadata: { team: 'a' }, timestamp: '2025-01-01T00:00:00Z' })];
+  expect(await adopt()).toMatchObject({ changed: 1 });
+  const [pin] = JSON.parse((await run(['pin', 'ls', '--json'])).out);
+  expect([Date.parse(pin.createdAt), pin.labels]).toEqual([timestampMs, { team: 'a' }]);
+});
+
+const factorsOf = (min: number, max: number) => ({
+  replication_factor_min: min,
+  replication_factor_max: max,
+});
+
+test.each([
+  [[-1, -1], { min: 2, max: 100 }],
+  [[4, 5], { min: 4, max: 5 }],
+  [[1, 1], { min: 2, max: 3 }],
+])('with most pins at the factors %j, new pins get %j', async ([min = 0, max = 0], copies) => {
+  const most = [1, 2].map((n) => pinOf(n, factorsOf(min, max)));
+  const { adopt, config } = await setUp([...most, pinOf(3, factorsOf(2, 2))]);
+  expect(await adopt()).toMatchObject({ code: 0, defaults: { factors: { min, max } } });
+  expect(config.replication).toMatchObject(copies);
+});
+
+test("a peer's own file gives the default factors, but does not replace the operator's", async () => {
+  const { adopt, config, home, run } = await setUp([pinOf(1)]);
+  const folder = join(home, '.ipfs-cluster');
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'identity.json'), JSON.stringify({ id: 'theirs-1' }));
+  writeFileSync(join(folder, 'service.json'), JSON.stringify({ cluster: factorsOf(1, 1) }));
+  await adopt();
+  expect(config.replication).toMatchObject({ min: 1, max: 1 });
+  await run(['config', 'set', 'replication.max', '4']);
+  const defaults = { source: 'service.json', obstacle: 'replication.max is set already' };
+  expect(await adopt()).toMatchObject({ defaults });
+  expect(config.replication).toMatchObject({ min: 1, max: 4 });
+});
+
+test('pinning requests move under their old ids', async () => {
+  const asked = { shard_size: 0, metadata: { app: 'a' } };
+  const many = Array.from({ length: 1100 }, (_, n) => pinOf(n + 10, asked));
+  const added = pinOf(1, { shard_size: 104_857_600 });
+  const { adopt, finish, ours, run, agent } = await setUp([added, pinOf(2, asked), ...many]);
+  await run(['pin', 'add', qm(2)]);
+  await adopt();
+  expect(await finish()).toMatchObject({ code: 0, requests: 1101 });
+  const { requests } = agent.pinset;
+  const listed = await requests.list({ match: 'exact', meta: { app: 'a' }, limit: 1000 });
+  expect([listed.count, new Set(listed.results.map(({ created }) => created)).size]).toEqual([
+    1101, 1000,
+  ]);
+  const { pin, created } = await requests.get(qm(10));
+  expect(pin).toEqual({ cid: qm(10), name: 'pin 10', meta: { app: 'a' } });
+  expect(created).toMatch(/^2023-01-01T00:00:0[01]/);
+  await expect(requests.get(qm(1))).rejects.toThrow('no pin request');
+  // The second pin was made here before, so it outlasts its request.
+  await requests.remove(qm(10));
+  await requests.remove(qm(2));
+  expect([10, 2].map((n) => ours(n) !== null)).toEqual([false, true]);
+  await expect(requests.get(qm(10))).rejects.toThrow('no pin request');
+  await requests.add({ cid: qm(5000) }, qm(11));
+  await expect(requests.get(qm(11))).rejects.toThrow('no pin request');
+});
+
+test('the plan names a node that takes no more content', async () => {
+  const { adopt, agent } = await setUp([pinOf(1)]);
+  const upkeep = async () => ({ bytesStored: 9, bytesFree: 0 });
+  const { taggedMembers } = agent.stores();
+  Object.assign(agent, { stores: () => ({ taggedMembers, upkeep }) });
+  expect((await adopt('--dry-run')).full).toContain('master-1');
+});
+
+test("--ca-file also applies to the peer's certificate", async () => {
+  const ca = createCa(scratchHome().home);
+  const { adopt } = await setUp([pinOf(1)], ca.issue('peer', 'IP:127.0.0.1'));
+  expect(await adopt()).toMatchObject({ code: 1, err: expect.stringContaining('--ca-file') });
+  expect(await adopt('--ca-file', ca.certFile)).toMatchObject({ code: 0, new: 1 });
 });

@@ -1,0 +1,38 @@
+/** Every recording of an adopted pin is read, with its date and its pinning request. */
+import { globSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { queries } from '../../src/catalog/queries.ts';
+import { readRow } from '../../src/catalog/query-index.ts';
+import { cidOf } from '../../src/content/formats/cid-reference.ts';
+import { adoptedIdRows, idOf, requestRows } from '../../src/pinset/requests/rows.ts';
+import { takeOver } from '../../src/wire/adoption-rows.ts';
+import type { Command } from '../../src/wire/command.ts';
+import { createBench } from '../unit/catalog/log-writer.ts';
+import { readJson } from './readers.ts';
+
+const folder = join(import.meta.dirname, '../fixtures/formats');
+const recordings = globSync('adoption-*', { cwd: folder });
+
+test('some are recorded', () => {
+  expect(recordings.length).toBeGreaterThan(0);
+});
+
+test.each(recordings)('%s opens from its log and from its snapshot', (recording) => {
+  const { id, commands, chunks } = readJson(join(folder, recording, 'pin.json')) as {
+    id: string;
+    commands: Command[];
+    chunks: string[];
+  };
+  const replayed = createBench();
+  const restored = createBench();
+  for (const command of commands) replayed.run(command);
+  restored.catalog.restore(chunks.map((chunk) => Buffer.from(chunk, 'base64')));
+  for (const { db } of [replayed, restored]) {
+    const [known] = queries['clusterPins.get'](db, { cids: [cidOf(id)] });
+    expect(known).toMatchObject({ pin: { createdAtMs: 1000 }, row: { requestId: id } });
+    expect(readRow(db, adoptedIdRows, id)?.value).toEqual({ createdMs: 1000 });
+    expect(readRow(db, requestRows, idOf(1000))?.value.pin).toEqual({ cid: id, name: 'greeting' });
+    expect(readRow(db, takeOver, '')).not.toBeNull();
+  }
+});
