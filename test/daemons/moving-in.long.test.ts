@@ -352,7 +352,6 @@ test("a cluster with a stopped peer and a stranger's follower moves in", async (
   for (const cid of [onStopped, ...everywhere])
     expect((await cli('pin', 'verify', cid)).code).toBe(0);
   expect((await adopt('--finish')).out).toContain('The kubo of worker-1 has only our pins.');
-  console.log(refused.out, refused.err, out);
 });
 
 test('with the engine ipfs-cluster, rules and rebalancing move the pins in the kubos', async () => {
