@@ -24,7 +24,7 @@ import {
 import type { Role } from '../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { searchRequest } from '../wire/search-message.ts';
-import type { Problem, SearchApi } from './api.ts';
+import type { SearchApi } from './api.ts';
 import { createEmbedder } from './embed/embedder.ts';
 import { createExtractor } from './extract/extractor.ts';
 import { createDiskRoom, largestDatabaseIn, type MemberDisk } from './jobs/disk-room.ts';
@@ -38,7 +38,8 @@ import { createRemoteIndex } from './opensearch/remote-index.ts';
 import { createPackLoader, createPackReader } from './packs/pack-reader.ts';
 import { createPackStore, type PackContent } from './packs/pack-store.ts';
 import { answerPassed, createPassedQueries } from './passed-queries.ts';
-import { cidIn, indexerVersion, type Row } from './plan/rows.ts';
+import { indexerVersion } from './plan/rows.ts';
+import { readProblems } from './problems.ts';
 import { createQueries } from './queries.ts';
 
 export interface SearchDeps {
@@ -51,8 +52,8 @@ export interface SearchDeps {
   readonly clock: Clock;
   readonly health: Pick<HealthWatch, 'of'>;
   readonly content: IndexerDeps['content'] & PackContent & PackUpkeepDeps['copies'];
-  /** Whether no member runs a release before 0.3, which can't read packs, or can go back to one. */
-  readonly mayWriteNewFormats: () => Promise<boolean>;
+  /** Packs are of format 3, and layers of format 4. */
+  readonly mayWriteNewFormats: (format?: 3 | 4) => Promise<boolean>;
   readonly isPaused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly event: EmitEvent;
@@ -178,6 +179,7 @@ export function startSearch(deps: SearchDeps): Search {
     packs,
     packStore,
     mayWriteNewFormats: deps.mayWriteNewFormats,
+    mayLayer: async () => hasFiles && deps.mayWriteNewFormats(4),
     content: deps.content,
     isPaused: deps.isPaused,
     onChange: () => working.trigger(),
@@ -204,7 +206,14 @@ export function startSearch(deps: SearchDeps): Search {
     if (indexes(node.certificate().role)) await indexer.round();
   });
   const nowMs = (): Ms => performance.now();
-  const keepPacks = createPackUpkeep({ reader, copies: deps.content, actingTerm, nowMs, propose });
+  const keepPacks = createPackUpkeep({
+    reader,
+    copies: deps.content,
+    searchesLayers: hasFiles,
+    actingTerm,
+    nowMs,
+    propose,
+  });
   const stall = createStallWatch(nowMs, async () => {
     if (actingTerm() === null) return null;
     const { queue, embed, job } = await reader.counts();
@@ -233,11 +242,6 @@ export function startSearch(deps: SearchDeps): Search {
   scheduling.start();
   upkeep.start();
   if (config.enabled) working.start();
-
-  const problemOf = ({ key, value }: Row<'failed' | 'queue' | 'embed'>): Problem[] =>
-    value.error === undefined
-      ? []
-      : [{ cid: cidIn(key), path: 'path' in value ? value.path : '', error: value.error }];
 
   const own = createQueries({ replica, reader, local, remote, embedder, whyOff });
   node.peers.serve(searchRequest, 'member', (_, body) => answerPassed(own, body));
@@ -271,25 +275,7 @@ export function startSearch(deps: SearchDeps): Search {
         embedder: embedder.status(),
       };
     },
-    problems: async (limit) => {
-      const of = async (kind: 'failed' | 'queue' | 'embed'): Promise<Problem[]> =>
-        (await reader.list(kind, { limit: kind === 'failed' ? limit : 1000 })).entries.flatMap(
-          problemOf,
-        );
-      const retrying = [...(await of('queue')), ...(await of('embed'))].slice(0, limit);
-      const filesOf = async (kind: 'textless' | 'partial') =>
-        (await reader.list(kind, { limit })).entries.map(({ key, value: { path, reason } }) => ({
-          cid: cidIn(key),
-          path,
-          reason,
-        }));
-      return {
-        failures: [...(remote?.refused() ?? []), ...(await of('failed'))].slice(0, limit),
-        retrying,
-        filesWithoutText: await filesOf('textless'),
-        filesPartlyRead: await filesOf('partial'),
-      };
-    },
+    problems: (limit) => readProblems(reader, remote?.refused() ?? [], limit),
     findings: stall.findings,
     onApplied,
     stop: async () => {

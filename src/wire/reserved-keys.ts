@@ -28,6 +28,10 @@ export const indexingKinds = {
   pin: 'content_metadata',
   /** Content that holds derived rows of a pin in place of the log. */
   pack: 'content_metadata',
+  /** A version of a name that has rows only for the paths in which it differs from its base. */
+  layer: 'content_metadata',
+  /** The same relation, by the base. */
+  base: 'content_metadata',
   file: 'content_metadata',
   failed: 'content_metadata',
   /** A file that has not failed, but gave no text. */

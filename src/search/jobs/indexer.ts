@@ -17,11 +17,14 @@ import type { PackStore } from '../packs/pack-store.ts';
 import { cidIn, idOf, putRow, type Row, removeRow, type Stage } from '../plan/rows.ts';
 import type { DiskRoom, ResultStore } from './disk-room.ts';
 import { createJobLog } from './job-log.ts';
+import { pinsShowing } from './layer-rows.ts';
 import { runPackJob } from './pack-job.ts';
 import { packWriterOf } from './pin-packs.ts';
+import { runRemovalJob } from './removal-job.ts';
 import type { RowReader } from './row-reader.ts';
-import { type ContentSource, runTextJob } from './text-job.ts';
+import { runTextJob } from './text-job.ts';
 import { runVectorJob } from './vector-job.ts';
+import type { ContentSource } from './version-trees.ts';
 
 export interface IndexerDeps {
   readonly self: PeerId;
@@ -34,6 +37,8 @@ export interface IndexerDeps {
   readonly packStore: PackStore;
   /** False while a member may need the results in the log. */
   readonly mayWriteNewFormats: () => Promise<boolean>;
+  /** False while a member cannot search layers. */
+  readonly mayLayer: () => Promise<boolean>;
   readonly extractor: Extractor;
   readonly embedder: Embedder;
   readonly room: DiskRoom;
@@ -144,14 +149,23 @@ export function createIndexer(deps: IndexerDeps): Indexer {
   async function run(job: Row<'job'>, pin: PinRecord | null): Promise<void> {
     const log = createJobLog(job, isRemoval(job, pin) ? propose : proposeWithRoom);
     const isText = job.value.stage === 'text';
-    const packs = pin !== null && (await deps.mayWriteNewFormats());
-    const writePack = packs ? packWriterOf(deps.packStore, pin, storeWithRoom) : null;
-    const embeds = embedder.model !== null;
+    // The packs of a removed base get the copies of a version that shows them.
+    const source = pin ?? (await pinsShowing(reader, log.cid))[0] ?? null;
+    const packs = source !== null && (await deps.mayWriteNewFormats());
+    const writePack = packs
+      ? packWriterOf(deps.packStore, { ...source, cid: log.cid }, storeWithRoom)
+      : null;
+    const { model } = embedder;
     try {
-      if (isText)
-        await runTextJob({ ...deps, embeds, largeJobs, writePack }, log, pin?.name ?? null);
-      else if (pin === null) await log.finish();
-      else if (job.value.stage === 'vectors') await runVectorJob({ ...deps, writePack }, log);
+      if (isText && pin === null) {
+        const hasRoom = writePack !== null && (await deps.room.whyWaiting()) === null;
+        const how = { readPack: deps.packStore.read, writePack: hasRoom ? writePack : null };
+        await runRemovalJob({ reader, ...how, embeds: model !== null }, log);
+      } else if (source === null) await log.finish();
+      else if (isText) {
+        const mayLayer = await deps.mayLayer();
+        await runTextJob({ ...deps, model, mayLayer, largeJobs, writePack }, log, source.name);
+      } else if (job.value.stage === 'vectors') await runVectorJob({ ...deps, writePack }, log);
       else if (writePack !== null) await runPackJob(reader, log, writePack);
       else throw new AgentError('unavailable', 'a member may still need its results in the log');
     } catch (thrown) {

@@ -1,7 +1,8 @@
 /**
  * The leader's care for packs. A pin with a lost pack is indexed again if its own content is there.
  * Once in each term and hour, it also walks all packs: it removes the pins that interrupted jobs
- * left without a row, and gives each pack the numbers of copies that its source has now.
+ * left without a row, and gives each pack the numbers of copies that its source has now. It
+ * also has the removed bases of layers drop the results that no version shows any more.
  */
 import type { CidText, Ms, Term } from '../../base/brand.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
@@ -10,7 +11,8 @@ import type { Command, CommandResult, SimpleCommand } from '../../wire/command.t
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { packIn } from '../plan/packs.ts';
 import { cidIn, putRow } from '../plan/rows.ts';
-import { unpin } from './pin-packs.ts';
+import { pinsShowing } from './layer-rows.ts';
+import { packRequest, unpin } from './pin-packs.ts';
 import type { RowReader } from './row-reader.ts';
 
 /** What the leader knows of a pin's copies. */
@@ -34,6 +36,8 @@ export interface PackUpkeepDeps {
   };
   /** null unless this node leads, may act and is not paused. */
   readonly actingTerm: () => Term | null;
+  /** False if the engine cannot search layers, so that they must be indexed whole. */
+  readonly searchesLayers: boolean;
   readonly nowMs: () => Ms;
   readonly propose: (command: Command) => Promise<CommandResult>;
 }
@@ -63,13 +67,13 @@ export function createPackUpkeep(deps: PackUpkeepDeps): () => Promise<boolean> {
 
   /** Requests for those sources that can be read, and that no job is about to change. */
   async function rebuilds(all: readonly CidText[]): Promise<SimpleCommand[]> {
-    const sources = [...new Set(all)];
-    const pins = await reader.pins(sources);
+    const showing = await Promise.all([...new Set(all)].map((cid) => pinsShowing(reader, cid)));
+    const sources = [...new Set(showing.flat().map(({ cid }) => cid))].slice(0, limit);
     const jobs = await reader.rows('job', sources);
     const queued = await reader.rows('queue', sources);
     const commands: SimpleCommand[] = [];
     for (const [at, cid] of sources.entries())
-      if (pins[at] && !jobs[at] && !queued[at] && (await copies.pin(cid)).verified)
+      if (!jobs[at] && !queued[at] && (await copies.pin(cid)).verified)
         commands.push(putRow('queue', cid, { rebuild: true }, 0));
     return commands;
   }
@@ -104,6 +108,9 @@ export function createPackUpkeep(deps: PackUpkeepDeps): () => Promise<boolean> {
     const jobs = await reader.rows('job', cids);
     const rows = await rowsOf(pins);
     const sources = await reader.pins(cids.map((cid) => cid.slice(0, 128)));
+    const hasLayers = (await reader.counts()).layer > 0;
+    for (const [at, cid] of cids.entries())
+      if (hasLayers && rows[at]) sources[at] ??= (await pinsShowing(reader, cid))[0] ?? null;
     const commands = pins.flatMap((pack, at) => {
       if (!rows[at]) return jobs[at] || !namesSource(pack) ? [] : [unpin(pack)];
       const { min, max } = sources[at] ?? pack;
@@ -113,7 +120,19 @@ export function createPackUpkeep(deps: PackUpkeepDeps): () => Promise<boolean> {
     return { commands, next };
   }
 
-  const steps = [packPins, unpinnedPacks];
+  async function layers(after: string | null): Promise<Page> {
+    const { keys, next } = await reader.keys('base', { after, limit });
+    if (!deps.searchesLayers)
+      return { commands: await rebuilds(keys.map((key) => key.split('/')[3] ?? '')), next };
+    const bases = [...new Set(keys.map(cidIn))];
+    const pins = await reader.pins(bases);
+    const jobs = await reader.rows('job', bases);
+    const removed = bases.filter((_, at) => !pins[at] && !jobs[at]);
+    const requests = await Promise.all(removed.map((cid) => packRequest(reader, cid)));
+    return { commands: requests.flat(), next };
+  }
+
+  const steps = [packPins, unpinnedPacks, layers];
 
   /** False if the state has moved on. The page is then read again. */
   async function commit(term: Term, { commands }: Page): Promise<boolean> {

@@ -14,7 +14,7 @@ import type { RowReader } from './row-reader.ts';
 export const packsOf = (reader: RowReader, source: CidText): Promise<Row<'pack'>[]> =>
   rowsBelow(reader, 'pack', `${source}/`);
 
-/** Asks for the pin's rows in the log to be packed, unless it is queued already. */
+/** Queues the pin unless it is queued. That packs its rows in the log, or removes them with it. */
 export async function packRequest(reader: RowReader, source: CidText): Promise<SimpleCommand[]> {
   const [queued] = await reader.rows('queue', [source]);
   return queued ? [] : [putRow('queue', source, {}, 0)];

@@ -1,36 +1,31 @@
 /**
  * The first stage of indexing a pin: delete its old derived rows, then write a row for each file,
- * each section of text and each edge. For a removed pin, only the deletion remains. A pin that an
+ * each section of text and each edge. A layer does that only for its own paths. A pin that an
  * earlier release indexed keeps its rows, and only those that differ are replaced.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { Listing, Span } from '../../content/api.ts';
-import { pagesOf } from '../../system/pages.ts';
 import type { Semaphore } from '../../system/semaphore.ts';
-import { above } from '../../wire/reserved-keys.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
 import { isReadAlike, versionUpTo } from '../legacy/outdated-pins.ts';
 import type { PackReader } from '../packs/pack-reader.ts';
 import { linkTarget, nodeOf } from '../plan/links.ts';
-import { idOf, indexerVersion, keyOf, putRow, removeRow, type Values } from '../plan/rows.ts';
+import { begunMarker, idOf, indexerVersion, putRow, type Values } from '../plan/rows.ts';
+import { beginLayer, type LayerDeps } from './begin-layer.ts';
 import { writeEntry } from './file-rows.ts';
 import type { JobLog } from './job-log.ts';
+import { layerOf } from './layer-rows.ts';
 import { createPackingLog, type WritePack } from './packing-log.ts';
 import { packRequest, packsOf, removePacks } from './pin-packs.ts';
-import type { RowReader } from './row-reader.ts';
+import { deleteRows } from './removal-job.ts';
+import { type ContentSource, entriesAt } from './version-trees.ts';
 
-export interface ContentSource {
-  ls(cid: CidText, path: string): Promise<readonly Listing[]>;
-  cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
-}
-
-export interface TextJobDeps {
-  readonly reader: RowReader;
+export interface TextJobDeps extends LayerDeps {
   readonly packs: PackReader;
-  readonly content: ContentSource;
   readonly extractor: Extractor;
-  readonly embeds: boolean;
+  /** Whether every member can search a layer. */
+  readonly mayLayer: boolean;
   /** null while results must go into the log. */
   readonly writePack: WritePack | null;
   /** Jobs with a long listing wait for each other, because each keeps its listing in memory. */
@@ -43,18 +38,6 @@ const smallEntriesMax = 10_000;
 const charactersMax = 1024 ** 3;
 const jobMsMax: Ms = 24 * 3_600_000;
 const readAhead = 8;
-const derivedKinds = ['file', 'text', 'failed', 'textless', 'partial', 'vector', 'edge'] as const;
-
-/** Deletes the rows in the log of the entries from this number on. */
-async function deleteRows(reader: RowReader, log: JobLog, from: number): Promise<void> {
-  for (const kind of derivedKinds) {
-    const start = from === 0 ? null : above(keyOf(kind, idOf(log.cid, from - 1)));
-    const read = (after: string | null) =>
-      reader.keys(kind, { below: `${log.cid}/`, after: after ?? start, limit: 1000 });
-    for await (const { keys } of pagesOf(read))
-      for (const key of keys) await log.add(removeRow(kind, key));
-  }
-}
 
 function edgesOf(cid: CidText, path: string, links: readonly string[], paths: ReadonlySet<string>) {
   const node = nodeOf(cid, path);
@@ -81,16 +64,20 @@ interface Written {
   next: number;
 }
 
+interface Work {
+  readonly name: string;
+  readonly all: readonly Listing[];
+  /** False for a layer, whose files may link to entries that are not listed. */
+  readonly isComplete: boolean;
+  readonly written: Written;
+  readonly keepsRows: boolean;
+}
+
 /** Writes the rows of the entries. Throws `too-large` where it reaches a limit. */
 async function writeEntries(
   { reader, content, extractor }: TextJobDeps,
   log: JobLog,
-  {
-    name,
-    all,
-    written,
-    keepsRows,
-  }: { name: string; all: readonly Listing[]; written: Written; keepsRows: boolean },
+  { name, all, isComplete, written, keepsRows }: Work,
 ): Promise<void> {
   const { cid } = log;
   const entries = all.slice(0, entriesMax);
@@ -106,7 +93,16 @@ async function writeEntries(
     return extractor.extract({ name: path || name, bytes, read: open });
   }
 
+  async function addLinkedPaths(path: string, links: readonly string[]): Promise<void> {
+    const asked = new Set<string>();
+    const has = (target: string): boolean => asked.add(target).has(target);
+    for (const link of links) linkTarget(link, { cid, path }, { has });
+    const unknown = [...asked].filter((target) => !paths.has(target));
+    for (const entry of await entriesAt(content, cid, unknown)) paths.add(entry.path);
+  }
+
   async function write(number: number, { path, bytes }: Listing, text: FileText | null) {
+    if (!isComplete) await addLinkedPaths(path, text?.links ?? []);
     const edges = edgesOf(cid, path, text?.links ?? [], paths);
     await writeEntry(log, keepsRows ? reader : null, { number, path, bytes, text, edges });
     for (const body of text?.sections ?? []) characters += body.length;
@@ -136,20 +132,16 @@ async function shortListingOf(content: ContentSource, cid: CidText) {
 }
 
 /** A pin beyond a limit is finished like any other, with the reason, so it is not tried again. */
-export async function runTextJob(
-  deps: TextJobDeps,
-  jobLog: JobLog,
-  name: string | null,
-): Promise<void> {
+export async function runTextJob(deps: TextJobDeps, jobLog: JobLog, name: string): Promise<void> {
   const { reader, content, writePack } = deps;
   const { cid, resumeAfter } = jobLog;
   const [marker] = await reader.rows('pin', [cid]);
-  if (name !== null && resumeAfter === null && marker && (await isReadAlike(deps, marker))) {
+  if (resumeAfter === null && marker && (await isReadAlike(deps, marker))) {
     const { model, isPacked } = marker.value;
     return jobLog.finish(
       putRow('pin', cid, { ...marker.value, indexer: indexerVersion }),
       ...(writePack === null || isPacked ? [] : await packRequest(reader, cid)),
-      ...(deps.embeds && model === null ? [putRow('embed', cid, {})] : []),
+      ...(deps.model !== null && model === null ? [putRow('embed', cid, {})] : []),
     );
   }
   // Rows in packs cannot be replaced one by one.
@@ -157,25 +149,29 @@ export async function runTextJob(
   const packs = writePack !== null && !keepsRows;
   const written = {
     hasSections: resumeAfter !== null || keepsRows,
-    next: name === null ? 0 : Number(resumeAfter ?? -1) + 1,
+    next: Number(resumeAfter ?? -1) + 1,
   };
   // From here on, a later attempt must not take what is left for the results of the pin.
-  if (name !== null && marker?.value.hasText === true && !keepsRows)
-    await jobLog.commit([
-      putRow('pin', cid, { indexer: indexerVersion, hasText: false, model: null }),
-    ]);
-  if (name === null || !keepsRows) {
+  if (marker?.value.hasText === true && !keepsRows)
+    await jobLog.commit([putRow('pin', cid, begunMarker)]);
+  if (!keepsRows) {
     // An earlier attempt may have left rows beyond its cursor, which a pack would repeat.
     await deleteRows(reader, jobLog, written.next);
     await removePacks(reader, jobLog, () => written.next === 0);
   }
-  if (name === null) return jobLog.finish(removeRow('pin', keyOf('pin', cid)));
+  const mayLayer = deps.mayLayer && packs && marker?.value.isWhole !== true;
+  const layer =
+    resumeAfter === null
+      ? await beginLayer(deps, jobLog, mayLayer ? name : null)
+      : await layerOf(reader, cid);
   const log = packs ? createPackingLog(jobLog, writePack) : jobLog;
   const write = (all: readonly Listing[]) =>
-    writeEntries(deps, log, { name, all, written, keepsRows });
+    writeEntries(deps, log, { name, all, isComplete: layer === null, written, keepsRows });
   let error: string | null = null;
   try {
-    const short = await shortListingOf(content, cid);
+    const short = await (layer
+      ? entriesAt(content, cid, layer.paths)
+      : shortListingOf(content, cid));
     if (short !== null) await write(short);
     else await deps.largeJobs.run(async () => write(await listingOf(content, cid)));
   } catch (thrown) {
@@ -188,6 +184,6 @@ export async function runTextJob(
     putRow('pin', cid, { indexer, hasText: true, model: null, ...(isPacked && { isPacked }) }),
     ...(writePack === null || isPacked ? [] : await packRequest(reader, cid)),
     ...(error === null ? [] : [putRow('failed', idOf(cid, written.next), { path: '', error })]),
-    ...(deps.embeds && written.hasSections ? [putRow('embed', cid, {})] : []),
+    ...(deps.model !== null && written.hasSections ? [putRow('embed', cid, {})] : []),
   );
 }

@@ -147,9 +147,10 @@ export async function runVectorJob(deps: VectorJobDeps, jobLog: JobLog): Promise
       if (last !== undefined && (next !== null || last !== entries.at(-1)))
         await log.reach(last.key);
     }
-  const indexer = marker?.value.indexer ?? 1;
+  const { indexer = 1, kept } = marker?.value ?? {};
+  const done = { indexer, hasText: true, model, ...(kept !== undefined && { kept }) };
   await log.finish(
-    putRow('pin', cid, { indexer, hasText: true, model, ...(isPacked && { isPacked }) }),
+    putRow('pin', cid, { ...done, ...(isPacked && { isPacked }) }),
     ...(writePack === null || isPacked ? [] : await packRequest(reader, cid)),
   );
 }

@@ -30,7 +30,7 @@ export function createOutdatedPins(reader: RowReader, packs: boolean): OutdatedP
   async function requests(after: string | null): Promise<Page> {
     const page = await reader.list('pin', { after, limit });
     const outdated = page.entries
-      .filter(({ value }) => value.hasText)
+      .filter(({ value }) => value.hasText && value.kept === undefined)
       .filter(({ value }) => value.indexer < indexerVersion || (packs && !value.isPacked))
       .slice(0, queuedMax);
     const cids = outdated.map(({ key }) => cidIn(key));

@@ -13,7 +13,7 @@ import { findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
 import { holds } from '../plan/query.ts';
 
 /** Raise it with any change of the schema, or of what is derived from a row. */
-const format = 4;
+const format = 5;
 /**
  * The terms come from plan/words.ts, and FTS5 only splits them at spaces. Not `contentless_delete`:
  * with it, deleted rows stay in BM25's totals, so scores would depend on a node's history.
@@ -23,7 +23,8 @@ const terms = "words, word_parts, content='', tokenize='ascii'";
 /**
  * `sources` lists the rows and pins that have been read. Its id is the id in all other tables. Its
  * `pack` is the key of the pack that the row came from. A row that has left the log for a pack that
- * is still `unread` has the CID of its pin there, and that CID is in `moving`.
+ * is still `unread` has the CID of its pin there, and that CID is in `moving`. The last three
+ * tables are those of layers.ts.
  */
 const schema = `
 CREATE TABLE progress (name TEXT PRIMARY KEY, value ANY) STRICT;
@@ -50,6 +51,12 @@ CREATE TABLE edges (id INTEGER PRIMARY KEY, source TEXT NOT NULL, target TEXT NO
   type TEXT NOT NULL) STRICT;
 CREATE INDEX edges_out ON edges (source, type, target);
 CREATE INDEX edges_in ON edges (target, type, source);
+CREATE TABLE layers (cid TEXT PRIMARY KEY, base TEXT NOT NULL) WITHOUT ROWID, STRICT;
+CREATE INDEX layers_by_base ON layers (base);
+CREATE TABLE replaced (cid TEXT, path TEXT, PRIMARY KEY (cid, path)) WITHOUT ROWID, STRICT;
+CREATE TABLE views (source TEXT, pin TEXT, depth INTEGER NOT NULL, PRIMARY KEY (source, pin))
+  WITHOUT ROWID, STRICT;
+CREATE INDEX views_by_pin ON views (pin, depth);
 `;
 
 export interface IndexLocation {

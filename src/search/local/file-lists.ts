@@ -21,6 +21,7 @@ import type { Clause, ParsedQuery, Phrase } from '../plan/query.ts';
 import { onePerFile, sumScores } from '../plan/ranking.ts';
 import { cidIn, idOf, keyOf, numbersIn } from '../plan/rows.ts';
 import { floatsOf } from '../plan/vectors.ts';
+import { partsWithPins } from './layers.ts';
 import type { Space } from './vector-graph.ts';
 import type { Condition, VectorSpaces } from './vector-spaces.ts';
 
@@ -29,8 +30,7 @@ const tables = ['texts', 'names'] as const;
 /** A pin's own part has no media type. It takes that of the file at its root. */
 const mediaType = `coalesce(parts.media_type, (SELECT media_type FROM parts AS root
   WHERE root.cid = parts.cid AND root.path = '' AND root.media_type IS NOT NULL))`;
-const columns = `parts.id, parts.cid, parts.path, pins.name, ${mediaType} AS type`;
-const withPin = 'parts CROSS JOIN pins ON pins.cid = parts.cid';
+const columns = `parts.id, pins.cid, parts.path, pins.name, ${mediaType} AS type`;
 
 /** Each phrase is quoted, so nothing that a user types is syntax. */
 function matchOf(clauses: readonly Clause[]): string {
@@ -52,7 +52,10 @@ const meets = (name: string): string =>
     )
     .join(' UNION ALL ')})`;
 
-function conditionOf(query: FileQuery, parsed: ParsedQuery): Condition {
+function conditionOf(
+  query: FileQuery,
+  parsed: Pick<ParsedQuery, 'required' | 'excluded'>,
+): Condition {
   const { mediaType: type, labels, within, without = [] } = query;
   const pairs = labels.map(labelIn);
   const filters = [...parsed.required, ...parsed.excluded];
@@ -66,9 +69,9 @@ function conditionOf(query: FileQuery, parsed: ParsedQuery): Condition {
   return {
     sql: `($type IS NULL
         OR $type IN (${mediaType}, substr(${mediaType}, 1, length($type) - 1) || '*'))
-      AND ($cid IS NULL OR parts.cid = $cid
+      AND ($cid IS NULL OR pins.cid = $cid
         AND ($path = '' OR instr(parts.path || '/', $path || '/') = 1))
-      AND ($without = '[]' OR parts.cid NOT IN (SELECT value FROM json_each($without)))
+      AND ($without = '[]' OR pins.cid NOT IN (SELECT value FROM json_each($without)))
       AND NOT EXISTS (SELECT 1 FROM json_each($labels) AS wanted WHERE NOT EXISTS (
         SELECT 1 FROM json_each(pins.labels) AS label WHERE label.key = wanted.value ->> 0
           AND label.value = coalesce(wanted.value ->> 1, label.value))) ${tests.join(' ')}`,
@@ -138,7 +141,7 @@ export function createFileLists(
       `SELECT ${columns}, score FROM (
          SELECT rowid AS id, -bm25(${table}) AS score FROM ${table} WHERE ${table} MATCH $match
            AND ($among IS NULL OR +rowid IN (SELECT rowid FROM ${table}($among)))
-         ORDER BY score DESC LIMIT -1) AS scored CROSS JOIN ${withPin}
+         ORDER BY score DESC LIMIT -1) AS scored CROSS JOIN ${partsWithPins}
        WHERE parts.id = scored.id AND ${sql}
          AND ($pattern IS NULL OR holds((SELECT body FROM bodies WHERE id = parts.id), $pattern))
        ORDER BY score DESC LIMIT ${sectionsMax}`,
@@ -197,15 +200,19 @@ export function createFileLists(
       const space = spaceOf(collection, vector.length);
       if (space === undefined) return [];
       const where = {
-        sql: `EXISTS (SELECT 1 FROM ${withPin} WHERE parts.id = vectors.id AND ${sql})`,
+        sql: `EXISTS (SELECT 1 FROM ${partsWithPins} WHERE parts.id = vectors.id AND ${sql})`,
         args,
       };
-      const partOf = statement(db, `SELECT ${columns} FROM ${withPin} WHERE parts.id = ?`);
+      // The operators hold for a file in every pin that shows it, so they are not tested again.
+      const { sql: placeSql, args: placeArgs } = conditionOf(query, { required: [], excluded: [] });
+      const partOf = statement(
+        db,
+        `SELECT ${columns} FROM ${partsWithPins} WHERE parts.id = $id AND ${placeSql}`,
+      );
       const chunks = spaces.nearest(space, { vector, count: chunksMax, exact: false, where });
-      const found = chunks.flatMap(({ id, score }) => {
-        const row = partOf.get(id);
-        return row === undefined ? [] : [foundIn(row, score)];
-      });
+      const found = chunks.flatMap(({ id, score }) =>
+        partOf.all({ ...placeArgs, id }).map((row) => foundIn(row, score)),
+      );
       return onePerFile(found).slice(0, filesMax);
     },
     texts: (ids) => ids.map((id) => bodyOf(db, id) ?? chunkText(db, id)),

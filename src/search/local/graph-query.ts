@@ -1,8 +1,13 @@
 /** Walks the edges breadth first, within fixed limits. */
 import type { DatabaseSync } from 'node:sqlite';
+import type { CidText } from '../../base/brand.ts';
 import { statement } from '../../catalog/query.ts';
+import { prefixOf } from '../../wire/reserved-keys.ts';
 import type { Direction, Edge, Neighbors, NeighborsQuery, Path, PathQuery } from '../api.ts';
+import { pathOf } from '../plan/layers.ts';
 import { ipfsNodeOf } from '../plan/links.ts';
+import { cidIn } from '../plan/rows.ts';
+import { pinsShowing, sourcesBelow } from './layers.ts';
 
 /** A neighbourhood has at most this many edges for each node that it may have. */
 const edgesPerNodeMax = 5;
@@ -10,6 +15,22 @@ const edgesPerNodeMax = 5;
 const pathEdgesMax = 200_000;
 
 const opposite = { out: 'in', in: 'out', both: 'both' } as const;
+
+/** A node in the version `from` is the same path in `to`. Any other node stays. */
+const moved = (node: string, from: CidText, to: CidText): string =>
+  node === from || node.startsWith(`${from}/`) ? to + node.slice(from.length) : node;
+
+/** An edge that indexing has stored for a version is an edge of each pin that shows it. */
+function shownEdges(db: DatabaseSync, key: string, edge: Edge): Edge[] {
+  if (!key.startsWith(prefixOf('edge'))) return [edge];
+  const source = cidIn(key);
+  const pins = pinsShowing(db, source, pathOf({ key, value: edge })) ?? [source];
+  return pins.map((pin) => ({
+    ...edge,
+    from: moved(edge.from, source, pin),
+    to: moved(edge.to, source, pin),
+  }));
+}
 
 /** Each edge at a node, with the node at its other end. */
 function* stepsFrom(
@@ -19,23 +40,30 @@ function* stepsFrom(
   type: string | undefined,
 ): Generator<readonly [Edge, string]> {
   const ends = { out: ['source'], in: ['target'], both: ['source', 'target'] }[direction];
-  for (const end of ends) {
-    const sql = `SELECT source, target, type FROM edges WHERE ${end} = ?`;
-    const rows =
-      type === undefined
-        ? statement(db, sql).iterate(node)
-        : statement(db, `${sql} AND type = ?`).iterate(node, type);
-    for (const row of rows) {
-      const edge = { from: String(row.source), to: String(row.target), type: String(row.type) };
-      yield [edge, end === 'source' ? edge.to : edge.from];
+  const [cid = ''] = node.split('/', 1);
+  const names = [node, ...sourcesBelow(db, cid).map((source) => moved(node, cid, source))];
+  for (const end of ends)
+    for (const name of names) {
+      const sql = `SELECT source, target, edges.type, key FROM edges CROSS JOIN sources USING (id)
+        WHERE ${end} = ?`;
+      const rows =
+        type === undefined
+          ? statement(db, sql).iterate(name)
+          : statement(db, `${sql} AND edges.type = ?`).iterate(name, type);
+      for (const row of rows) {
+        const stored = { from: String(row.source), to: String(row.target), type: String(row.type) };
+        for (const edge of shownEdges(db, String(row.key), stored)) {
+          const [near, far] = end === 'source' ? [edge.from, edge.to] : [edge.to, edge.from];
+          if (near === node) yield [edge, far];
+        }
+      }
     }
-  }
 }
 
 /** A node that the graph lacks may be content, named by a CID in another spelling. */
 function nodeNamed(db: DatabaseSync, name: string): string {
-  const sql = 'SELECT 1 FROM edges WHERE source = ?1 OR target = ?1 LIMIT 1';
-  return statement(db, sql).get(name) === undefined ? (ipfsNodeOf(name) ?? name) : name;
+  const [step] = stepsFrom(db, name, 'both', undefined);
+  return step === undefined ? (ipfsNodeOf(name) ?? name) : name;
 }
 
 export function findNeighbors(db: DatabaseSync, query: NeighborsQuery): Neighbors {

@@ -45,7 +45,7 @@ const packRetryMs: Ms = 2000;
 
 const isSearched = (row: RowName, hasFiles: boolean): boolean =>
   resultKeyIn(row) === null
-    ? /^(knowledge_graph|embeddings) /.test(row)
+    ? /^(knowledge_graph|embeddings) /.test(row) || row.includes(` ${prefixOf('layer')}`)
     : hasFiles || row.includes(` ${prefixOf('pack')}`);
 
 export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalIndex {

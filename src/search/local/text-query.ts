@@ -4,21 +4,22 @@ import { statement } from '../../catalog/query.ts';
 import { prefixOf } from '../../wire/reserved-keys.ts';
 import type { TextPart, TextQuery } from '../api.ts';
 import { textPartOf } from '../plan/text-part.ts';
+import { sourceOf } from './layers.ts';
 
-const rowsOfFile = `FROM parts CROSS JOIN sources USING (id) CROSS JOIN pins USING (cid)`;
+const rowsOfFile = `FROM parts CROSS JOIN sources USING (id) CROSS JOIN pins ON pins.cid = ?`;
 const ofKind = 'WHERE parts.cid = ? AND path = ? AND instr(sources.key, ?) = 1';
 
 export function readText(db: DatabaseSync, query: TextQuery): TextPart {
   const { cid, path } = query;
+  const place = [cid, sourceOf(db, cid, path), path];
   const row = statement(db, `SELECT media_type, is_plain ${rowsOfFile} ${ofKind}`).get(
-    cid,
-    path,
+    ...place,
     prefixOf('file'),
   );
   const sections = statement(
     db,
     `SELECT body ${rowsOfFile} CROSS JOIN bodies USING (id) ${ofKind} ORDER BY sources.key`,
-  ).all(cid, path, prefixOf('text'));
+  ).all(...place, prefixOf('text'));
   const file = row && {
     mediaType: String(row.media_type),
     isPlain: row.is_plain === null ? undefined : row.is_plain === 1,

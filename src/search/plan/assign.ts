@@ -5,7 +5,15 @@
  */
 import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { cidIn, indexerVersion, putRow, type Row, removeRow, type Stage } from './rows.ts';
+import {
+  begunMarker,
+  cidIn,
+  indexerVersion,
+  putRow,
+  type Row,
+  removeRow,
+  type Stage,
+} from './rows.ts';
 
 /** A node that answered that it takes jobs. */
 export interface Indexer {
@@ -84,7 +92,9 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
     const cid = cidIn(key);
     const { holders, marker, embed } = pinOf(cid);
     const taken = removeRow('queue', key, version);
-    const keepsRows = marker?.value.hasText === true && value.rebuild !== true;
+    // The rows that were kept of a removed pin may lack some files.
+    const startsOver = value.rebuild === true || marker?.value.kept !== undefined;
+    const keepsRows = marker?.value.hasText === true && (holders === null || !startsOver);
     const isIndexed = holders !== null && keepsRows && marker.value.indexer >= indexerVersion;
     const isDone = isIndexed && (marker.value.isPacked === true || able.pack.length === 0);
     if (isDone || (holders === null && marker === null)) {
@@ -100,7 +110,8 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
     // The job of a removed pin deletes its rows.
     const job = start('text', cid, value.attempts);
     if (job === null) continue;
-    const begun = putRow('pin', cid, { indexer: indexerVersion, hasText: false, model: null });
+    const isWhole = value.rebuild === true || marker?.value.isWhole === true;
+    const begun = putRow('pin', cid, { ...begunMarker, ...(isWhole && { isWhole }) });
     const outdated = embed === null ? [] : [removeRow('embed', embed.key, embed.version)];
     // A job whose pin is still marked as indexed replaces only the rows that differ.
     groups.push([taken, job, ...(keepsRows ? [] : [begun]), ...outdated]);

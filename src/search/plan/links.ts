@@ -47,7 +47,7 @@ export function ipfsNodeOf(link: string): string | null {
 export function linkTarget(
   link: string,
   file: { readonly cid: CidText; readonly path: string },
-  paths: ReadonlySet<string>,
+  paths: Pick<ReadonlySet<string>, 'has'>,
 ): string | null {
   const target = link.trim().replace(/[?#].*/s, '');
   const elsewhere = ipfsNodeOf(target);

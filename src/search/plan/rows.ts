@@ -56,7 +56,15 @@ export interface Values {
     readonly model: string | null;
     /** The log has no rows of it that belong into a pack. */
     readonly isPacked?: boolean;
+    /** It is being rebuilt, so it must not take the results of another version. */
+    readonly isWhole?: boolean;
+    /** Its pin is gone, and layers still need its rows. This is the hash of the paths removed. */
+    readonly kept?: string;
   };
+  /** `paths` has all that was added, changed or removed, with every entry of such a folder. */
+  layer: { readonly base: CidText; readonly paths: readonly string[] };
+  /** Its id is `BASE/LAYER`. */
+  base: Record<string, never>;
   pack: { readonly [Kind in PackedKind]?: PackedRange } & {
     /** The pin's own media type, if it is a file whose row is in this pack. */
     readonly mediaType?: string;
@@ -78,6 +86,9 @@ export interface Values {
   };
   edge: { readonly from: string; readonly to: string; readonly type: 'contains' | 'links_to' };
 }
+
+/** The marker of a pin whose text is being extracted. */
+export const begunMarker: Values['pin'] = { indexer: indexerVersion, hasText: false, model: null };
 
 export interface Row<Kind extends IndexingKind> {
   readonly key: string;
@@ -102,6 +113,7 @@ const rangeOf = (kind: IndexingKind): KeyRange => [
 const resultRanges: readonly KeyRange[] = (['pack', ...resultKinds] as const).map(rangeOf);
 
 const otherRanges: readonly KeyRange[] = [
+  rangeOf('layer'),
   ['knowledge_graph', '', above('')],
   ['embeddings', '', prefixOf('vector')],
   ['embeddings', above(prefixOf('vector')), above('')],

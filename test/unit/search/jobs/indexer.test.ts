@@ -38,7 +38,7 @@ function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infi
       counts: async () => ({ job: 1 }),
       list: async (kind: string) => ({ entries: kind === 'job' ? [job] : [], next: null }),
       query: async () => ({ pins: [], next: null }),
-      rows: async () => [job],
+      rows: async (kind: string) => (kind === 'layer' ? [] : [job]),
       keys: async () => ({ keys: [], next: null }),
       pins: async () => [isRemoved ? null : { name: 'pin', allocation: { peers: [] } }],
     },
@@ -50,6 +50,8 @@ function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infi
       take: async () => (isFull() ? 'refused' : 'granted'),
     },
     mayWriteNewFormats: async () => false,
+    mayLayer: async () => false,
+    packStore: {},
     isPaused: () => false,
     wallMs: () => 0,
     propose: async ({ commands }: { commands: Written[] }) => ({

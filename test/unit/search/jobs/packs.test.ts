@@ -60,6 +60,7 @@ function open(files: number) {
     self,
     packStore,
     mayWriteNewFormats: async () => state.mayWriteNewFormats,
+    mayLayer: async () => true,
     content: { ls: async () => listing, held: async () => [cid] },
     extractor: {
       extract: async ({ name }: { name: string }) => ({
@@ -106,6 +107,7 @@ function open(files: number) {
   const upkeep = createPackUpkeep({
     ...common,
     nowMs: () => 0,
+    searchesLayers: true,
     copies: {
       gaps: async () => ({ pins: [...state.copies.keys()].map((cid) => ({ cid })), next: null }),
       pin: async (asked) => state.copies.get(asked) ?? verified,

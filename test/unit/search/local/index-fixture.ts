@@ -19,7 +19,7 @@ import type { SimpleCommand } from '../../../../src/wire/command.ts';
 import { createCatalogFile, withDefaults } from '../../../search-conformance/fixture.ts';
 
 export function setUp(native: typeof usearch | null = usearch, hasFiles = true) {
-  const { dir, catalogPath, catalog, apply, packs, reader } = createCatalogFile();
+  const { dir, catalogPath, catalog, apply, packs, reader, propose } = createCatalogFile();
   const location = { dir: join(dir, 'search'), epoch: 'e', hasFiles };
   const open = () => {
     const db = openIndexDatabase(location, catalogPath);
@@ -44,6 +44,8 @@ export function setUp(native: typeof usearch | null = usearch, hasFiles = true) 
     location,
     packs,
     reader,
+    catalog,
+    propose,
     feed,
     apply,
     spaces: () => index.spaces,
