@@ -26,15 +26,25 @@ export const sandbox =
   'sandbox allow-scripts allow-forms allow-modals allow-popups allow-downloads';
 
 const walksBytesMax = 8 * 1024 * 1024;
+const startsBytesMax = 512 * 1024;
 const cidObjectBytes = 500;
 
 /** A CIDv0 stays one, since a client checks the response against the CID that it asked for. */
-export function startOf(text: string): CID {
+function parseStart(text: string): CID {
   const { cid, spelling } = cidReferenceOf(text);
   const start = spelling.startsWith('Qm') ? CID.parse(spelling) : parseCid(cid, 'cid');
   if ((inlineBytes(start)?.length ?? 0) <= inlineBytesMax) return start;
   throw wrongField('cid', text, `It takes an identity CID of at most ${inlineBytesMax} bytes`);
 }
+
+/** A page's files start at one CID, and parsing and printing it anew is a part of their cost. */
+const starts = new LRUCache<string, CID>({
+  maxSize: startsBytesMax,
+  sizeCalculation: (_cid, text) => text.length + cidObjectBytes,
+  memoMethod: parseStart,
+});
+
+export const startOf = (text: string): CID => starts.memo(text);
 
 export const namesOf = (path: string): string[] =>
   pathInside(path.replace(/^\/+/, ''), 'path')?.split('/') ?? [];
