@@ -1,9 +1,12 @@
 /** The counts and the access log of the public gateway, over a real socket. */
 import { mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { request } from 'undici';
-import { expect, test } from 'vitest';
+import { Client, request } from 'undici';
+import { expect, onTestFinished, test } from 'vitest';
+import { present } from '../../../../../src/base/assert.ts';
 import { openAccessLog } from '../../../../../src/http/gateway/public/access-log.ts';
+import { loadTls } from '../../../../../src/node/access/tls-files.ts';
+import { createCa } from '../../../../certificates.ts';
 import { scratchHome } from '../../../cli/command-line.ts';
 import { useGateways } from './gateway.ts';
 
@@ -46,6 +49,30 @@ test('each response is counted for its site, and logged', async () => {
     bytes: 3,
     userAgent: 'a "quoted" agent',
   });
+});
+
+test("over HTTP/2 a site's headers arrive, and its bytes count once", async () => {
+  const ca = createCa(scratchHome().home);
+  const credentials = present(await loadTls(ca.issue('site', 'DNS:site.example.org')), 'TLS');
+  const certificate = { current: () => credentials, onChange: () => () => undefined };
+  const { gateway, store, publish, traffic } = gatewayOf({ certificate });
+  const _headers = '/*\n  X-Frame-Options: DENY\n  X-Frame-Options: DENY\n  Keep-Alive: 1';
+  const { root } = await store({ small: 'abc', large: 'x'.repeat(600_000), _headers });
+  await publish('site', root);
+  const host = 'site.example.org';
+  const connect = { ca: readFileSync(ca.certFile), servername: host };
+  const client = new Client(`https://127.0.0.1:${await gateway.listen()}`, {
+    allowH2: true,
+    connect,
+  });
+  onTestFinished(() => client.destroy());
+  for (const path of ['/small', '/large']) {
+    const { headers, body } = await client.request({ method: 'GET', path, headers: { host } });
+    await body.bytes();
+    // Only HTTP/1 has a header `connection`.
+    expect([headers['x-frame-options'], headers.connection]).toEqual(['DENY, DENY', undefined]);
+  }
+  await expect.poll(() => traffic.of('site')).toEqual({ bytes: 600_003, statuses: { 200: 2 } });
 });
 
 test('the log can be rotated, and says once when it loses lines', async () => {
