@@ -6,7 +6,7 @@ def report(name, result=None, error=None):
     print(f"== {name}")
     if error is None:
         print(json.dumps(result, sort_keys=True, default=repr))
-    elif name.startswith("differs "):
-        print(f"raised {error} {getattr(error, 'message', '')}")
-    else:
+    elif name.startswith("fails:"):
         print("raised")
+    else:
+        print(f"raised {error} {getattr(error, 'message', '')}")

@@ -15,7 +15,9 @@ async function step(name: string, call: () => unknown): Promise<void> {
   try {
     console.log(JSON.stringify(await call()));
   } catch (thrown) {
-    console.log(name.startsWith('differs ') ? `raised ${thrown}` : 'raised');
+    console.log(
+      name.startsWith('fails:') ? 'raised' : `raised ${thrown} ${(thrown as Error).cause}`,
+    );
   }
 }
 

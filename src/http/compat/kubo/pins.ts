@@ -2,12 +2,21 @@
 
 import { present } from '../../../base/assert.ts';
 import type { Agent } from '../../agent.ts';
+import { noteSubjects } from '../../server/audit-trail.ts';
 import { writeOptionsOf } from '../../server/fields.ts';
 import { whenGone } from '../../server/request-body.ts';
 import { type OptionRules, off } from '../options.ts';
-import { sendLines } from '../streams.ts';
+import { jsonHeaders, sendLines } from '../streams.ts';
 import { addCars, addedIn, addFiles, addRules } from '../uploads.ts';
-import { existingPin, fieldsOf, findPin, pinAll, pinOne, unpinAll } from '../users-pins.ts';
+import {
+  existingPin,
+  fieldsOf,
+  findPin,
+  type ListedPin,
+  pinAll,
+  pinOne,
+  unpinAll,
+} from '../users-pins.ts';
 import { type Call, type RpcCommand, some } from './command.ts';
 
 type Deps = Pick<Agent, 'block' | 'pinset'>;
@@ -80,14 +89,22 @@ async function* imported(agent: Deps, call: Call) {
   if (options.flag('stats')) yield { Stats };
 }
 
+/** The audit log gets the CIDs too, because the arguments may have been in the body. */
+function sendPins({ request, reply }: Call, pins: readonly ListedPin[]) {
+  const Pins = pins.map(({ given }) => given);
+  noteSubjects(request, Pins);
+  return reply.headers(jsonHeaders).send(`${JSON.stringify({ Pins })}\n`);
+}
+
 /** An upload that was not to be pinned loses the name and the expiry of its temporary pin. */
-async function pinAdd({ pins }: Agent['pinset'], { args, options, request }: Call) {
+async function pinAdd({ pins }: Agent['pinset'], call: Call) {
+  const { args, options, request } = call;
   const items = args.map(async (cid) => {
     const name = options.text('name') ?? (await findPin(pins, cid))?.name ?? '';
     return { cid, fields: { name, expiresAt: null } };
   });
   const made = await pinAll(pins, await Promise.all(items), writeOptionsOf(request));
-  return { Pins: made.map(({ given }) => given) };
+  return sendPins(call, made);
 }
 
 async function pinUpdate({ pins }: Agent['pinset'], call: Call) {
@@ -99,7 +116,7 @@ async function pinUpdate({ pins }: Agent['pinset'], call: Call) {
   const next = await pinOne(pins, to, fieldsOf(old), how);
   const waiting = { waitMs: updateMsMax, signal: whenGone(call.reply) };
   if (unpins) await pins.unpinReplaced({ old: old.cid, next }, { ...how, ...waiting });
-  return { Pins: [old.given, next.given] };
+  return sendPins(call, [old, next]);
 }
 
 export const pinCommands = (agent: Deps): RpcCommand[] => [
@@ -132,10 +149,8 @@ export const pinCommands = (agent: Deps): RpcCommand[] => [
     kind: 'write',
     args: some,
     options: [recursively],
-    run: async ({ args, request }) => {
-      const gone = await unpinAll(agent.pinset.pins, args, writeOptionsOf(request));
-      return { Pins: gone.map(({ given }) => given) };
-    },
+    run: async (call) =>
+      sendPins(call, await unpinAll(agent.pinset.pins, call.args, writeOptionsOf(call.request))),
   },
   {
     name: 'pin/update',

@@ -211,7 +211,7 @@ test('ipfs-cluster takes an option without a value as not given', async () => {
 });
 
 test("kubo's spellings of flags, options and arguments are read alike", async () => {
-  const { rpc, pinned } = await setUp();
+  const { rpc, pinned, agent } = await setUp();
   const run = async (path: string, init?: RequestInit) =>
     (await fetch(`${rpc}/api/v0/${path}`, { method: 'POST', headers, ...init })).text();
   const wrapped = await run('add?trickle=False&nocopy=0&w=True&pin=F', { body: form() });
@@ -222,6 +222,9 @@ test("kubo's spellings of flags, options and arguments are read alike", async ()
   body.set('file', new File([`${hello}\r\n`], 'stdin'));
   await run('pin/rm', { body });
   expect(await pinned()).toEqual([]);
+  await expect
+    .poll(async () => (await agent.access.audit.list(0, 10)).at(-1))
+    .toMatchObject({ path: '/api/v0/pin/rm', subjects: [hello] });
 });
 
 test('only-hash gives the CIDs of an add, and stores nothing', async () => {
@@ -236,6 +239,16 @@ test('only-hash gives the CIDs of an add, and stores nothing', async () => {
   expect((await agent.pins(null, 1)).pins).toEqual([]);
   expect(hashed).toEqual(await all(ipfs.addAll(files, how)));
   expect(await all(ipfs.refs(`${hashed.at(-1)?.cid}`))).toHaveLength(3);
+});
+
+test('without a kubo the node describes itself, and with a stopped one it says so', async () => {
+  const { ipfs, agent } = await setUp();
+  expect(await all(ipfs.stats.bw())).toHaveLength(1);
+  await expect(all(ipfs.stats.bw({ proto: '/a' }))).rejects.toThrow('without a kubo');
+  agent.fakeDaemons.one('ipfs').set({ mode: 'managed' });
+  agent.fakeDaemons.one('ipfs').endpoint = () => null;
+  await expect(ipfs.id()).rejects.toThrow('kubo is not running');
+  expect((await ipfs.version()).version).toBe('0.43.0-bellwether.9.9.9');
 });
 
 test('an adopted direct pin is read and removed under its own CID', async () => {
