@@ -1,7 +1,10 @@
 /** The two compatible ports, driven by the client libraries that applications use. */
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { request } from 'node:http';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
 import { Cluster } from '@nftstorage/ipfs-cluster';
 import { create } from 'kubo-rpc-client';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
@@ -268,6 +271,21 @@ test('an adopted direct pin is read and removed under its own CID', async () => 
   expect(await all(ipfs.pin.ls({ type: 'recursive' }))).toEqual([]);
   await cluster.unpin(hello);
   expect((await agent.pins(null, 1)).pins).toEqual([]);
+});
+
+test('a client that closes its connection can end its upload, and then reads the refusal', async () => {
+  const { rpc } = await setUp();
+  const own = {
+    ...headers,
+    connection: 'close',
+    'content-type': 'multipart/form-data; boundary=b',
+  };
+  const upload = request(`${rpc}/api/v0/add?chunker=rabin`, { method: 'POST', headers: own });
+  const [[answer]] = await Promise.all([
+    once(upload, 'response'),
+    pipeline(Array(16).fill(Buffer.alloc(1024 * 1024)), upload),
+  ]);
+  expect(await textOf(answer)).toContain('chunker=rabin is not supported');
 });
 
 test.each([0, 10, 100_000])('an upload that ends after %i bytes pins nothing', async (length) => {
