@@ -6,10 +6,10 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { type Ask, type Endpoint, withClient } from '../../daemons/daemon-client.ts';
 import type { PinsetDeps } from '../api.ts';
+import { recordBytesMax, recordFromGateway } from './gateway-record.ts';
 
 /** kubo waits for the DHT in both directions. */
 const askMsMax: Ms = 45_000;
-const recordBytesMax = 10 * 1024;
 
 export interface Sources {
   /** One answer from each source. None of them is trusted. */
@@ -22,8 +22,11 @@ export function runningKubo(deps: Pick<PinsetDeps, 'daemons'>): Endpoint | null 
   return kubo.view().state === 'running' ? kubo.endpoint() : null;
 }
 
+const deadlineOf = (stop: AbortSignal): AbortSignal =>
+  AbortSignal.any([stop, AbortSignal.timeout(askMsMax)]);
+
 function ask(endpoint: Endpoint, asked: Omit<Ask, 'signal'>, stop: AbortSignal) {
-  const signal = AbortSignal.any([stop, AbortSignal.timeout(askMsMax)]);
+  const signal = deadlineOf(stop);
   return withClient(endpoint, (client) =>
     client.bytes({ ...asked, bytesMax: recordBytesMax, signal }),
   );
@@ -41,13 +44,6 @@ export function createSources(
   gateways: readonly string[],
   stop: AbortSignal,
 ): Sources {
-  function fromGateway(base: string, id: string): Promise<Uint8Array> {
-    const { origin, pathname } = new URL(base);
-    const url = origin + pathname.replace(/(\/ipfs)?\/*$/, '');
-    const accept = 'application/vnd.ipfs.ipns-record';
-    const asked = { path: `/ipns/${id}`, query: { format: 'ipns-record' }, accept };
-    return ask({ url, authorization: null, tls: null, isOutside: true }, asked, stop);
-  }
   return {
     txt: resolveTxt,
     records: (id) => {
@@ -59,7 +55,10 @@ export function createSources(
         );
       const asked = { method: 'POST', path: '/api/v0/name/get', query: { arg: id } } as const;
       const fromKubo = kubo === null ? [] : [ask(kubo, asked, stop)];
-      return [...fromKubo, ...gateways.map((base) => fromGateway(base, id))];
+      return [
+        ...fromKubo,
+        ...gateways.map((base) => recordFromGateway(base, id, deadlineOf(stop))),
+      ];
     },
   };
 }
