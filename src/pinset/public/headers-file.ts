@@ -69,7 +69,7 @@ export function headersAt(rules: readonly HeaderRule[], path: SitePath): SiteHea
   const all = new Map(matching.flatMap(({ headers }) => [...headers]));
   let bytes = 0;
   for (const [name, values] of all) {
-    bytes += values.reduce((sum, value) => sum + name.length + value.length, 0);
+    bytes += values.reduce((sum, value) => sum + `${name}: ${value}\r\n`.length, 0);
     if (bytes > headBytesMax) all.delete(name);
   }
   return all;

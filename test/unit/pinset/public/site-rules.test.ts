@@ -118,3 +118,9 @@ test('a response gets at most 16 KiB of headers', () => {
   const lines = ['a', 'b', 'c'].map((name) => `${name}: ${'x'.repeat(7000)}`);
   expect(Object.keys(headersOf(['/*', ...lines].join('\n'), '/'))).toEqual(['a', 'b']);
 });
+
+test('many short headers take at most 16 KiB as they are sent', () => {
+  const lines = Array.from({ length: 4000 }, (_, at) => `  X-${1000 + at}: v`);
+  const sent = headersAt(parseHeaders(['/*', ...lines].join('\n')).rules, sitePathOf('/'));
+  expect(sent.size).toBe(Math.floor((16 * 1024) / 'x-1000: v\r\n'.length));
+});
