@@ -36,6 +36,16 @@ function issueIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): Fie
   return fieldIssue(field, issue.input, reason ?? issue.message);
 }
 
+/** If a value has the type of just one alternative, the issues of that one say what is wrong. */
+function causesOf(issue: z.core.$ZodIssue): z.core.$ZodIssue[] {
+  if (issue.code !== 'invalid_union' || issue.message !== 'Invalid input') return [issue];
+  const [meant, ...others] = issue.errors.filter(
+    (issues) => !issues.some(({ code, path }) => code === 'invalid_type' && path.length === 0),
+  );
+  if (meant === undefined || others.length > 0) return [issue];
+  return meant.flatMap((cause) => causesOf({ ...cause, path: [...issue.path, ...cause.path] }));
+}
+
 /** Validates a value as a part of a request is validated. Throws `bad-request`. */
 export function validated<T>(schema: z.ZodType<T>, input: unknown, where: string): T {
   const result = validatorOf(schema, where)(input);
@@ -50,7 +60,7 @@ export function validatorOf(schema: z.ZodType, part: string) {
     const parsed = schema.safeParse(input);
     if (parsed.success) return { value: parsed.data };
     const again = schema.safeParse(input, { reportInput: true, error: expecting('It takes') });
-    const issues = again.success ? [] : again.error.issues;
+    const issues = again.success ? [] : again.error.issues.flatMap(causesOf);
     return { error: wrongFields(issues.map((issue) => issueIn(where, issue, schema))) };
   };
 }
