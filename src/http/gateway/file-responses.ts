@@ -31,11 +31,16 @@ export function bytesOf(found: Found, file: Entry, span?: Span): AsyncIterable<U
 export const typeOf = (found: Found, file: Entry, name: string): Promise<string> =>
   fileTypeOf(name, () => collected(bytesOf(found, file, { offset: 0, length: headBytes })));
 
-/** The type that a site gives the file, or else its own. */
+/** Whether this is a file in the folder of a name, asked for at the name's own origin. */
+const isSiteFile = ({ site, mount }: Found, name: string): boolean =>
+  site !== null && name !== '' && mount.contentPath.startsWith('/ipns/');
+
+/** The type that a site gives the file, or else its own. A visitor's query changes no site's. */
 async function servedTypeOf(found: Found, file: Entry, name: string): Promise<string> {
   if (linkTargetOf(file) !== null) return 'inode/symlink';
   const given = found.site?.headers.get('content-type')?.at(-1);
-  return given || typeOf(found, file, found.query.filename || name);
+  const typedAs = isSiteFile(found, name) ? name : found.query.filename || name;
+  return given || typeOf(found, file, typedAs);
 }
 
 /** A symbolic link is not followed. Its target is the response. */
@@ -55,7 +60,10 @@ export async function sendFile(found: Found, file: Entry, name: string): Promise
   return unlessCached(found, etag, async () => {
     found.reader.reserve(size);
     const type = siteType ?? (await servedTypeOf(found, file, name));
-    if (query.filename || query.download === 'true') nameAs(found, 'inline', name || `${file.cid}`);
+    // The query of a page that stands in for a path is meant for that page.
+    const isStandIn = isSiteFile(found, name) && name !== found.names.at(-1);
+    if (!isStandIn && (query.filename || query.download === 'true'))
+      nameAs(found, 'inline', name || `${file.cid}`);
     const small = encoding && (await site?.compressor({ cid: file.cid, size, read }, encoding));
     if (!small)
       return sendBytes(found, { etag, type, size }, read, givingBack(found.reader.signal));

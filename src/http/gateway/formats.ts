@@ -39,6 +39,15 @@ export const gatewayQuery = z.object({
 });
 export type GatewayQuery = z.infer<typeof gatewayQuery>;
 
+/** Leaves out the parameters whose values mean nothing to the gateway, and so are a page's own. */
+export function withoutPageParameters(query: unknown): Record<string, unknown> {
+  const given = query as Readonly<Record<string, unknown>>;
+  const valid = Object.entries(gatewayQuery.shape).filter(
+    ([key, schema]) => key in given && schema.safeParse(given[key]).success,
+  );
+  return Object.fromEntries(valid.map(([key]) => [key, given[key]]));
+}
+
 export interface Negotiated {
   /** null: the content's own form. */
   readonly format: Format | null;

@@ -19,7 +19,13 @@ import {
 import type { PublicContent } from '../../../pinset/public/content.ts';
 import { asciiDomain, domainPattern } from '../../../wire/domain.ts';
 import type { Exchange } from '../../server/route.ts';
-import { gatewayQuery, negotiate } from '../formats.ts';
+import {
+  type GatewayQuery,
+  gatewayQuery,
+  isForPrograms,
+  negotiate,
+  withoutPageParameters,
+} from '../formats.ts';
 import { type Gateway, namesOf, sandbox, startOf } from '../gateway.ts';
 import { type Mount, partsOf } from '../response.ts';
 import { createRecords, type SendRecord } from './ipns-records.ts';
@@ -51,6 +57,15 @@ function decodedPath(path: string): string {
   } catch {
     throw wrongField('path', path, 'It takes percent-encoded UTF-8');
   }
+}
+
+/** On its own origin a page may have any query. A request for a block or an archive may not. */
+function queryOf({ request }: Exchange, hasOwnOrigin: boolean): GatewayQuery {
+  const checked = validateQuery(request.query);
+  if ('value' in checked) return checked.value as GatewayQuery;
+  const query = gatewayQuery.parse(withoutPageParameters(request.query));
+  if (hasOwnOrigin && !isForPrograms(negotiate(query, request.headers.accept).format)) return query;
+  throw checked.error;
 }
 
 export interface Sites {
@@ -132,9 +147,7 @@ export function createSites(
       furtherDomainsOf(record.settings).includes(id)
     )
       return redirectTo(exchange, `${record.settings.domain}${portOf(exchange)}`, path);
-    const checked = validateQuery(request.query);
-    if ('error' in checked) throw checked.error;
-    const query = checked.value as ReturnType<typeof gatewayQuery.parse>;
+    const query = queryOf(exchange, hasOwnOrigin);
     if (space === 'ipns' && record === null)
       throw new AgentError('not-found', `the name ${id.slice(0, 253)} is not published here`);
     const { format } = negotiate(query, request.headers.accept);
