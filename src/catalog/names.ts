@@ -117,6 +117,20 @@ export const furtherDomainsOf = ({ domain, furtherDomains }: NameSettings): read
 export const domainsOf = (settings: NameSettings): string[] =>
   settings.domain === null ? [] : [settings.domain, ...furtherDomainsOf(settings)];
 
+/** A previous version whose files a public name serves for a while. */
+export interface Lending {
+  readonly cid: CidText;
+  readonly untilMs: Ms;
+}
+
+/** The last move's, whether or not its time is over. */
+export function lendingOf({ versions, settings }: NameRecord): Lending | null {
+  const [{ hasPreviousFiles, atMs }, previous] = versions;
+  const { public: isPublic, previousFilesMs } = settings;
+  if (!isPublic || !hasPreviousFiles || previousFilesMs === 0 || !previous) return null;
+  return { cid: previous.cid, untilMs: atMs + previousFilesMs };
+}
+
 function nameRecord({ key, value, version, updatedAtMs }: IndexRecord): NameRecord {
   const { versions, settings } = value as unknown as NameRecord;
   const [newest, ...older] = versions;

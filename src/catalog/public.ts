@@ -11,7 +11,7 @@ import { reservedPrefix } from '../wire/reserved-keys.ts';
 import type { Row } from '../wire/row.ts';
 import { defineRow } from '../wire/row.ts';
 import { namesHolding } from './holds.ts';
-import { allNames, namesGet } from './names.ts';
+import { allNames, type Lending, lendingOf, namesGet } from './names.ts';
 import { allPages, defineQuery, pageLimitMax } from './query.ts';
 import { indexList, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
@@ -52,7 +52,7 @@ export const publicAmong = defineQuery(
 );
 
 export interface PublicRoots {
-  readonly names: { name: string; cid: CidText; domain: string | null }[];
+  readonly names: { name: string; cid: CidText; domain: string | null; lending: Lending | null }[];
   readonly pins: { cid: CidText; name: string }[];
   /** The CIDs of rows whose pin is gone. */
   readonly stale: CidText[];
@@ -60,8 +60,12 @@ export interface PublicRoots {
 
 export const publicList = defineQuery(z.object({}), (db): PublicRoots => {
   const roots: PublicRoots = { names: [], pins: [], stale: [] };
-  for (const { name, versions, settings } of allNames(db))
-    if (settings.public) roots.names.push({ name, cid: versions[0].cid, domain: settings.domain });
+  for (const record of allNames(db)) {
+    const { name, versions, settings } = record;
+    if (!settings.public) continue;
+    const lending = lendingOf(record);
+    roots.names.push({ name, cid: versions[0].cid, domain: settings.domain, lending });
+  }
   for (const { entries } of allPages((after) => indexList(db, { ...markRows.range, after })))
     for (const entry of entries) {
       const cid = markRows.idOf(entry.key);

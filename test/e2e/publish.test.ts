@@ -105,6 +105,10 @@ test("an earlier version's files are private, unless the name opts to serve them
   await sync(4);
   expect(await chunks(2, 3, 4)).toEqual([404, 'chunk 3', 'chunk 4']);
   expect([await visit(`${third}.ipfs`, '3.js'), await visit(`${file}.ipfs`)]).toEqual([404, 404]);
+  expect((await cli('public')).out).toMatch(
+    RegExp(`@app \\(previous files until \\S+\\) +${third}`),
+  );
+  expect((await cli('name', 'history', 'app')).out).toMatch(RegExp(`${third} .* files until `));
   await cli('name', 'rollback', 'app');
   expect(await chunks(3, 4)).toEqual(['chunk 3', 404]);
 

@@ -18,7 +18,7 @@ import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { siteSettingsOf, warnOfRules, withSiteOptions } from '../site-options.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, tableOf } from '../table.ts';
-import { publicText } from './public.ts';
+import { filesUntil, publicText } from './public.ts';
 
 /** Longer than any key, so the agent refuses a file that was truncated to this size. */
 const keyBytesMax = 8 * 1024;
@@ -123,15 +123,15 @@ async function list(context: Context): Promise<void> {
 
 const pinTexts = { name: 'goes with the name', user: 'stays until pin rm', missing: 'missing' };
 
-const historyText = ({ versions }: NameHistory): string =>
+const historyText = ({ versions, previous }: NameHistory): string =>
   tableOf(
     ['VERSION', 'CID', 'CREATED', 'PIN', 'PUBLIC'],
-    versions.map(({ version, cid, createdAt, pin, public: isPublic }) => [
+    versions.map(({ version, cid, createdAt, pin, public: isPublic }, at) => [
       version,
       cid,
       createdAt,
       pinTexts[pin],
-      isPublic ? 'yes' : 'no',
+      isPublic ? 'yes' : previous && at === 1 ? filesUntil(previous) : 'no',
     ]),
   );
 

@@ -20,10 +20,15 @@ export async function markAsAsked(context: Context, cid: string): Promise<string
   return (options.public ? '' : "still a public name's version, so ") + publicText(done.url);
 }
 
+export const filesUntil = ({ until }: { readonly until: string }): string => `files until ${until}`;
+
 async function list({ client, print }: Context): Promise<void> {
   const answer = await client.listPublic();
   const rows = [
-    ...answer.names.map(({ name, cid, url }) => [`@${name}`, cid, url]),
+    ...answer.names.flatMap(({ name, cid, url, previous }) => [
+      [`@${name}`, cid, url],
+      ...(previous ? [[`@${name} (previous ${filesUntil(previous)})`, previous.cid, url]] : []),
+    ]),
     ...answer.pins.map(({ name, cid, url }) => [name, cid, url]),
   ];
   print(answer, () => tableOf(['NAME', 'CID', 'URL'], rows));

@@ -3023,6 +3023,11 @@ export interface NameHistory {
     /** Whether its CID is public: by any name, or as a pin */
     public: boolean;
   }[];
+  /** The previous version, while the public gateway serves the files that only it has */
+  previous: {
+    cid: string;
+    until: string;
+  } | null;
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */
@@ -3062,6 +3067,11 @@ export interface PublicList {
     domain: string | null;
     /** At this node's public gateway, if it has one and this is public */
     url: string | null;
+    /** The previous version, while the public gateway serves the files that only it has */
+    previous: {
+      cid: string;
+      until: string;
+    } | null;
   }[];
   pins: {
     cid: string;

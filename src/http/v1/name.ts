@@ -6,13 +6,14 @@ import { z } from 'zod';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
-import { domainsOf, type NameRecord, type NameSettings } from '../../catalog/names.ts';
+import { domainsOf, lendingOf, type NameRecord, type NameSettings } from '../../catalog/names.ts';
 import { carType } from '../../content/formats/media-type.ts';
 import { nameField } from '../../content/formats/name-reference.ts';
 import type { Reading } from '../../pinset/api.ts';
 import type { Destination, Move, Moved } from '../../pinset/names/changes.ts';
 import { domainsMax, keepMax, noName, previousFilesMsMax } from '../../pinset/names/rules.ts';
 import { type PublicGateway, publicUrlOf } from '../../pinset/public/address.ts';
+import { timeText } from '../../system/time-text.ts';
 import { asciiDomain, isSiteDomain, takesDomain } from '../../wire/domain.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
@@ -30,6 +31,7 @@ import {
 import { readersOf } from '../server/readers.ts';
 import { reading, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
+import { shownLending } from './public.ts';
 
 const params = z.object({ name: nameField });
 const readQuery = z.strictObject({ consistency, timeoutMs });
@@ -45,8 +47,6 @@ const moveHeaders = {
 };
 const moved = { description: 'Committed and applied', schema: 'NameWritten' } as const;
 const absent = { description: 'No such name' };
-
-const timeText = (wallMs: number): string => new Date(wallMs).toISOString();
 
 export function createNameRoutes(
   agent: Pick<Agent, 'pinset' | 'query'>,
@@ -172,7 +172,9 @@ export function createNameRoutes(
           pin,
         }));
         const versions = await published.mark(kept);
-        return withFreshness(exchange.reply, fresh, { name, keep: record.settings.keep, versions });
+        const previous = shownLending(lendingOf(record));
+        const { keep } = record.settings;
+        return withFreshness(exchange.reply, fresh, { name, keep, versions, previous });
       },
     }),
     route({

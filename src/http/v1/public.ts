@@ -1,7 +1,10 @@
 /** The routes of the HTTP API that mark pins as public, and list all that is public. */
 import { z } from 'zod';
+import type { Lending } from '../../catalog/names.ts';
+import { unlessOver } from '../../pinset/names/rules.ts';
 import type { Pinset } from '../../pinset/pinset.ts';
 import { type PublicAddress, publicUrlOf } from '../../pinset/public/address.ts';
+import { timeText } from '../../system/time-text.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import { timeoutMs } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
@@ -9,6 +12,12 @@ import { type Route, route } from '../server/route.ts';
 const params = z.object({ cid: cidField });
 const query = z.strictObject({ timeoutMs });
 const written = { description: 'Committed and applied', schema: 'PublicWritten' } as const;
+
+/** The previous version whose files are served now, or null. */
+export function shownLending(last: Lending | null): { cid: string; until: string } | null {
+  const lending = unlessOver(last, Date.now());
+  return lending && { cid: lending.cid, until: timeText(lending.untilMs) };
+}
 
 export function createPublicRoutes(
   { published }: Pick<Pinset, 'published'>,
@@ -33,7 +42,11 @@ export function createPublicRoutes(
       handle: async () => {
         const { names, pins } = await published.roots();
         return {
-          names: names.map((one) => ({ ...one, url: publicUrlOf(address, one) })),
+          names: names.map(({ lending, ...one }) => ({
+            ...one,
+            url: publicUrlOf(address, one),
+            previous: shownLending(lending),
+          })),
           pins: pins.map((pin) => ({ ...pin, url: publicUrlOf(address, { cid: pin.cid }) })),
         };
       },

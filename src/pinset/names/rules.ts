@@ -11,6 +11,8 @@ import { type Holds, holdForName, release } from '../../catalog/holds.ts';
 import {
   domainsOf,
   type Follow,
+  type Lending,
+  lendingOf,
   type NameRecord,
   type NameSettings,
   type NameVersion,
@@ -114,13 +116,12 @@ export function checkHiding(
   );
 }
 
+export const unlessOver = (lending: Lending | null, wallMs: Ms): Lending | null =>
+  lending !== null && wallMs < lending.untilMs ? lending : null;
+
 /** The previous version, while the files that only it has are served. */
-export function lendingVersionOf({ versions, settings }: NameRecord, wallMs: Ms): CidText | null {
-  const [{ hasPreviousFiles, atMs }, previous] = versions;
-  const { previousFilesMs } = settings;
-  const isLending = hasPreviousFiles && previousFilesMs > 0 && wallMs < atMs + previousFilesMs;
-  return isLending ? (previous?.cid ?? null) : null;
-}
+export const lendingVersionOf = (record: NameRecord, wallMs: Ms): CidText | null =>
+  unlessOver(lendingOf(record), wallMs)?.cid ?? null;
 
 /** An address that a change gives to a name. No other name may be found by its `id`. */
 export interface Claim {

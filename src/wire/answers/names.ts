@@ -12,6 +12,11 @@ const cidPublic = flag.describe('Whether its CID is public: by any name, or as a
 
 const warnings = texts.describe('The lines of its _redirects and _headers that are not honoured');
 
+const previous = z
+  .object({ cid: text, until: time })
+  .nullable()
+  .describe('The previous version, while the public gateway serves the files that only it has');
+
 const fields = {
   name: text,
   cid: text,
@@ -64,6 +69,7 @@ export const NameHistory = z.object({
       public: cidPublic,
     }),
   ),
+  previous,
   ...freshness,
 });
 export const NameDiff = z.object({
@@ -83,7 +89,7 @@ export const NameRemoved = z.object({
 });
 export const PublicWritten = z.object({ cid: text, public: flag, url, warnings });
 export const PublicList = z.object({
-  names: z.array(z.object({ name: text, cid: text, domain: text.nullable(), url })),
+  names: z.array(z.object({ name: text, cid: text, domain: text.nullable(), url, previous })),
   pins: z.array(z.object({ cid: text, name: text, url })),
 });
 export const NameKeyImported = z.object({ name: text, ipns: text });

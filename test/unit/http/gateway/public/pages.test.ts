@@ -240,4 +240,49 @@ test.each(Object.entries(stories))('an earlier version is private %s', async (_w
   await story(site);
   expect(await site.answerTo('/')).toBe('200 two');
   expect(await site.answerTo('/old/1.js')).toMatch(/^404/);
+  expect(await previousShown(site)).toEqual([null, null]);
+});
+
+async function previousShown({ call }: Site): Promise<unknown[]> {
+  const listed = await call('GET', '/v1/public');
+  const history = await call('GET', '/v1/names/site/history');
+  return [listed.body.names[0]?.previous, history.body.previous];
+}
+
+test('the list of what is public and the history show a version whose files are served', async () => {
+  const site = await setUp(first, hour);
+  await site.move(second);
+  const { cid, updatedAt } = (await site.call('GET', '/v1/names/site')).body;
+  const until = new Date(Date.parse(updatedAt) + hour.previousFilesMs).toISOString();
+  const previous = { cid: site.root, until };
+  expect(await previousShown(site)).toEqual([previous, previous]);
+  await site.call('PUT', '/v1/names/site', { cid, public: false });
+  expect(await previousShown(site)).toEqual([undefined, null]);
+});
+
+test("a page's query is its own, also where the gateway has a parameter of that name", async () => {
+  const _redirects = '/app/* /index.html 200';
+  const { root, get, visit, statusOf } = await setUp({ ...pages, 'a.txt': '<p>', _redirects });
+  const twice = ['format=a&format=b', 'filename=a&filename=b', 'download=1&download=2'];
+  for (const query of ['filename=a.pdf', 'download=true', 'dag-scope=mine', ...twice])
+    for (const path of ['/', '/about', '/app/viewer']) {
+      const { statusCode, headers } = await get(`${path}?${query}`);
+      const got = [statusCode, headers['content-type'], headers['content-disposition']];
+      expect(got, `${path}?${query}`).toEqual([200, 'text/html', undefined]);
+    }
+  expect((await get('/a.txt?filename=b.html&download=true')).headers).toMatchObject({
+    'content-type': 'text/plain; charset=utf-8',
+    'content-disposition': expect.stringContaining('attachment; filename="b.html"'),
+  });
+  const byCid = await visit(`${root}.ipfs.example.org/a.txt?filename=b.html`);
+  expect(byCid.headers['content-type']).toBe('text/html');
+  const refused = ['site.example.org/?format=car&dag-scope=mine', '/ipns/site/?dag-scope=mine'];
+  expect(await Promise.all(refused.map(statusOf))).toEqual([400, 400]);
+});
+
+test('too many domains are refused with the limit', async () => {
+  const { root, call } = await setUp(pages);
+  const domain = Array.from({ length: 21 }, (_, at) => `d${at}.example`);
+  const { status, body } = await call('PUT', '/v1/names/site', { cid: root, domain });
+  expect([status, body.detail]).toEqual([400, expect.stringContaining('at most 20 items')]);
 });
