@@ -1,6 +1,8 @@
 // Writes pins straight into the data folders of stopped agents, as if they had been added and
 // copied. Every pin is one small raw block with copies on the first nodes, whose block files are
 // hard links.
+import { linkedMark } from '../../src/content/stores/content-schema.ts';
+import { noLists, typeOfLists } from '../../src/content/stores/legacy/list-import.ts';
 import { hash } from 'node:crypto';
 import { copyFileSync, linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -77,13 +79,16 @@ function seedContent([first, ...others], blocks) {
   const db = new DatabaseSync(contentOf(first, 'content.sqlite'));
   db.exec(fastWrites);
   const block = db.prepare(`INSERT INTO blocks VALUES (?, ?, ${blockBytes})`);
-  const pin = db.prepare(`INSERT INTO pins (id, cid, state, since_ms, bytes_done, blocks)
-    VALUES (?, ?, 'pinned', ${Date.now()}, ${blockBytes}, 1)`);
+  const pin =
+    db.prepare(`INSERT INTO pins (id, cid, state, since_ms, next_try_ms, bytes_done, blocks)
+    VALUES (?, ?, 'pinned', ${Date.now()}, ${linkedMark}, ${blockBytes}, 1)`);
   for (const [n, { cid, key }] of blocks.entries()) {
     block.run(n + 1, key);
     pin.run(n + 1, cid);
   }
-  db.exec('INSERT INTO pin_blocks SELECT id, 0, id FROM pins; COMMIT');
+  db.exec(`INSERT INTO nodes SELECT id * 4, 0, 1, 1 FROM pins;
+    INSERT INTO links SELECT -id, 0, id * 4 FROM pins;
+    DROP ${db.prepare(typeOfLists).get().type} pin_blocks; ${noLists}; COMMIT`);
   db.close();
   for (const other of others)
     for (const name of ['content.sqlite', 'generation'])

@@ -22,7 +22,10 @@ import {
   type DaemonServices,
 } from '../operations/daemons/daemon-services.ts';
 import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
-import { createNewFormatsGate } from '../operations/update/legacy/new-formats-gate.ts';
+import {
+  createNewFormatsGate,
+  type MayWriteNewFormats,
+} from '../operations/update/legacy/new-formats-gate.ts';
 import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
@@ -43,7 +46,7 @@ export interface Services {
   readonly health: Service<HealthWatch>;
   readonly view: Service<NodeView>;
   readonly maintenance: Service<Maintenance>;
-  readonly mayWriteNewFormats: Service<() => Promise<boolean>>;
+  readonly mayWriteNewFormats: Service<MayWriteNewFormats>;
   readonly replication: Service<Replication>;
   readonly search: Service<Search>;
   readonly whatIf: Service<WhatIf>;

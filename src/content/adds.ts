@@ -6,17 +6,19 @@
 import type { CID } from 'multiformats/cid';
 import { present } from '../base/assert.ts';
 import type { ContentEngine, CopyTo, PinStatus, SmallFile, StoredItem } from './api.ts';
-import type { BlockLoader } from './formats/car-file.ts';
+import type { BlockLoader, Supply } from './formats/car-file.ts';
 import { readWholeCar } from './formats/car-import.ts';
 import { type BlockKey, blockKey, cidOfKey, cidText, parseCid } from './formats/cid-text.ts';
-import { listDag } from './formats/dag.ts';
 import type { PutBlock } from './formats/file-nodes.ts';
 import { type ImportProfile, isOneRawBlock } from './formats/import-profile.ts';
 import { type Imported, importSmallFile, importUnixfs } from './formats/unixfs-import.ts';
 import type { AddedRoots } from './pins/added-roots.ts';
+import { completePin } from './pins/complete-pin.ts';
+import { type DagTrace, traceAndRecord } from './pins/dag-trace.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
-import { type PinTable, statusOf } from './pins/pin-table.ts';
+import { type PinRow, type PinTable, statusOf } from './pins/pin-table.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
+import type { BlockLinks, NodeId } from './stores/block-links.ts';
 import type { BlockStore } from './stores/block-store.ts';
 import type { StoreWatch } from './stores/embedded/store-watch.ts';
 import type { ContentHost } from './transfer/content-host.ts';
@@ -28,6 +30,7 @@ export interface Adds extends Pick<ContentEngine, 'add' | 'addCar'> {
 
 export interface AddsDeps {
   readonly store: BlockStore;
+  readonly links: BlockLinks;
   readonly verifiedBlocks: VerifiedBlocks;
   readonly table: PinTable;
   readonly runner: PinRunner;
@@ -46,17 +49,23 @@ export interface AddsDeps {
   readonly onPinChange: (status: PinStatus) => void;
 }
 
+/** How an add has stored its blocks: under which lease, and without reading which whole nodes. */
+interface Stored {
+  readonly gcLease: number;
+  readonly skipped?: Set<NodeId>;
+}
+
 export function createAdds(deps: AddsDeps): Adds {
-  const { store, verifiedBlocks, table, runner, addedRoots, host, watch, signal } = deps;
+  const { store, links, verifiedBlocks, table, runner, addedRoots, host, watch, signal } = deps;
 
   /** Claims and pins roots whose blocks are stored and held. If that fails, none stays claimed. */
-  async function pinStored(roots: readonly CID[]): Promise<StoredItem[]> {
+  async function pinStored(roots: readonly CID[], how: Stored): Promise<StoredItem[]> {
     watch.checkOpenFiles();
     const cids = roots.map(cidText);
     for (const cid of cids) addedRoots.claim(cid);
     try {
       const items: StoredItem[] = [];
-      for (const root of roots) items.push(await pinRoot(root));
+      for (const root of roots) items.push(await pinRoot(root, how));
       return items;
     } catch (thrown) {
       addedRoots.unclaim(cids);
@@ -64,25 +73,30 @@ export function createAdds(deps: AddsDeps): Adds {
     }
   }
 
-  async function pinRoot(root: CID): Promise<StoredItem> {
-    const cid = cidText(root);
-    const list = await listDag(root, { store, verifiedBlocks }, { signal });
-    let isNew = false;
-    await runner.exclusively(cid, async () => {
-      isNew = table.find(cid) === null;
-      const [row] = table.ensure([cid], Date.now());
-      if (row === undefined || row.state === 'pinned') return;
-      await verifiedBlocks
-        .whileIntact(list.keys, () => table.complete(row.id, list.keys, list.bytes, Date.now()))
-        .catch(async (thrown: unknown) => {
-          if (isNew) await table.remove(row.id);
-          throw thrown;
-        });
-      store.endGcLease(row.id);
-      deps.onPinChange(statusOf(present(table.find(cid), 'the pin just made')));
+  /** Returns the pin, and whether it is new. */
+  async function pinTraced(trace: DagTrace): Promise<{ row: PinRow; isNew: boolean }> {
+    const cid = cidText(trace.root);
+    const known = table.find(cid);
+    const isNew = known === null;
+    if (known?.state === 'pinned') return { row: known, isNew };
+    const { id } = known ?? present(table.ensure([cid], Date.now())[0], 'the new pin');
+    await completePin(deps, id, trace, Date.now()).catch(async (thrown: unknown) => {
+      if (isNew) await table.remove(id);
+      throw thrown;
     });
+    store.endGcLease(id);
+    const row = present(table.find(cid), 'the pin just made');
+    deps.onPinChange(statusOf(row));
+    return { row, isNew };
+  }
+
+  async function pinRoot(root: CID, how: Stored): Promise<StoredItem> {
+    const cid = cidText(root);
+    const { row, isNew } = await traceAndRecord(deps, root, { ...how, signal }, (trace) =>
+      runner.exclusively(cid, () => pinTraced(trace)),
+    );
     const given = root.version === 0 && { given: root.toString() };
-    return { cid, ...given, bytes: list.bytes, blocks: list.keys.length, files: 0, isNew };
+    return { cid, ...given, bytes: row.bytesDone, blocks: row.blocks, files: 0, isNew };
   }
 
   /** Stores the blocks of an add, and sends those that are new here to the other holders. */
@@ -99,7 +113,7 @@ export function createAdds(deps: AddsDeps): Adds {
   /** Makes an import durable, and pins its root. */
   async function pinImported(gcLease: number, { root, ...sizes }: Imported): Promise<StoredItem> {
     await store.flush(gcLease);
-    const [item] = await pinStored([root]);
+    const [item] = await pinStored([root], { gcLease });
     return { ...present(item, 'the added root'), ...sizes };
   }
 
@@ -118,13 +132,19 @@ export function createAdds(deps: AddsDeps): Adds {
     });
 
   /** Makes sure that a block of `base` is here and intact. Its holders need no push. */
-  function supplierOf(gcLease: number, base: CID): (cid: CID) => Promise<void> {
+  function supplierOf({ gcLease, skipped }: Required<Stored>, base: CID): Supply {
     const load = deps.loaderOf(base);
     return async (cid) => {
       const key = blockKey(cid);
       store.hold(gcLease, key);
+      const node = links.find(cid, key);
+      if (node !== null && links.isWhole(node)) {
+        skipped.add(node.id);
+        return 'whole';
+      }
       if ((await verifiedBlocks.read(key)) === null)
         await verifiedBlocks.put(gcLease, key, await load(cid));
+      return 'stored';
     };
   }
 
@@ -137,10 +157,11 @@ export function createAdds(deps: AddsDeps): Adds {
         done += bytes.length;
         onProgress(done);
       };
-      const supply = base === undefined ? undefined : supplierOf(gcLease, parseCid(base, 'base'));
+      const how = { gcLease, skipped: new Set<NodeId>() };
+      const supply = base === undefined ? undefined : supplierOf(how, parseCid(base, 'base'));
       const roots = await readWholeCar(car, keep, store.get, supply);
       await store.flush(gcLease);
-      return pinStored(roots);
+      return pinStored(roots, how);
     });
 
   /** Runs an import under a GC lease of its own. If it fails, its blocks are discarded. */

@@ -156,6 +156,14 @@ export interface BlockCount {
   readonly bytes: number;
 }
 
+/** One pass of the scrub over all copies. */
+export interface ScrubPass {
+  /** Differs from that of the pass before. */
+  readonly id: string;
+  /** No new pin relies on a hash from before this pass. */
+  readonly isUrgent: boolean;
+}
+
 /**
  * The operations that take and return plain data, as the content thread implements them. The
  * engine has each of them too, and forwards it unchanged.
@@ -179,14 +187,20 @@ export interface PlainOperations {
   sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
   /** Tries this failed copy again now, or all of them. Returns how many there were. */
   retry(cid: CidText | null): number;
-  /** Proof of possession: the SHA-256 of the nonce and the block, in hex. Throws `not-found`. */
+  /**
+   * Proof of possession: the SHA-256 of the nonce and the block that `pick` leads to, in hex.
+   * Throws `not-found`, or `conflict` while the links of an older release's pin are being read.
+   */
+  challenge(cid: CidText, pick: number, nonce: string): Promise<string>;
+  /** The same for the block at an index of the pin's list, as releases up to 0.3.0 ask. */
   prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
   /**
    * Re-reads and hashes every block of the DAG on this node, and resolves only for a whole copy.
    * Throws `damaged` if the copy is damaged, became so during the read or is not repaired yet, and
    * `not-found` if there is no copy. It never relies on a read that began before known damage.
+   * With a `pass`, it skips the blocks that this pass has read for other pins.
    */
-  verify(cid: CidText): Promise<BlockCount>;
+  verify(cid: CidText, pass?: ScrubPass): Promise<BlockCount>;
   /** Deletes blocks that no pin needs, except those of the `spared` DAGs. */
   collectGarbage(spared?: readonly CidText[]): Promise<BlockCount>;
   /**

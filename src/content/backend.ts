@@ -76,6 +76,7 @@ function openOld(deps: BackendDeps, options: EmbeddedOptions, loaded: LoadedKubo
       if (row !== null) await table.remove(row.id);
     },
     collect: async () => {
+      await storage.links.released();
       await collectGarbage(storage);
       await ofKubo?.reclaim(0);
     },

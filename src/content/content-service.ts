@@ -12,13 +12,14 @@ import { type BlockCount, type PinStatus, type Provider, pinPageMax } from './ap
 import { type BackendDeps, openBackend } from './backend.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
+import { createChallenges } from './pins/challenges.ts';
 import { createCollector, discardGcLease } from './pins/gc.ts';
-import { createListAudit } from './pins/legacy/list-audit.ts';
+import { createListConversion } from './pins/legacy/list-conversion.ts';
 import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
 import { createPinRunner } from './pins/pin-runner.ts';
-import { createCopySizes, statusOf } from './pins/pin-table.ts';
-import { createPossession } from './pins/possession.ts';
+import { statusOf } from './pins/pin-table.ts';
 import { createPushedBlocks } from './pins/pushed-blocks.ts';
+import { createVerify } from './pins/verification.ts';
 import { createUnrepaired, createVerifiedBlocks } from './pins/verified-blocks.ts';
 import {
   createLoader,
@@ -63,7 +64,7 @@ export async function openContentService(
   options: EmbeddedOptions,
 ): Promise<ContentService> {
   const backend = await openBackend(deps, options);
-  const { db, files, store, table, generation, monoMs } = backend.storage;
+  const { db, files, store, links, table, generation, monoMs } = backend.storage;
   const { local, damage, places } = backend.storage;
   const { onBackend = () => undefined } = deps;
   const watch = watchStore(db, options.dir, local);
@@ -81,16 +82,16 @@ export async function openContentService(
     lastGcLease -= 1;
     return lastGcLease;
   };
-  const collector = createCollector({ table, store, files, newGcLease, signal });
+  const collector = createCollector({ table, store, links, files, newGcLease, signal });
   const onLost = (status: PinStatus): void => {
     deps.onPinChange(status);
-    collector.arrived([status.cid]); // its list may be what is damaged
+    collector.arrived([status.cid]); // its links may be what is damaged
     runner.kick(); // it is due again
   };
   const { onDamage, onRepair } = backend;
   const verifiedBlocks = createVerifiedBlocks({ table, store, onLost, onDamage, onRepair });
-  const checking = { table, store, verifiedBlocks, onLost, onDamage, signal };
-  const listAudit = createListAudit(checking);
+  const checking = { db, table, store, links, verifiedBlocks, onLost, onDamage, signal };
+  const conversion = createListConversion({ ...checking, newGcLease });
 
   /** A block for a member. One of the previous engine's store is verified by that member alone. */
   async function serve(key: BlockKey): Promise<Uint8Array> {
@@ -102,7 +103,7 @@ export async function openContentService(
 
   /** Drops the holds of failed work, and deletes the blocks that nothing else needs. */
   async function discard(gcLease: number): Promise<void> {
-    if (listAudit.isDone()) return discardGcLease({ table, store }, gcLease);
+    if (conversion.isDone()) return discardGcLease({ table, store }, gcLease);
     await store.settle(gcLease);
     store.endGcLease(gcLease);
   }
@@ -140,6 +141,7 @@ export async function openContentService(
     {
       table,
       store,
+      links,
       verifiedBlocks,
       exchange: forPins,
       pushed,
@@ -158,8 +160,8 @@ export async function openContentService(
   await host.start({ handlers: exchange.handlers, onRequest: backend.onRequest, onPush });
   runner.kick();
   // It fails while the store is down. A collection reports that, and the timer tries again.
-  const auditLists = (): void => void listAudit.run().catch(() => undefined);
-  auditLists();
+  const convertLists = (): void => void conversion.run().catch(() => undefined);
+  convertLists();
 
   const provider = (): Provider => ({
     peerId: host.peerId,
@@ -168,7 +170,7 @@ export async function openContentService(
   });
   let current = provider();
   const addressTimer = setInterval(() => {
-    auditLists();
+    convertLists();
     // If the store fails, the next daily collection finds the blocks.
     pushed.expire().catch(() => undefined);
     const last = current;
@@ -201,7 +203,6 @@ export async function openContentService(
   const onRehash = (): void => {
     hasRehashed = true;
   };
-  const possession = createPossession({ ...checking, onRehash });
   const reading = {
     store,
     verifiedBlocks: backend.forReads(verifiedBlocks),
@@ -211,6 +212,7 @@ export async function openContentService(
   const addedRoots = createAddedRoots();
   const adds = createAdds({
     store,
+    links,
     verifiedBlocks,
     table,
     runner,
@@ -235,7 +237,7 @@ export async function openContentService(
     await runner.exclusively(text, async () => {
       const row = table.find(text);
       if (row === null) return;
-      for (const gcLease of exporting) table.holdList(row.id, gcLease);
+      for (const gcLease of exporting) table.holdBlocks(row.id, gcLease);
       store.endGcLease(row.id);
       collector.arrived([text]);
       await table.remove(row.id);
@@ -258,7 +260,7 @@ export async function openContentService(
 
   async function collect(spared: readonly CidText[] = []): Promise<BlockCount> {
     watch.check();
-    if (!listAudit.isDone()) await listAudit.run();
+    if (!conversion.isDone()) await conversion.run();
     endOrphansGcLease(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
     collecting ??= collector.collect(spared).finally(() => {
       collecting = null;
@@ -269,7 +271,10 @@ export async function openContentService(
   const service: ContentService = {
     provider,
     setKubo: backend.setKubo,
-    setWritesRows: (writesRows) => local?.setWritesRows(writesRows),
+    setFormat: async (format) => {
+      local?.setWritesRows(format >= 3);
+      if (format >= 4) await table.lists.end();
+    },
     setProviders: (providers) => {
       host.setMembers(providers);
       if (exchange.setProviders(providers)) runner.hurry();
@@ -305,15 +310,15 @@ export async function openContentService(
         const key = blockKey(root);
         return store.has(key) && !table.refers(key) && table.find(cid) === null;
       }),
-    sizesOf: createCopySizes(db, table),
+    sizesOf: table.sizesOf,
     retry: (cid) => {
       const copies = table.retry(cid);
       runner.kick();
       return copies;
     },
     reclaim: async () => ({ leftInKubo: false }),
-    prove: possession.prove,
-    verify: possession.verify,
+    ...createChallenges(checking),
+    verify: createVerify({ ...checking, onRehash }),
     collectGarbage: collect,
     usage: () => {
       const { bytes, blocks } = store.totals();

@@ -135,7 +135,8 @@ export function withKubo(
     pins: (after, limit) => service.pins(after, limit).map(shown),
     pinsOf: (cids) => service.pinsOf(cids).map(shown),
     prove: (cid, ...rest) => whileKept(cid, () => service.prove(cid, ...rest)),
-    verify: (cid) => whileKept(cid, () => service.verify(cid)),
+    challenge: (cid, ...rest) => whileKept(cid, () => service.challenge(cid, ...rest)),
+    verify: (cid, pass) => whileKept(cid, () => service.verify(cid, pass)),
     collectGarbage: async (spared = []) => {
       // Without kubo, the blocks of unfinished and spared pins can't be listed.
       if (kubo.link().state !== 'up') return { blocks: 0, bytes: 0 };

@@ -15,7 +15,7 @@ const roundMs: Ms = 1000;
 const pageLimit = 200;
 
 export interface OldStore {
-  readonly table: Pick<PinTable, 'page' | 'find' | 'unchecked'>;
+  readonly table: Pick<PinTable, 'page' | 'find' | 'hasUncheckedList'>;
   /** False while its blocks can't be read or freed. */
   isReady(): boolean;
   hasBlocksOf(cid: CidText): boolean;
@@ -70,7 +70,7 @@ export function withMove(service: ContentService, deps: MoveDeps): ContentServic
     if (isStopping) return 0;
     const isEmpty = old.table.page(null, 1).length === 0;
     // An unchecked list may omit blocks that are still to be moved.
-    if ((hasGarbage || isEmpty) && old.table.unchecked(1).length === 0) await old.collect();
+    if ((hasGarbage || isEmpty) && !old.table.hasUncheckedList()) await old.collect();
     hasGarbage = false;
     if (isEmpty) {
       closing = old.close(true);

@@ -2,6 +2,7 @@
  * What the content thread implements. The thread's protocol (thread/worker-protocol.ts) is derived
  * from it.
  */
+
 import type { CidText } from '../base/brand.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { Adds } from './adds.ts';
@@ -9,6 +10,7 @@ import type { BlockPlace, ListedFile, PlainOperations, Provider } from './api.ts
 import type { OnPage } from './formats/list-tree.ts';
 import type { FilePart, ReadOptions } from './reads.ts';
 import type { KuboLink } from './stores/kubo/kubo-link.ts';
+import type { StoreFormat } from './stores/options.ts';
 
 /** The reads that yield bytes. Each crosses to the main thread through a message port. */
 export interface ByteStreams {
@@ -24,7 +26,7 @@ export interface ContentService extends PlainOperations, ByteStreams, Adds {
   /** Applies to new connections. */
   setNetworkKeys(keys: NetworkKeys): void;
   setKubo(link: KuboLink): void;
-  setWritesRows(writesRows: boolean): void;
+  setFormat(format: StoreFormat): Promise<void>;
   unclaimAdded(cids: readonly CidText[]): void;
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;

@@ -35,8 +35,8 @@ export interface ReplicationDeps {
   /** Identifies this process among the node's starts. */
   readonly incarnation: number;
   readonly health: Pick<HealthWatch, 'of' | 'flaps'>;
-  /** Whether no member runs a release before 0.3, or can be rolled back to one. */
-  readonly mayWriteNewFormats: () => Promise<boolean>;
+  /** Whether no member runs a release that lacks this format, or can be rolled back to one. */
+  readonly mayWriteNewFormats: (format: 3 | 4) => Promise<boolean>;
   /** No automatic action may be carried out now. */
   readonly paused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;

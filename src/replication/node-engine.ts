@@ -101,7 +101,7 @@ export function createNodeEngine(
       roomFor: { dir: folder.catalogDir, ...databaseRoom },
       storeBytesMax,
       gateways,
-      writesRows: false,
+      format: 2,
       kubo: hasKubo ? kuboOptions() : undefined,
     },
   );
@@ -109,7 +109,8 @@ export function createNodeEngine(
   const format = createReconcileLoop({
     periodMs: formatCheckMs,
     run: async () => {
-      thread.setWritesRows(await deps.mayWriteNewFormats());
+      if (await deps.mayWriteNewFormats(4)) thread.setFormat(4);
+      else thread.setFormat((await deps.mayWriteNewFormats(3)) ? 3 : 2);
     },
     onFailure: (error) => deps.onFailure("the store's format was not chosen", error),
   });

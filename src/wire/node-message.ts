@@ -316,6 +316,10 @@ export const orderSchema = z.looseObject({
       type: z.literal('challenges'),
       picks: z.array(z.looseObject({ cid, pick: z.int().min(0) })).max(challengesMax),
       nonce: z.string().min(16).max(128),
+      /**
+       * Count the blocks with their repeats, which needs no list. Releases up to 0.3.0 ignore it.
+       */
+      descends: z.boolean().optional(),
     }),
     /** Read and hash every block of the DAG again. */
     z.looseObject({ type: z.literal('verify'), cid }),

@@ -19,7 +19,7 @@ async function openEmbedded(writesRows: readonly boolean[]): Promise<ContentClus
         listen: ['/ip4/127.0.0.1/tcp/0'],
         networkKey: '0123456789abcdef'.repeat(4),
         backoffMsMax: 1000,
-        writesRows: writesRows[i] === true,
+        format: writesRows[i] ? 4 : 2,
       },
     ),
   );

@@ -82,8 +82,11 @@ test('large files that pass their checks allow a collection', async () => {
 
 test('a table whose index loses its references while it is open allows no deletion', async () => {
   const path = join(dir, 'content.sqlite');
-  const leaves = pagesOf(path).filter(({ owner }) => owner === 'pin_blocks_block');
+  const leaves = pagesOf(path).filter(({ owner }) => owner === 'links_child');
   const storage = openStorage({}, { dir });
+  // A block must also be listed as loose before it is deleted.
+  storage.db.sql.exec('INSERT OR IGNORE INTO loose SELECT id, 0 FROM blocks');
+  storage.db.sql.exec('PRAGMA wal_checkpoint(TRUNCATE)');
   const bytes = readFileSync(path);
   // A leaf that claims fewer cells is valid by itself, so no query fails.
   for (const { start, kind } of leaves)

@@ -23,8 +23,9 @@ async function add({ engine }: Open, lengths: readonly number[]): Promise<void> 
   }
 }
 
-// Small files from before the first row, rows in the SQLite file, and rows that are only in its log.
-const first = await place.openHere('content', { writesRows: false });
+// Small files from before the first row, rows in the SQLite file, and rows that are only in its
+// log.
+const first = await place.openHere('content', { format: 2 });
 await add(first, [100, 5000]);
 await first.stop();
 const second = await place.openHere('content');

@@ -151,6 +151,9 @@ export function createCarScan(keep: KeepBlock, rules: CarRules) {
   return { read, takeInline, received, bytes: () => bytes };
 }
 
+/** Stores a block that a CAR lacks, or throws. With `whole`, all blocks below it are stored too. */
+export type Supply = (cid: CID) => Promise<'stored' | 'whole'>;
+
 /**
  * Returns a block below `root` that was not received, or null. It skips and extends `whole`.
  * `linksIn` gives the links of a received block, or null if they are unknown.
@@ -160,7 +163,7 @@ export async function missingBelow(
   received: ReadonlyMap<BlockKey, number>,
   linksIn: (cid: CID) => Promise<readonly DagLink[] | null>,
   whole: Set<WalkKey>,
-  supply?: (cid: CID) => Promise<void>,
+  supply?: Supply,
 ): Promise<BlockKey | null> {
   const walk = createDagWalk(root);
   for await (const { cid } of walk.steps()) {
@@ -168,7 +171,7 @@ export async function missingBelow(
     const leafCode = received.get(key);
     if (leafCode === undefined) {
       if (supply === undefined) return key;
-      await supply(cid);
+      if ((await supply(cid)) === 'whole') continue;
     }
     if (cid.code === rawCode || cid.code === leafCode || whole.has(walkKey(cid))) continue;
     const links = await linksIn(cid);

@@ -7,7 +7,7 @@ import { AgentError } from '../../base/error.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { unpacked } from '../../system/byte-streams.ts';
 import type { CarSource } from '../api.ts';
-import { createCarScan, type KeepBlock, missingBelow } from './car-file.ts';
+import { createCarScan, type KeepBlock, missingBelow, type Supply } from './car-file.ts';
 import { isPlaceholder } from './car-sections.ts';
 import { type BlockKey, blockKey, cidText, pinnableCid } from './cid-text.ts';
 import { linksOf } from './dag.ts';
@@ -68,7 +68,7 @@ export async function readWholeCar(
   source: CarSource,
   keep: KeepBlock,
   kept: (key: BlockKey) => Promise<Uint8Array>,
-  supply?: (cid: CID) => Promise<void>,
+  supply?: Supply,
 ): Promise<CID[]> {
   const { files, roots: asked = [] } =
     'files' in source ? source : { files: [{ path: '', content: source }] };

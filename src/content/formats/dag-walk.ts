@@ -9,7 +9,7 @@ import { AgentError } from '../../base/error.ts';
 import { createPace } from './pace.ts';
 
 /** Just below the capacity of a `Set`. */
-const blocksMax = 16_000_000;
+export const blocksMax = 16_000_000;
 /** Limit on links that wait for their turn. It bounds the product of depth and width. */
 const pendingMax = 1_000_000;
 

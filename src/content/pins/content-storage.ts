@@ -10,7 +10,7 @@ import { present } from '../../base/assert.ts';
 import { freeBytesOfSync } from '../../system/disk-space.ts';
 import { type CarStats, readCar } from '../formats/car-file.ts';
 import { type BlockKey, parseCid } from '../formats/cid-text.ts';
-import { listDag } from '../formats/dag.ts';
+import { createBlockLinks } from '../stores/block-links.ts';
 import { createBlockStore } from '../stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../stores/content-db.ts';
 import type { BlockFiles } from '../stores/embedded/block-files.ts';
@@ -21,6 +21,8 @@ import {
 } from '../stores/embedded/local-store.ts';
 import { createGeneration } from '../stores/generation.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
+import { completePin } from './complete-pin.ts';
+import { traceAndRecord } from './dag-trace.ts';
 import { createPinTable } from './pin-table.ts';
 import { createVerifiedBlocks } from './verified-blocks.ts';
 
@@ -58,19 +60,16 @@ function openLocal(deps: LocalStoreDeps, dir: string): LocalStore {
 export function openStorage(
   /** `files` keeps the blocks' bytes somewhere other than in files. */
   deps: StorageDeps & { readonly files?: (db: ContentDb) => BlockFiles },
-  options: Pick<
-    EmbeddedOptions,
-    'dir' | 'reserveBytes' | 'roomFor' | 'storeBytesMax' | 'writesRows'
-  >,
+  options: Pick<EmbeddedOptions, 'dir' | 'reserveBytes' | 'roomFor' | 'storeBytesMax' | 'format'>,
 ) {
   mkdirSync(options.dir, { recursive: true, mode: 0o700 });
-  const { storeBytesMax = null } = options;
+  const { storeBytesMax = null, format = 4 } = options;
   const monoMs = (): number => performance.now();
   const diskFree = (): number => (deps.diskFree ?? freeBytesOfSync)(options.dir);
-  const tables = openContentDb(options.dir);
+  const tables = openContentDb(options.dir, format < 4);
   const opened = deps.files === undefined ? openLocal({ db: tables, diskFree }, options.dir) : null;
   const local = opened?.local ?? null;
-  local?.setWritesRows(options.writesRows ?? true);
+  local?.setWritesRows(format >= 3);
   const close = (): void => {
     local?.close();
     tables.close();
@@ -86,7 +85,9 @@ export function openStorage(
   );
   const damage = [tables.replaced ?? [], opened?.damage ?? []].flat();
   const places = opened?.lost.places ?? new Map<BlockKey, string>();
-  return { db, files, store, table: createPinTable(db), generation, monoMs, local, damage, places };
+  const links = createBlockLinks(db);
+  const table = createPinTable(db, links);
+  return { db, files, store, links, table, generation, monoMs, local, damage, places };
 }
 
 /** Puts a CAR into the engine's folder `dir`, whose agent must not run, and pins its roots. */
@@ -95,7 +96,7 @@ export async function importBlocks(
   source: AsyncIterable<Uint8Array>,
   nowMs: number,
 ): Promise<CarStats> {
-  const { db, store, table } = openStorage({}, { dir });
+  const { db, store, links, table } = openStorage({}, { dir });
   try {
     const gcLease = -1;
     // The folder may have blocks already. They count only if they are intact.
@@ -103,9 +104,11 @@ export async function importBlocks(
     const stats = await readCar(source, (key, bytes) => verifiedBlocks.put(gcLease, key, bytes));
     await store.flush(gcLease);
     for (const text of stats.roots) {
-      const list = await listDag(parseCid(text, 'cid'), { store, verifiedBlocks });
-      const [row] = table.ensure([text], nowMs);
-      if (row !== undefined) await table.complete(row.id, list.keys, list.bytes, nowMs);
+      const { id } = present(table.ensure([text], nowMs)[0], 'the pin of a root');
+      const deps = { store, links, table, verifiedBlocks };
+      await traceAndRecord(deps, parseCid(text, 'cid'), { gcLease }, (trace) =>
+        completePin(deps, id, trace, nowMs),
+      );
     }
     store.endGcLease(gcLease);
     return stats;

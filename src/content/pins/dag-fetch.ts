@@ -1,7 +1,7 @@
 /**
  * Fetches a whole DAG. A depth-first walk keeps many blocks in flight and fetches those that are
- * missing or damaged. Blocks arrive verified, are stored under the pin's hold and are durable when
- * the fetch resolves. The timeout counts from the last progress, not from the start.
+ * missing or damaged. It stops at whole nodes. Blocks arrive verified, are stored under the pin's
+ * hold and are durable when the fetch resolves. The timeout counts from the last progress.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
@@ -10,11 +10,13 @@ import { type BlockKey, blockKey, cidText, rawCode } from '../formats/cid-text.t
 import { linksOf } from '../formats/dag.ts';
 import { createDagWalk, type DagLink } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
+import type { BlockLinks, NodeId, StoredNode } from '../stores/block-links.ts';
 import { isInStore } from '../stores/block-source.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import { type BlockExchange, blockBytesGuess } from '../transfer/block-exchange.ts';
 import type { FetchSession } from '../transfer/lookups.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
+import { sharedBytesOf } from './shared-bytes.ts';
 import { createStallGuard, type StallGuard } from './stall-guard.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
@@ -48,6 +50,7 @@ export interface Shortcuts {
 
 export interface DagFetchDeps {
   readonly store: BlockStore & Shortcuts;
+  readonly links: BlockLinks;
   readonly verifiedBlocks: VerifiedBlocks;
   readonly exchange: BlockExchange;
   readonly pushed: Pick<PushedBlocks, 'adopt' | 'bytes'>;
@@ -58,7 +61,9 @@ export interface DagFetchOptions {
   readonly session: FetchSession;
   readonly stallMs: Ms;
   readonly signal: AbortSignal;
-  /** Of a DAG that claims to be larger, only the root is fetched. @default Infinity */
+  /** Takes the whole nodes at which the walk stopped. */
+  readonly skipped: Set<NodeId>;
+  /** Of a DAG that seems to lack more bytes, only the root is stored. @default Infinity */
   readonly bytesMax?: number;
   onProgress(progress: FetchProgress): void;
 }
@@ -75,13 +80,17 @@ function claimedTotal(root: Uint8Array, links: readonly DagLink[]): number | nul
 
 /** Creates the walk, which tracks unvisited links and blocks in flight. */
 function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, guard: StallGuard) {
-  const { store, verifiedBlocks, exchange, pushed } = deps;
+  const { store, links, verifiedBlocks, exchange, pushed } = deps;
   const { signal } = guard.controller;
   const { bytesMax = Infinity } = options;
   const walk = createDagWalk(root);
   const active = new Set<Promise<void>>();
+  /** The blocks that were fetched for the estimate, until the walk reaches them. */
+  const early = new Map<BlockKey, Uint8Array>();
   let bytesDone = 0;
   let blocks = 0;
+  let skippedBytes = 0;
+  let sharedBytes = 0;
   let inHand = 0;
   let bytesTotal: number | null = null;
   /** The estimate of the bytes to store, until it has been checked against the free space. */
@@ -89,48 +98,72 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   let rootIsLocal = false;
   let failure: { readonly error: unknown } | null = null;
 
+  function fetchBlock({ cid, bytes }: DagLink): Promise<Uint8Array> {
+    return exchange.fetch(options.session, cid, { bytesHint: bytes, isRead: false, signal });
+  }
+
+  async function fetchEarly(link: DagLink): Promise<Uint8Array> {
+    const key = blockKey(link.cid);
+    const known = await verifiedBlocks.read(key);
+    if (known !== null) return known;
+    const bytes = await fetchBlock(link);
+    early.set(key, bytes);
+    return bytes;
+  }
+
+  async function measure(bytes: Uint8Array): Promise<void> {
+    const below = linksOf(root, bytes);
+    bytesTotal = claimedTotal(bytes, below);
+    rootIsLocal = isInStore(bytes);
+    if (bytesTotal === null) return;
+    sharedBytes = await sharedBytesOf(links, below, fetchEarly);
+    const rootBytes = store.has(blockKey(root)) ? 0 : bytes.length;
+    unchecked = Math.min(bytesTotal - sharedBytes, rootBytes + missingBytes(store, below));
+  }
+
   function follow(cid: CID, bytes: Uint8Array): void {
-    const links = linksOf(cid, bytes);
-    if (blocks === 0) {
-      bytesTotal = claimedTotal(bytes, links);
-      const hereBytes = store.has(blockKey(cid)) ? bytes.length : 0;
-      if (bytesTotal !== null) unchecked = bytes.length - hereBytes + missingBytes(store, links);
-      rootIsLocal = isInStore(bytes);
-    }
     // Blocks that a user put into the store's kubo need no space.
     if (unchecked !== null && !isInStore(bytes)) {
       // Pushed blocks may lie below a block that is missing.
-      store.ensureSpace(unchecked - bytesDone - pushed.bytes());
+      store.ensureSpace(unchecked - (bytesDone - skippedBytes) - pushed.bytes());
       unchecked = null;
     }
-    walk.descend(links);
+    walk.descend(linksOf(cid, bytes));
   }
 
-  function count(bytes: number): void {
-    blocks += 1;
+  function count(bytes: number, more = 1): void {
+    blocks += more;
     bytesDone += bytes;
     guard.moved();
     options.onProgress({ bytesDone, bytesTotal, blocks });
   }
 
+  function skip(link: DagLink, node: StoredNode): void {
+    store.hold(options.gcLease, node.key);
+    pushed.adopt(node.key);
+    options.skipped.add(node.id);
+    skippedBytes += link.bytes ?? node.bytes;
+    count(link.bytes ?? node.bytes, node.weight);
+  }
+
   async function visit(link: DagLink, key: BlockKey): Promise<void> {
     const { cid } = link;
+    const node = links.find(cid, key);
+    if (node !== null && links.isWhole(node)) return skip(link, node);
     // The table may have lost a block that the disk has. It is hashed below, like any other.
     store.adopt(options.gcLease, key);
     const size = store.bytesOf(key);
+    let known: Uint8Array | null = null;
     if (size !== null) {
       store.hold(options.gcLease, key);
       if (pushed.adopt(key) && cid.code === rawCode && blocks > 0) return count(size);
-      const known = await verifiedBlocks.read(key);
-      if (known !== null) {
-        follow(cid, known);
-        return count(known.length);
-      }
+      known = await verifiedBlocks.read(key);
     }
-    const how = { bytesHint: link.bytes, isRead: false, signal };
-    const bytes = await exchange.fetch(options.session, cid, how);
+    const bytes = known ?? early.get(key) ?? (await fetchBlock(link));
+    early.delete(key);
+    if (blocks === 0) await measure(bytes);
     follow(cid, bytes);
-    await verifiedBlocks.put(options.gcLease, key, bytes);
+    if (known === null) await verifiedBlocks.put(options.gcLease, key, bytes);
     count(bytes.length);
   }
 
@@ -176,8 +209,9 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
       // Several may have ended at once; none of their failures may be lost.
       if (failure !== null) throw failure.error;
       if (blocks > 1 || !walk.hasPending() || bytesTotal === null) continue;
-      if (bytesTotal > bytesMax) return false;
-      if (await pull(bytesTotal)) return true;
+      if (bytesTotal - sharedBytes > bytesMax) return false;
+      // A pull hashes the shared blocks too.
+      if (sharedBytes < bytesTotal / 2 && (await pull(bytesTotal))) return true;
     }
     return true;
   }
@@ -185,7 +219,7 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   return { run, ended: () => Promise.all(active) };
 }
 
-/** Resolves to true once the DAG is stored, or to false if it claims more than `bytesMax`. */
+/** Resolves to true once the DAG is stored, or to false if it lacks more than `bytesMax`. */
 export async function fetchDag(
   deps: DagFetchDeps,
   root: CID,

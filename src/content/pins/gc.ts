@@ -1,5 +1,5 @@
 /**
- * Garbage collection of blocks. A block is deleted only if the table has its row, no pin lists it,
+ * Garbage collection of blocks. A block is deleted only if the table has its row, no pin needs it,
  * no pin or add in progress holds it, nothing is writing it, and the table has just passed its
  * check. The row is deleted first, so a crash leaves an orphan, never a row without a block.
  * Finding orphans takes a scan of all files (orphan-blocks.ts), so it is done after a start and
@@ -7,7 +7,8 @@
  *
  * An unfinished pin holds only the blocks that it has visited, yet the rest may be stored here, for
  * example if the pin was removed and added again. A collection therefore first holds the blocks of
- * unfinished pins. Other nodes may be collecting the same content at the same time.
+ * unfinished pins. Other nodes may be collecting the same content at the same time. It need not
+ * hold what other pins need, because it leaves alone the blocks that become loose while it runs.
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -19,10 +20,11 @@ import type { AgentError } from '../../base/error.ts';
 import { pagesAfter } from '../../system/pages.ts';
 import type { BlockCount, LooseRoots } from '../api.ts';
 import { type BlockKey, cidText, codecs, wantedCid } from '../formats/cid-text.ts';
-import { holdPart } from '../formats/dag.ts';
+import type { BlockLinks } from '../stores/block-links.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { BlockFiles } from '../stores/embedded/block-files.ts';
 import { storeError } from '../stores/store-error.ts';
+import { holdPart } from './hold-part.ts';
 import { indexOrphans } from './orphan-blocks.ts';
 import type { PinTable } from './pin-table.ts';
 
@@ -37,6 +39,7 @@ export interface GarbageDeps {
 }
 
 export interface CollectorDeps extends GarbageDeps {
+  readonly links: BlockLinks;
   readonly files: Pick<BlockFiles, 'keys'>;
   /** Returns an unused GC lease. */
   readonly newGcLease: () => number;
@@ -64,7 +67,7 @@ function cidsOf(key: BlockKey): CidText[] {
 }
 
 export function createCollector(deps: CollectorDeps): Collector {
-  const { table, store } = deps;
+  const { table, store, links } = deps;
   /** Pins that changed during the current collection; null: none is running. */
   let changedPins: CidText[] | null = null;
   /** The last scan for orphans; null if there was none, or if it or a removal has failed. */
@@ -91,7 +94,7 @@ export function createCollector(deps: CollectorDeps): Collector {
   async function holdAll(cids: readonly CidText[], gcLease: number): Promise<void> {
     for (const cid of cids) {
       const root = wantedCid(cid);
-      if (root !== null) await holdPart(root, store, gcLease, deps.signal);
+      if (root !== null) await holdPart(deps, root, gcLease, deps.signal);
     }
   }
 
@@ -100,14 +103,17 @@ export function createCollector(deps: CollectorDeps): Collector {
     const come: CidText[] = [...spared];
     changedPins = come;
     try {
+      await links.released();
+      const collection = links.beginCollection();
       await scanned(Infinity);
       for (const page of pagesAfter<CidText>((after) => table.unfinished(after, pageLimit))) {
         await holdAll(page, gcLease);
         await nextTurn();
       }
-      return await collectGarbage(deps, async () => {
+      const before = async (): Promise<void> => {
         while (come.length > 0) await holdAll(come.splice(0), gcLease);
-      });
+      };
+      return await collectGarbage(deps, { before, collection });
     } catch (thrown) {
       scan = null; // a removal may have left blocks that the table no longer lists
       throw thrown;
@@ -120,7 +126,7 @@ export function createCollector(deps: CollectorDeps): Collector {
   return {
     looseRoots: async (after) => {
       // Only here does a scan become due, so that the caller sees every orphan before it goes.
-      if (after === 0) await scanned(filesEveryMs);
+      if (after === 0) await Promise.all([scanned(filesEveryMs), links.released()]);
       const { keys, next } = table.unreferenced(after);
       return { cids: keys.flatMap(cidsOf), next };
     },
@@ -137,30 +143,34 @@ async function removeGarbage(
   { table, store }: GarbageDeps,
   candidates: readonly BlockKey[],
   before: () => Promise<void> = async () => undefined,
+  collection?: number,
 ): Promise<BlockCount> {
   await store.checked();
   await before();
   // A pin may have claimed a block since it was listed, so ask again.
-  const keys = candidates.filter((key) => !store.busy(key) && !table.refers(key));
+  const keys = candidates.filter((key) => !store.busy(key) && table.isGarbage(key, collection));
   const bytes = keys.reduce((sum, key) => sum + (store.bytesOf(key) ?? 0), 0);
   await store.remove(keys);
   return { blocks: keys.length, bytes };
 }
 
-/** `before`: called before each batch is removed. */
+/** `before`: called before each batch is removed. `collection`: see `PinTable.unreferenced`. */
 export async function collectGarbage(
   deps: GarbageDeps,
-  before?: () => Promise<void>,
+  {
+    before,
+    collection,
+  }: { readonly before?: () => Promise<void>; readonly collection?: number } = {},
 ): Promise<BlockCount> {
   let blocks = 0;
   let bytes = 0;
   let full: AgentError | null = null;
   for (let after: number | null = 0; after !== null; await nextTurn()) {
-    const { keys, next } = deps.table.unreferenced(after);
+    const { keys, next } = deps.table.unreferenced(after, collection);
     after = next;
     if (keys.length === 0) continue;
     try {
-      const removed = await removeGarbage(deps, keys, before);
+      const removed = await removeGarbage(deps, keys, before, collection);
       blocks += removed.blocks;
       bytes += removed.bytes;
     } catch (thrown) {

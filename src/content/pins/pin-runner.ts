@@ -13,11 +13,13 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { type AgentError, asAgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { PinState, PinStatus } from '../api.ts';
-import { type BlockKey, blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
-import { listDag } from '../formats/dag.ts';
+import { blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
+import type { NodeId } from '../stores/block-links.ts';
 import { storeError } from '../stores/store-error.ts';
+import { completePin } from './complete-pin.ts';
 import type { DagFetchDeps } from './dag-fetch.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
+import { traceAndRecord } from './dag-trace.ts';
 import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
 
@@ -27,7 +29,7 @@ const fetchesMax = { fresh: 6, tried: 2, large: 2, single: 64 };
  * Limit on large pins running or queued. Others retry later and free their slots for small ones.
  */
 const largeMax = 64;
-/** A DAG whose root claims more bytes than this is large. */
+/** A DAG that lacks more bytes than this is large. */
 const smallBytesMax = 1024 ** 3;
 const progressMsMin: Ms = 250;
 const wakeMsMin: Ms = 100;
@@ -60,7 +62,7 @@ export interface PinRunnerDeps extends DagFetchDeps {
 export interface PinRunner {
   pin(cids: readonly CidText[]): void;
   /** Ends the pin's attempt, if there is one, and starts none until `work` has ended. */
-  exclusively(cid: CidText, work: () => Promise<void>): Promise<void>;
+  exclusively<T>(cid: CidText, work: () => Promise<T>): Promise<T>;
   /** Retries unavailable pins soon, for example because a provider appeared. */
   hurry(): void;
   kick(): void;
@@ -87,7 +89,7 @@ interface Saved {
 export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions): PinRunner {
   const { table, store, verifiedBlocks, exchange, wallMs } = deps;
   const jobs = new Map<CidText, Job>();
-  const claims = new Map<CidText, Promise<void>>();
+  const claims = new Map<CidText, Promise<unknown>>();
   const running = { fresh: 0, tried: 0 };
   const fetchLanes = {
     fresh: createSemaphore(fetchesMax.fresh),
@@ -138,17 +140,15 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     report(job, job.row.attempts, null);
   }
 
-  async function storeSmallFile(
-    { row, abort }: Job,
-    key: BlockKey,
-    bytes: Uint8Array,
-  ): Promise<void> {
-    await verifiedBlocks.put(row.id, key, bytes);
-    await store.flush(row.id);
-    abort.signal.throwIfAborted();
-    await verifiedBlocks.whileIntact([key], () =>
-      table.complete(row.id, [key], bytes.length, wallMs()),
-    );
+  function record({ row, abort }: Job, root: CID, skipped?: Set<NodeId>): Promise<void> {
+    const how = { gcLease: row.id, skipped, signal: abort.signal };
+    return traceAndRecord(deps, root, how, (trace) => completePin(deps, row.id, trace, wallMs()));
+  }
+
+  async function storeSmallFile(job: Job, root: CID, bytes: Uint8Array): Promise<void> {
+    await verifiedBlocks.put(job.row.id, blockKey(root), bytes);
+    await store.flush(job.row.id);
+    await record(job, root);
   }
 
   /** Returns false if the pin was put off. */
@@ -161,7 +161,9 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       // A restart treats `fetching` like `queued`, so a single block is not worth the write.
       if (root.code === rawCode) begin(job);
       else save(job, 'fetching', row);
+      const skipped = new Set<NodeId>();
       const isWhole = await fetchDag(deps, root, {
+        skipped,
         bytesMax,
         gcLease: row.id,
         session,
@@ -172,13 +174,8 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
           if (wallMs() - job.reportedMs >= progressMsMin) report(job, row.attempts, null);
         },
       });
-      if (!isWhole) return false;
-      const list = await listDag(root, deps, { signal: abort.signal });
-      abort.signal.throwIfAborted();
-      await verifiedBlocks.whileIntact(list.keys, () =>
-        table.complete(row.id, list.keys, list.bytes, wallMs()),
-      );
-      return true;
+      if (isWhole) await record(job, root, skipped);
+      return isWhole;
     };
     const lane = fetchLanes[root.code === rawCode && row.attempts === 0 ? 'single' : laneOf(row)];
     if (!(await lane.run(() => fetchUpTo(smallBytesMax), abort.signal))) {
@@ -201,7 +198,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     const root = parseCid(row.cid, 'cid');
     const key = blockKey(root);
     const file = root.code === rawCode ? deps.pushed.takeSmallFile(key) : null;
-    if (file !== null) await storeSmallFile(job, key, file);
+    if (file !== null) await storeSmallFile(job, root, file);
     else if (!(await fetchAll(job, root))) return;
     store.endGcLease(row.id);
     const done = table.find(row.cid);
@@ -316,18 +313,18 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     else setImmediate(runNow);
   }
 
-  async function exclusively(cid: CidText, work: () => Promise<void>): Promise<void> {
+  async function exclusively<T>(cid: CidText, work: () => Promise<T>): Promise<T> {
     const before = claims.get(cid);
     const claim = (async () => {
       await before?.catch(() => undefined); // its own caller gets the error
       const job = jobs.get(cid);
       job?.abort.abort(new Error('the pin is being changed'));
       await job?.done;
-      await work();
+      return work();
     })();
     claims.set(cid, claim);
     try {
-      await claim;
+      return await claim;
     } finally {
       if (claims.get(cid) === claim) claims.delete(cid);
       kick();

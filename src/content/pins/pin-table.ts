@@ -1,35 +1,39 @@
 /**
- * The durable pin table. It stores each pin's state, attempts and time of the last change, and the
- * ordered block list of a pinned DAG. The order is depth first with each block once. It is the same
- * on every node, so a challenge can name a block by index.
+ * The durable pin table. It stores each pin's state, attempts and time of the last change, and
+ * links a complete pin to its root (stores/block-links.ts).
  *
- * Invariant: `pinned` is committed with the end of the list, after the blocks are durable. An
+ * Invariant: `pinned` is committed with the link to a whole root, after the blocks are durable. An
  * unfinished pin keeps its partial blocks through holds.
  */
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { pagesAfter } from '../../system/pages.ts';
 import type { CopySize } from '../../wire/node-message.ts';
-import type { PinState, PinStatus } from '../api.ts';
+import type { BlockCount, PinState, PinStatus } from '../api.ts';
 import { pinPageMax } from '../api.ts';
-import type { BlockKey } from '../formats/cid-text.ts';
-import { createPace } from '../formats/pace.ts';
+import { type BlockKey, cidText, parseCid } from '../formats/cid-text.ts';
+import { blocksMax } from '../formats/dag-walk.ts';
+import {
+  type BlockLinks,
+  parentOfPin,
+  rowsAtOnce,
+  type StoredNode,
+} from '../stores/block-links.ts';
 import type { ContentDb, Statement } from '../stores/content-db.ts';
+import { belowParent, isLinked, linkedMark } from '../stores/content-schema.ts';
+import { createPinLists, type PinLists } from '../stores/legacy/pin-lists.ts';
+import { type CountedCopy, countCopy, ownBytesOf, pinsAbove } from './copy-sizes.ts';
+import { type DagTrace, type NewNode, tooManyBlocks } from './dag-trace.ts';
 
-const listChunkMax = 2000;
 /** A page of unreferenced blocks has at most this many, and reads at most this many rows. */
 const looseMax = 250;
 const scannedMax = 20_000;
-/**
- * The `next_try_ms` of a pinned row whose list is known to be whole (list-audit.ts). A pinned row
- * has no other use for that column, and every release resets it when it requeues the pin.
- */
-const checkedMark = -1;
 
 /**
  * The GC lease of orphan blocks (orphan-blocks.ts). Once every pin is complete, it gives up the
- * blocks that a pin lists. The others stay for a week.
+ * blocks that a pin needs. The others stay for a week.
  */
 export const orphansGcLease = 0;
 
@@ -54,37 +58,52 @@ export interface PinTable {
   nextDueMs(): Ms | null;
   update(id: number, change: PinChange): void;
   /**
-   * Stores the list and, in the last durable transaction, the state `pinned`. Throws `damaged` if a
-   * listed block is lost by then.
+   * Records the new nodes and, in the last durable transaction, the state `pinned`. Throws
+   * `conflict` if a block is lost or doubted by then.
    */
-  complete(id: number, list: readonly BlockKey[], bytes: number, nowMs: Ms): Promise<void>;
+  complete(id: number, trace: DagTrace, nowMs: Ms): Promise<void>;
   remove(id: number): Promise<void>;
-  /** Returns pinned pins whose list an older release stored, and that have not been checked. */
-  unchecked(limit: number): PinRow[];
-  markChecked(ids: readonly number[]): void;
-  /** Whether the pin's list has the block. */
-  lists(id: number, key: BlockKey): boolean;
-  /** Holds all blocks that the pin lists. */
-  holdList(id: number, gcLease: number): void;
-  /** The block with that number in the pin's order, or null. */
-  blockAt(id: number, seq: number): BlockKey | null;
+  /** The newest complete pin above the largest node that the DAG shares, or null. */
+  baseOf(trace: DagTrace): PinRow | null;
+  /** The root of a pinned pin; null until its links are recorded. */
+  linkedRoot(id: number): StoredNode | null;
+  wasComplete(id: number): boolean;
+  /** For each complete copy its bytes, and those that its removal would free. */
+  sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
+  /** Holds all blocks of the pin. */
+  holdBlocks(id: number, gcLease: number): void;
+  readonly lists: PinLists;
+  /** Returns pinned pins that an older release stored, and whose links are not recorded yet. */
+  unlinked(limit: number): PinRow[];
+  /** Whether one of those has a list of release 0.2.0 or older, which may be short. */
+  hasUncheckedList(): boolean;
+  /** Records the links of such a pin. Throws `not-found` if the pin has changed. */
+  relink(row: PinRow, trace: DagTrace): Promise<void>;
+  markLinked(id: number): void;
   /** Makes pins due that would wait longer than `waitMsMax`, as after the clock was set back. */
   endWaits(nowMs: Ms, waitMsMax: Ms): void;
   /** Every unavailable pin becomes due within `spreadMs`. */
   hurry(nowMs: Ms, spreadMs: Ms): void;
   /** Makes this failed or unavailable pin due, or all of them. Returns how many there are. */
   retry(cid: CidText | null): number;
-  /** Pinned pins that list the block go back to queued. */
+  /**
+   * Pinned pins that contain the block go back to queued, and all their blocks are hashed again.
+   */
   requeueUsers(key: BlockKey, nowMs: Ms, why: string): PinRow[];
   /** The same for one pin, unless it is not pinned (any more). */
   requeue(id: number, nowMs: Ms, why: string): PinRow[];
   /** A lost block of a pin that was whole once, or null. */
   anyLostBlock(): BlockKey | null;
-  /** True when a pin's list or a hold refers to the block. */
+  /** True when a pin needs the block, or a hold refers to it. */
   refers(key: BlockKey): boolean;
-  /** Pages, by row number, through the blocks to which neither refers. */
-  unreferenced(after: number): { keys: BlockKey[]; next: number | null };
-  /** Blocks that only this GC lease holds and no pin lists. */
+  /**
+   * Pages, by row number, through the other blocks. It leaves out those that have become loose
+   * since `collection` began.
+   */
+  unreferenced(after: number, collection?: number): { keys: BlockKey[]; next: number | null };
+  /** Whether `unreferenced` would list the block now. */
+  isGarbage(key: BlockKey, collection?: number): boolean;
+  /** Blocks that only this GC lease holds and no pin needs. */
   heldOnlyBy(gcLease: number): BlockKey[];
 }
 
@@ -108,6 +127,10 @@ const dueOf = (states: readonly PinState[], attempts: string): string =>
     )
     .join(' UNION ALL ')} ORDER BY 2, 3 LIMIT ?2`;
 
+/** Of the loose block `b`, in the collection `?1`. */
+const isGarbage = `collection <> ?1 AND NOT ${isLinked('b.id')}
+  AND NOT EXISTS (SELECT 1 FROM holds WHERE block = b.id)`;
+
 const requeuePinned = `UPDATE pins SET state = 'queued', since_ms = ?, next_try_ms = 0,
   last_error = ? WHERE state = 'pinned'`;
 
@@ -121,12 +144,36 @@ export function statusOf(row: PinRow): PinStatus {
   return status;
 }
 
+/** Throws `not-found` unless the pin is complete here. */
+export function pinnedRow(table: Pick<PinTable, 'find'>, cid: CidText): PinRow {
+  const row = table.find(cidText(parseCid(cid, 'cid')));
+  if (row?.state === 'pinned') return row;
+  const state = row === null ? 'not pinned here' : `${row.state} here, not pinned`;
+  throw new AgentError('not-found', `${cid} is ${state}`);
+}
+
+/** Splits the nodes into groups for one transaction each. There is at least one group. */
+function groupsOf(nodes: readonly NewNode[]): NewNode[][] {
+  const groups: NewNode[][] = [[]];
+  let rows = 0;
+  for (const node of nodes) {
+    if (rows >= rowsAtOnce) {
+      groups.push([]);
+      rows = 0;
+    }
+    groups.at(-1)?.push(node);
+    rows += 1 + node.children.length;
+  }
+  return groups;
+}
+
 function prepareAll({ sql }: ContentDb) {
   return {
     insert: sql.prepare(
       "INSERT OR IGNORE INTO pins (cid, state, since_ms) VALUES (?, 'queued', ?)",
     ),
     find: sql.prepare(`SELECT ${columns} FROM pins WHERE cid = ?`),
+    byId: sql.prepare(`SELECT ${columns} FROM pins WHERE id = ?`),
     page: sql.prepare(`SELECT ${columns} FROM pins WHERE cid > ? ORDER BY cid LIMIT ?`),
     unfinishedPage: sql.prepare(
       `SELECT cid FROM pins WHERE ${isUnfinished} AND +cid > ? ORDER BY cid LIMIT ?`,
@@ -148,43 +195,31 @@ function prepareAll({ sql }: ContentDb) {
     ),
     done: sql.prepare(
       `UPDATE pins SET state = 'pinned', since_ms = ?, bytes_done = ?, bytes_total = ?, blocks = ?,
-       last_error = NULL, next_try_ms = ${checkedMark} WHERE id = ?`,
+       last_error = NULL, next_try_ms = ${linkedMark} WHERE id = ?`,
+    ),
+    unlinked: sql.prepare(
+      `SELECT ${columns} FROM pins WHERE state = 'pinned' AND next_try_ms > ${linkedMark} LIMIT ?`,
     ),
     unchecked: sql.prepare(
-      `SELECT ${columns} FROM pins WHERE state = 'pinned' AND next_try_ms > ${checkedMark} LIMIT ?`,
+      "SELECT 1 FROM pins WHERE state = 'pinned' AND next_try_ms > -1 LIMIT 1",
     ),
-    markChecked: sql.prepare(
-      `UPDATE pins SET next_try_ms = ${checkedMark} WHERE id = ? AND state = 'pinned'`,
+    markLinked: sql.prepare(
+      `UPDATE pins SET next_try_ms = ${linkedMark} WHERE id = ? AND state = 'pinned'`,
     ),
-    lists: sql.prepare(
-      `SELECT 1 FROM pin_blocks INDEXED BY pin_blocks_block
-       WHERE pin = ? AND block = (SELECT id FROM blocks WHERE key = ?)`,
-    ),
-    lostBlock: sql.prepare(
-      `SELECT b.key AS key FROM pin_blocks p JOIN blocks b ON b.id = p.block
-       WHERE p.pin = ? AND b.bytes < 0 LIMIT 1`,
-    ),
+    isLinked: sql.prepare(`SELECT 1 FROM pins WHERE id = ? AND next_try_ms = ${linkedMark}`),
+    hasRoot: sql.prepare('SELECT 1 FROM links WHERE parent = ? AND seq = 0'),
     anyLostBlock: sql.prepare(
-      `SELECT b.key AS key FROM pins CROSS JOIN pin_blocks p ON p.pin = pins.id
-       CROSS JOIN blocks b ON b.id = p.block WHERE ${isUnfinished} AND b.bytes < 0 LIMIT 1`,
+      `SELECT key FROM blocks b WHERE bytes < 0 AND ${isLinked('b.id')} LIMIT 1`,
     ),
     dropPin: sql.prepare('DELETE FROM pins WHERE id = ?'),
-    dropList: sql.prepare('DELETE FROM pin_blocks WHERE pin = ?'),
     dropHolds: sql.prepare('DELETE FROM holds WHERE holder = ?'),
-    holdList: sql.prepare(
-      'INSERT OR IGNORE INTO holds SELECT ?, block FROM pin_blocks WHERE pin = ?',
+    holdBlocks: sql.prepare(
+      `${belowParent()} INSERT OR IGNORE INTO holds SELECT ?2, id >> 2 FROM below WHERE id > 0`,
     ),
+    hasFound: sql.prepare(`SELECT 1 FROM holds WHERE holder = ${orphansGcLease} LIMIT 1`),
     unfinished: sql.prepare(`SELECT 1 FROM pins WHERE ${isUnfinished} LIMIT 1`),
     dropFound: sql.prepare(
-      `DELETE FROM holds WHERE holder = ${orphansGcLease}
-       AND EXISTS (SELECT 1 FROM pin_blocks WHERE block = holds.block)`,
-    ),
-    addToList: sql.prepare(
-      'INSERT INTO pin_blocks (pin, seq, block) SELECT ?, ?, id FROM blocks WHERE key = ?',
-    ),
-    blockAt: sql.prepare(
-      `SELECT b.key AS key FROM pin_blocks p JOIN blocks b ON b.id = p.block
-       WHERE p.pin = ? AND p.seq = ?`,
+      `DELETE FROM holds WHERE holder = ${orphansGcLease} AND ${isLinked('holds.block')}`,
     ),
     endWaits: sql.prepare(
       `UPDATE pins SET next_try_ms = ? WHERE state IN ('queued', 'failed', 'unavailable')
@@ -198,32 +233,34 @@ function prepareAll({ sql }: ContentDb) {
       `UPDATE pins SET next_try_ms = 0
        WHERE state IN ('failed', 'unavailable') AND (?1 IS NULL OR cid = ?1)`,
     ),
-    requeueUsers: sql.prepare(
-      `${requeuePinned} AND id IN (SELECT pin FROM pin_blocks
-       WHERE block = (SELECT id FROM blocks WHERE key = ?)) RETURNING ${columns}`,
-    ),
     requeue: sql.prepare(`${requeuePinned} AND id = ? RETURNING ${columns}`),
     refers: sql.prepare(
-      `SELECT 1 FROM blocks b WHERE key = ? AND (
-       EXISTS (SELECT 1 FROM pin_blocks WHERE block = b.id) OR
-       EXISTS (SELECT 1 FROM holds WHERE block = b.id))`,
+      `SELECT 1 FROM blocks b WHERE key = ?
+       AND (${isLinked('b.id')} OR EXISTS (SELECT 1 FROM holds WHERE block = b.id))`,
+    ),
+    scanEnd: sql.prepare(
+      `SELECT max(block) AS id FROM
+       (SELECT block FROM loose WHERE block > ? ORDER BY block LIMIT ${scannedMax})`,
     ),
     unreferenced: sql.prepare(
-      `SELECT id, key FROM blocks b WHERE id > ?1 AND id <= ?2
-       AND NOT EXISTS (SELECT 1 FROM pin_blocks WHERE block = b.id)
-       AND NOT EXISTS (SELECT 1 FROM holds WHERE block = b.id) ORDER BY id LIMIT ${looseMax}`,
+      `SELECT id, key FROM loose l CROSS JOIN blocks b ON id = l.block
+       WHERE l.block > ?2 AND l.block <= ?3 AND ${isGarbage} ORDER BY l.block LIMIT ${looseMax}`,
     ),
-    nextBlock: sql.prepare('SELECT min(id) AS id FROM blocks WHERE id > ?'),
+    isGarbage: sql.prepare(
+      `SELECT 1 FROM blocks b CROSS JOIN loose l ON id = l.block WHERE key = ?2 AND ${isGarbage}`,
+    ),
+    hasLoose: sql.prepare('SELECT 1 FROM loose WHERE block > ? LIMIT 1'),
     heldOnly: sql.prepare(
       `SELECT b.key AS key FROM holds h JOIN blocks b ON b.id = h.block WHERE h.holder = ?1
-       AND NOT EXISTS (SELECT 1 FROM pin_blocks WHERE block = b.id)
+       AND NOT ${isLinked('b.id')}
        AND NOT EXISTS (SELECT 1 FROM holds WHERE block = b.id AND holder <> ?1)`,
     ),
   };
 }
 
-export function createPinTable(db: ContentDb): PinTable {
+export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
   const q = prepareAll(db);
+  const lists = createPinLists(db);
   // What was being fetched when the process ended is due again at once.
   db.sql.exec("UPDATE pins SET state = 'queued', next_try_ms = 0 WHERE state = 'fetching'");
 
@@ -245,45 +282,136 @@ export function createPinTable(db: ContentDb): PinTable {
     );
   }
 
-  function settleFound(): void {
-    if (q.unfinished.get() === undefined) q.dropFound.run();
+  const byId = (id: number): PinRow | undefined => q.byId.get(id) as PinRow | undefined;
+
+  function isUnchanged({ id, cid, sinceMs }: PinRow): boolean {
+    const now = byId(id);
+    return now?.state === 'pinned' && now.cid === cid && now.sinceMs === sinceMs;
   }
 
-  async function complete(
+  function settleFound(): void {
+    if (q.hasFound.get() !== undefined && q.unfinished.get() === undefined) q.dropFound.run();
+  }
+
+  function addNodes(nodes: readonly NewNode[], stamp: number): void {
+    for (const { id, children } of nodes) links.add(id, children, stamp);
+  }
+
+  /** Records these groups of nodes. The pin keeps those that have no parent yet. */
+  async function addGroups(
     id: number,
-    list: readonly BlockKey[],
-    bytes: number,
-    nowMs: Ms,
+    groups: readonly NewNode[][],
+    stampOf: () => number,
   ): Promise<void> {
-    const addChunk = (from: number): void => {
-      if (from === 0) q.dropList.run(id);
-      for (const [i, key] of list.slice(from, from + listChunkMax).entries())
-        if (q.addToList.run(id, from + i, key).changes !== 1)
-          throw new AgentError('damaged', `block ${key} vanished while its pin was recorded`);
-    };
-    let seq = 0;
-    for (; list.length - seq > listChunkMax; seq += listChunkMax) {
-      db.together(() => addChunk(seq));
-      await new Promise((resolve) => setImmediate(resolve)); // other work goes on in between
+    for (const group of groups) {
+      const tops = new Set(group.map((node) => node.id));
+      for (const { children } of group) for (const child of children) tops.delete(child);
+      db.together(() => {
+        addNodes(group, stampOf());
+        links.attach(parentOfPin(id), [...tops]);
+      });
+      await nextTurn();
     }
+  }
+
+  function baseOf({ whole }: DagTrace): PinRow | null {
+    const [first] = whole;
+    if (first === undefined) return null;
+    const largest = whole.reduce((one, other) => (other.weight > one.weight ? other : one), first);
+    for (const parent of pinsAbove(links, largest.id)) {
+      const row = byId(-parent);
+      if (row?.state === 'pinned') return row;
+    }
+    return null;
+  }
+
+  /** Counts a DAG whose nodes are recorded below the pin. */
+  async function countOf(id: number, trace: DagTrace): Promise<BlockCount> {
+    const row = baseOf(trace);
+    const base: CountedCopy | null = row && {
+      parent: parentOfPin(row.id),
+      blocks: row.blocks,
+      bytes: row.bytesDone,
+      isUnchanged: () => isUnchanged(row),
+    };
+    const count = await countCopy(links, parentOfPin(id), base);
+    if (count.blocks > blocksMax) throw tooManyBlocks(trace.root);
+    return count;
+  }
+
+  async function complete(id: number, trace: DagTrace, nowMs: Ms): Promise<void> {
+    const groups = groupsOf(trace.nodes);
+    const last = trace.count === null ? [] : (groups.pop() ?? []);
+    await addGroups(id, groups, links.floor);
+    if (trace.count === null && trace.nodes.length === 0)
+      db.together(() => links.attach(parentOfPin(id), [trace.rootId]));
+    const { blocks, bytes } = trace.count ?? (await countOf(id, trace));
     await db.soon(() => {
-      addChunk(seq);
-      const lost = q.lostBlock.get(id);
-      if (lost !== undefined)
-        throw new AgentError('damaged', `block ${lost.key} was lost while its pin was recorded`);
-      q.done.run(nowMs, bytes, bytes, list.length, id);
+      addNodes(last, links.floor());
+      links.setRoot(parentOfPin(id), trace.rootId, links.floor());
+      q.done.run(nowMs, bytes, bytes, blocks, id);
       q.dropHolds.run(id);
       settleFound();
+    });
+  }
+
+  async function relink(row: PinRow, trace: DagTrace): Promise<void> {
+    function stampOf(): number {
+      if (isUnchanged(row)) return trace.stamp;
+      throw new AgentError('not-found', `${row.cid} has changed while its links were read`);
+    }
+    const groups = groupsOf(trace.nodes);
+    const last = groups.pop() ?? [];
+    await addGroups(row.id, groups, stampOf);
+    db.together(() => {
+      addNodes(last, stampOf());
+      links.setRoot(parentOfPin(row.id), trace.rootId, trace.stamp);
+      q.markLinked.run(row.id);
     });
   }
 
   function remove(id: number): Promise<void> {
     return db.soon(() => {
-      q.dropList.run(id);
+      links.release(parentOfPin(id));
+      lists.remove(id);
       q.dropHolds.run(id);
       q.dropPin.run(id);
       settleFound();
     });
+  }
+
+  function requeue(id: number, nowMs: Ms, why: string): PinRow[] {
+    const rows = rowsOf(q.requeue, nowMs, why, id);
+    if (rows.length > 0) links.doubtBelow(parentOfPin(id));
+    return rows;
+  }
+
+  function linkedRoot(id: number): StoredNode | null {
+    if (q.isLinked.get(id) === undefined) return null;
+    const [root = null] = links.childrenOf(parentOfPin(id));
+    return root;
+  }
+
+  async function sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]> {
+    const sizes: (CopySize | null)[] = [];
+    for (const cid of cids) {
+      const row = find(cid);
+      if (row?.state !== 'pinned') sizes.push(null);
+      else
+        sizes.push({
+          bytes: row.bytesDone,
+          ownBytes: await ownBytesOf(links, parentOfPin(row.id)),
+        });
+    }
+    return sizes;
+  }
+
+  function unreferenced(after: number, collection = -1): ReturnType<PinTable['unreferenced']> {
+    const end = (q.scanEnd.get(after)?.id as number | null) ?? after;
+    const rows = q.unreferenced.all(collection, after, end) as { id: number; key: BlockKey }[];
+    const last = rows.length === looseMax ? (rows.at(-1)?.id ?? end) : end;
+    const next = q.hasLoose.get(last) === undefined ? null : last;
+    return { keys: rows.map(({ key }) => key), next };
   }
 
   return {
@@ -306,28 +434,26 @@ export function createPinTable(db: ContentDb): PinTable {
     update,
     complete,
     remove,
-    unchecked: (limit) => rowsOf(q.unchecked, limit),
-    markChecked: (ids) =>
-      db.together(() => {
-        for (const id of ids) q.markChecked.run(id);
-      }),
-    lists: (id, key) => q.lists.get(id, key) !== undefined,
-    holdList: (id, gcLease) => void q.holdList.run(gcLease, id),
-    blockAt: (id, seq) => (q.blockAt.get(id, seq) as { key: string } | undefined)?.key ?? null,
+    baseOf,
+    linkedRoot,
+    wasComplete: (id) => q.hasRoot.get(parentOfPin(id)) !== undefined,
+    sizesOf,
+    holdBlocks: (id, gcLease) => void q.holdBlocks.run(parentOfPin(id), gcLease),
+    lists,
+    unlinked: (limit) => rowsOf(q.unlinked, limit),
+    hasUncheckedList: () => q.unchecked.get() !== undefined,
+    relink,
+    markLinked: (id) => void q.markLinked.run(id),
     endWaits: (nowMs, waitMsMax) => void q.endWaits.run(nowMs, nowMs + waitMsMax),
     hurry: (nowMs, spreadMs) => void q.hurry.run(nowMs, spreadMs),
     retry: (cid) => Number(q.retry.run(cid).changes),
-    requeueUsers: (key, nowMs, why) => rowsOf(q.requeueUsers, nowMs, why, key),
-    requeue: (id, nowMs, why) => rowsOf(q.requeue, nowMs, why, id),
+    requeueUsers: (key, nowMs, why) =>
+      db.together(() => links.breakAbove(key).flatMap((id) => requeue(id, nowMs, why))),
+    requeue: (id, nowMs, why) => db.together(() => requeue(id, nowMs, why)),
     anyLostBlock: () => (q.anyLostBlock.get()?.key as BlockKey | undefined) ?? null,
     refers: (key) => q.refers.get(key) !== undefined,
-    unreferenced: (after) => {
-      const end = after + scannedMax;
-      const rows = q.unreferenced.all(after, end) as { id: number; key: BlockKey }[];
-      const last = rows.length === looseMax ? (rows.at(-1)?.id ?? end) : end;
-      const { id } = q.nextBlock.get(last) as { id: number | null };
-      return { keys: rows.map(({ key }) => key), next: id === null ? null : id - 1 };
-    },
+    unreferenced,
+    isGarbage: (key, collection = -1) => q.isGarbage.get(collection, key) !== undefined,
     heldOnlyBy: (gcLease) => (q.heldOnly.all(gcLease) as { key: string }[]).map((row) => row.key),
   };
 }
@@ -337,33 +463,3 @@ export const pinPages = (
   table: Pick<PinTable, 'page'>,
   limit = pinPageMax,
 ): Iterable<PinStatus[]> => pagesAfter<PinStatus>((last) => table.page(last?.cid ?? null, limit));
-
-const blocksPerQuery = 2000;
-
-/** Measures how much of each copy is its own, and so would be freed by its removal. */
-export function createCopySizes(
-  { sql }: ContentDb,
-  table: Pick<PinTable, 'find'>,
-): (cids: readonly CidText[]) => Promise<(CopySize | null)[]> {
-  const ownBytesOf = sql.prepare(
-    `SELECT total(b.bytes) AS bytes FROM pin_blocks p JOIN blocks b ON b.id = p.block
-     WHERE p.pin = ?1 AND p.seq >= ?2 AND p.seq < ?2 + ${blocksPerQuery} AND b.bytes > 0
-       AND NOT EXISTS (SELECT 1 FROM pin_blocks WHERE block = p.block AND pin <> ?1)`,
-  );
-
-  return async (cids) => {
-    const pace = createPace();
-    const sizes: (CopySize | null)[] = [];
-    for (const cid of cids) {
-      const row = table.find(cid);
-      const isComplete = row?.state === 'pinned';
-      let ownBytes = 0;
-      for (let seq = 0; isComplete && seq < row.blocks; seq += blocksPerQuery) {
-        ownBytes += Number(ownBytesOf.get(row.id, seq)?.bytes);
-        await pace();
-      }
-      sizes.push(isComplete ? { bytes: row.bytesDone, ownBytes } : null);
-    }
-    return sizes;
-  };
-}

@@ -2,7 +2,7 @@
  * Reads stored blocks and verifies their hash on every read. Code that passes on a block's bytes,
  * or counts the block as stored, reads it through this file.
  *
- * - A missing or corrupt block is forgotten, and every pin that lists it is requeued. Damage is
+ * - A missing or corrupt block is forgotten, and every pin that contains it is requeued. Damage is
  *   reported once, and the block is never served or counted as a copy. Its repair is read back.
  * - A block that can't be read for any other reason is not a copy either, but its file stays until
  *   the bytes arrive from elsewhere. It may be the only copy, and the next read may succeed.
@@ -89,7 +89,7 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
     }
   }
 
-  /** Requeues the pinned pins that list the block, and returns their number. */
+  /** Requeues the pinned pins that contain the block, and returns their number. */
   function requeueUsers(key: BlockKey, why: string): number {
     const rows = table.requeueUsers(key, Date.now(), `damaged: block ${key} ${why}`);
     for (const row of rows) onLost(statusOf(row));

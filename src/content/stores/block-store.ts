@@ -10,6 +10,7 @@ import { AgentError, isDiskFull } from '../../base/error.ts';
 import type { Allocate } from '../../system/lent-buffers.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
 import type { ContentDb } from './content-db.ts';
+import { isLinked } from './content-schema.ts';
 import { createDiskQuota, type DiskQuotaDeps, type DiskQuotaOptions } from './disk-quota.ts';
 import type { BlockFiles } from './embedded/block-files.ts';
 import type { Generation } from './generation.ts';
@@ -71,6 +72,13 @@ export function createBlockStore(
   const insertBlock = sql.prepare(
     `INSERT INTO blocks (key, bytes) VALUES (?, ?)
      ON CONFLICT (key) DO UPDATE SET bytes = excluded.bytes`,
+  );
+  const insertLoose = sql.prepare(
+    `INSERT OR IGNORE INTO loose SELECT id, 0 FROM blocks b
+     WHERE key = ? AND NOT ${isLinked('b.id')}`,
+  );
+  const deleteLoose = sql.prepare(
+    'DELETE FROM loose WHERE block = (SELECT id FROM blocks WHERE key = ?)',
   );
   const loseBlock = sql.prepare('UPDATE blocks SET bytes = -1 WHERE key = ?');
   const deleteBlock = sql.prepare('DELETE FROM blocks WHERE key = ?');
@@ -197,7 +205,10 @@ export function createBlockStore(
     // The commit that completes a pin syncs these records too. Until then a crash may lose them,
     // which leaves blocks without records.
     deps.db.together(() => {
-      for (const [key, entry] of done) insertBlock.run(key, entry.bytes);
+      for (const [key, entry] of done) {
+        insertBlock.run(key, entry.bytes);
+        insertLoose.run(key);
+      }
       for (const [gcLease, keys] of holds) for (const key of keys) insertHold.run(gcLease, key);
     });
     for (const [key, entry] of done) {
@@ -241,7 +252,7 @@ export function createBlockStore(
     deleteHolds.run(gcLease);
   }
 
-  /** The record stays because pin lists refer to it. A negative size marks the block as lost. */
+  /** The record stays because links refer to it. A negative size marks the block as lost. */
   async function forget(key: BlockKey): Promise<void> {
     const bytes = bytesOf(key);
     if (bytes === null || fresh.has(key)) return;
@@ -261,7 +272,10 @@ export function createBlockStore(
   async function remove(keys: readonly BlockKey[]): Promise<void> {
     const sizes = keys.map((key) => bytesOf(key));
     deps.db.durably(() => {
-      for (const key of keys) deleteBlock.run(key);
+      for (const key of keys) {
+        deleteLoose.run(key);
+        deleteBlock.run(key);
+      }
     });
     sizes.forEach((bytes) => {
       if (bytes === null) return;

@@ -1,6 +1,6 @@
 /**
- * The content thread's SQLite database. It records the durable blocks, the ordered block list of
- * each pin, and the holds of work in progress.
+ * The content thread's SQLite database. It records the durable blocks, their links, the pins,
+ * and the holds of work in progress.
  *
  * Invariant: a block's bytes are synced before its record in `blocks` is committed, and the record
  * is deleted before the bytes. Bytes without a record get one again (orphan-blocks.ts).
@@ -16,12 +16,17 @@ import {
   isSqliteDamage,
   isSqliteMisfit,
   openDatabase,
+  sqliteCode,
   transactionsOf,
 } from '../../system/sqlite.ts';
 import { findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
 import { contradictions, hasOwnColumns, schema } from './content-schema.ts';
 import { createDatabaseCheck, type DatabaseCheck } from './database-check.ts';
+import { importLists } from './legacy/list-import.ts';
 import { storeError } from './store-error.ts';
+
+/** The rows of an intact file break no constraint. */
+const constraintCode = 19;
 
 export type Statement = Pick<StatementSync, 'run' | 'get' | 'all'>;
 
@@ -34,6 +39,8 @@ export interface ContentDb {
   readonly replaced: string | null;
   /** Describes the damage that was found since, or returns null. */
   damage(): string | null;
+  /** Deletes the file because of this defect, and returns the error of every later call. */
+  discard(defect: string): AgentError;
   /** Runs `work` in one transaction that is fsynced when this returns. */
   durably<T>(work: () => T): T;
   /** Runs `work` in one transaction that a power loss may undo as a whole. */
@@ -50,20 +57,21 @@ const damageText = (path: string, defect: string): string =>
   `${path} was damaged (${defect}), and is rebuilt from the blocks`;
 
 /** Returns the open file, or its defect. A large file is not read whole. */
-function connect(path: string): DatabaseSync | string {
+function connect(path: string, keepsLists: boolean): DatabaseSync | string {
   let file: DatabaseSync | null = null;
   let defect: string | null = null;
   try {
     file = openDatabase(path);
     file.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -2000;');
     file.exec(schema);
-    if (!hasOwnColumns(file)) defect = 'its tables have other columns';
-    else if (isSmallDatabase(path)) defect = findDefect({ path, contradictions });
+    if (hasOwnColumns(file)) importLists(file, keepsLists);
+    else defect = 'its tables have other columns';
+    if (isSmallDatabase(path)) defect ??= findDefect({ path, contradictions });
     // Holds of adds (negative GC leases) ended with the previous process. Holds of pins persist.
     if (defect === null) file.exec('DELETE FROM holds WHERE holder < 0');
   } catch (thrown) {
     defect = errorText(thrown);
-    if (!isSqliteMisfit(thrown)) {
+    if (!isSqliteMisfit(thrown) && (sqliteCode(thrown) & 0xff) !== constraintCode) {
       file?.close();
       throw storeError(thrown, path);
     }
@@ -78,19 +86,23 @@ function deleteDatabase(path: string): void {
   for (const name of [path, `${path}-wal`, `${path}-shm`]) rmSync(name, { force: true });
 }
 
-function openOrReplace(path: string): { file: DatabaseSync; replaced: string | null } {
+function openOrReplace(
+  path: string,
+  keepsLists: boolean,
+): { file: DatabaseSync; replaced: string | null } {
   if (!statSync(path, { throwIfNoEntry: false })?.size) deleteDatabase(path);
-  const first = connect(path);
+  const first = connect(path, keepsLists);
   if (typeof first !== 'string') return { file: first, replaced: null };
   deleteDatabase(path);
-  const second = connect(path);
+  const second = connect(path, keepsLists);
   if (typeof second !== 'string') return { file: second, replaced: damageText(path, first) };
   throw new AgentError('damaged', `${path} is damaged as soon as it is written: ${second}`);
 }
 
-export function openContentDb(dir: string): ContentDb {
+/** `keepsLists`: whether a new file gets the block lists of older releases. */
+export function openContentDb(dir: string, keepsLists = false): ContentDb {
   const path = join(dir, 'content.sqlite');
-  const { file, replaced } = openOrReplace(path);
+  const { file, replaced } = openOrReplace(path, keepsLists);
   let damage: string | null = null;
   /** Why the file can no longer be used. */
   let failure: AgentError | null = null;
@@ -165,5 +177,16 @@ export function openContentDb(dir: string): ContentDb {
     file.close();
   }
 
-  return { path, sql, check, replaced, damage: () => damage, durably, together, soon, close };
+  return {
+    path,
+    sql,
+    check,
+    replaced,
+    damage: () => damage,
+    discard,
+    durably,
+    together,
+    soon,
+    close,
+  };
 }

@@ -1,12 +1,14 @@
 /** The tables of content.sqlite, and what makes a file differ from them. */
 import { DatabaseSync } from 'node:sqlite';
 
+/** block-links.ts explains `nodes`, `links`, `loose` and `stamps`. */
 export const schema = `
 CREATE TABLE IF NOT EXISTS blocks (
   id INTEGER PRIMARY KEY,
   key TEXT NOT NULL UNIQUE,
   bytes INTEGER NOT NULL
 ) STRICT;
+CREATE INDEX IF NOT EXISTS blocks_lost ON blocks (id) WHERE bytes < 0;
 CREATE TABLE IF NOT EXISTS pins (
   id INTEGER PRIMARY KEY,
   cid TEXT NOT NULL UNIQUE,
@@ -20,13 +22,26 @@ CREATE TABLE IF NOT EXISTS pins (
   last_error TEXT
 ) STRICT;
 CREATE INDEX IF NOT EXISTS pins_due ON pins (state, next_try_ms);
-CREATE TABLE IF NOT EXISTS pin_blocks (
-  pin INTEGER NOT NULL,
+CREATE TABLE IF NOT EXISTS nodes (
+  id INTEGER PRIMARY KEY,
+  links INTEGER NOT NULL,
+  weight INTEGER NOT NULL,
+  stamp INTEGER NOT NULL
+) STRICT;
+CREATE TABLE IF NOT EXISTS links (
+  parent INTEGER NOT NULL,
   seq INTEGER NOT NULL,
-  block INTEGER NOT NULL,
-  PRIMARY KEY (pin, seq)
+  child INTEGER NOT NULL,
+  PRIMARY KEY (parent, seq)
 ) STRICT, WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS pin_blocks_block ON pin_blocks (block);
+CREATE INDEX IF NOT EXISTS links_child ON links (child);
+CREATE TABLE IF NOT EXISTS loose (block INTEGER PRIMARY KEY, collection INTEGER NOT NULL) STRICT;
+CREATE TABLE IF NOT EXISTS stamps (
+  one INTEGER PRIMARY KEY,
+  floor INTEGER NOT NULL,
+  pass INTEGER NOT NULL,
+  pass_id TEXT NOT NULL
+) STRICT;
 CREATE TABLE IF NOT EXISTS holds (
   holder INTEGER NOT NULL,
   block INTEGER NOT NULL,
@@ -36,18 +51,49 @@ CREATE INDEX IF NOT EXISTS holds_block ON holds (block);
 CREATE TABLE IF NOT EXISTS found (one INTEGER PRIMARY KEY, since_ms REAL NOT NULL) STRICT;
 `;
 
-/** Finds a list that has lost or gained blocks, although its table and index agree. */
+/** Repeats can make a small DAG's tree larger than any number. No challenge picks beyond this. */
+export const weightMax = 2 ** 40;
+
+/**
+ * The `next_try_ms` of a pinned row whose links are recorded (legacy/list-conversion.ts). A pinned
+ * row has no other use for that column, and every release resets it when it requeues the pin.
+ */
+export const linkedMark = -2;
+
+/** The condition that a pin needs the block with this row number. */
+export const isLinked = (block: string): string =>
+  `EXISTS (SELECT 1 FROM links WHERE child BETWEEN ${block} * 4 AND ${block} * 4 + 3)`;
+
+/** The nodes of the block with the key `?1` and all parents above them, as the table `above`. */
+export const aboveBlock = (passes = 'TRUE'): string => `WITH RECURSIVE above (id) AS (
+  SELECT n.id FROM blocks b JOIN nodes n ON n.id BETWEEN b.id * 4 AND b.id * 4 + 3 WHERE key = ?1
+  UNION SELECT parent FROM above CROSS JOIN nodes USING (id) CROSS JOIN links ON child = id
+  WHERE ${passes})`;
+
+/** The parent `?1` and the nodes below it, as the table `below`. */
+export const belowParent = (passes = 'TRUE'): string => `WITH RECURSIVE below (id) AS (
+  SELECT ?1 UNION SELECT child FROM below CROSS JOIN links ON parent = below.id
+  CROSS JOIN nodes ON nodes.id = child WHERE ${passes})`;
+
+/** Finds links that were lost or gained, although each table agrees with its indexes. */
 export const contradictions = `
-SELECT 'the block list of ' || cid || ' has the wrong length' FROM pins
-WHERE state = 'pinned' AND blocks <> (SELECT count(*) FROM pin_blocks WHERE pin = pins.id)`;
+SELECT 'the pin ' || cid || ' has lost its blocks' FROM pins WHERE state = 'pinned' AND blocks >
+  (SELECT total(weight) FROM links CROSS JOIN nodes ON nodes.id = child WHERE parent = -pins.id)
+UNION ALL SELECT 'node ' || id || ' does not match its links' FROM nodes n
+  WHERE NOT EXISTS (SELECT 1 FROM links WHERE child = n.id)
+  OR NOT EXISTS (SELECT 1 FROM blocks WHERE id = n.id >> 2)
+  OR (links, weight) <> (SELECT count(*), min(${weightMax}, 1 + total(c.weight))
+    FROM links CROSS JOIN nodes c ON c.id = child WHERE parent = n.id)
+UNION ALL SELECT 'block ' || key || ' is neither needed nor loose' FROM blocks b
+  WHERE NOT ${isLinked('b.id')} AND NOT EXISTS (SELECT 1 FROM loose WHERE block = b.id)`;
 
 const columnsOf = (db: DatabaseSync): string =>
   JSON.stringify(
     db
       .prepare(
         `SELECT list.name AS "table", wr, strict, info.* FROM pragma_table_list AS list,
-         pragma_table_info(list.name) AS info WHERE list.schema = 'main'
-         AND list.name IN ('blocks', 'pins', 'pin_blocks', 'holds', 'found') ORDER BY 1, cid`,
+         pragma_table_info(list.name) AS info WHERE list.schema = 'main' AND list.name IN
+         ('blocks', 'pins', 'nodes', 'links', 'loose', 'stamps', 'holds', 'found') ORDER BY 1, cid`,
       )
       .all(),
   );

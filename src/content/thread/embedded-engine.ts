@@ -27,7 +27,7 @@ import type {
 import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import type { ByteStreams } from '../service-api.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
-import type { EmbeddedOptions } from '../stores/options.ts';
+import type { EmbeddedOptions, StoreFormat } from '../stores/options.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
 import { createStreamSlots } from './stream-slots.ts';
@@ -47,6 +47,7 @@ const forwardedNames = [
   'looseRoots',
   'sizesOf',
   'retry',
+  'challenge',
   'prove',
   'verify',
   'reclaim',
@@ -119,7 +120,7 @@ export function spawnContentWorker(options: EmbeddedOptions): Worker {
 export function createEmbeddedEngine(
   deps: EngineDeps,
   options: EmbeddedOptions,
-): ContentEngine & { setKubo(link: KuboLink): void; setWritesRows(writesRows: boolean): void } {
+): ContentEngine & { setKubo(link: KuboLink): void; setFormat(format: StoreFormat): void } {
   const listeners = new Set<(status: PinStatus) => void>();
   const deathsMs: Ms[] = [];
   const inSlot = createStreamSlots(streamedAddsMax);
@@ -129,7 +130,8 @@ export function createEmbeddedEngine(
   let ready: Promise<void> | null = null;
   let provider: Provider | null = null;
   let providers: readonly Provider[] = [];
-  let { networkKey, kubo, writesRows = true } = options;
+  let { networkKey, kubo, format = 4 } = options;
+  let sentFormat: StoreFormat | null = null;
   let stopping = false;
   let refusal: AgentError | null = null;
   let restartTimer: NodeJS.Timeout | null = null;
@@ -196,7 +198,7 @@ export function createEmbeddedEngine(
     };
     let made: ReturnType<typeof spawnContentWorker>;
     try {
-      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo, writesRows });
+      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo, format });
     } catch (thrown) {
       // The system cannot create a thread now.
       dead(errorText(thrown));
@@ -223,9 +225,17 @@ export function createEmbeddedEngine(
         pendingMax: Infinity,
       });
     });
-    await call('setWritesRows', [writesRows]);
+    sendFormat();
     if (kubo !== undefined) await call('setKubo', [kubo.link]);
     if (providers.length > 0) await call('setProviders', [providers]);
+  }
+
+  function sendFormat(): void {
+    sentFormat = format;
+    // The next `setFormat` tries again, as does the next start of the thread.
+    call('setFormat', [format]).catch(() => {
+      sentFormat = null;
+    });
   }
 
   async function stop(): Promise<void> {
@@ -333,11 +343,9 @@ export function createEmbeddedEngine(
       // A thread that is not up gets the link when it is.
       call('setKubo', [link]).catch(() => undefined);
     },
-    setWritesRows: (next) => {
-      if (next === writesRows) return;
-      writesRows = next;
-      // A thread that is not up is told when it is.
-      call('setWritesRows', [next]).catch(() => undefined);
+    setFormat: (next) => {
+      format = next;
+      if (format !== sentFormat) sendFormat();
     },
     start: () => {
       ready ??= open();

@@ -46,7 +46,12 @@ export interface HolderCalls extends CatalogCalls {
   'store.pin'(args: Cids): readonly { cid: CidText; error: string }[];
   /** Fails with `conflict` if an add has stored the copy and has not announced it yet. */
   'store.unpin'(args: { cid: CidText }): unknown;
-  'store.verify'(args: { cid: CidText }): { blocks: number };
+  /** With a `pass`, the store skips the blocks that it has read in that pass. */
+  'store.verify'(args: { cid: CidText; pass?: { id: string; isUrgent: boolean } }): {
+    blocks: number;
+  };
+  /** Fails with `conflict` if the store can't descend in this copy yet. */
+  'store.challenge'(args: { cid: CidText; pick: number; nonce: string }): string;
   'store.prove'(args: { cid: CidText; blockIndex: number; nonce: string }): string;
   'store.sizes'(args: Cids): readonly (CopySize | null)[];
   'store.usage'(args: null): Report['usage'];

@@ -16,7 +16,7 @@ interface Parts {
 type Challenges = Extract<Order['order'], { type: 'challenges' }>;
 
 function* proveAll(
-  { picks, nonce }: Challenges,
+  { picks, nonce, descends }: Challenges,
   { runtime, tracker }: Parts,
 ): Procedure<NonNullable<OrderResult['proofs']>> {
   const held = yield* runtime.call('store.pinsOf', { cids: picks.map(({ cid }) => cid) });
@@ -26,10 +26,12 @@ function* proveAll(
   function* prove({ cid, pick }: Challenges['picks'][number]): Procedure<string | null> {
     const blocks = blocksOf.get(cid);
     if (blocks === undefined) return null;
+    if (descends) return yield* runtime.call('store.challenge', { cid, pick, nonce });
     return yield* runtime.call('store.prove', { cid, blockIndex: pick % blocks, nonce });
   }
   // Without a proof, the leader has the whole copy re-hashed, which reports the cause.
   return (yield* runtime.all(picks.map(prove))).map((outcome) => {
+    if (!outcome.ok && outcome.error.code === 'conflict') throw outcome.error; // it is not judged
     if (!outcome.ok) return { proof: null };
     return outcome.value === null ? null : { proof: outcome.value };
   });

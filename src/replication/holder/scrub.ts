@@ -1,7 +1,7 @@
 /**
- * Re-hashes every stored copy once per period, in CID order, so that damage is found even in
- * content that nobody reads. The store fetches a damaged copy again. The position survives a
- * restart.
+ * Re-hashes every stored block once per period, so that damage is found even in content that nobody
+ * reads. It goes through the copies in CID order, and the store skips what earlier ones share with
+ * them. The store fetches a damaged copy again. The position survives a restart.
  *
  * One bad block doubts only the copies that contain it, and starts a sample of the others. More
  * damage soon afterwards starts an urgent pass, which reads all copies at full speed. The node then
@@ -19,6 +19,7 @@ const tickMs: Ms = 5000;
 const saveEveryMs: Ms = 60_000;
 /** A finding this soon after another, or after its sample, is more than a single fault. */
 export const suspectMs: Ms = 3_600_000;
+const picksMax = 2 ** 30;
 const failureText = 'the scrub did not go on';
 
 /** After these errors the copy was not read, so the pass must not go past it. */
@@ -110,7 +111,9 @@ export function createScrub(context: HolderContext, deps: ScrubDeps): Scrub {
   }
 
   function* verify(cid: CidText, current: ScrubState): Procedure {
-    const outcome = yield* attempt(runtime.call('store.verify', { cid }));
+    const { begunAtMs, urgent: isUrgent } = current;
+    const thisPass = { id: `${begunAtMs} ${isUrgent}`, isUrgent };
+    const outcome = yield* attempt(runtime.call('store.verify', { cid, pass: thisPass }));
     if (outcome.ok) return;
     const { error } = outcome;
     if (notRead.has(error.code)) throw error;
@@ -216,8 +219,8 @@ function* readSome({ runtime, prng, limits }: HolderContext, copy: CopyStatus): 
     return;
   }
   for (let read = 0; read < limits.sampledBlocks; read++) {
-    const challenge = { cid, blockIndex: prng.int(blocks), nonce: 'sample' };
-    if (!(yield* attempt(runtime.call('store.prove', challenge))).ok) return;
+    const challenge = { cid, pick: prng.int(picksMax), nonce: 'sample' };
+    if (!(yield* attempt(runtime.call('store.challenge', challenge))).ok) return;
   }
 }
 

@@ -23,6 +23,11 @@ interface Walk {
   countedMs: Ms;
 }
 
+interface Challenge {
+  readonly nonce: string;
+  readonly descends: boolean;
+}
+
 /** Challenges the nodes for as long as the machine runs. */
 export function* sampleCopies(
   context: LeaderContext,
@@ -52,7 +57,8 @@ export function* sampleCopies(
   }
 
   /** The node's proof, or null if it has none. Fails if it does not answer. */
-  function* challenge(peer: PeerId, cid: CidText, nonce: string): Procedure<string | null> {
+  function* challenge(peer: PeerId, cid: CidText, how: Challenge): Procedure<string | null> {
+    const { nonce } = how;
     const node = observed.node(peer);
     const pick = Number.parseInt(nonce.slice(0, 10), 16);
     const blockIndex = pick % Math.max(1, node?.listed.get(cid)?.status.blocks ?? 1);
@@ -60,7 +66,7 @@ export function* sampleCopies(
     const order =
       node?.claim.type === 'listing'
         ? ({ type: 'challenge', cid, blockIndex, nonce } as const)
-        : { type: 'challenges' as const, picks: [{ cid, pick }], nonce };
+        : { type: 'challenges' as const, picks: [{ cid, pick }], ...how };
     const asked = { to: peer, order, timeoutMs: challengeMsMax };
     const outcome = yield* attempt(runtime.call('order', asked));
     const code = outcome.ok ? null : outcome.error.code;
@@ -78,11 +84,12 @@ export function* sampleCopies(
       const node = cluster.nodes.get(one);
       return node !== undefined && isVerified(copyStateOf(pin, node, cluster));
     });
-    const nonce = context.nonce();
+    // All holders must count the blocks alike, and older releases can't descend.
+    const how = { nonce: context.nonce(), descends: !context.isUpdating() };
     // A mute node is asked only to learn whether it answers again.
-    if (isMute) yield* attempt(challenge(peer, pin.cid, nonce));
+    if (isMute) yield* attempt(challenge(peer, pin.cid, how));
     if (!holders.includes(peer)) return;
-    const outcomes = yield* runtime.all(holders.map((one) => challenge(one, pin.cid, nonce)));
+    const outcomes = yield* runtime.all(holders.map((one) => challenge(one, pin.cid, how)));
     const proofs = outcomes.flatMap((outcome) => (outcome.ok && outcome.value) || []);
     for (const [i, holder] of holders.entries()) {
       const outcome = outcomes[i];

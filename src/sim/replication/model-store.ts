@@ -157,6 +157,13 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
     return row;
   }
 
+  function prove(cid: CidText, blockIndex: number, nonce: string): string {
+    pinnedRow(cid);
+    const block = blocksOf(cid)[blockIndex] ?? '';
+    if (!read(block)) throw new AgentError('damaged', `block ${blockIndex} of ${cid}`);
+    return `${nonce} ${block}`;
+  }
+
   function loose(): CidText[] {
     const needed = new Set([...rows.keys()].flatMap(blocksOf));
     return [...blocks.keys()].filter((block) => !needed.has(block));
@@ -213,12 +220,10 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       // Later calls overtake the answer of a long read.
       answer(args, (outcome) => queue.in(prng.range(0, 5 * disk.callMs), () => done(outcome)));
     },
-    'store.prove': call(({ cid, blockIndex, nonce }) => {
-      pinnedRow(cid);
-      const block = blocksOf(cid)[blockIndex] ?? '';
-      if (!read(block)) throw new AgentError('damaged', `block ${blockIndex} of ${cid}`);
-      return `${nonce} ${block}`;
-    }),
+    'store.challenge': call(({ cid, pick, nonce }) =>
+      prove(cid, pick % blocksOf(cid).length, nonce),
+    ),
+    'store.prove': call(({ cid, blockIndex, nonce }) => prove(cid, blockIndex, nonce)),
     'store.usage': call(() => {
       const bytesStored = blocks.size * blockBytes;
       const bytesFree = disk.isFull ? 0 : Math.max(0, disk.capacity - bytesStored);

@@ -76,7 +76,7 @@ describe('a block list that omits blocks', () => {
   }
 
   async function openShort(areCollected: boolean) {
-    const first = await place.openHere('a');
+    const first = await place.openHere('a', { format: 3 });
     await add(first.engine);
     await first.stop();
     const keys = leaves.map((leaf) => `'${blockKey(leaf.cid)}'`).join();
@@ -104,16 +104,20 @@ describe('a block list that omits blocks', () => {
     meet(node, source);
     await expect.poll(() => isWhole(node)).toBe(true);
   });
+});
 
-  test('is noticed and mended by a verification', async () => {
-    const node = await place.openHere('a');
-    await add(node.engine);
-    shorten(node.dir);
-    await expect(node.engine.verify(cid)).rejects.toMatchObject({ code: 'damaged' });
-    await expect.poll(() => statusOf(node)).toMatchObject({ state: 'pinned', blocks: 4 });
-    await node.engine.collectGarbage();
-    expect(isWhole(node)).toBe(true);
-  });
+test('a verification that finds links missing from the table has the table rebuilt', async () => {
+  const node = await place.open('a');
+  await add(node.engine);
+  {
+    using db = new DatabaseSync(join(node.dir, 'content.sqlite'));
+    db.exec('DELETE FROM links WHERE child IN (SELECT id FROM nodes WHERE links = 0) AND seq = 1');
+  }
+  await expect(node.engine.verify(cid)).rejects.toThrow('content.sqlite was damaged');
+  await expect.poll(() => node.events.map(({ type }) => type)).toContain('content-restarted');
+  await pinHere(node.engine, cid);
+  await node.engine.collectGarbage();
+  expect(isWhole(node)).toBe(true);
 });
 
 const corrupt = (dir: string, block: Block) => embeddedBlocks(dir).overwrite(block.cid, 'rot');
@@ -137,7 +141,7 @@ describe.each([
   };
 
   test.each(Object.entries(reads))('that %s reads is reported once', async (_name, read) => {
-    const node = await place.openHere('a', { writesRows });
+    const node = await place.openHere('a', { format: writesRows ? 4 : 2 });
     const peer = await place.openHere('b');
     meet(node, peer);
     await add(node.engine);
@@ -149,7 +153,7 @@ describe.each([
   });
 
   test('is replaced when a backup is restored over it', async () => {
-    const node = await place.openHere('a', { writesRows });
+    const node = await place.openHere('a', { format: writesRows ? 4 : 2 });
     await add(node.engine);
     await node.stop();
     harm(node.dir, leaves[0]);

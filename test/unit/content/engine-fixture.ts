@@ -106,6 +106,7 @@ function engineOf(
     abandoned: async (cids) => service.abandoned(cids),
     looseRoots: async (after) => service.looseRoots(after),
     onPinChange: (listener) => void listeners.add(listener),
+    challenge: service.challenge,
     prove: service.prove,
     verify: service.verify,
     sizesOf: service.sizesOf,

@@ -110,6 +110,9 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     onPinChange: (next) => {
       listener = next;
     },
+    challenge(cid, pick, nonce) {
+      return this.prove(cid, pick % Math.max(1, statuses.get(cid)?.blocks ?? 1), nonce);
+    },
     prove: (cid, blockIndex, nonce) => {
       asked.push(`prove ${cid}`);
       if (statuses.get(cid)?.state !== 'pinned')

@@ -25,7 +25,7 @@ export interface KuboReports {
 
 export interface DamageDeps extends KuboReports {
   readonly store: Pick<BlockStore, 'forget' | 'settle'>;
-  readonly table: Pick<PinTable, 'find' | 'requeue'>;
+  readonly table: Pick<PinTable, 'find' | 'requeue' | 'requeueUsers'>;
   readonly queries: Pick<TableQueries, 'copiesWith' | 'isLost'>;
   readonly keeper: Pick<PinKeeper, 'isKept'>;
 }
@@ -49,6 +49,11 @@ export function createKuboDamage(deps: DamageDeps) {
       deps.onBackend({ type: 'content-pin-lost', cid });
   }
 
+  /** Has the next walk read a block that kubo lacks, even below a node that was whole. */
+  function onAbsent(key: BlockKey): void {
+    announce(table.requeueUsers(key, Date.now(), `damaged: block ${key} is missing in kubo`));
+  }
+
   function expectRepair(key: BlockKey): void {
     if (unrepaired.size < unrepairedMax) unrepaired.add(key);
   }
@@ -65,8 +70,11 @@ export function createKuboDamage(deps: DamageDeps) {
         onVanished(cid);
       }
       await store.settle(0);
-      if (queries.copiesWith(key).length === 0) await store.forget(key);
+      if (queries.copiesWith(key).length > 0) return;
+      onAbsent(key);
+      await store.forget(key);
     },
+    onAbsent,
     /** A write has found a corrupt block. After a restart, only the table knows that it is old. */
     onCorrupt: (key: BlockKey): void => {
       const detail = `block ${key} does not match its hash`;

@@ -5,13 +5,14 @@
  * Invariant: a pin becomes `pinned` in the table only after each of its blocks was read from kubo
  * and checked, and kubo has pinned it.
  */
+
 import { join } from 'node:path';
-import type { CID } from 'multiformats/cid';
 import { present } from '../../../base/assert.ts';
-import type { CidText, Ms } from '../../../base/brand.ts';
+import type { CidText } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
-import { pause } from '../../../system/deadline.ts';
-import { type BlockKey, cidOfKey, parseCid } from '../../formats/cid-text.ts';
+import { createMutex } from '../../../system/mutex.ts';
+import { type BlockKey, wantedCid } from '../../formats/cid-text.ts';
+import { parentOfPin } from '../../stores/block-links.ts';
 import { isInStore } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
@@ -24,14 +25,15 @@ import { createKuboHolds } from '../../stores/kubo/kubo-holds.ts';
 import { auditMsDefault, type KuboOptions, kuboFolder } from '../../stores/kubo/kubo-link.ts';
 import { createKuboSpace } from '../../stores/kubo/kubo-space.ts';
 import { createKuboSweeper } from '../../stores/kubo/kubo-sweeper.ts';
-import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import { createClusterKeeper, createPinKeeper } from '../../stores/kubo/pin-keeper.ts';
-import { createTableQueries } from '../../stores/kubo/table-queries.ts';
+import { createTableQueries, type KeyPages, keyPagesOf } from '../../stores/kubo/table-queries.ts';
 import type { EmbeddedOptions } from '../../stores/options.ts';
 import { openStorage, type StorageDeps } from '../content-storage.ts';
+import { ownNodes } from '../copy-sizes.ts';
 import type { Shortcuts } from '../dag-fetch.ts';
 import type { PinTable } from '../pin-table.ts';
 import { createBlockRepair } from './block-repair.ts';
+import { keepStored } from './keep-stored.ts';
 import { createKuboDamage, type KuboReports } from './kubo-damage.ts';
 import { createKuboPull } from './kubo-pull.ts';
 import { auditPins } from './pin-audit.ts';
@@ -39,48 +41,10 @@ import { wantedKeys } from './wanted-keys.ts';
 
 const endedMax = 1024;
 const adoptedMax = 1024;
+/** When a pin with at most this many blocks is removed, all of them are held. */
+const smallBlocksMax = 1000;
 
 export type KuboStorage = ReturnType<typeof openKuboStorage>;
-
-/** kubo reports its progress twice a second. */
-const checkEveryMs: Ms = 1000;
-const askedMax = 16;
-
-/**
- * Pins a DAG whose blocks were put into kubo. If a garbage collection has taken one since, kubo
- * searches the network for it without end, even when it is asked to stay offline. A pin that makes
- * no progress is therefore checked for missing blocks. If none is, it only waits for kubo's lock.
- */
-async function keepStored(
-  { kubo, keeper }: { readonly kubo: KuboApi; readonly keeper: PinKeeper },
-  { root, keys }: { readonly root: CID; readonly keys: readonly BlockKey[] },
-): Promise<void> {
-  const ended = new AbortController();
-  const { signal } = ended;
-  let steps = 0;
-
-  async function assertStored(key: BlockKey): Promise<void> {
-    if ((await kubo.blockSize(cidOfKey(key))) === null) throw collectedError(`block ${key}`);
-  }
-
-  async function watch(): Promise<void> {
-    for (let waitMs = checkEveryMs; !signal.aborted; ) {
-      const before = steps;
-      await pause(waitMs, signal);
-      if (steps !== before) continue;
-      for (let at = 0; at < keys.length && steps === before && !signal.aborted; at += askedMax)
-        await Promise.all(keys.slice(at, at + askedMax).map(assertStored));
-      waitMs *= 2;
-    }
-  }
-
-  const onProgress = (): void => {
-    steps += 1;
-  };
-  await Promise.race([keeper.keep(root, { signal, onProgress }), watch()]).finally(() =>
-    ended.abort(),
-  );
-}
 
 export function openKuboStorage(
   { kubo, ...deps }: StorageDeps & KuboReports & { readonly kubo: KuboApi },
@@ -110,9 +74,10 @@ export function openKuboStorage(
     { ...options, dir: join(options.dir, kuboFolder) },
   );
   const blocks = present(made, "kubo's blocks");
-  const queries = createTableQueries(inner.db);
+  const queries = createTableQueries(inner.db, inner.links);
   /** Recent adds that have ended. The last writes of a failed one may still arrive. */
   const ended = new Set<number>();
+  const largeRemovals = createMutex();
   let adopted = 0;
 
   function onFailure(error: unknown): void {
@@ -223,15 +188,17 @@ export function openKuboStorage(
   const table: PinTable = {
     ...inner.table,
     remove,
-    complete: async (id, list, ...rest) => {
+    complete: async (id, trace, nowMs) => {
       const cid = queries.cidOf(id);
       if (cid === null) throw new AgentError('not-found', 'the pin was removed meanwhile');
-      const stored = { root: parseCid(cid, 'cid'), keys: list };
-      await sweeper.writing(() => keepStored({ kubo, keeper }, stored));
-      const lostKey = (): BlockKey | undefined => list.find((key) => !inner.store.has(key));
+      const base = wantedCid(inner.table.baseOf(trace)?.cid ?? '');
+      const keeping = { kubo, keeper, links: inner.links, onAbsent: damage.onAbsent };
+      await sweeper.writing(() => keepStored(keeping, trace, base));
+      const lostKey = (): BlockKey | undefined =>
+        trace.nodes.find(({ key }) => !inner.store.has(key))?.key;
       const lostBefore = lostKey();
       if (lostBefore !== undefined) throw collectedError(`block ${lostBefore}`);
-      await inner.table.complete(id, list, ...rest);
+      await inner.table.complete(id, trace, nowMs);
       // Damage that was found during the commit did not requeue this pin.
       const lost = lostKey();
       const row = lost === undefined ? null : table.find(cid);
@@ -240,10 +207,20 @@ export function openKuboStorage(
   };
 
   /** Removes a pin. Its blocks stay in kubo for as long as they stay in the table. */
-  async function remove(id: number): Promise<void> {
+  function remove(id: number): Promise<void> {
+    if (queries.blocksOf(id) <= smallBlocksMax) return removeHolding(id, queries.linkedKeys(id));
+    // The pins of complete copies protect the shared blocks, unless they go at the same time.
+    return largeRemovals(async () => {
+      await inner.links.released();
+      const own = keyPagesOf(ownNodes(inner.links, parentOfPin(id)));
+      return removeHolding(id, queries.hasUnfinishedLinks() ? queries.linkedKeys(id) : own);
+    });
+  }
+
+  async function removeHolding(id: number, keys: KeyPages): Promise<void> {
     let isHeld = false;
     try {
-      await holds.during(queries.listedKeys(id), () => {
+      await holds.during(keys, () => {
         isHeld = true;
         return inner.table.remove(id);
       });

@@ -6,6 +6,7 @@
  */
 import { AgentError } from '../../../base/error.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
+import { createBlockLinks, parentOfPin } from '../block-links.ts';
 import type { ContentDb } from '../content-db.ts';
 import { blockFoldersOf } from './block-files.ts';
 import { rowBytesMax } from './block-rows.ts';
@@ -89,8 +90,9 @@ export function matchBlocks(
   const setBytes = sql.prepare('UPDATE blocks SET bytes = ? WHERE id = ?');
   const requeue = sql.prepare(
     `UPDATE pins SET state = 'queued', since_ms = ?, next_try_ms = 0, last_error = ?
-     WHERE +state = 'pinned' AND id IN (SELECT pin FROM pin_blocks WHERE block = ?)`,
+     WHERE +state = 'pinned' AND id = ?`,
   );
+  const links = createBlockLinks(db);
   const places = new Map<BlockKey, string>();
   let count = 0;
   for (let after: number | undefined = 0; after !== undefined; ) {
@@ -100,7 +102,9 @@ export function matchBlocks(
         const size = sizeOf(key);
         if ((size === null) === bytes < 0) continue;
         setBytes.run(size ?? -1, id);
-        requeue.run(nowMs, `damaged: block ${key} was gone`, id);
+        for (const pin of links.breakAbove(key))
+          if (requeue.run(nowMs, `damaged: block ${key} was gone`, pin).changes > 0)
+            links.doubtBelow(parentOfPin(pin));
         if (size !== null) continue;
         count += 1;
         if (count <= placesMax) places.set(key, placeOf(key, bytes));

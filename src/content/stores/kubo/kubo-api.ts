@@ -163,6 +163,17 @@ export function createKuboApi(first: KuboLink) {
     return call(work, how.stallMs ?? lockedMsMax, how.signal);
   };
 
+  /**
+   * Pins `cid` beside `old`, and under its name. kubo reads only the nodes in which they differ.
+   */
+  const updatePin = (old: CID, cid: CID, how: Pinning): Promise<void> => {
+    const work: Work<void> = async (client, signal) => {
+      const query = { arg: [`${old}`, `${cid}`], unpin: false };
+      await client.json(z.unknown(), { ...rpc('pin/update', signal), query });
+    };
+    return call(work, lockedMsMax, how.signal);
+  };
+
   async function space(client: DaemonClient, signal: AbortSignal) {
     const repo = await repoStat(client, signal);
     // API.Authorizations may forbid this call. StorageMax is then the only limit.
@@ -293,6 +304,7 @@ export function createKuboApi(first: KuboLink) {
         return client.each(pinSchema, ask, ({ Cid, Name }) => visit(Cid, Name));
       }),
     addPin,
+    updatePin,
     removePin,
     /** Ends only when kubo has stopped deleting, even if it fails or is cancelled. */
     collectGarbage,

@@ -17,8 +17,11 @@ export interface PinKeeper {
   isKept(root: CID): Promise<boolean>;
   /** The CID to put our pin on; null if we have one. */
   target(root: CID): Promise<CID | null>;
-  /** Pins the root, whose blocks must be in kubo, unless it is kept already. */
-  keep(root: CID, how: Pinning): Promise<void>;
+  /**
+   * Pins the root, whose blocks must be in kubo, unless it is kept already. If we have a pin of
+   * `base`, kubo walks only the difference.
+   */
+  keep(root: CID, how: Pinning, base?: CID | null): Promise<void>;
   /** Removes our pins of the root. */
   unpin(root: CID): Promise<void>;
   /** Called for each of our pins that an audit finds. */
@@ -32,6 +35,23 @@ const isFile = (data: Uint8Array | undefined): boolean => data?.[0] === 0x08 && 
 function isVersion0Block(bytes: Uint8Array): boolean {
   const { Data, Links } = decode(bytes);
   return Links.length === 0 ? isFile(Data) : Links.every(({ Hash }) => Hash.version === 0);
+}
+
+const isWrapper = (cid: CID): boolean => !rootOf(cid).equals(cid.toV1());
+
+/** Pins `target`. kubo gives an updated pin the name of the old one, so that must be ours. */
+async function pinAfter(
+  { kubo, pinName }: { readonly kubo: KuboApi; readonly pinName: string },
+  { target, base }: { readonly target: CID; readonly base: CID | null },
+  how: Pinning,
+): Promise<void> {
+  for (const old of base === null ? [] : formsOf(base))
+    if (isWrapper(old) === isWrapper(target) && (await kubo.findPin(old))?.name === pinName) {
+      // The old pin may go at any moment. `pin add` meets any other cause again.
+      const [updated] = await Promise.allSettled([kubo.updatePin(old, target, how)]);
+      if (updated.status === 'fulfilled') return;
+    }
+  await kubo.addPin(target, pinName, how);
 }
 
 export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
@@ -58,9 +78,9 @@ export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
     counts: (_pinned, name) => name === pinName,
     isKept: async (root) => (await pinsOf(root)).some(({ pin }) => pin?.name === pinName),
     target,
-    keep: async (root, how) => {
+    keep: async (root, how, base = null) => {
       const cid = await target(root);
-      if (cid !== null) await kubo.addPin(cid, pinName, how);
+      if (cid !== null) await pinAfter({ kubo, pinName }, { target: cid, base }, how);
     },
     unpin: async (root) => {
       for (const { cid, pin } of await pinsOf(root))
@@ -90,13 +110,14 @@ export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
       own.counts(pinned, name) || (pinned.version === 1 && rootOf(pinned).equals(pinned)),
     isKept,
     target: async (root) => ((await own.isKept(root)) ? null : wrapperOf(root)),
-    keep: async (root, how) => {
-      if (!(await isKept(root))) await kubo.addPin(wrapperOf(root), pinName, how);
+    keep: async (root, how, base = null) => {
+      if (await isKept(root)) return;
+      await pinAfter({ kubo, pinName }, { target: wrapperOf(root), base }, how);
     },
     unpin: own.unpin,
     tidy: async (pinned) => {
       const root = rootOf(pinned);
-      if (!root.equals(pinned.toV1()) && (await peerHas(root))) await kubo.removePin(pinned);
+      if (isWrapper(pinned) && (await peerHas(root))) await kubo.removePin(pinned);
     },
   };
 }

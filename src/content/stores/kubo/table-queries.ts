@@ -1,8 +1,11 @@
 /** What only a store in kubo asks of the block table and the pin table. */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CidText } from '../../../base/brand.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
+import { type BlockLinks, parentOfPin, type StoredNode } from '../block-links.ts';
 import type { ContentDb, Statement } from '../content-db.ts';
+import { aboveBlock } from '../content-schema.ts';
 
 /** A list of this many links stays below 1 MiB. */
 export const keysPerPage = 10_000;
@@ -12,59 +15,66 @@ export type KeyPages = AsyncIterable<readonly BlockKey[]> | Iterable<readonly Bl
 
 export type TableQueries = ReturnType<typeof createTableQueries>;
 
-export function createTableQueries({ sql }: ContentDb) {
-  const cidOf = sql.prepare('SELECT cid FROM pins WHERE id = ?');
+/** Gathers the keys of nodes into pages. */
+export async function* keyPagesOf(nodes: AsyncIterable<StoredNode>): AsyncGenerator<BlockKey[]> {
+  const keys: BlockKey[] = [];
+  for await (const { key } of nodes) if (keys.push(key) === keysPerPage) yield keys.splice(0);
+  yield keys;
+}
+
+export function createTableQueries({ sql }: ContentDb, links: BlockLinks) {
+  const pinOf = sql.prepare('SELECT cid, blocks FROM pins WHERE id = ?');
   const lost = sql.prepare('SELECT 1 FROM blocks WHERE key = ? AND bytes < 0');
   const copies = sql.prepare(
-    `SELECT cid FROM pin_blocks JOIN pins ON pins.id = pin
-     WHERE block = (SELECT id FROM blocks WHERE key = ?) AND +state = 'pinned'
-     LIMIT ${pinsAskedMax}`,
-  );
-  const listed = sql.prepare(
-    `SELECT seq AS at, key FROM pin_blocks JOIN blocks ON blocks.id = block
-     WHERE pin = ? AND seq > ? ORDER BY seq LIMIT ${keysPerPage}`,
+    `${aboveBlock()} SELECT cid FROM above CROSS JOIN pins ON pins.id = -above.id
+     WHERE +state = 'pinned' LIMIT ${pinsAskedMax}`,
   );
   const held = sql.prepare(
     `SELECT block AS at, key FROM holds JOIN blocks ON blocks.id = block
      WHERE holder = ? AND block > ? ORDER BY block LIMIT ${keysPerPage}`,
   );
-  const nextBlock = sql.prepare('SELECT min(id) AS id FROM blocks WHERE id >= ?');
-  const unpinned = sql.prepare(
-    `SELECT key FROM blocks WHERE id >= ?1 AND id < ?1 + ${keysPerPage} AND NOT EXISTS (
-     SELECT 1 FROM pin_blocks CROSS JOIN pins ON pins.id = pin
-     WHERE block = blocks.id AND state = 'pinned')`,
+  const loose = sql.prepare(
+    `SELECT block AS at, key FROM loose JOIN blocks ON blocks.id = block
+     WHERE block > ? ORDER BY block LIMIT ${keysPerPage}`,
+  );
+  const unfinished = sql.prepare(
+    `SELECT id FROM pins WHERE state IN ('queued', 'fetching', 'failed', 'unavailable')
+     AND EXISTS (SELECT 1 FROM links WHERE parent = -pins.id)`,
   );
 
-  async function* keysBy(queries: readonly Statement[], id: number): AsyncGenerator<BlockKey[]> {
-    for (const query of queries)
-      for (let after: number | undefined = -1; after !== undefined; ) {
-        const rows = query.all(id, after) as { at: number; key: BlockKey }[];
-        yield rows.map(({ key }) => key);
-        after = rows.length < keysPerPage ? undefined : rows.at(-1)?.at;
-      }
+  async function* keysBy(query: Statement, ...values: number[]): AsyncGenerator<BlockKey[]> {
+    for (let after: number | undefined = -1; after !== undefined; await nextTurn()) {
+      const rows = query.all(...values, after) as { at: number; key: BlockKey }[];
+      yield rows.map(({ key }) => key);
+      after = rows.length < keysPerPage ? undefined : rows.at(-1)?.at;
+    }
   }
 
-  /** The blocks that no complete copy lists. */
-  async function* unpinnedKeys(): AsyncGenerator<BlockKey[]> {
-    const firstFrom = (id: number) => (nextBlock.get(id) as { id: number | null }).id;
-    const keys: BlockKey[] = [];
-    for (let id = firstFrom(0); id !== null; id = firstFrom(id + keysPerPage)) {
-      for (const { key } of unpinned.all(id)) keys.push(String(key));
-      if (keys.length >= keysPerPage) yield keys.splice(0, keysPerPage);
-      await nextTurn();
-    }
-    yield keys;
+  const linkedKeys = (id: number): KeyPages => keyPagesOf(links.below(parentOfPin(id)));
+
+  async function* keysOf(id: number): AsyncGenerator<readonly BlockKey[]> {
+    yield* linkedKeys(id);
+    yield* keysBy(held, id);
+  }
+
+  async function* unpinnedKeys(): AsyncGenerator<readonly BlockKey[]> {
+    await links.released();
+    yield* keysBy(loose);
+    for (const { id } of unfinished.all()) yield* linkedKeys(id as number);
   }
 
   return {
-    listedKeys: (id: number): KeyPages => keysBy([listed], id),
-    /** The blocks that a pin lists or holds. */
-    keysOf: (id: number): KeyPages => keysBy([listed, held], id),
+    linkedKeys,
+    /** The blocks that a pin links to or holds. */
+    keysOf,
+    /** The blocks that no complete copy has, and the others of copies that are being repaired. */
     unpinnedKeys,
-    cidOf: (id: number): CidText | null => (cidOf.get(id)?.cid as CidText | undefined) ?? null,
+    hasUnfinishedLinks: (): boolean => unfinished.get() !== undefined,
+    blocksOf: (id: number): number => Number(pinOf.get(id)?.blocks ?? 0),
+    cidOf: (id: number): CidText | null => (pinOf.get(id)?.cid as CidText | undefined) ?? null,
     /** Whether the block was stored once, and was then found missing or corrupt. */
     isLost: (key: BlockKey): boolean => lost.get(key) !== undefined,
-    /** Some of the complete copies that list the block. */
+    /** Some of the complete copies that contain the block. */
     copiesWith: (key: BlockKey): CidText[] => copies.all(key).map(({ cid }) => String(cid)),
   };
 }

@@ -1,6 +1,7 @@
 /**
- * Answers `mayWriteNewFormats`: whether this node may write names, rules, small blocks as rows and
- * search results as packs. Releases before 0.3 can't handle these, so the first is written only
+ * Answers `mayWriteNewFormats`: whether this node may write what release 0.N has added to the
+ * stored formats. Format 3 has names, rules, small blocks as rows and search results as packs.
+ * Format 4 has no block lists. Earlier releases can't handle these, so the first is written only
  * when no member runs such a release or can be rolled back to it. From then on, a member that is
  * down or updating changes nothing.
  */
@@ -11,16 +12,34 @@ import type { Node } from '../../../node/node.ts';
 import { createRecordStore } from '../record-store.ts';
 import { readState, trialVariable } from '../state.ts';
 
-const lacksNewFormats = (version: string): boolean => /^0\.[0-2]\./.test(version);
+type NodeParts = Pick<Node, 'self' | 'directory' | 'replica' | 'stores'>;
+type Folder = Pick<DataFolder, 'path' | 'contentDir'>;
 
-export function createNewFormatsGate(
-  node: Pick<Node, 'self' | 'directory' | 'replica' | 'stores'>,
-  folder: Pick<DataFolder, 'path' | 'contentDir'>,
+/** The default is format 3. */
+export type MayWriteNewFormats = (format?: 3 | 4) => Promise<boolean>;
+
+export function createNewFormatsGate(node: NodeParts, folder: Folder): MayWriteNewFormats {
+  const gates = {
+    3: createGate(node, folder, {
+      older: /^0\.[0-2]\./,
+      hasBegun: existsSync(rowFileOf(folder.contentDir)),
+    }),
+    4: createGate(node, folder, { older: /^0\.[0-3]\./, hasBegun: false }),
+  };
+  return (format = 3) => gates[format]();
+}
+
+/** `older` matches the versions that lack the format. */
+function createGate(
+  node: NodeParts,
+  folder: Folder,
+  format: { readonly older: RegExp; readonly hasBegun: boolean },
 ): () => Promise<boolean> {
+  const lacksNewFormats = (version: string): boolean => format.older.test(version);
   const { directory } = node;
   const record = createRecordStore(node);
   let mayRollBack = true;
-  let hasBegun = existsSync(rowFileOf(folder.contentDir));
+  let { hasBegun } = format;
 
   /** Whether this node's update from an older release has no outcome yet. */
   function isUpdatingFromOlder(): boolean {

@@ -7,15 +7,15 @@ import { sha256 } from 'multiformats/hashes/sha2';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { blockKey, dagPbCode, rawCode } from '../../../../src/content/formats/cid-text.ts';
-import { listDag } from '../../../../src/content/formats/dag.ts';
 import { fetchDag } from '../../../../src/content/pins/dag-fetch.ts';
-import { createPinTable } from '../../../../src/content/pins/pin-table.ts';
+import { listDag } from '../../../../src/content/pins/legacy/list-dag.ts';
 import { createVerifiedBlocks } from '../../../../src/content/pins/verified-blocks.ts';
 import { type BlockStore, createBlockStore } from '../../../../src/content/stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../../../../src/content/stores/content-db.ts';
 import { createBlockFiles } from '../../../../src/content/stores/embedded/block-files.ts';
 import type { BlockExchange } from '../../../../src/content/transfer/block-exchange.ts';
 import { createSemaphore } from '../../../../src/system/semaphore.ts';
+import { completeDag, tablesOf } from '../stored-pins.ts';
 
 let dir: string;
 let db: ContentDb;
@@ -72,9 +72,9 @@ function openStore(unreadable = new Set<string>(), diskFree = () => 1e9) {
   const deps = { db, files, generation, monoMs: () => 0, diskFree };
   const store = createBlockStore(deps, { reserveBytes: () => 0, storeBytesMax: null });
   opened.push(store);
-  const table = createPinTable(db);
+  const { table, links } = tablesOf(db);
   const verifiedBlocks = createVerifiedBlocks({ table, store, onLost: () => undefined });
-  return { store, table, verifiedBlocks, pushed: { adopt: () => false, bytes: () => 0 } };
+  return { store, links, table, verifiedBlocks, pushed: { adopt: () => false, bytes: () => 0 } };
 }
 
 type Fetch = (cid: CID) => Promise<Uint8Array>;
@@ -106,6 +106,7 @@ function exchangeOf(fetch: Fetch): BlockExchange {
 
 const options = (stallMs = 10_000) => ({
   gcLease: 1,
+  skipped: new Set<number>(),
   session: { peers: new Set<string>() },
   stallMs,
   signal: new AbortController().signal,
@@ -155,7 +156,7 @@ test('the whole DAG is durable and in order afterwards, with each block fetched 
   const unique = new Set(cids.map(blockKey));
   await fetchDag({ ...opened, exchange }, root, options());
   expect(fetched).toHaveLength(unique.size + 1);
-  const { keys } = await listDag(root, opened);
+  const keys = await listDag(root, opened);
   expect(keys).toEqual([blockKey(root), ...unique]);
   expect(db.sql.prepare('SELECT count(*) AS n FROM blocks').get()).toEqual({ n: keys.length });
   await fetchDag({ ...opened, exchange }, root, options());
@@ -212,7 +213,7 @@ test('a block that the disk fails to read stays until its bytes come from elsewh
   const fetchAll = () => fetchDag({ ...opened, exchange }, root, options());
   await fetchAll();
   const [pin] = opened.table.ensure(['cid'], 0);
-  await opened.table.complete(pin?.id ?? 0, [...blocks.keys()], 0, 0);
+  await completeDag(opened, pin?.id ?? 0, root);
 
   const key = blockKey(cids[1] ?? root);
   unreadable.add(key);

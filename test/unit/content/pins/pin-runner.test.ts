@@ -1,4 +1,5 @@
 /** When a pin is tried, tried again and given up, whatever happens meanwhile. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,13 +10,13 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { cidText, dagPbCode, parseCid } from '../../../../src/content/formats/cid-text.ts';
 import { createPinRunner, type PinRunnerDeps } from '../../../../src/content/pins/pin-runner.ts';
-import { createPinTable } from '../../../../src/content/pins/pin-table.ts';
 import type { VerifiedBlocks } from '../../../../src/content/pins/verified-blocks.ts';
 import type { BlockStore } from '../../../../src/content/stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../../../../src/content/stores/content-db.ts';
 import type { BlockExchange } from '../../../../src/content/transfer/block-exchange.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 import { until } from '../../mesh/cluster.ts';
+import { tablesOf } from '../stored-pins.ts';
 
 let dir: string;
 let db: ContentDb;
@@ -33,7 +34,7 @@ afterEach(() => {
 function openRunner(exchange: Partial<BlockExchange>, deps: Partial<PinRunnerDeps>) {
   return createPinRunner(
     {
-      table: createPinTable(db),
+      ...tablesOf(db),
       store: { has: () => false, adopt: () => false, bytesOf: () => null } as unknown as BlockStore,
       verifiedBlocks: {} as VerifiedBlocks,
       exchange: exchange as BlockExchange,
@@ -159,7 +160,7 @@ test('a pin whose failure the full disk does not take is tried again', async () 
 
 test('while the full disk takes no note at all, less and less is tried', async () => {
   vi.useFakeTimers();
-  const table = createPinTable(db);
+  const { table } = tablesOf(db);
   let isFull = true;
   const update: typeof table.update = (id, change) => {
     if (isFull) throw new Error('database or disk is full');

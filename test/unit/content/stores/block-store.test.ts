@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { collectGarbage, discardGcLease } from '../../../../src/content/pins/gc.ts';
-import { createPinTable } from '../../../../src/content/pins/pin-table.ts';
 import { type BlockStore, createBlockStore } from '../../../../src/content/stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../../../../src/content/stores/content-db.ts';
 import {
@@ -11,6 +10,7 @@ import {
   createBlockFiles,
 } from '../../../../src/content/stores/embedded/block-files.ts';
 import { createSemaphore } from '../../../../src/system/semaphore.ts';
+import { completeBlock, tablesOf } from '../stored-pins.ts';
 
 const block = (n: number, bytes = 1000): Uint8Array => new Uint8Array(bytes).fill(n);
 const key = (n: number): string => `BCIQTEST${n}A`;
@@ -47,7 +47,7 @@ function openStore(options: StoreOptions = {}) {
     storeBytesMax: options.storeBytesMax ?? null,
   });
   opened.push(store);
-  return { store, files, table: createPinTable(db) };
+  return { store, files, ...tablesOf(db) };
 }
 
 function failing(code: string): (files: BlockFiles) => BlockFiles {
@@ -156,13 +156,13 @@ test('no more is stored than is allowed, durable or not yet; what goes makes roo
 
 describe('collection', () => {
   test('keeps what is held, in memory or on disk, listed, or being written', async () => {
-    const { store, table } = openStore();
+    const { store, links, table } = openStore();
     await store.put(11, key(1), block(1)); // held by a pin in progress
     await store.put(2, key(2), block(2)); // will be listed by a pin
     await store.put(3, key(3), block(3)); // released: garbage
     await store.flush(3);
     const [pin] = table.ensure(['cid'], 0);
-    await table.complete(pin?.id ?? 0, [key(2)], 1000, 0);
+    await completeBlock({ links, table }, pin?.id ?? 0, key(2));
     store.endGcLease(2);
     store.endGcLease(3);
     await store.put(4, key(4), block(4)); // not flushed yet
@@ -187,17 +187,22 @@ describe('collection', () => {
   });
 
   test('keeps a block that a pin lists or holds between its listing and its removal', async () => {
-    const { store, table } = openStore();
+    const { store, links, table } = openStore();
     for (const n of [1, 2, 3, 4]) await store.put(-1, key(n), block(n));
     await store.flush(-1);
     store.endGcLease(-1);
     const [pin] = table.ensure(['cid'], 0);
-    const collected = await collectGarbage({ table, store }, async () => {
-      await table.complete(pin?.id ?? 0, [key(1)], 1000, 0);
-      store.hold(-2, key(2));
-      await store.flush(-2);
-      store.hold(-3, key(3));
-    });
+    const collected = await collectGarbage(
+      { table, store },
+      {
+        before: async () => {
+          await completeBlock({ links, table }, pin?.id ?? 0, key(1));
+          store.hold(-2, key(2));
+          await store.flush(-2);
+          store.hold(-3, key(3));
+        },
+      },
+    );
     expect(collected).toEqual({ blocks: 1, bytes: 1000 });
     expect([1, 2, 3, 4].map((n) => store.has(key(n)))).toEqual([true, true, true, false]);
   });
@@ -212,19 +217,19 @@ describe('collection', () => {
     expect([store.has(key(1)), store.has(key(2))]).toEqual([false, true]);
   });
 
-  test('a forgotten block keeps its place in the lists of pins', async () => {
-    const { store, table } = openStore();
+  test('a forgotten block keeps its place below its pins', async () => {
+    const { store, links, table } = openStore();
     await store.put(1, key(1), block(1));
     await store.flush(1);
     const [pin] = table.ensure(['cid'], 0);
     const id = pin?.id ?? 0;
-    await table.complete(id, [key(1)], 1000, 0);
+    await completeBlock({ links, table }, id, key(1));
     await store.forget(key(1));
     expect(store.has(key(1))).toBe(false);
     expect(table.requeueUsers(key(1), 5, 'lost')).toMatchObject([{ cid: 'cid', state: 'queued' }]);
     await store.put(1, key(1), block(1));
     await store.flush(1);
-    expect(table.blockAt(id, 0)).toBe(key(1));
+    expect([...links.childrenOf(-id)]).toMatchObject([{ key: key(1), bytes: 1000 }]);
     expect(store.totals()).toEqual({ blocks: 1, bytes: 1000 });
   });
 });

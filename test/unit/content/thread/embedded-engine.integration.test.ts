@@ -28,6 +28,7 @@ import {
 } from '../../../conformance/content.ts';
 import { embeddedBlocks } from '../../../e2e/stored-blocks.ts';
 import { until } from '../../mesh/cluster.ts';
+import { rawBlock } from '../dag-blocks.ts';
 import {
   createEnginePlace,
   distinctBlocks,
@@ -328,7 +329,7 @@ describe('damage', () => {
     expect(read.equals(tree['d/a'])).toBe(true);
   });
 
-  test('a pin that shares a damaged block with another fetches it', async () => {
+  test('damage that is found in one pin has the pins that share it hashed and fetched again', async () => {
     const source = await place.openHere('a');
     const shared = bytesOf(8, 2_500_000);
     const one = await source.engine.add(entriesOf({ 'd/s': shared }), noProgress);
@@ -339,12 +340,17 @@ describe('damage', () => {
     const target = await place.openHere('b');
     meet(target, source);
     await pinHere(target.engine, one.cid);
-    for (const key of keysIn(target.dir)) flip(target.dir, key);
     await pinHere(target.engine, two.cid);
-    expect(await target.engine.verify(two.cid)).toMatchObject({ blocks: two.blocks });
+    const first = rawBlock(shared.subarray(0, 1024 * 1024));
+    for (const key of keysIn(target.dir)) flip(target.dir, key);
+    const mended = whenAll(target.engine, [one.cid, two.cid], ({ state }) => state === 'pinned');
+    await target.engine.block({ cid: `${first.cid}`, root: one.cid }, { timeoutMs: 60_000 });
+    await mended;
+    for (const { cid, blocks } of [one, two])
+      expect(await target.engine.verify(cid)).toMatchObject({ blocks });
   });
 
-  test('verify misses a block that the list of the pin has lost', async () => {
+  test('a table that has lost the row of a needed block is rebuilt, and the pin is no copy', async () => {
     const { engine, dir, stop } = await place.openHere('a');
     const item = await engine.add(oneFile(3), noProgress);
     await stop();
@@ -352,10 +358,8 @@ describe('damage', () => {
     db.exec('DELETE FROM blocks WHERE id = (SELECT max(id) FROM blocks WHERE bytes > 1000000)');
     db.close();
     const again = await place.openHere('a');
-    await expect(again.engine.verify(item.cid)).rejects.toMatchObject({
-      code: 'damaged',
-      message: expect.stringContaining('is missing'),
-    });
+    expect(again.damage).toMatchObject([{ detail: expect.stringContaining('is rebuilt') }]);
+    await expect(again.engine.verify(item.cid)).rejects.toMatchObject({ code: 'not-found' });
     expect((await again.engine.pins())[0]?.state).not.toBe('pinned');
   });
 

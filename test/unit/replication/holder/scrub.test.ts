@@ -52,7 +52,7 @@ test('a sample reads only some blocks of a large copy', () => {
   const holder = startHolder({ pins: pins.slice(0, 1), held: held.slice(0, 1) });
   holder.copies.set('pin100', { ...pinStatus('pin100'), blocks: 1_000_000 });
   const read = new Set<number>();
-  holder.handlers['store.prove'] = ({ blockIndex }) => `${read.add(blockIndex).size}`;
+  holder.handlers['store.challenge'] = ({ pick }) => `${read.add(pick).size}`;
   holder.post({ type: 'damage' });
   holder.pass(1000);
   expect([read.size, holder.seen.verified]).toEqual([limits.sampledBlocks, []]);

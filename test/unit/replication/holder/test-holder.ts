@@ -1,4 +1,6 @@
-/** The real holder on the node `me`, with a real catalog, a store in memory and a scripted leader. */
+/**
+ * The real holder on the node `me`, with a real catalog, a store in memory and a scripted leader.
+ */
 import { AgentError } from '../../../../src/base/error.ts';
 import { createPrng } from '../../../../src/base/prng.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
@@ -52,6 +54,7 @@ export function startHolder(setting: Setting = {}) {
     },
     'store.unpin': ({ cid }) => copies.delete(cid),
     'store.verify': ({ cid }) => ({ blocks: seen.verified.push(cid) }),
+    'store.challenge': ({ cid, pick, nonce }) => `${nonce} ${cid} ${pick}`,
     'store.prove': ({ cid, blockIndex, nonce }) => `${nonce} ${cid} ${blockIndex}`,
     'store.usage': () => ({ bytesStored: 0, bytesFree: 1000, blocks: 0 }),
     'store.looseRoots': () => ({ cids: [...loose], next: null }),

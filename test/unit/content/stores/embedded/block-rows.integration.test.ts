@@ -1,4 +1,5 @@
 /** Small blocks as rows: where they go, what they cost, and what is left after damage. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
@@ -21,6 +22,7 @@ import { bytesOf } from '../../../../conformance/content.ts';
 import { embeddedBlocks, keyOf, rowFileIn } from '../../../../e2e/stored-blocks.ts';
 import { needs, withMounts } from '../../../../machine.ts';
 import { type Block, rawBlock } from '../../dag-blocks.ts';
+import { completeBlock } from '../../stored-pins.ts';
 
 /** A sync fails on the descriptors in `failed`: those that were open when a write was lost. */
 const disk = vi.hoisted(() => ({
@@ -69,7 +71,7 @@ function close(): void {
 
 function reopen({ writesRows = true, free = 1e12 } = {}): Storage {
   close();
-  storage = openStorage({ diskFree: () => free }, { dir, writesRows });
+  storage = openStorage({ diskFree: () => free }, { dir, format: writesRows ? 4 : 2 });
   return storage;
 }
 
@@ -79,12 +81,12 @@ const blocksFrom = (first: number, count: number): Block[] =>
     rawBlock(bytesOf(first + i, i % 10 === 0 ? 4000 + 37 * (i % 330) : 1000)),
   );
 
-async function pin({ store, table }: Storage, blocks: readonly Block[]): Promise<void> {
+async function pin({ store, links, table }: Storage, blocks: readonly Block[]): Promise<void> {
   const pinOne = async ({ cid, bytes }: Block): Promise<void> => {
     const { id } = present(table.ensure([`${cid}`], 0)[0], 'the pin');
     await store.put(id, keyOf(cid), bytes);
     await store.flush(id);
-    await table.complete(id, [keyOf(cid)], bytes.length, 0);
+    await completeBlock({ links, table }, id, keyOf(cid));
   };
   await Promise.all(blocks.map(pinOne));
 }

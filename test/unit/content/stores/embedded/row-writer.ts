@@ -1,7 +1,9 @@
 /**
- * Pins small blocks in the store at the given folder, and prints the key of each once it is durable.
- * After a refusal it deletes `blocks/ballast`, pins once more, reopens the store and counts.
+ * Pins small blocks in the store at the given folder, and prints the key of each once it is
+ * durable. After a refusal it deletes `blocks/ballast`, pins once more, reopens the store and
+ * counts.
  */
+
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,10 +13,11 @@ import { blockKey } from '../../../../../src/content/formats/cid-text.ts';
 import { openStorage } from '../../../../../src/content/pins/content-storage.ts';
 import { createVerifiedBlocks } from '../../../../../src/content/pins/verified-blocks.ts';
 import { rawBlock } from '../../dag-blocks.ts';
+import { completeBlock } from '../../stored-pins.ts';
 
 const dir = present(process.argv[2], 'the folder');
 const open = () => openStorage({ diskFree: () => 1e12 }, { dir });
-const { db, store, table } = open();
+const { db, store, links, table } = open();
 const acknowledged: string[] = [];
 
 async function pinOne(): Promise<void> {
@@ -23,7 +26,7 @@ async function pinOne(): Promise<void> {
   const { id } = present(table.ensure([`${cid}`], 0)[0], 'the pin');
   await store.put(id, key, bytes);
   await store.flush(id);
-  await table.complete(id, [key], bytes.length, 0);
+  await completeBlock({ links, table }, id, key);
   store.endGcLease(id);
   acknowledged.push(key);
   process.stdout.write(`${key}\n`);

@@ -76,7 +76,7 @@ test.each([
 ])(
   'the watch notices when %s, and the store works once it is reopened',
   async (_, harm, writesRows) => {
-    const first = await place.openHere('a', { writesRows });
+    const first = await place.openHere('a', { format: writesRows ? 4 : 2 });
     await add(first);
     await first.stop();
     const { db, local } = openStorage({}, { dir: first.dir });

@@ -1,4 +1,6 @@
-/** Verification and repair on a real table, with a disk whose reads and writes the test controls. */
+/**
+ * Verification and repair on a real table, with a disk whose reads and writes the test controls.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +8,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { present } from '../../../../src/base/assert.ts';
 import { blockKey } from '../../../../src/content/formats/cid-text.ts';
 import { openStorage } from '../../../../src/content/pins/content-storage.ts';
-import { createPossession } from '../../../../src/content/pins/possession.ts';
+import { traceDag } from '../../../../src/content/pins/dag-trace.ts';
+import { createVerify } from '../../../../src/content/pins/verification.ts';
 import { createVerifiedBlocks } from '../../../../src/content/pins/verified-blocks.ts';
 import { createBlockFiles } from '../../../../src/content/stores/embedded/block-files.ts';
 import { createSemaphore } from '../../../../src/system/semaphore.ts';
@@ -40,7 +43,7 @@ async function openPinned() {
     },
     write: (key, bytes) => real.write(key, disk.garblesWrites ? Buffer.from('rot') : bytes),
   };
-  const { db, store, table } = openStorage({ files: () => files }, { dir, reserveBytes: 0 });
+  const { db, store, links, table } = openStorage({ files: () => files }, { dir, reserveBytes: 0 });
   onTestFinished(() => {
     db.close();
     rmSync(dir, { recursive: true });
@@ -48,6 +51,8 @@ async function openPinned() {
   const damage: string[] = [];
   const repairs: string[] = [];
   const deps = {
+    db,
+    links,
     table,
     store,
     onLost: () => undefined,
@@ -59,9 +64,11 @@ async function openPinned() {
     await verifiedBlocks.put(1, blockKey(block.cid), block.bytes);
   await store.flush(1);
   const { id } = present(table.ensure([cid], 0)[0], 'the pin');
-  const complete = (): Promise<void> => table.complete(id, keys, 0, 1);
+  const trace = await traceDag({ ...deps, verifiedBlocks }, root.cid, { gcLease: id });
+  const complete = (): Promise<void> => table.complete(id, trace, 1);
   await complete();
-  const { verify } = createPossession({ ...deps, verifiedBlocks });
+  disk.reads.length = 0;
+  const verify = createVerify({ ...deps, verifiedBlocks });
 
   /** Starts a verification, and holds it at its last block. */
   async function begin() {
@@ -109,7 +116,7 @@ test('a pin does not complete with a block that was lost after it was hashed', a
   const { dir, table, verifiedBlocks, complete } = await openPinned();
   embeddedBlocks(dir).overwrite(first.cid, 'rot');
   await verifiedBlocks.read(blockKey(first.cid));
-  await expect(complete()).rejects.toMatchObject({ code: 'damaged' });
+  await expect(complete()).rejects.toMatchObject({ code: 'conflict' });
   expect(table.find(cid)?.state).toBe('queued');
 });
 

@@ -1,0 +1,25 @@
+/** Makes a pin `pinned`, once its blocks are hashed, synced and held. */
+import type { Ms } from '../../base/brand.ts';
+import type { DagTrace, TraceDeps } from './dag-trace.ts';
+import type { ListDeps } from './legacy/list-dag.ts';
+import { listDag } from './legacy/list-dag.ts';
+import type { PinTable } from './pin-table.ts';
+import type { VerifiedBlocks } from './verified-blocks.ts';
+
+export interface CompleteDeps extends TraceDeps {
+  readonly table: PinTable;
+  readonly store: TraceDeps['store'] & ListDeps['store'];
+  readonly verifiedBlocks: VerifiedBlocks;
+}
+
+export async function completePin(
+  deps: CompleteDeps,
+  id: number,
+  trace: DagTrace,
+  nowMs: Ms,
+): Promise<void> {
+  const { table, verifiedBlocks } = deps;
+  if (table.lists.areKept()) await table.lists.write(id, await listDag(trace.root, deps));
+  const keys = trace.nodes.map(({ key }) => key);
+  await verifiedBlocks.whileIntact(keys, () => table.complete(id, trace, nowMs));
+}

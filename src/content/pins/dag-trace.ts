@@ -1,0 +1,159 @@
+/**
+ * Finds the nodes of a stored DAG that the table does not know as whole, so that its pin can record
+ * them. The caller has hashed these blocks, so only those that may have links are read.
+ */
+import type { CID } from 'multiformats/cid';
+import { AgentError } from '../../base/error.ts';
+import type { BlockCount } from '../api.ts';
+import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
+import { linksOf } from '../formats/dag.ts';
+import { blocksMax, type DagLink } from '../formats/dag-walk.ts';
+import { createPace } from '../formats/pace.ts';
+import {
+  type BlockLinks,
+  blockOf,
+  kindOf,
+  type NodeId,
+  type StoredNode,
+} from '../stores/block-links.ts';
+import type { BlockStore } from '../stores/block-store.ts';
+
+export interface NewNode {
+  readonly id: NodeId;
+  readonly key: BlockKey;
+  readonly children: readonly NodeId[];
+}
+
+export interface DagTrace {
+  readonly root: CID;
+  readonly rootId: NodeId;
+  /** Each comes after its children. */
+  readonly nodes: readonly NewNode[];
+  /** The stamp that the new nodes get. The others have at least this one. */
+  readonly stamp: number;
+  /** The whole nodes at which the trace stopped. */
+  readonly whole: readonly StoredNode[];
+  /** The DAG's distinct blocks; null if some lie below those nodes. */
+  readonly count: BlockCount | null;
+}
+
+export interface TraceDeps {
+  readonly links: BlockLinks;
+  readonly store: Pick<BlockStore, 'hold'> & { isLeaf?(key: BlockKey): boolean };
+  readonly verifiedBlocks: { read(key: BlockKey): Promise<Uint8Array | null> };
+}
+
+export interface TraceOptions {
+  readonly gcLease: number;
+  /**
+   * The nodes at which a walk stopped because they were whole. The trace adds its own. If one is no
+   * longer whole, everything below it is hashed.
+   */
+  readonly skipped?: Set<NodeId> | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** @default the floor of `links` */
+  readonly stamp?: number;
+  /** Does not read a block that is as large as its parent says its whole subtree is. */
+  readonly trustsSizes?: boolean;
+}
+
+/** A node whose children are being visited. */
+interface Frame {
+  readonly node: StoredNode;
+  /** The next is the last. */
+  readonly waiting: DagLink[];
+  readonly children: Set<NodeId>;
+  readonly mustHash: boolean;
+}
+
+const noChildren: readonly NodeId[] = [];
+
+export const tooManyBlocks = (root: CID): AgentError =>
+  new AgentError('too-large', `${root} has more than ${blocksMax} blocks`);
+
+/** Throws `not-found` if a block is missing or corrupt here. */
+export async function traceDag(
+  { links, store, verifiedBlocks }: TraceDeps,
+  root: CID,
+  options: TraceOptions,
+): Promise<DagTrace> {
+  const { gcLease, skipped, stamp = links.floor(), trustsSizes = false } = options;
+  const pace = createPace(options.signal);
+  const nodes: NewNode[] = [];
+  const path: Frame[] = [];
+  /** The kinds under which each block was met, as bits. */
+  const met = new Map<number, number>();
+  const whole: StoredNode[] = [];
+  let bytes = 0;
+
+  const notHere = (cid: CID): AgentError =>
+    new AgentError('not-found', `block ${cidText(cid)} is not here`);
+
+  async function visit(link: DagLink, parent: Frame | null): Promise<NodeId> {
+    const { cid } = link;
+    const key = blockKey(cid);
+    const node = links.find(cid, key);
+    if (node === null || node.bytes < 0) throw notHere(cid);
+    const kinds = met.get(blockOf(node.id)) ?? 0;
+    const kind = 1 << kindOf(cid);
+    if ((kinds & kind) !== 0) return node.id;
+    if (met.size >= blocksMax) throw tooManyBlocks(root);
+    met.set(blockOf(node.id), kinds | kind);
+    if (kinds === 0) bytes += node.bytes;
+    const isWhole = node.stamp >= stamp;
+    const mustHash = parent?.mustHash === true || skipped?.has(node.id) === true;
+    // The number of a deleted block is given to another one, and the caller holds all others.
+    if (isWhole || mustHash) store.hold(gcLease, key);
+    if (isWhole) {
+      skipped?.add(node.id);
+      whole.push(node);
+      return node.id;
+    }
+    const isLeaf =
+      kindOf(cid) === 0 || store.isLeaf?.(key) || (trustsSizes && link.bytes === node.bytes);
+    if (isLeaf && !mustHash) {
+      nodes.push({ id: node.id, key, children: noChildren });
+      return node.id;
+    }
+    const block = await verifiedBlocks.read(key);
+    if (block === null) throw notHere(cid);
+    path.push({ node, waiting: linksOf(cid, block).reverse(), children: new Set(), mustHash });
+    return node.id;
+  }
+
+  const rootId = await visit({ cid: root, bytes: null }, null);
+  for (let frame = path.at(-1); frame !== undefined; frame = path.at(-1)) {
+    await pace();
+    const link = frame.waiting.pop();
+    if (link !== undefined) {
+      frame.children.add(await visit(link, frame));
+      continue;
+    }
+    path.pop();
+    nodes.push({ id: frame.node.id, key: frame.node.key, children: [...frame.children] });
+  }
+  const count = whole.some(({ weight }) => weight > 1) ? null : { blocks: met.size, bytes };
+  return { root, rootId, nodes, stamp, whole, count };
+}
+
+const attemptsMax = 3;
+
+/** Traces the DAG and records it, and does so again if the table has changed in between. */
+export async function traceAndRecord<T>(
+  deps: TraceDeps,
+  root: CID,
+  options: TraceOptions,
+  record: (trace: DagTrace) => Promise<T>,
+): Promise<T> {
+  const skipped = options.skipped ?? new Set<NodeId>();
+  for (let attempt = 1; ; attempt++) {
+    const trace = await traceDag(deps, root, { ...options, skipped });
+    options.signal?.throwIfAborted();
+    try {
+      return await record(trace);
+    } catch (thrown) {
+      const hasChanged = thrown instanceof AgentError && thrown.code === 'conflict';
+      if (!hasChanged || attempt === attemptsMax) throw thrown;
+    }
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * Pins a DAG whose blocks were put into kubo. If a garbage collection has taken one since, kubo
+ * searches the network for it without end, even when it is asked to stay offline. A pin that makes
+ * no progress is therefore checked for missing blocks. If none is, it only waits for kubo's lock.
+ */
+import type { CID } from 'multiformats/cid';
+import type { Ms } from '../../../base/brand.ts';
+import { pause } from '../../../system/deadline.ts';
+import { type BlockKey, cidOfKey } from '../../formats/cid-text.ts';
+import type { BlockLinks } from '../../stores/block-links.ts';
+import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
+import { collectedError } from '../../stores/kubo/kubo-blocks.ts';
+import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
+import type { DagTrace } from '../dag-trace.ts';
+
+/** kubo reports its progress twice a second. */
+const checkEveryMs: Ms = 1000;
+const askedMax = 16;
+
+export interface KeepDeps {
+  readonly kubo: KuboApi;
+  readonly keeper: PinKeeper;
+  readonly links: Pick<BlockLinks, 'below'>;
+  /** kubo lacks this block. */
+  readonly onAbsent: (key: BlockKey) => void;
+}
+
+/** Yields the keys of the whole DAG in groups, the new ones first. */
+async function* keyGroupsOf({ links }: KeepDeps, trace: DagTrace): AsyncGenerator<BlockKey[]> {
+  const keys: BlockKey[] = [];
+  for (const { key } of [...trace.nodes, ...trace.whole])
+    if (keys.push(key) === askedMax) yield keys.splice(0);
+  for (const { id } of trace.whole)
+    for await (const { key } of links.below(id))
+      if (keys.push(key) === askedMax) yield keys.splice(0);
+  yield keys;
+}
+
+/** `base` is a complete copy that shares blocks with the DAG. */
+export async function keepStored(deps: KeepDeps, trace: DagTrace, base: CID | null): Promise<void> {
+  const ended = new AbortController();
+  const { signal } = ended;
+  let steps = 0;
+
+  async function assertStored(key: BlockKey): Promise<void> {
+    if ((await deps.kubo.blockSize(cidOfKey(key))) !== null) return;
+    deps.onAbsent(key);
+    throw collectedError(`block ${key}`);
+  }
+
+  async function watch(): Promise<void> {
+    for (let waitMs = checkEveryMs; !signal.aborted; ) {
+      const before = steps;
+      await pause(waitMs, signal);
+      if (steps !== before) continue;
+      for await (const keys of keyGroupsOf(deps, trace)) {
+        if (steps !== before || signal.aborted) break;
+        await Promise.all(keys.map(assertStored));
+      }
+      waitMs *= 2;
+    }
+  }
+
+  const onProgress = (): void => {
+    steps += 1;
+  };
+  const keeping = deps.keeper.keep(trace.root.toV1(), { signal, onProgress }, base);
+  await Promise.race([keeping, watch()]).finally(() => ended.abort());
+}

@@ -1,0 +1,283 @@
+/**
+ * The links between stored blocks. Each is stored once, however many pins share it.
+ *
+ * A node is a block as one codec reads it. Its children are the distinct nodes that it links to, in
+ * order. A pin is the parent of its root. A node exists only while it has a parent, so a pin needs
+ * exactly the blocks that have a node. All other blocks are listed in the table `loose`.
+ *
+ * A node's stamp says whether it is whole: whether everything below it is here, and was hashed
+ * since it was last doubted. Damage doubts the pins that contain it, and an urgent scrub
+ * everything. A walk may stop at a whole node.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { CID } from 'multiformats/cid';
+import { AgentError } from '../../base/error.ts';
+import type { ScrubPass } from '../api.ts';
+import {
+  type BlockKey,
+  blockKey,
+  dagCborCode,
+  dagJsonCode,
+  dagPbCode,
+} from '../formats/cid-text.ts';
+import { createPace } from '../formats/pace.ts';
+import type { ContentDb } from './content-db.ts';
+import { aboveBlock, belowParent, isLinked, weightMax } from './content-schema.ts';
+
+/** Four times the block's row number, plus its kind. A pin is a parent under its negated id. */
+export type NodeId = number;
+
+/** Kind 0 is a block that is read as bytes. */
+const codecsWithLinks = [dagPbCode, dagCborCode, dagJsonCode];
+export const kindOf = (cid: CID): number => codecsWithLinks.indexOf(cid.code) + 1;
+export const blockOf = (node: NodeId): number => Math.floor(node / 4);
+export const parentOfPin = (id: number): NodeId => -id;
+
+/** Holds the nodes that a large removal has yet to release. */
+const pendingParent = 0;
+/** The most rows that one transaction or query handles, so that other work goes on in between. */
+export const rowsAtOnce = 5000;
+
+export interface StoredNode {
+  readonly id: NodeId;
+  readonly key: BlockKey;
+  /** Negative if the block is lost. */
+  readonly bytes: number;
+  /** 0 if nothing is known, and negative if a block below is damaged. */
+  readonly stamp: number;
+  /** The number of nodes in its tree, with repeats; 0 if no pin needs the node. */
+  readonly weight: number;
+}
+
+export interface BlockLinks {
+  /** Returns null if the table has no row for the block. */
+  find(cid: CID, key?: BlockKey): StoredNode | null;
+  isWhole(node: StoredNode): boolean;
+  /** The lowest stamp of a whole node. */
+  floor(): number;
+  childrenOf(parent: NodeId): Iterable<StoredNode>;
+  parentsOf(node: NodeId): NodeId[];
+  /** The number of codecs under which pins need the block. */
+  nodesOfBlock(block: number): number;
+  /** Yields each node below `parent` once, apart from those that `isSkipped` and their children. */
+  below(parent: NodeId, isSkipped?: (node: StoredNode) => boolean): AsyncGenerator<StoredNode>;
+  /**
+   * Records a hashed node in the caller's transaction. Throws `conflict` if the block is lost or a
+   * child's stamp is below `stamp`.
+   */
+  add(node: NodeId, children: readonly NodeId[], stamp: number): void;
+  /** Keeps these nodes for a pin that is not complete yet. Throws `conflict` if one is gone. */
+  attach(parent: NodeId, nodes: readonly NodeId[]): void;
+  /**
+   * Makes `root` the only child of the pin, in the caller's transaction. Throws `conflict` if its
+   * stamp is below `stamp`.
+   */
+  setRoot(parent: NodeId, root: NodeId, stamp: number): void;
+  /** Removes the pin's links in the caller's transaction, and the nodes that lose their parents. */
+  release(parent: NodeId): void;
+  /** Resolves once large releases have ended. */
+  released(): Promise<void>;
+  /** Tags the blocks that become loose from now on with a new number, and returns it. */
+  beginCollection(): number;
+  /** Marks all nodes above a damaged block. Returns the ids of the pins among them. */
+  breakAbove(key: BlockKey): number[];
+  /** Has the next walk hash everything below this parent. */
+  doubtBelow(parent: NodeId): void;
+  /** Returns the stamp of the nodes that this pass has read. */
+  stampOf(pass: ScrubPass): number;
+  restamp(nodes: readonly NodeId[], stamp: number): Promise<void>;
+}
+
+interface Stamps {
+  readonly floor: number;
+  readonly pass: number;
+  readonly passId: string;
+}
+
+function prepareAll({ sql }: ContentDb) {
+  return {
+    find: sql.prepare(
+      `SELECT b.id * 4 + ?2 AS id, key, bytes, ifnull(stamp, 0) AS stamp,
+       ifnull(weight, 0) AS weight
+       FROM blocks b LEFT JOIN nodes n ON n.id = b.id * 4 + ?2 WHERE key = ?1`,
+    ),
+    children: sql.prepare(
+      `SELECT seq, child AS id, key, bytes, stamp, weight FROM links
+       CROSS JOIN nodes n ON n.id = child CROSS JOIN blocks b ON b.id = child >> 2
+       WHERE parent = ? AND seq > ? ORDER BY seq LIMIT ${rowsAtOnce}`,
+    ),
+    parents: sql.prepare('SELECT parent FROM links WHERE child = ?'),
+    addLinks: sql.prepare('INSERT OR IGNORE INTO links SELECT ?, key, value FROM json_each(?)'),
+    wholeChildren: sql.prepare(
+      `SELECT count(*) AS count, total(weight) AS weight FROM links CROSS JOIN nodes ON id = child
+       WHERE parent = ? AND stamp >= ?`,
+    ),
+    addNode: sql.prepare(
+      `INSERT INTO nodes SELECT ?1, ?2, ?3, ?4 FROM blocks WHERE id = ?1 >> 2 AND bytes >= 0
+       ON CONFLICT DO UPDATE SET stamp = max(stamp, ?4)`,
+    ),
+    tighten: sql.prepare('DELETE FROM loose WHERE block = ? >> 2'),
+    attach: sql.prepare(
+      `INSERT INTO links SELECT ?1, key + 1 + (SELECT ifnull(max(seq), 0) FROM links
+       WHERE parent = ?1), value FROM json_each(?2) WHERE value IN (SELECT id FROM nodes)`,
+    ),
+    setRoot: sql.prepare(
+      'INSERT INTO links SELECT ?, 0, id FROM nodes WHERE id = ? AND stamp >= ?',
+    ),
+    hasChild: sql.prepare('SELECT 1 FROM links WHERE parent = ? LIMIT 1'),
+    unlink: sql.prepare('DELETE FROM links WHERE parent = ? RETURNING child'),
+    takePending: sql.prepare(
+      `DELETE FROM links WHERE parent = ${pendingParent} AND seq IN (SELECT seq FROM links
+       WHERE parent = ${pendingParent} ORDER BY seq DESC LIMIT ${rowsAtOnce}) RETURNING child`,
+    ),
+    dropNode: sql.prepare(
+      `DELETE FROM nodes WHERE id = ?1 AND NOT EXISTS (SELECT 1 FROM links WHERE child = ?1)
+       RETURNING links`,
+    ),
+    loosen: sql.prepare(`INSERT OR REPLACE INTO loose SELECT ?1, ?2 WHERE NOT ${isLinked('?1')}`),
+    above: sql.prepare(`${aboveBlock('stamp >= 0')} SELECT id FROM above`),
+    breakNode: sql.prepare('UPDATE nodes SET stamp = -1 WHERE id = ?'),
+    doubtBelow: sql.prepare(
+      `${belowParent('stamp <> 0')} UPDATE nodes SET stamp = 0 WHERE id IN below AND stamp > 0`,
+    ),
+    nodesOfBlock: sql.prepare('SELECT count(*) AS n FROM nodes WHERE id BETWEEN ?1 AND ?1 + 3'),
+    restamp: sql.prepare(
+      `UPDATE nodes SET stamp = ?1 WHERE id IN (SELECT value FROM json_each(?2))
+       AND stamp BETWEEN 1 AND ?1`,
+    ),
+    stamps: sql.prepare('SELECT floor, pass, pass_id AS passId FROM stamps'),
+    setStamps: sql.prepare('INSERT OR REPLACE INTO stamps VALUES (1, ?, ?, ?)'),
+  };
+}
+
+const changed = (): AgentError =>
+  new AgentError('conflict', 'a block was lost or doubted while its pin was recorded');
+
+export function createBlockLinks(db: ContentDb): BlockLinks {
+  const q = prepareAll(db);
+  let stamps = (q.stamps.get() as Stamps | undefined) ?? { floor: 1, pass: 1, passId: '' };
+  let collection = 0;
+  let releasing: Promise<void> | null = null;
+
+  function* childrenOf(parent: NodeId): Generator<StoredNode> {
+    for (let after: number | undefined = -1; after !== undefined; ) {
+      const rows = q.children.all(parent, after) as unknown as (StoredNode & { seq: number })[];
+      yield* rows;
+      after = rows.length < rowsAtOnce ? undefined : rows.at(-1)?.seq;
+    }
+  }
+
+  async function* below(
+    parent: NodeId,
+    isSkipped: (node: StoredNode) => boolean = () => false,
+  ): AsyncGenerator<StoredNode> {
+    const pace = createPace();
+    const seen = new Set<NodeId>();
+    const parents = [parent];
+    for (let next = parents.pop(); next !== undefined; next = parents.pop())
+      for (const node of childrenOf(next)) {
+        await pace();
+        if (seen.has(node.id) || isSkipped(node)) continue;
+        seen.add(node.id);
+        if (node.weight > 1) parents.push(node.id);
+        yield node;
+      }
+  }
+
+  function add(node: NodeId, children: readonly NodeId[], stamp: number): void {
+    let weight = 1;
+    if (children.length > 0) {
+      q.addLinks.run(node, JSON.stringify(children));
+      const whole = q.wholeChildren.get(node, stamp) as { count: number; weight: number };
+      if (whole.count !== children.length) throw changed();
+      weight = Math.min(weightMax, 1 + whole.weight);
+    }
+    if (q.addNode.run(node, children.length, weight, stamp).changes !== 1) throw changed();
+    q.tighten.run(node);
+  }
+
+  function attach(parent: NodeId, nodes: readonly NodeId[]): void {
+    if (q.attach.run(parent, JSON.stringify(nodes)).changes !== nodes.length) throw changed();
+  }
+
+  const childrenIn = (rows: readonly Record<string, unknown>[]): NodeId[] =>
+    rows.map(({ child }) => child as NodeId);
+
+  /** Drops those of the nodes that have no parent, and so on below them. */
+  function dropUnlinked(nodes: NodeId[]): void {
+    for (let work = 0; work < rowsAtOnce && nodes.length > 0; work++) {
+      const node = nodes.pop() as NodeId;
+      const dropped = q.dropNode.get(node);
+      if (dropped === undefined) continue;
+      q.loosen.run(blockOf(node), collection);
+      if (dropped.links === 0) continue;
+      for (const child of childrenIn(q.unlink.all(node))) nodes.push(child);
+    }
+    if (nodes.length === 0) return;
+    q.attach.run(pendingParent, JSON.stringify(nodes));
+    // If it fails, the next collection goes on with it, and reports the cause.
+    released().catch(() => undefined);
+  }
+
+  async function releaseAll(): Promise<void> {
+    await nextTurn(); // the caller may be inside a transaction
+    while (q.hasChild.get(pendingParent) !== undefined) {
+      db.together(() => dropUnlinked(childrenIn(q.takePending.all())));
+      await nextTurn();
+    }
+  }
+
+  function released(): Promise<void> {
+    releasing ??= releaseAll().finally(() => {
+      releasing = null;
+    });
+    return releasing;
+  }
+
+  function stampOf({ id, isUrgent }: ScrubPass): number {
+    if (id === stamps.passId) return stamps.pass;
+    // Blocks that arrive during a pass get the floor, so that the pass still reads them back.
+    const next = { floor: isUrgent ? stamps.pass + 1 : stamps.floor, pass: stamps.pass + 2 };
+    stamps = { ...next, passId: id };
+    q.setStamps.run(next.floor, next.pass, id);
+    return next.pass;
+  }
+
+  return {
+    find: (cid, key = blockKey(cid)) =>
+      (q.find.get(key, kindOf(cid)) as StoredNode | undefined) ?? null,
+    isWhole: ({ stamp, bytes }) => stamp >= stamps.floor && bytes >= 0,
+    floor: () => stamps.floor,
+    childrenOf,
+    parentsOf: (node) => q.parents.all(node).map(({ parent }) => parent as NodeId),
+    nodesOfBlock: (block) => Number(q.nodesOfBlock.get(block * 4)?.n),
+    below,
+    add,
+    attach,
+    setRoot: (parent, root, stamp) => {
+      const before = q.hasChild.get(parent) === undefined ? [] : childrenIn(q.unlink.all(parent));
+      if (q.setRoot.run(parent, root, stamp).changes !== 1) throw changed();
+      dropUnlinked(before);
+    },
+    release: (parent) => dropUnlinked(childrenIn(q.unlink.all(parent))),
+    released,
+    beginCollection: () => {
+      // Tags of an earlier process remain in the table, so the numbers do not start at 1.
+      collection = Math.max(collection + 1, Date.now());
+      return collection;
+    },
+    breakAbove: (key) => {
+      const ids = q.above.all(key).map(({ id }) => id as NodeId);
+      for (const id of ids) if (id > 0) q.breakNode.run(id);
+      return ids.flatMap((id) => (id < 0 ? -id : []));
+    },
+    doubtBelow: (parent) => void q.doubtBelow.run(parent),
+    stampOf,
+    restamp: async (nodes, stamp) => {
+      for (let at = 0; at < nodes.length; at += rowsAtOnce) {
+        if (at > 0) await nextTurn();
+        q.restamp.run(stamp, JSON.stringify(nodes.slice(at, at + rowsAtOnce)));
+      }
+    },
+  };
+}
