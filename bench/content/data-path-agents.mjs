@@ -41,6 +41,16 @@ export async function startAgents(say) {
     return cid;
   }
 
+  async function read(cid) {
+    const answer = await pool.request({
+      method: 'GET',
+      path: `/v1/content/${cid}`,
+      headers: { authorization },
+    });
+    const bytes = await answer.body.bytes();
+    return answer.statusCode === 200 ? [bytes] : null;
+  }
+
   /** Stops all agents and runs each alone, so that it can answer only from its own disk. */
   async function* stores() {
     const held = await holdingsOf(cluster, leader);
@@ -52,15 +62,15 @@ export async function startAgents(say) {
       cluster.start(node.name);
       const own = new Pool(node.statusUrl);
       const headers = { authorization: `Bearer ${tokenOf(node)}` };
-      const read = async (cid) => {
+      const readOwn = async (cid) => {
         if (!held.get(node.name).has(cid)) return null;
         const answer = await own.request({ method: 'GET', path: `/v1/content/${cid}`, headers });
         const bytes = await answer.body.bytes();
         return answer.statusCode === 200 ? [bytes] : null;
       };
       const [first] = held.get(node.name);
-      await until(`${node.name} serves content`, 60_000, () => read(first).catch(() => null));
-      yield read;
+      await until(`${node.name} serves content`, 60_000, () => readOwn(first).catch(() => null));
+      yield readOwn;
       await own.close();
       await cluster.kill(node.name);
     }
@@ -74,6 +84,7 @@ export async function startAgents(say) {
       pid: node.pid(),
     })),
     add,
+    read,
     stores,
     answersEarly: () => !canWait,
     settle: () => allVerified(leader, pins),

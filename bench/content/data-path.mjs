@@ -1,6 +1,9 @@
-// Small files, one large file and a burst of adds, on three agents and on SeaweedFS in turn. Both
-// get the same client, warm-up and load. Afterwards every copy is read back from its own store.
-// Options: --only small|large|burst, --count FILES, --no-peer.
+// Small files, their reads, one large file and a burst of adds, on three agents, on Garage and on
+// SeaweedFS in turn. All get the same client, warm-up and load. Afterwards every copy is read back,
+// from its own store where the system allows that.
+// Options: --only small,reads,large,burst,rest, --count FILES, --no-peer.
+import { readFileSync } from 'node:fs';
+import { startGarage } from '../peers/garage.mjs';
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { cpuSecondsOf, threadSecondsOf } from '../harness/cpu-time.mjs';
@@ -9,7 +12,7 @@ import { startSeaweedFs } from '../peers/seaweedfs.mjs';
 import { countOf, inLanes } from '../pins/pins-load.mjs';
 import { startAgents } from './data-path-agents.mjs';
 
-export const peers = ['seaweedfs'];
+export const peers = ['garage', 'seaweedfs'];
 export const isPeerOptional = true;
 
 const clients = 64;
@@ -19,7 +22,7 @@ const sum = (list) => list.reduce((total, each) => total + each, 0);
 /** `waits`: each add waits for its copies, and is repeated if it is refused. */
 function loadsOf(smallCount) {
   const small = { count: smallCount, bytes: 1000, copies: 2, waits: true };
-  const large = { count: 1, bytes: 300_000_000, copies: 3, waits: true };
+  const large = { count: 1, bytes: 200_000_000, copies: 2, waits: true };
   const warmSmall = { ...small, count: Math.min(smallCount, 3000) };
   return {
     small: {
@@ -28,8 +31,14 @@ function loadsOf(smallCount) {
       warmUp: warmSmall,
       figure: { unit: '1/s', of: ({ seconds }) => small.count / seconds },
     },
+    reads: {
+      what: 'reads of 1 kB files',
+      load: { ...small, reads: true },
+      warmUp: { ...small, reads: true },
+      figure: { unit: '1/s', of: ({ seconds }) => small.count / seconds },
+    },
     large: {
-      what: '300 MB to three copies, from the start of the add',
+      what: '200 MB to two copies, from the start of the add',
       load: large,
       warmUp: { ...large, bytes: 50_000_000 },
       figure: { unit: 'MB/s', of: ({ seconds }) => large.bytes / 1e6 / seconds },
@@ -76,8 +85,42 @@ function cpuBetween(before, after, items) {
   };
 }
 
+/** Reads each of the newest small files once, and adds them first if there are too few. */
+async function measureReads(system, load) {
+  const smallFiles = () => system.stored.filter(({ bytes }) => bytes === load.bytes);
+  if (smallFiles().length < load.count) await measureAdds(system, load);
+  const files = smallFiles().slice(-load.count);
+  let refused = 0;
+  const before = cpuOf(system);
+  const startedMs = performance.now();
+  await inLanes(files.length, clients, async (n) => {
+    const parts = await system.read(files[n].id);
+    if (parts === null) refused += 1;
+    else if (digestOf(parts) !== files[n].digest)
+      throw new Error(`${system.name} read wrong bytes`);
+  });
+  const seconds = (performance.now() - startedMs) / 1000;
+  return { seconds, refused, ...cpuBetween(before, cpuOf(system), files.length) };
+}
+
+const measure = (system, load) => (load.reads ? measureReads : measureAdds)(system, load);
+
+/** The leader's share of a core, over 10 s from 20 s after a burst of small adds. */
+async function restingRow(system, load) {
+  await measureAdds(system, load);
+  await wait(20_000);
+  const { pid } = system.processes.find(({ name }) => name === 'leader');
+  const before = cpuSecondsOf(pid);
+  await wait(10_000);
+  const what = `the leader's CPU 20 s after ${load.count} adds`;
+  return row({ what, unit: '%', ours: (cpuSecondsOf(pid) - before) * 10 });
+}
+
+const peakMegabytesOf = ({ pid }) =>
+  Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) * 1024e-6;
+
 /** Runs one load, and appends what was acknowledged to `system.stored`. */
-async function measure(system, load) {
+async function measureAdds(system, load) {
   const files = Array.from({ length: load.count }, () => randomBytes(load.bytes));
   const ids = [];
   let refused = 0;
@@ -99,33 +142,37 @@ async function measure(system, load) {
   const endMs = system.answersEarly?.() ? performance.now() : answeredMs;
   const cpu = cpuBetween(before, cpuOf(system), ids.filter((id) => id !== null).length);
   for (const [n, id] of ids.entries())
-    if (id !== null) system.stored.push({ id, digest: digestOf([files[n]]), wanted: load.copies });
+    if (id !== null) system.stored.push({ id, digest: digestOf([files[n]]), ...load });
   return { seconds: (endMs - startedMs) / 1000, refused, ...cpu };
 }
 
 /** The number of acknowledged copies that no store returns intact. */
-async function missingCopies({ stores, stored }) {
+async function missingCopies({ stores, read: readAny, stored }) {
   const found = stored.map(() => 0);
-  for await (const read of stores())
+  for await (const read of stores?.() ?? [readAny])
     await inLanes(stored.length, 8, async (n) => {
       const parts = await read(stored[n].id);
       if (parts !== null && digestOf(parts) === stored[n].digest) found[n] += 1;
     });
-  return sum(stored.map(({ wanted }, n) => Math.max(0, wanted - found[n])));
+  return sum(stored.map(({ copies }, n) => Math.max(0, (stores ? copies : 1) - found[n])));
 }
 
-function rowsOf({ what, figure, results }, peerName) {
-  const compared = (label, unit, of, digits) => {
-    const [ours, peer = null] = results.map(of);
-    return row({ what: label, unit, ours, peer, peerName, digits });
-  };
+/** One row for each peer, or a single one without peers. `values` has ours first. */
+function comparedRows(line, [ours, ...others], peerNames) {
+  if (others.length === 0) return [row({ ...line, ours })];
+  return others.map((peer, i) => row({ ...line, ours, peer, peerName: peerNames[i] }));
+}
+
+function rowsOf({ what, figure, results }, peerNames) {
+  const compared = (label, unit, of, digits) =>
+    comparedRows({ what: label, unit, digits }, results.map(of), peerNames);
   const middle = (of) => (rounds) => median(rounds.map(of));
   const refusals = (rounds) => Math.max(...rounds.map(({ refused }) => refused));
   const cpuMs = middle((each) => each.cpuMs);
   return [
-    ...(figure === null ? [] : [compared(what, figure.unit, middle(figure.of), 0)]),
-    compared(`${what}: refused, worst round`, '1', refusals, 0),
-    compared(`${what}: CPU of all servers`, 'ms a file', cpuMs, 2),
+    ...(figure === null ? [] : compared(what, figure.unit, middle(figure.of), 0)),
+    ...compared(`${what}: refused, worst round`, '1', refusals, 0),
+    ...compared(`${what}: CPU of all servers`, 'ms a file', cpuMs, 2),
   ];
 }
 
@@ -142,15 +189,18 @@ function profileOf({ what, results: [ours] }) {
 
 export async function run({ rounds, count, only, peer, say }) {
   const loads = loadsOf(countOf(count, 5000));
-  if (only !== undefined && !Object.hasOwn(loads, only))
-    throw new Error(`--only takes ${Object.keys(loads).join(', ')}, not ${only}`);
-  const cases = only === undefined ? Object.values(loads) : [loads[only]];
+  const names = [...Object.keys(loads), 'rest'];
+  if (only !== undefined && !only.split(',').every((name) => names.includes(name)))
+    throw new Error(`--only takes ${names.join(', ')}, not ${only}`);
+  const wanted = only?.split(',') ?? names;
+  const cases = wanted.flatMap((name) => loads[name] ?? []);
   const systems = [];
   try {
     systems.push({ ...(await startAgents(say)), stored: [] });
-    if (peer) systems.push({ ...(await startSeaweedFs()), stored: [] });
+    for (const start of peer ? [startGarage, startSeaweedFs] : [])
+      systems.push({ ...(await start()), stored: [] });
     const [ours] = systems;
-    const peerName = systems[1]?.name ?? null;
+    const peerNames = systems.slice(1).map(({ name }) => name);
     const termBefore = await ours.term();
     const measured = [];
     for (const each of cases) {
@@ -167,19 +217,18 @@ export async function run({ rounds, count, only, peer, say }) {
         }
       measured.push({ ...each, results });
     }
+    const burst = { ...loads.small.load, count: 4 * loads.small.load.count };
+    const resting = wanted.includes('rest') ? [await restingRow(ours, burst)] : [];
+    const peaks = systems.map(({ processes }) => Math.max(...processes.map(peakMegabytesOf)));
     const elections = (await ours.term()) - termBefore;
     const missing = [];
     for (const system of systems) missing.push(await missingCopies(system));
     const rows = [
-      ...measured.flatMap((each) => rowsOf(each, peerName)),
+      ...measured.flatMap((each) => rowsOf(each, peerNames)),
+      ...resting,
+      ...comparedRows({ what: 'peak memory of a server', unit: 'MB', digits: 0 }, peaks, peerNames),
       row({ what: 'elections meanwhile', unit: '1', ours: elections }),
-      row({
-        what: 'copies missing afterwards',
-        unit: '1',
-        ours: missing[0],
-        peer: missing[1],
-        peerName,
-      }),
+      ...comparedRows({ what: 'copies missing afterwards', unit: '1' }, missing, peerNames),
     ];
     return {
       rows,

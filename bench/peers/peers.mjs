@@ -16,6 +16,7 @@ const asked = {
   redis: { command: ['redis-server', '--version'], version: /v=(\S+)/ },
   numpy: { command: ['python3', '-c', 'import numpy; print(numpy.__version__)'], version: /(\S+)/ },
   wrk: { command: ['wrk', '--version'], version: /^wrk (\S+)/ },
+  garage: { command: ['garage', '--version'], version: /^garage (\S+)/ },
   seaweedfs: { command: ['weed', 'version'], version: /^version \S+ (\S+)/ },
   serf: { command: ['serf', 'version'], version: /^(?:Serf )?v?(\d\S*)/ },
 };

@@ -48,6 +48,8 @@ export async function startSeaweedFs() {
   );
   const servers = [master, ...volumes];
   const dispatcher = new Agent();
+  /** The server that took each file. A client looks that up once for each volume. */
+  const homes = new Map();
 
   async function end() {
     await dispatcher.destroy();
@@ -70,7 +72,18 @@ export async function startSeaweedFs() {
       body,
     });
     await stored.body.text();
+    homes.set(fid, `http://${url}`);
     return stored.statusCode < 300 ? fid : null;
+  }
+
+  async function readAt(origin, fids) {
+    const parts = [];
+    for (const fid of fids) {
+      const answer = await dispatcher.request({ origin, method: 'GET', path: `/${fid}` });
+      parts.push(await answer.body.bytes());
+      if (answer.statusCode !== 200) return null;
+    }
+    return parts;
   }
 
   try {
@@ -94,21 +107,9 @@ export async function startSeaweedFs() {
       });
       return fids.includes(null) ? null : fids;
     },
+    read: (fids) => readAt(homes.get(fids[0]), fids),
     async *stores() {
-      for (const { url } of volumes)
-        yield async (fids) => {
-          const parts = [];
-          for (const fid of fids) {
-            const answer = await dispatcher.request({
-              origin: url,
-              method: 'GET',
-              path: `/${fid}`,
-            });
-            parts.push(await answer.body.bytes());
-            if (answer.statusCode !== 200) return null;
-          }
-          return parts;
-        };
+      for (const { url } of volumes) yield (fids) => readAt(url, fids);
     },
   };
 }
