@@ -2,7 +2,7 @@
 // copied. Every pin is one small raw block with copies on the first nodes, whose block files are
 // hard links.
 import { linkedMark } from '../../src/content/stores/content-schema.ts';
-import { noLists, typeOfLists } from '../../src/content/stores/legacy/list-import.ts';
+import { endLists, hasNoLists } from '../../src/content/stores/legacy/list-import.ts';
 import { hash } from 'node:crypto';
 import { copyFileSync, linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -88,7 +88,7 @@ function seedContent([first, ...others], blocks) {
   }
   db.exec(`INSERT INTO nodes SELECT id * 4, 0, 1, 1 FROM pins;
     INSERT INTO links SELECT -id, 0, id * 4 FROM pins;
-    DROP ${db.prepare(typeOfLists).get().type} pin_blocks; ${noLists}; COMMIT`);
+    ${db.prepare(hasNoLists).get() ? '' : endLists} COMMIT`);
   db.close();
   for (const other of others)
     for (const name of ['content.sqlite', 'generation'])

@@ -63,7 +63,9 @@ async function startSeeded(cluster, count) {
 
 export async function run({ count: given, seconds, say }) {
   const count = countOf(given, 10_000);
-  const cluster = await createCluster({ names, logLevel: 'warn' });
+  // The stores are small, so that the bytes of these tiny pins matter.
+  const content = { storeBytesMax: Math.max(2 ** 20, 4 * count * blockBytes) };
+  const cluster = await createCluster({ names, logLevel: 'warn', configOf: () => ({ content }) });
   try {
     return await measure(await startSeeded(cluster, count), { cluster, count, seconds, say });
   } finally {

@@ -9,6 +9,7 @@ import type { Config } from '../node/config/config.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { startCatalogChecks } from '../node/replica/catalog-check.ts';
 import { startTracing } from '../node/telemetry/start-tracing.ts';
+import { createStateVersionRaise } from '../operations/update/legacy/state-version.ts';
 import { createPinset } from '../pinset/pinset.ts';
 import { openEventStore } from '../store/event-store.ts';
 import { version } from '../system/version.ts';
@@ -44,6 +45,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
       services.view,
       services.maintenance,
       services.mayWriteNewFormats,
+      { ...stateVersionRaise(context, services), stopsInBackground: true },
       services.replication,
       contentEngine(context, services),
       maintenanceRounds(services),
@@ -108,6 +110,20 @@ function contentEngine({ onFailure }: Context, { replication }: Services): Part 
     },
   };
 }
+
+const stateVersionRaise = ({ onFailure }: Context, services: Services): Part =>
+  createService(
+    () => {
+      const loop = createStateVersionRaise(
+        started(services.node),
+        started(services.mayWriteNewFormats),
+        (error) => onFailure('the state version was not raised', error),
+      );
+      loop.start();
+      return loop;
+    },
+    (loop) => loop.stop(),
+  );
 
 const maintenanceRounds = ({ maintenance }: Services): Part => ({
   start: () => started(maintenance).maintenanceState.start(),

@@ -31,6 +31,7 @@ export function createFacade(context: Context, services: Services): Facade {
     waitForCopies: async (wanted) => content().waitForCopies(wanted),
     block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),
+    peek: async (cid, path) => content().peek(cid, path),
     catEach: (files) => content().catEach(files),
     ls: async (cid, path, signal) => content().ls(cid, path, signal),
     pin: async (cid) => {

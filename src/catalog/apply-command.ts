@@ -123,7 +123,7 @@ function applySimple(context: ApplyContext, command: SimpleCommand): CommandResu
 }
 
 export interface ApplyCommand {
-  command(context: ApplyContext, command: Command): CommandResult;
+  command(context: ApplyContext, command: Exclude<Command, CommandOf<'adds'>>): CommandResult;
   writes(context: ApplyContext, writes: IndexWrites): CommandResult;
 }
 

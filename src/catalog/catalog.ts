@@ -13,7 +13,9 @@ import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
 import type { LogIndex, PeerId, SessionId } from '../base/brand.ts';
 import { asAgentError, type ErrorCode } from '../base/error.ts';
+import { applyAdds, partsOf } from '../wire/adds-command.ts';
 import {
+  type Command,
   type CommandResult,
   decodeEnvelope,
   decodeResult,
@@ -25,7 +27,7 @@ import type { Entry } from '../wire/entry.ts';
 import { type IndexWrites, readIndexWrites } from '../wire/index-write.ts';
 import type { AppliedResult, Catalog } from './api.ts';
 import { createApplyCommand } from './apply-command.ts';
-import { type ApplyContext, done, refused } from './apply-context.ts';
+import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
 import { applyConfiguration } from './apply-records.ts';
 import { emptyDigest } from './digest.ts';
 import type { Meta } from './dump.ts';
@@ -142,13 +144,13 @@ export function openCatalog(
 function createMeta(db: DatabaseSync): Meta {
   const get = db.prepare('SELECT value FROM meta WHERE key = ?');
   const put = db.prepare(
-    `INSERT INTO meta (key, value) VALUES ('applied', ?1), ('counted-2', ?1), ('digest', ?2)
+    `INSERT INTO meta (key, value) VALUES ('applied', ?1), ('counted-3', ?1), ('digest', ?2)
      ON CONFLICT (key) DO UPDATE SET value = excluded.value`,
   );
   const text = (key: string): string | null => (get.get(key)?.value as string | undefined) ?? null;
   return {
     applied: () => Number(text('applied') ?? 0),
-    counted: () => Number(text('counted-2') ?? 0),
+    counted: () => Number(text('counted-3') ?? 0),
     digest: () => text('digest') ?? emptyDigest,
     set: (applied, digest) => {
       put.run(String(applied), digest);
@@ -181,9 +183,7 @@ const contentTypes = new Set(['pin.put', 'pin.rm', 'allocation.set', 'index.put'
 /** Whether the entry concerns more than pins and the shared index. */
 function isControl(decoded: Decoded): boolean {
   if (decoded.type !== 'command') return decoded.type !== 'writes';
-  const { command } = decoded.envelope;
-  const members = command.type === 'batch' ? command.commands : [command];
-  return members.some(({ type }) => !contentTypes.has(type));
+  return partsOf(decoded.envelope.command).some(({ type }) => !contentTypes.has(type));
 }
 
 const droppedPerSweepMax = 256;
@@ -251,14 +251,17 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
     return result;
   };
 
-  const answerKeyed = (context: ApplyContext, envelope: Envelope): CommandResult => {
-    const wanted = envelope.idempotency;
-    if (wanted === null) return applyCommand.command(context, envelope.command);
+  const answerKeyed = (
+    context: ApplyContext,
+    wanted: Envelope['idempotency'],
+    run: () => CommandResult,
+  ): CommandResult => {
+    if (wanted === null) return run();
     const known = idempotency.find(wanted.key);
     if (known !== null && known.request_hash !== wanted.requestHash)
       return refused(context, 'conflict', 'this idempotency key came with another request');
     if (known !== null) return decodeResult(known.result);
-    const result = applyCommand.command(context, envelope.command);
+    const result = run();
     idempotency.keep({
       key: wanted.key,
       request_hash: wanted.requestHash,
@@ -266,6 +269,19 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
       result: encodeResult(result),
     });
     return result;
+  };
+
+  const run = (context: ApplyContext, command: Command): CommandResult => {
+    if (command.type !== 'adds') return applyCommand.command(context, command);
+    const { index } = context;
+    const value = applyAdds(command, index, ({ idempotency: key, commands }, changed) =>
+      answerKeyed(context, key, () =>
+        changed === null
+          ? applyCommand.command(context, { type: 'batch', commands })
+          : conflict(context, `pin ${changed}`, index),
+      ),
+    );
+    return done(context, index, value);
   };
 
   const applyData = (entry: Entry): Uint8Array => {
@@ -290,7 +306,9 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
         const at = { ...context, atMs: envelope.atMs };
         if (command.type === 'session.open')
           return encodeResult(openSession(at, session, seq, command.node));
-        return answerOnce(at, envelope, entry, () => answerKeyed(at, envelope));
+        return answerOnce(at, envelope, entry, () =>
+          answerKeyed(at, envelope.idempotency, () => run(at, command)),
+        );
       }
     }
   };

@@ -13,6 +13,7 @@ import {
   decodeChange,
   encodeConfiguration,
   membersMax,
+  stateVersionOf,
 } from '../wire/configuration.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { ConfigurationChange, Refusal } from './api.ts';
@@ -201,7 +202,23 @@ function start(
       return setVoters(core, lead, origin, change.voters);
     case 'role':
       return setRole(core, lead, origin, change);
+    case 'state':
+      return raiseState(core, lead, origin, change.version);
   }
+}
+
+function raiseState(
+  core: RaftState,
+  lead: LeaderState,
+  origin: Origin,
+  version: number,
+): Refused | null {
+  const { configuration, stateVersion: known } = core.log;
+  if (version > known)
+    return { code: 'bad-request', detail: `the leader knows state version ${known} at most` };
+  const stateVersion = Math.max(version, stateVersionOf(configuration));
+  write(core, lead, origin, { ...configuration, stateVersion });
+  return null;
 }
 
 type Of<T extends ConfigurationChange['type']> = Extract<ConfigurationChange, { type: T }>;

@@ -17,6 +17,7 @@ import { completePin } from './pins/complete-pin.ts';
 import { type DagTrace, traceAndRecord } from './pins/dag-trace.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import { type PinRow, type PinTable, statusOf } from './pins/pin-table.ts';
+import type { SmallPins } from './pins/small-pins.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { BlockLinks, NodeId } from './stores/block-links.ts';
 import type { BlockStore } from './stores/block-store.ts';
@@ -34,6 +35,7 @@ export interface AddsDeps {
   readonly verifiedBlocks: VerifiedBlocks;
   readonly table: PinTable;
   readonly runner: PinRunner;
+  readonly smallPins: SmallPins;
   readonly addedRoots: AddedRoots;
   readonly host: Pick<ContentHost, 'connected' | 'push'>;
   readonly watch: StoreWatch;
@@ -100,7 +102,8 @@ export function createAdds(deps: AddsDeps): Adds {
   }
 
   /** Stores the blocks of an add, and sends those that are new here to the other holders. */
-  function putterOf(gcLease: number, copyTo: CopyTo, add: number = -gcLease % 2 ** 32): PutBlock {
+  function putterOf(gcLease: number, copyTo: CopyTo): PutBlock {
+    const add = -gcLease % 2 ** 32;
     if (!copyTo.every(host.connected)) deps.connect();
     return async (cid, bytes) => {
       const key = blockKey(cid);
@@ -123,13 +126,30 @@ export function createAdds(deps: AddsDeps): Adds {
       return pinImported(gcLease, await importUnixfs(put, entries, onProgress, profile));
     });
 
-  const addSmall: Adds['addSmall'] = (file, profile, copyTo = []) =>
-    holding(async (gcLease) => {
-      // Only a raw block is known to be a whole file.
-      const isRaw = isOneRawBlock(file.bytes.length, profile);
-      const put = putterOf(gcLease, copyTo, isRaw ? smallFileAdd : undefined);
-      return pinImported(gcLease, await importSmallFile(put, file, profile));
+  const addSmall: Adds['addSmall'] = async (file, profile, copyTo = []) => {
+    const { bytes } = file;
+    if (!isOneRawBlock(bytes.length, profile))
+      return holding(async (gcLease) => {
+        const put = putterOf(gcLease, copyTo);
+        return pinImported(gcLease, await importSmallFile(put, file, profile));
+      });
+    const imported = await importSmallFile(async () => undefined, file, profile);
+    const { root } = imported;
+    const cid = cidText(root);
+    const key = blockKey(root);
+    if (!copyTo.every(host.connected)) deps.connect();
+    if (!store.has(key))
+      await Promise.all(copyTo.map((peer) => host.push(peer, smallFileAdd, root, bytes)));
+    addedRoots.claim(cid);
+    if (await deps.smallPins.pin({ cid, key, bytes }))
+      return { cid, bytes: bytes.length, blocks: 1, files: 1, isNew: true };
+    addedRoots.unclaim([cid]);
+    await deps.smallPins.underWay(cid);
+    return holding(async (gcLease) => {
+      await verifiedBlocks.put(gcLease, key, bytes);
+      return pinImported(gcLease, imported);
     });
+  };
 
   /** Makes sure that a block of `base` is here and intact. Its holders need no push. */
   function supplierOf({ gcLease, skipped }: Required<Stored>, base: CID): Supply {

@@ -60,6 +60,12 @@ export interface ListedFile {
   readonly bytes: number;
 }
 
+export interface PeekedFile {
+  readonly file: Listing;
+  /** null if the file has more than 256 KiB. */
+  readonly content: Uint8Array | null;
+}
+
 export interface AddedItem {
   readonly cid: CidText;
   /** The `Qm…` spelling, if the root is a CIDv0. */
@@ -174,6 +180,10 @@ export interface PlainOperations {
   /** Returns the status of those CIDs that are pinned or requested here, in no fixed order. */
   pinsOf(cids: readonly CidText[]): PinStatus[];
   /**
+   * Makes complete pins of those CIDs that were sent ahead as small files, and skips the others.
+   */
+  pinPushed(cids: readonly CidText[]): Promise<void>;
+  /**
    * Returns those CIDs whose root block is stored here although no local pin needs it. The next
    * garbage collection would delete them.
    */
@@ -201,6 +211,8 @@ export interface PlainOperations {
    * With a `pass`, it skips the blocks that this pass has read for other pins.
    */
   verify(cid: CidText, pass?: ScrubPass): Promise<BlockCount>;
+  /** Has a pass take effect before its first `verify`. */
+  beginPass(pass: ScrubPass): void;
   /** Deletes blocks that no pin needs, except those of the `spared` DAGs. */
   collectGarbage(spared?: readonly CidText[]): Promise<BlockCount>;
   /**
@@ -257,6 +269,8 @@ export interface ContentEngine extends Remote<PlainOperations> {
     path: string,
     options: { timeoutMs: Ms; span?: Span | undefined },
   ): AsyncIterable<Uint8Array>;
+  /** Describes a file, and reads a small one, in one call. Returns null for anything else. */
+  peek(cid: CidText, path: string, options: { timeoutMs: Ms }): Promise<PeekedFile | null>;
   /**
    * Yields each file whole, in order, at a fraction of the cost of a `cat` for each. A file that
    * has another size than the given one is refused with `bad-request`.

@@ -19,6 +19,7 @@ import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
 import { createPinRunner } from './pins/pin-runner.ts';
 import { statusOf } from './pins/pin-table.ts';
 import { createPushedBlocks } from './pins/pushed-blocks.ts';
+import { createSmallPins } from './pins/small-pins.ts';
 import { createVerify } from './pins/verification.ts';
 import { createUnrepaired, createVerifiedBlocks } from './pins/verified-blocks.ts';
 import {
@@ -26,6 +27,7 @@ import {
   createSharedByReads,
   exportCar,
   listTree,
+  peekFile,
   type ReadOptions,
   readBlock,
   readCar,
@@ -137,6 +139,17 @@ export async function openContentService(
   const { forPins, forReads } = backend.exchanges(exchange, host.requests);
   const onAbandoned = (): void => onBackend({ type: 'content-abandoned' });
   const pushed = createPushedBlocks({ store, verifiedBlocks, monoMs, newGcLease, onAbandoned });
+  const smallPins = createSmallPins({
+    store,
+    verifiedBlocks,
+    table,
+    pushed,
+    watch,
+    isEmbedded: local !== null,
+    newGcLease,
+    discard,
+    onPinChange: deps.onPinChange,
+  });
   const runner = createPinRunner(
     {
       table,
@@ -145,6 +158,7 @@ export async function openContentService(
       verifiedBlocks,
       exchange: forPins,
       pushed,
+      smallPins,
       wallMs: Date.now,
       random: Math.random,
       onChange: deps.onPinChange,
@@ -216,6 +230,7 @@ export async function openContentService(
     verifiedBlocks,
     table,
     runner,
+    smallPins,
     addedRoots,
     host,
     watch,
@@ -286,6 +301,7 @@ export async function openContentService(
     unclaimAdded: addedRoots.unclaim,
     block: (where, read) => readBlock({ ...reading, table }, where, read),
     cat: (where, read) => readFile(reading, where, read),
+    peek: (where, read) => peekFile(reading, where, read),
     catEach: (files, read) => readEach(reading, files, read),
     car: (cid, read) => readCar(reading, cid, read),
     ls: (where, read, onPage) => listTree(reading, where, read, onPage),
@@ -295,6 +311,7 @@ export async function openContentService(
       runner.pin(texts);
       collector.arrived(texts);
     },
+    pinPushed: smallPins.pinPushed,
     unpin,
     pins: (after = null, limit = pinPageMax) => table.page(after, limit),
     pinsOf: (cids) =>
@@ -319,6 +336,7 @@ export async function openContentService(
     reclaim: async () => ({ leftInKubo: false }),
     ...createChallenges(checking),
     verify: createVerify({ ...checking, onRehash }),
+    beginPass: (pass) => void links.stampOf(pass),
     collectGarbage: collect,
     usage: () => {
       const { bytes, blocks } = store.totals();

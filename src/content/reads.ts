@@ -3,6 +3,7 @@
  * not stored, so reading never fills the disk. Inner nodes stay in a bounded cache for the duration
  * of one read. The timeout counts from the last progress.
  */
+import { buffer } from 'node:stream/consumers';
 import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
@@ -10,7 +11,7 @@ import { AgentError, asAgentError } from '../base/error.ts';
 import { withDeadline } from '../system/deadline.ts';
 import type { Allocate } from '../system/lent-buffers.ts';
 import { createSemaphore, type Semaphore } from '../system/semaphore.ts';
-import type { BlockPlace, ListedFile, Span } from './api.ts';
+import type { BlockPlace, ListedFile, PeekedFile, Span } from './api.ts';
 import { type BlockLoader, carOf } from './formats/car-file.ts';
 import {
   asBytes,
@@ -27,6 +28,7 @@ import { fileBytes, sizeOf } from './formats/file-bytes.ts';
 import { type Source, sourceOf } from './formats/folder-entries.ts';
 import { fileListing, listFolder, type OnPage } from './formats/list-tree.ts';
 import { createPace } from './formats/pace.ts';
+import { readAhead } from './formats/read-ahead.ts';
 import { createReadMemory, type ReadMemory } from './formats/read-memory.ts';
 import { readError, resolvePath } from './formats/resolve-path.ts';
 import type { PinTable } from './pins/pin-table.ts';
@@ -38,6 +40,9 @@ import type { FetchSession } from './transfer/lookups.ts';
 
 /** Each read has a cache of its own. */
 const nodeBytesMax = 1024 * 1024;
+const peekBytesMax = 256 * 1024;
+const filesAheadMax = 128;
+const filesAheadBytesMax = 8 * 1024 * 1024;
 const listingMax = 1_000_000;
 const smallListingMax = 5000;
 const listingMsMax: Ms = 3_600_000;
@@ -87,7 +92,7 @@ export function createLoader(
   let nodeBytes = 0;
   let session: Promise<FetchSession> | null = null;
 
-  async function fetchAway(cid: CID): Promise<Uint8Array> {
+  async function fetchAway(cid: CID, bytesHint: number | null): Promise<Uint8Array> {
     const text = cidText(cid);
     const { controller, moved, end } = createStallGuard(text, options.timeoutMs, options.signal);
     const { signal } = controller;
@@ -95,7 +100,7 @@ export function createLoader(
     try {
       const first = store.has(blockKey(root)) ? cid : root;
       session ??= exchange.lookup(first, signal);
-      const how = { bytesHint: null, isRead: true, signal };
+      const how = { bytesHint, isRead: true, signal };
       const bytes = await exchange.fetch(await session, cid, how);
       for (const notify of waiting) notify();
       return bytes;
@@ -110,14 +115,14 @@ export function createLoader(
     }
   }
 
-  return async function load(cid: CID): Promise<Uint8Array> {
+  return async function load(cid: CID, bytesHint = null): Promise<Uint8Array> {
     await pace();
     const key = blockKey(cid);
     const here = inlineBytes(cid) ?? (await verifiedBlocks.read(key, options.allocate));
     if (here !== null) return here;
     const known = nodes.get(key);
     if (known !== undefined) return known;
-    const bytes = await fetchAway(cid);
+    const bytes = await fetchAway(cid, bytesHint);
     if (cid.code !== rawCode && nodeBytes + bytes.length <= nodeBytesMax) {
       nodes.set(key, bytes);
       nodeBytes += bytes.length;
@@ -145,25 +150,33 @@ export async function readBlock(
 /** The whole DAG as a CAR stream. */
 export function readCar(deps: ReadDeps, cid: CidText, options: ReadOptions) {
   const root = parseCid(cid, 'cid');
-  return carOf([root], (one) => createLoader(deps, one, options));
+  return carOf([root], (one) => createLoader(deps, one, options), undefined, deps.memory);
 }
 
 /** Streams the DAGs of these pins as one CAR. An unavailable DAG may be included in part. */
 export function exportCar(deps: ReadDeps, cids: readonly CidText[], options: ReadOptions) {
   const roots = cids.flatMap((cid) => wantedCid(cid) ?? []);
   const goesOn = () => !options.signal.aborted;
-  return carOf(roots, (root) => createLoader(deps, root, options), goesOn);
+  return carOf(roots, (root) => createLoader(deps, root, options), goesOn, deps.memory);
+}
+
+interface Opened {
+  readonly entry: UnixFSEntry;
+  readonly source: Source;
+  /** For error messages. */
+  readonly shown: string;
 }
 
 async function entryAt(
   deps: ReadDeps,
   where: { cid: CidText; path: string },
   options: ReadOptions,
-): Promise<{ entry: UnixFSEntry; source: Source; shown: string }> {
+  loader?: BlockLoader,
+): Promise<Opened> {
   const root = parseCid(where.cid, 'cid');
   const names = readNames(where.path);
   const shown = [where.cid, ...names].join('/');
-  const loadAny = createLoader(deps, root, options);
+  const loadAny = loader ?? createLoader(deps, root, options);
   const load: BlockLoader = (cid) => loadAny(cid.toV1());
   const source = sourceOf(load);
   try {
@@ -174,19 +187,17 @@ async function entryAt(
   }
 }
 
-/** The file's bytes in order. A directory is refused with `bad-request`. */
-export async function* readFile(
+async function* bytesOf(
   deps: ReadDeps,
-  where: FilePart,
-  options: ReadOptions,
+  { entry, source, shown }: Opened,
+  span: Span | undefined,
+  { signal }: ReadOptions,
 ): AsyncGenerator<Uint8Array> {
-  const { entry, source, shown } = await entryAt(deps, where, options);
   if (entry.type === 'directory')
     throw new AgentError('bad-request', `${shown} is a directory; list it and read its files`);
   if (entry.type === 'object')
     throw new AgentError('bad-request', `${shown} is not a file; get it as a CAR`);
-  const { offset: start, length } = where.span ?? { offset: 0, length: sizeOf(entry) };
-  const { signal } = options;
+  const { offset: start, length } = span ?? { offset: 0, length: sizeOf(entry) };
   const load = (cid: CID): Promise<UnixFSEntry> => exporter(cid, source, { signal });
   const share = deps.memory.share();
   try {
@@ -198,23 +209,63 @@ export async function* readFile(
   }
 }
 
+/** The file's bytes in order. A directory is refused with `bad-request`. */
+export async function* readFile(
+  deps: ReadDeps,
+  where: FilePart,
+  options: ReadOptions,
+): AsyncGenerator<Uint8Array> {
+  yield* bytesOf(deps, await entryAt(deps, where, options), where.span, options);
+}
+
+/** See `ContentEngine.peek`. */
+export async function peekFile(
+  deps: ReadDeps,
+  where: { cid: CidText; path: string },
+  options: ReadOptions,
+): Promise<PeekedFile | null> {
+  const root = parseCid(where.cid, 'cid');
+  if (root.code === rawCode && where.path === '') {
+    const block = await createLoader(deps, root, options)(root);
+    const file = { path: '', type: 'file', bytes: block.length } as const;
+    // A view would take its whole buffer to the other thread.
+    return { file, content: block.length <= peekBytesMax ? new Uint8Array(block) : null };
+  }
+  const opened = await entryAt(deps, where, options);
+  if (opened.entry.type === 'directory' || opened.entry.type === 'object') return null;
+  const file = fileListing('', opened.entry);
+  if (file.bytes > peekBytesMax) return { file, content: null };
+  return { file, content: new Uint8Array(await buffer(bytesOf(deps, opened, undefined, options))) };
+}
+
 /** Each file in one piece. A listed size may be a false claim, so it also bounds the read. */
 export async function* readEach(
   deps: ReadDeps,
   files: readonly ListedFile[],
   options: ReadOptions,
 ): AsyncGenerator<Uint8Array> {
-  const pace = createPace(options.signal);
-  for (const { cid, bytes } of files) {
-    await pace();
-    const span = { offset: 0, length: bytes + 1 };
-    const pieces: Uint8Array[] = [];
-    for await (const piece of readFile(deps, { cid, path: '', span }, options)) pieces.push(piece);
-    const whole = Buffer.concat(pieces);
-    if (whole.length !== bytes)
-      throw new AgentError('bad-request', `${cid} does not have the ${bytes} bytes listed for it`);
-    yield whole;
+  const [first] = files;
+  if (first === undefined) return;
+  // The holders of one file probably have them all.
+  const load = createLoader(deps, parseCid(first.cid, 'cid'), options);
+
+  async function readDag({ cid, bytes }: ListedFile): Promise<Uint8Array> {
+    const opened = await entryAt(deps, { cid, path: '' }, options, load);
+    return buffer(bytesOf(deps, opened, { offset: 0, length: bytes + 1 }, options));
   }
+
+  async function read(file: ListedFile): Promise<Uint8Array> {
+    const { cid, bytes } = file;
+    const root = parseCid(cid, 'cid');
+    const whole = await (root.code === rawCode ? load(root, bytes) : readDag(file));
+    if (whole.length === bytes) return whole;
+    throw new AgentError('bad-request', `${cid} does not have the ${bytes} bytes listed for it`);
+  }
+
+  const limits = { itemsMax: filesAheadMax, bytesMax: filesAheadBytesMax };
+  const how = { read, bytesOf: ({ bytes }: ListedFile) => bytes, ...limits };
+  for await (const [, whole] of readAhead(files, { ...how, share: deps.memory.share() }))
+    yield whole;
 }
 
 /**
@@ -231,7 +282,14 @@ export async function listTree(
     const { entry, source, shown } = await entryAt(deps, where, { ...options, signal });
     if (entry.type !== 'directory') return onPage([fileListing('', entry)]);
     const load = (cid: CID): Promise<UnixFSEntry> => exporter(asBytes(cid), source);
-    const tree = { store: deps.store, source, load, onPage, pace: createPace(signal) };
+    const tree = {
+      store: deps.store,
+      memory: deps.memory,
+      source,
+      load,
+      onPage,
+      pace: createPace(signal),
+    };
     return listFolder(entry, tree, smallListingMax)
       .catch((thrown: unknown) => {
         if (asAgentError(thrown).code !== 'too-large') throw thrown;

@@ -6,7 +6,7 @@
 import type { CidText } from '../base/brand.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { Adds } from './adds.ts';
-import type { BlockPlace, ListedFile, PlainOperations, Provider } from './api.ts';
+import type { BlockPlace, ListedFile, PeekedFile, PlainOperations, Provider } from './api.ts';
 import type { OnPage } from './formats/list-tree.ts';
 import type { FilePart, ReadOptions } from './reads.ts';
 import type { KuboLink } from './stores/kubo/kubo-link.ts';
@@ -29,6 +29,7 @@ export interface ContentService extends PlainOperations, ByteStreams, Adds {
   setFormat(format: StoreFormat): Promise<void>;
   unclaimAdded(cids: readonly CidText[]): void;
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
+  peek(where: { cid: CidText; path: string }, options: ReadOptions): Promise<PeekedFile | null>;
   ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;
   pin(cids: readonly CidText[]): void;
   unpin(cid: CidText): Promise<void>;

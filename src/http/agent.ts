@@ -4,7 +4,7 @@
  */
 
 import type { CidText, PeerId } from '../base/brand.ts';
-import type { BlockPlace, ListedFile, Span } from '../content/api.ts';
+import type { BlockPlace, ListedFile, PeekedFile, Span } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Monitoring } from '../monitoring/api.ts';
@@ -46,6 +46,8 @@ export interface Agent extends CatalogReader {
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
   /** Small files, each in one piece. */
   catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
+  /** See `ContentEngine.peek`. */
+  peek(cid: CidText, path: string): Promise<PeekedFile | null>;
   ls(
     cid: CidText,
     path: string,

@@ -89,6 +89,7 @@ const nodeViewOf = (member: AssumedMember): NodeView => ({
   checks: new Map(),
   goneForMs: member.isGone ? Number.POSITIVE_INFINITY : null,
   steadyForMs: 0,
+  returnedAtIndex: 0,
   draining: member.draining,
   flapping: member.flapping,
   health: 'unknown',

@@ -2,7 +2,7 @@
  * Chooses the holders of an add before its first block is stored, so that they can receive blocks
  * at once, and again when its size is known. All adds of a node share the leader's list of takers.
  */
-import { randomUUID } from 'node:crypto';
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { Copies } from '../catalog/pin-request.ts';
@@ -10,7 +10,9 @@ import type { Predecessor } from '../catalog/query-fleet.ts';
 import type { AddedItem } from '../content/api.ts';
 import type { Taker, TakersAnswer } from '../wire/node-message.ts';
 import type { Rule, Tagged } from '../wire/pin-rule.ts';
+import { createAddShares } from './plan/add-shares.ts';
 import { firstPeersOf } from './plan/first-allocation.ts';
+import { bytesOn } from './plan/placement.ts';
 
 /** A list is used for this long, and renewed in the background after half of that. */
 const listLastsMs: Ms = 1000;
@@ -38,11 +40,15 @@ export interface AddPlacement {
   settle(
     size: Pick<AddedItem, 'bytes' | 'blocks'>,
   ): Promise<{ readonly peers: readonly PeerId[]; readonly term: Term }>;
+  /** The add has ended. Unless it was settled, it counts for no node. */
+  end(): void;
 }
 
 export interface AddRequest extends Copies {
   readonly on?: Rule | undefined;
   readonly name: string;
+  /** This node keeps a copy if it can, although it has had its share. */
+  readonly staysHere?: boolean | undefined;
   /** null if the size is unknown. */
   readonly bytesTotal: number | null;
 }
@@ -51,6 +57,7 @@ export type PlaceAdd = (request: AddRequest) => Promise<AddPlacement>;
 
 export function createAddPlacer(deps: AddPlacementDeps): PlaceAdd {
   const { self, askLeader, isDraining } = deps;
+  const shares = createAddShares(self);
   let list = noTakers;
   let listedMs: Ms = -Infinity;
   /** Resolves with the answer, or when patience ends. */
@@ -58,6 +65,7 @@ export function createAddPlacer(deps: AddPlacementDeps): PlaceAdd {
 
   async function renew(): Promise<void> {
     list = (await askLeader()) ?? noTakers;
+    shares.setTakers(list.takers);
     listedMs = performance.now();
     renewal = null;
   }
@@ -80,14 +88,36 @@ export function createAddPlacer(deps: AddPlacementDeps): PlaceAdd {
     };
   }
 
-  return async ({ name, bytesTotal, ...policy }) => {
+  return async ({ name, bytesTotal, staysHere = false, ...policy }) => {
     const tagged = await taggedOf(policy.on);
     const isSmall = bytesTotal !== null && bytesTotal <= smallBytesMax;
     let predecessor = isSmall ? null : await deps.predecessorOf(name);
-    const wanted = { ...policy, seed: randomUUID() };
-    const first = (await currentList()).takers.map(tagged);
-    const early = { ...wanted, predecessor, bytes: bytesTotal ?? 0, holders: [self] };
-    const chosen = firstPeersOf(first, early);
+    let takeBack: (() => void)[] = [];
+
+    function end(): void {
+      for (const undo of takeBack.splice(0)) undo();
+    }
+
+    /** Chooses anew, and counts the bytes as given. `ready` have been sent the blocks. */
+    function choose(takers: readonly Taker[], bytes: number, ready: readonly PeerId[]): PeerId[] {
+      end();
+      const peers = firstPeersOf(takers.map(tagged), {
+        ...policy,
+        predecessor,
+        bytes,
+        holders: [self, ...ready],
+        preferred: staysHere ? [self, ...ready] : ready,
+        scoreOf: (taker) => shares.scoreOf(taker, bytes),
+      });
+      const request = { bytes, predecessor, strays: new Set<PeerId>() };
+      takeBack = takers
+        .filter(({ peer }) => peers.includes(peer))
+        .map((taker) => shares.give(taker, bytesOn(taker.peer, request)));
+      return peers;
+    }
+
+    const first = (await currentList()).takers.map((taker) => ({ ...taker }));
+    const chosen = choose(first, bytesTotal ?? 0, []);
     // Only blocks that are new here are sent. Without the earlier version that would be all of
     // them, so its holders then fetch what they lack.
     const fetching = predecessor?.peers.includes(self) === false ? predecessor.peers : [];
@@ -97,12 +127,22 @@ export function createAddPlacer(deps: AddPlacementDeps): PlaceAdd {
         if (isSmall && blocks > 1) predecessor = await deps.predecessorOf(name);
         const { term, takers } = await currentList();
         // The blocks that they have received meanwhile have reduced their free space.
-        const ready = first.filter((one) => chosen.includes(one.peer) && one.bytesFree >= bytes);
-        const holders = [self, ...ready.map(({ peer }) => peer)];
-        const peers = firstPeersOf(takers.map(tagged), { ...wanted, predecessor, bytes, holders });
+        const hasRoom = ({ peer, bytesFree }: Taker): boolean =>
+          peer === self || bytesFree >= bytes;
+        const ready = first.filter((one) => chosen.includes(one.peer) && hasRoom(one));
+        const sent = ready.map(({ peer }) => peer);
+        // A chosen node that has dropped out is replaced by this one, which has the blocks.
+        const isShort = takers.filter(({ peer }) => sent.includes(peer)).length < chosen.length;
+        const peers = choose(
+          takers,
+          bytes,
+          isShort || chosen.length === 0 ? [self, ...sent] : sent,
+        );
+        takeBack = [];
         for (const taker of takers) if (peers.includes(taker.peer)) taker.bytesFree -= bytes;
         return { peers, term };
       },
+      end,
     };
   };
 }

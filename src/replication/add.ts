@@ -20,6 +20,7 @@ import type { ImportProfile } from '../content/formats/import-profile.ts';
 import { commit, idempotencyOf, type Plan } from '../node/replica/commit.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { CatalogQuery } from '../store/api.ts';
+import { partsOf } from '../wire/adds-command.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { Rule } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
@@ -55,10 +56,12 @@ export interface AddOptions {
   readonly profile?: ImportProfile | undefined;
   /** The pin that this one succeeds. A CAR may leave out its blocks. */
   readonly replaces?: CidText | undefined;
+  /** This node keeps a copy if it can, so that the next version costs only what has changed. */
+  readonly staysHere?: boolean | undefined;
 }
 
 export interface StoredRoot extends AddedItem {
-  /** This node had no copy and knows of no earlier add, so there is probably no pin. */
+  /** This node had no copy, so there is probably no pin. */
   readonly isNew: boolean;
   /** Its metadata and its first allocation. They follow the command that pins it. */
   readonly commands: readonly SimpleCommand[];
@@ -132,6 +135,7 @@ export function createAdding(deps: AddingDeps): Adding {
   async function rootOf(
     stored: StoredItem,
     { options, seen, placement }: Add,
+    attempt: number,
   ): Promise<StoredRoot> {
     const { isNew, ...item } = stored;
     const { name, keepsMetadata } = options;
@@ -149,11 +153,15 @@ export function createAdding(deps: AddingDeps): Adding {
       head: seen.directory ? null : Buffer.concat(seen.head),
       paths: pathsInRoot(seen),
     });
-    const there = await deps.metadataOf(item.cid);
+    // New content is spared the read. If it has a row after all, the catalog refuses the entry.
+    const isGuess = isNew && attempt === 1;
+    const there = isGuess ? null : await deps.metadataOf(item.cid);
     // A row that a user wrote lacks this field, and is kept.
     const isTheirs = there !== null && !Object.hasOwn(there, 'addedAtMs');
     const keepsRow = isTheirs || (there !== null && (keepsMetadata || name === undefined));
-    const commands: SimpleCommand[] = keepsRow ? [] : [metadata];
+    const commands: SimpleCommand[] = keepsRow
+      ? []
+      : [{ ...metadata, ...(isGuess && { expectedVersion: 0 }) }];
     // Known content probably has an allocation, or copies that the leader would rather keep.
     if (there !== null || !isNew) return { ...item, isNew: false, commands };
     const { peers, term } = await placement.settle(stored);
@@ -164,10 +172,10 @@ export function createAdding(deps: AddingDeps): Adding {
   /** Proposes a batch, and again without its allocations if only those were refused. */
   async function proposeBatch(command: Command, idempotency: Idempotency, tookMs: number) {
     const propose = (commands: SimpleCommand[], key: Idempotency): Promise<CommandResult> => {
-      const how = { idempotency: key, timeoutMs: proposeTimeoutMs };
+      const how = { idempotency: key, timeoutMs: proposeTimeoutMs, isAdd: true };
       return proposeLong(() => deps.propose({ type: 'batch', commands }, how), tookMs);
     };
-    const commands = command.type === 'batch' ? command.commands : [command];
+    const commands = [...partsOf(command)];
     const result = await propose(commands, idempotency);
     if (!isAllocationRefused(result)) return result;
     const plain = commands.filter(({ type }) => type !== 'allocation.set');
@@ -201,10 +209,12 @@ export function createAdding(deps: AddingDeps): Adding {
     engine.unclaimAdded(cids);
     let result: T;
     try {
-      const [first, ...others] = await Promise.all(items.map((item) => rootOf(item, add)));
-      result = await commit(propose, (attempt) =>
-        plan([present(first, 'a root'), ...others], attempt),
-      );
+      result = await commit(propose, async (attempt) => {
+        const [first, ...others] = await Promise.all(
+          items.map((item) => rootOf(item, add, attempt)),
+        );
+        return plan([present(first, 'a root'), ...others], attempt);
+      });
       end = { type: 'committed', index: isProposed ? entry.index : deps.appliedIndex() };
     } finally {
       deps.onAdd({ type: 'add-ended', cids, end });
@@ -244,7 +254,7 @@ export function createAdding(deps: AddingDeps): Adding {
       );
     active += 1;
     try {
-      const { name = '', on, bytesTotal } = options;
+      const { name = '', on, bytesTotal, staysHere } = options;
       return await tasks.run(
         { kind: 'add', bytesTotal, isHidden: isPackPin({ name }), shown: shownAdd },
         async (task) => {
@@ -257,13 +267,17 @@ export function createAdding(deps: AddingDeps): Adding {
           };
           const begunMs = performance.now();
           const copies = copiesOf(options, deps.copiesDefault ?? copiesDefault);
-          const placement = await deps.place({ ...copies, on, name, bytesTotal });
+          const placement = await deps.place({ ...copies, on, name, bytesTotal, staysHere });
           const copyTo = deps.hostsOf(placement.others);
-          const items = await store(seen, task.progress, copyTo).catch(nameFullNode);
-          const { isNew: _, ...item } = present(items[0], 'the root of an add');
-          const tookMs = performance.now() - begunMs;
-          const pinned = await pinRoots(items, { options, seen, placement }, plan, tookMs);
-          return { task: task.id, item, ...pinned };
+          try {
+            const items = await store(seen, task.progress, copyTo).catch(nameFullNode);
+            const { isNew: _, ...item } = present(items[0], 'the root of an add');
+            const tookMs = performance.now() - begunMs;
+            const pinned = await pinRoots(items, { options, seen, placement }, plan, tookMs);
+            return { task: task.id, item, ...pinned };
+          } finally {
+            placement.end();
+          }
         },
       );
     } finally {

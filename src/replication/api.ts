@@ -1,7 +1,14 @@
 /** The replication module's interface. */
 
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
-import type { BlockPlace, ContentEngine, ListedFile, Provider, Span } from '../content/api.ts';
+import type {
+  BlockPlace,
+  ContentEngine,
+  ListedFile,
+  PeekedFile,
+  Provider,
+  Span,
+} from '../content/api.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
 import type { Adding } from './add.ts';
@@ -26,6 +33,8 @@ export interface Replication {
   block(where: BlockPlace): Promise<Uint8Array>;
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
   catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
+  /** See `ContentEngine.peek`. */
+  peek(cid: CidText, path: string): Promise<PeekedFile | null>;
   car(cid: CidText): AsyncIterable<Uint8Array>;
   ls(cid: CidText, path: string, signal?: AbortSignal): ReturnType<ContentEngine['ls']>;
   pin(cid: CidText): Promise<PinReport>;

@@ -1,12 +1,18 @@
 /**
  * Waits until pins have their minimum of verified copies. All waits of a node share their questions
- * to the leader, and a wait that lasts long is asked about less often.
+ * to the leader. The holders answer the first question as soon as they have the copies, if that is
+ * soon. A wait that lasts longer is asked about ever less often.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { createBatcher } from '../system/batcher.ts';
 import type { CopiesAnswer } from '../wire/node-message.ts';
 
+/** How long the holders may delay their answer to the first question. */
+const firstWaitMs: Ms = 200;
+const batchMsMax: Ms = 40;
 const waitsMax = 10_000;
 /** The most pins that one question names. */
 const askedMax = 1000;
@@ -23,6 +29,8 @@ const longMs: Ms = 3000;
 export interface WantedCopies {
   readonly cid: CidText;
   readonly min: number;
+  /** Whether the content is small enough to have been sent ahead in one piece. */
+  readonly isSmall?: boolean;
   readonly timeoutMs: Ms;
   readonly signal: AbortSignal;
 }
@@ -35,6 +43,8 @@ interface Wait extends WantedCopies {
   readonly begunMs: Ms;
   dueMs: Ms;
 }
+
+type Question = { readonly awaited: boolean; readonly waitMs?: Ms };
 
 type Described = CopiesAnswer['pins'][number];
 
@@ -52,7 +62,7 @@ function causesOf({ states }: Described, min: number, isPaused: boolean): string
 
 /** `askLeader` gives null if no leader answers. */
 export function createCopyWaits(
-  askLeader: (cids: readonly CidText[], isLong: boolean) => Promise<CopiesAnswer | null>,
+  askLeader: (cids: readonly CidText[], how: Question) => Promise<CopiesAnswer | null>,
   isPaused: () => boolean,
 ): WaitForCopies {
   const waits = new Set<Wait>();
@@ -75,8 +85,8 @@ export function createCopyWaits(
     return true;
   }
 
-  async function ask(due: readonly Wait[], isLong: boolean): Promise<void> {
-    const answer = await askLeader([...new Set(due.map(({ cid }) => cid))], isLong);
+  async function ask(due: readonly Wait[], how: Question): Promise<void> {
+    const answer = await askLeader([...new Set(due.map(({ cid }) => cid))], how);
     const pins = new Map(answer?.pins.map((pin) => [pin.cid, pin]));
     for (const wait of due) if (judge(wait, pins.get(wait.cid))) waits.delete(wait);
   }
@@ -89,10 +99,29 @@ export function createCopyWaits(
       const due = [...waits].filter(({ dueMs }) => dueMs <= nowMs);
       for (const [isLong, group] of Map.groupBy(due, ({ begunMs }) => nowMs - begunMs >= longMs))
         for (let at = 0; at < group.length; at += askedMax)
-          await ask(group.slice(at, at + askedMax), isLong);
+          await ask(group.slice(at, at + askedMax), { awaited: isLong });
       idleMs = Math.min(idleMsMax, idlePerWork * (performance.now() - nowMs));
     }
     isRunning = false;
+  }
+
+  /** Those that it does not end are polled afterwards. */
+  const askFirst = createBatcher<Wait, void>({
+    choose: (waiting) => [waiting.slice(0, askedMax), waiting.slice(askedMax)],
+    run: async (batch) => {
+      const asking = ask(
+        batch.map(({ item }) => item),
+        { awaited: false, waitMs: firstWaitMs },
+      );
+      for (const { resolve } of batch) resolve(asking);
+      // A holder that lags behind one batch must not hold up the next.
+      await Promise.race([asking, sleep(batchMsMax, undefined, { ref: false })]);
+    },
+  });
+
+  function poll(wait: Wait): void {
+    wait.dueMs = 0;
+    if (waits.has(wait) && !isRunning) void run();
   }
 
   return async (wanted) => {
@@ -101,8 +130,11 @@ export function createCopyWaits(
       throw new AgentError('timeout', `${wanted.cid} is stored and pinned, but ${why}`);
     }
     const ended = Promise.withResolvers<void>();
-    waits.add({ ...wanted, ended, begunMs: performance.now(), dueMs: 0 });
-    if (!isRunning) void run();
+    const wait = { ...wanted, ended, begunMs: performance.now(), dueMs: Infinity };
+    waits.add(wait);
+    if (wanted.isSmall && wanted.timeoutMs > firstWaitMs)
+      void askFirst(wait).then(() => poll(wait));
+    else poll(wait);
     return ended.promise;
   };
 }

@@ -296,6 +296,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     upkeep: upkeep.ask,
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),
     cat,
+    peek: (cid, path) => started().then(() => engine.peek(cid, path, { timeoutMs: readTimeoutMs })),
     async *catEach(files) {
       await started();
       yield* engine.catEach(files, { timeoutMs: readTimeoutMs });

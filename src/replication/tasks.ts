@@ -36,8 +36,8 @@ export function createTasks(wallMs: () => Ms): Tasks {
 
   function evictEnded(): void {
     if (tasks.size < tasksMax) return;
-    const ended = [...tasks.values()].find((task) => task.state !== 'running');
-    if (ended !== undefined) tasks.delete(ended.id);
+    for (const { id, state } of tasks.values())
+      if (state !== 'running') return void tasks.delete(id);
   }
 
   return {

@@ -6,7 +6,7 @@ import type { CatalogFunctions, WorkerInput } from './catalog-protocol.ts';
 /** Bounds of a thread's heap; what SQLite holds is outside of it. */
 const resourceLimits = {
   maxOldGenerationSizeMb: 256,
-  maxYoungGenerationSizeMb: 8,
+  maxYoungGenerationSizeMb: 24,
   stackSizeMb: 4,
 };
 

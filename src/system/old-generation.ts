@@ -1,28 +1,39 @@
 /**
- * Keeps the old generation of a worker thread near its live size. Under load V8 lets 20 to 40 MB of
- * garbage pile up in each, and keeps those pages afterwards. A collection blocks the thread for
- * about 20 ms, so this is not for the main thread.
+ * Collects the garbage of a worker thread once it rests. Under load its heap may grow, and V8 would
+ * keep those pages afterwards. A collection blocks the thread for about 20 ms, so this is not for
+ * the main thread.
  */
-import { getHeapSpaceStatistics } from 'node:v8';
+import { getHeapStatistics } from 'node:v8';
 import type { Ms } from '../base/brand.ts';
 import { collectGarbage } from './garbage-collector.ts';
 
 const checkMs: Ms = 1000;
-/** Garbage may reach a quarter of the live size, and always this much. */
-const garbageBytesMin = 5 * 1024 * 1024;
+const busyShare = 0.05;
+/** The process saves memory after three quiet seconds (memory-saver.ts). */
+const quietChecksMin = 5;
+/** The heap may grow by a quarter between collections, and always by this much. */
+const growthBytesMin = { resting: 5 * 1024 * 1024, busy: 64 * 1024 * 1024 };
 
-function usedBytes(): number {
-  const old = getHeapSpaceStatistics().find((space) => space.space_name === 'old_space');
-  return old?.space_used_size ?? 0;
-}
+const heapBytes = (): number => getHeapStatistics().total_physical_size;
 
 export function limitOldGeneration(): void {
-  let liveBytes = usedBytes();
+  let leastBytes = heapBytes();
+  let usage = performance.eventLoopUtilization();
+  let quietChecks = 0;
+  let wasBusy = false;
   setInterval(() => {
-    const used = usedBytes();
-    liveBytes = Math.min(liveBytes, used);
-    if (used - liveBytes < Math.max(garbageBytesMin, liveBytes / 4)) return;
+    const before = usage;
+    usage = performance.eventLoopUtilization();
+    const isBusy = performance.eventLoopUtilization(usage, before).utilization > busyShare;
+    quietChecks = isBusy ? 0 : quietChecks + 1;
+    wasBusy ||= isBusy;
+    const isResting = quietChecks >= quietChecksMin;
+    leastBytes = Math.min(leastBytes, heapBytes());
+    const allowedBytes = Math.max(growthBytesMin[isResting ? 'resting' : 'busy'], leastBytes / 4);
+    if (heapBytes() - leastBytes < allowedBytes && !(isResting && wasBusy)) return;
     collectGarbage('major');
-    liveBytes = usedBytes();
+    wasBusy = !isResting;
+    leastBytes = heapBytes();
+    usage = performance.eventLoopUtilization();
   }, checkMs).unref();
 }

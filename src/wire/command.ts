@@ -177,7 +177,34 @@ const batch = z.looseObject({
   commands: z.array(simpleCommandSchema).min(1).max(1000),
 });
 
-export const commandSchema = z.discriminatedUnion('type', [...simpleCommandSchema.options, batch]);
+const idempotency = z
+  .looseObject({ key: z.string().min(1).max(255), requestHash: z.string().length(64) })
+  .nullable();
+
+export const addsMax = 256;
+
+/** See adds-command.ts. */
+const adds = z.looseObject({
+  type: z.literal('adds'),
+  adds: z
+    .array(
+      z.looseObject({
+        idempotency,
+        commands: z
+          .array(z.discriminatedUnion('type', [pinPut, allocationSet, indexPut]))
+          .min(1)
+          .max(1000),
+      }),
+    )
+    .min(1)
+    .max(addsMax),
+});
+
+export const commandSchema = z.discriminatedUnion('type', [
+  ...simpleCommandSchema.options,
+  batch,
+  adds,
+]);
 export type Command = z.infer<typeof commandSchema>;
 export type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
 
@@ -189,9 +216,7 @@ export const envelopeSchema = z.looseObject({
   /** Wall time of the proposer, ms since the Unix epoch. */
   atMs: z.number(),
   /** HTTP `Idempotency-Key` and the SHA-256 of the request it came with. */
-  idempotency: z
-    .looseObject({ key: z.string().min(1).max(255), requestHash: z.string().length(64) })
-    .nullable(),
+  idempotency,
   command: commandSchema,
 });
 export type Envelope = z.infer<typeof envelopeSchema>;
@@ -212,6 +237,7 @@ export type CommandResult =
 const commandTypes: ReadonlySet<string> = new Set([
   ...simpleCommandSchema.options.map((option) => option.shape.type.value),
   'batch',
+  'adds',
 ]);
 
 /** Deepest nesting of a command's CBOR; decoding recurses, and every replica must agree. */

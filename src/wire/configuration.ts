@@ -12,7 +12,7 @@ import { type Declared, peerId } from './fields.ts';
 import { certificateSchema, roles } from './member.ts';
 
 /** The newest state that this program understands. */
-export const stateVersionKnown = 1;
+export const stateVersionKnown = 2;
 
 /**
  * What a node must understand to apply entries under this configuration. Raised by an entry, once
@@ -101,6 +101,8 @@ const changeSchema = z.discriminatedUnion('type', [
   z.looseObject({ type: z.literal('voters'), voters: z.array(peer).min(1).max(votersMax) }),
   /** Another role of a member; who may not vote any more stops being a voter by it. */
   z.looseObject({ type: z.literal('role'), member: certificateSchema }),
+  /** Raises the state version. */
+  z.looseObject({ type: z.literal('state'), version: z.int().min(2) }),
 ]);
 
 /** A change of the configuration that somebody asked for. */

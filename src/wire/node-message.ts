@@ -220,6 +220,8 @@ export const copiesSchema = z.looseObject({
   cids: z.array(cid).max(1000),
   /** A client has been waiting for these copies for a while. */
   awaited: z.boolean().optional(),
+  /** The holders may wait this long for their copies to be complete before they answer. */
+  waitMs: z.number().min(0).max(1000).optional(),
 });
 export type Copies = z.infer<typeof copiesSchema>;
 

@@ -26,14 +26,14 @@ test.concurrent('a node that joins gets its share, and kills during the moves lo
   expect,
   onTestFinished,
 }) => {
-  // At this rate the moves take half a minute.
-  const config = { replication: { repairBytesPerSecond: 1024 }, index: { enabled: false } };
+  // At this rate the moves take half a minute. The stores are small, so that these bytes matter.
+  const config = { replication: { repairBytesPerSecond: 102_400 }, content: { storeBytesMax: 20e6 }, index: { enabled: false } };
   const cluster = await createCluster({ names, configOf: () => config });
   onTestFinished(() => cluster.stop());
   for (const name of names.slice(0, 3)) cluster.start(name);
   await cluster.voters(3);
   const cids: string[] = [];
-  await burst(cluster, 'master-1', 800, cids);
+  await burst(cluster, 'master-1', 800, cids, 10_000);
   cluster.start('worker-2');
   const summary = async () =>
     (await getJson<Summary>(`${cluster.node('worker-1').url}/status`))?.replication;

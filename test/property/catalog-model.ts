@@ -122,6 +122,7 @@ export function createModel(window: number) {
   };
 
   const apply = (at: number, command: Command): Answer => {
+    if (command.type === 'adds') throw new Error('the model applies the batch of each add');
     if (command.type !== 'batch') return simple(at, command);
     const before = state;
     state = {

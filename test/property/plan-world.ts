@@ -102,6 +102,7 @@ export function createPlanWorld(
     state: node.up ? 'alive' : node.goneRounds > 0 ? 'failed' : 'suspect',
     goneForMs: node.up ? null : node.goneRounds * roundMs,
     steadyForMs: 0,
+    returnedAtIndex: 0,
     draining: node.draining,
     flapping: false,
     health: 'healthy',

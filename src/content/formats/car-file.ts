@@ -3,6 +3,7 @@
  * its DAGs once, for a backup or another engine such as kubo. An import verifies the hash of every
  * block and pins a root only if all of its blocks arrived.
  */
+
 import { encode } from '@ipld/dag-cbor';
 import { varint } from 'multiformats';
 import type { CID } from 'multiformats/cid';
@@ -21,12 +22,19 @@ import {
 import { linksOf } from './dag.ts';
 import { cidOfWalkKey, createDagWalk, type DagLink, type WalkKey, walkKey } from './dag-walk.ts';
 import { createPace } from './pace.ts';
+import {
+  aheadBlockBytes,
+  createReadMemory,
+  type ReadMemory,
+  type ReadShare,
+} from './read-memory.ts';
 
 /** Blocks remembered across roots; beyond them, a shared block may be sent again. */
 const sentMax = 1_000_000;
+const aheadMax = 12;
 
 /** Loads the blocks of one root, locally or remotely. Throws if a block is unavailable. */
-export type BlockLoader = (cid: CID) => Promise<Uint8Array>;
+export type BlockLoader = (cid: CID, bytesHint?: number | null) => Promise<Uint8Array>;
 
 export const encodeVarint = (value: number): Uint8Array =>
   varint.encodeTo(value, new Uint8Array(varint.encodingLength(value)));
@@ -46,13 +54,29 @@ async function* sectionsOf(
   root: CID,
   load: BlockLoader,
   sent: Set<WalkKey>,
+  share: ReadShare,
 ): AsyncGenerator<Uint8Array> {
   const walk = createDagWalk(root);
+  const ahead = new Map<WalkKey, Promise<Uint8Array>>();
+
+  function loadAhead(): void {
+    for (const [key, bytesHint] of walk.upcoming(aheadMax)) {
+      if (ahead.has(key) || sent.has(key)) continue;
+      if (ahead.size >= 2 * aheadMax || !share.resize((ahead.size + 1) * aheadBlockBytes)) return;
+      const loading = load(cidOfWalkKey(key), bytesHint);
+      loading.catch(() => undefined); // thrown at its turn
+      ahead.set(key, loading);
+    }
+  }
+
   let rootBytes: Uint8Array | null = null;
   for await (const { cid } of walk.steps()) {
-    if (sent.has(walkKey(cid))) continue;
-    const bytes = await load(cid);
+    const key = walkKey(cid);
+    if (sent.has(key)) continue;
+    const bytes = await (ahead.get(key) ?? load(cid));
+    ahead.delete(key);
     walk.descend(linksOf(cid, bytes)); // throws for a block that no reader would accept
+    loadAhead();
     if (rootBytes === null) rootBytes = bytes;
     else yield* [sectionHead(cid.bytes, bytes.length), bytes];
   }
@@ -68,15 +92,20 @@ export async function* carOf(
   roots: readonly CID[],
   loaderOf: (root: CID) => BlockLoader,
   goesOn: () => boolean = () => false,
+  memory: ReadMemory = createReadMemory(),
 ): AsyncGenerator<Uint8Array> {
   yield carHeader(roots);
   const sent = new Set<WalkKey>();
-  for (const root of roots)
+  for (const root of roots) {
+    const share = memory.share();
     try {
-      yield* sectionsOf(root, loaderOf(root), sent);
+      yield* sectionsOf(root, loaderOf(root), sent, share);
     } catch (thrown) {
       if (!goesOn()) throw thrown;
+    } finally {
+      share.close();
     }
+  }
 }
 
 export interface CarStats {

@@ -35,6 +35,8 @@ export interface DagWalk {
   /** Visits these links next, in order. Throws `too-large`. */
   descend(links: readonly DagLink[]): void;
   hasPending(): boolean;
+  /** Up to `count` blocks that come next unless they have links, with their claimed sizes. */
+  upcoming(count: number): [WalkKey, number | null][];
   readonly visited: ReadonlySet<WalkKey>;
   /** Repeats `next`, yields to other work in between, and throws once `signal` is aborted. */
   steps(signal?: AbortSignal): AsyncGenerator<DagLink>;
@@ -78,5 +80,13 @@ export function createDagWalk(root: CID): DagWalk {
     }
   }
 
-  return { next, descend, hasPending: () => pending.length > 0, visited, steps };
+  function upcoming(count: number): [WalkKey, number | null][] {
+    const sizes = claims.slice(-count);
+    const links = pending
+      .slice(-count)
+      .map((key, at): [WalkKey, number | null] => [key, sizes[at] ?? null]);
+    return links.filter(([key]) => !visited.has(key)).reverse();
+  }
+
+  return { next, descend, upcoming, hasPending: () => pending.length > 0, visited, steps };
 }

@@ -10,9 +10,9 @@ import { AgentError } from '../../base/error.ts';
 import { cidText } from './cid-text.ts';
 import { aheadBlockBytes, mustResize, type ReadShare } from './read-memory.ts';
 
-const readAhead = 8;
+const readAhead = 12;
 /** Nodes that were read ahead wait while the blocks below an earlier one are read. */
-const aheadMax = 3 * readAhead;
+const aheadMax = 2 * readAhead;
 /** Parts that wait for their turn count towards the shared memory beyond this number. */
 const freeParts = 8192;
 const partBytes = 512;

@@ -15,7 +15,7 @@ import { mendSizes } from './legacy/malformed-sizes.ts';
 export type Source = Parameters<typeof exporter>[1];
 export type Directory = Extract<UnixFSEntry, { type: 'directory' }>;
 
-interface Child {
+export interface Child {
   readonly name: string;
   readonly cid: CID;
   /** Bytes of its DAG, as the folder claims. */

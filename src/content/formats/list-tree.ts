@@ -3,6 +3,7 @@
  * the size of the listing is known before its first page. A small DAG that unfolds to a huge tree
  * is therefore refused at the cost of its own blocks.
  */
+
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -10,8 +11,10 @@ import type { Listing } from '../api.ts';
 import { type BlockKey, blockKey, cidText, rawCode, wantedCid } from './cid-text.ts';
 import { type WalkKey, walkKey } from './dag-walk.ts';
 import { sizeOf } from './file-bytes.ts';
-import { childrenOf, type Directory, type Source } from './folder-entries.ts';
+import { childrenOf, type Directory, type Child as Link, type Source } from './folder-entries.ts';
 import type { Pace } from './pace.ts';
+import { readAhead } from './read-ahead.ts';
+import type { ReadMemory } from './read-memory.ts';
 import type { Entry } from './resolve-path.ts';
 
 const pathCharactersMax = 4096;
@@ -23,6 +26,12 @@ const charactersPerEntry = 64;
 const openLinksMax = 200_000;
 
 const pageEntries = 2000;
+/**
+ * A folder reads this many of its entries ahead. Of those that are folders, it keeps small ones.
+ */
+const aheadMax = 64;
+const aheadLinksMax = 256;
+const aheadBytes = 64 * 1024;
 
 /** Takes the next entries of a listing. The listing waits for it. */
 export type OnPage = (page: Listing[]) => Promise<void>;
@@ -31,6 +40,7 @@ export interface TreeDeps {
   readonly store: { bytesOf(key: BlockKey): number | null };
   readonly source: Source;
   readonly load: (cid: CID) => Promise<Entry>;
+  readonly memory: ReadMemory;
   readonly pace: Pace;
   readonly onPage: OnPage;
 }
@@ -66,6 +76,8 @@ function readFolders(top: Directory, deps: TreeDeps, entriesMax: number): Promis
   const charactersMax = entriesMax * charactersPerEntry;
   const folders = new Map<WalkKey, Folder>();
   const read = { entries: 0, characters: 0 };
+  /** Links to one block share its load. */
+  const loadsAhead = new Map<WalkKey, Promise<Entry>>();
   let openLinks = 0;
 
   function check({ entries, characters }: typeof read): void {
@@ -74,20 +86,29 @@ function readFolders(top: Directory, deps: TreeDeps, entriesMax: number): Promis
       throw tooLarge(`paths of more than ${charactersMax} characters in all`);
   }
 
-  async function childAt(path: string, cid: CID, claim: number | undefined, depth: number) {
+  /** Returns a file's listing, or a folder's entry. Returns null if that is not worth keeping. */
+  async function look({ name: path, cid, bytes: claim }: Link): Promise<Child | Directory | null> {
     const own = (): CidText | undefined => (wantedCid(cidText(cid)) ? flatText(cid) : undefined);
     // A raw block is a whole file, which need not be read for its size.
     const rawBytes =
       cid.code === rawCode ? (deps.store.bytesOf(blockKey(cid)) ?? claim) : undefined;
-    if (rawBytes !== undefined) return { path, type: 'file', bytes: rawBytes, cid: own() } as const;
-    let folder = folders.get(walkKey(cid));
-    if (folder === undefined) {
-      const entry = await deps.load(cid);
-      if (entry.type !== 'directory') return { ...fileListing(path, entry), cid: own() };
-      folder = await readFolder(entry, depth + 1);
-      folders.set(walkKey(cid), folder);
-    }
-    return { path, type: 'directory', bytes: folder.bytes, folder } as const;
+    if (rawBytes !== undefined) return { path, type: 'file', bytes: rawBytes, cid: own() };
+    const key = walkKey(cid);
+    if (folders.has(key)) return null;
+    const loading = loadsAhead.get(key) ?? deps.load(cid);
+    loadsAhead.set(key, loading);
+    const entry = await loading;
+    if (entry.type !== 'directory') return { ...fileListing(path, entry), cid: own() };
+    return entry.node.Links.length <= aheadLinksMax ? entry : null;
+  }
+
+  async function childAt({ name, cid }: Link, seen: Child | Directory | null, depth: number) {
+    if (seen !== null && !('node' in seen)) return seen;
+    const folder =
+      folders.get(walkKey(cid)) ??
+      (await readFolder(seen ?? ((await deps.load(cid)) as Directory), depth + 1));
+    folders.set(walkKey(cid), folder);
+    return { path: name, type: 'directory', bytes: folder.bytes, folder } as const;
   }
 
   async function readFolder(directory: Directory, depth: number): Promise<Folder> {
@@ -96,12 +117,21 @@ function readFolders(top: Directory, deps: TreeDeps, entriesMax: number): Promis
     if (openLinks > openLinksMax) throw tooLarge(`more than ${openLinksMax} links on one path`);
     const bytes = sizeOf(directory);
     const folder: Folder = { children: [], bytes, entries: 0, characters: 0, longestPath: 0 };
-    for await (const { name, cid, bytes: claim } of childrenOf(directory, deps.source)) {
+    const links = readAhead(childrenOf(directory, deps.source), {
+      read: look,
+      bytesOf: ({ cid }) => (cid.code === rawCode ? 0 : aheadBytes),
+      itemsMax: aheadMax,
+      bytesMax: Infinity,
+      share: deps.memory.share(),
+    });
+    for await (const [link, seen] of links) {
+      const { name } = link;
+      loadsAhead.delete(walkKey(link.cid));
       await deps.pace();
       read.entries += 1;
       read.characters += name.length;
       check(read);
-      const child: Child = await childAt(name, cid, claim, depth);
+      const child: Child = await childAt(link, seen, depth);
       const { entries = 0, characters = 0, longestPath = 0 } = child.folder ?? {};
       folder.children.push(child);
       folder.entries += 1 + entries;

@@ -4,7 +4,7 @@
  */
 import { AgentError } from '../../base/error.ts';
 
-const sharedBytesMax = 16 * 1024 * 1024;
+const sharedBytesMax = 32 * 1024 * 1024;
 /** What a block that is read ahead counts for. Its parent's claim of its size may be wrong. */
 export const aheadBlockBytes = 1024 * 1024;
 

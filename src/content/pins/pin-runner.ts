@@ -22,6 +22,7 @@ import { type FetchProgress, fetchDag } from './dag-fetch.ts';
 import { traceAndRecord } from './dag-trace.ts';
 import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
+import type { SmallPins } from './small-pins.ts';
 
 const lookupsMax = { fresh: 512, tried: 128 };
 const fetchesMax = { fresh: 6, tried: 2, large: 2, single: 64 };
@@ -52,6 +53,7 @@ export interface PinRunnerOptions {
 export interface PinRunnerDeps extends DagFetchDeps {
   readonly table: PinTable;
   readonly pushed: Pick<PushedBlocks, 'takeSmallFile' | 'adopt' | 'bytes'>;
+  readonly smallPins: Pick<SmallPins, 'underWay'>;
   readonly wallMs: () => Ms;
   readonly random: () => number;
   readonly onChange: (status: PinStatus) => void;
@@ -87,7 +89,7 @@ interface Saved {
 }
 
 export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions): PinRunner {
-  const { table, store, verifiedBlocks, exchange, wallMs } = deps;
+  const { table, store, verifiedBlocks, exchange, smallPins, wallMs } = deps;
   const jobs = new Map<CidText, Job>();
   const claims = new Map<CidText, Promise<unknown>>();
   const running = { fresh: 0, tried: 0 };
@@ -317,6 +319,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     const before = claims.get(cid);
     const claim = (async () => {
       await before?.catch(() => undefined); // its own caller gets the error
+      await smallPins.underWay(cid);
       const job = jobs.get(cid);
       job?.abort.abort(new Error('the pin is being changed'));
       await job?.done;
@@ -331,15 +334,17 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     }
   }
 
+  function queue(cids: readonly CidText[]): void {
+    for (const row of table.ensure(cids, wallMs())) {
+      if (jobs.has(row.cid)) continue;
+      deps.onChange(statusOf(row));
+      if (mayBeginNow(row)) launch(row, 'fresh');
+    }
+    kick();
+  }
+
   return {
-    pin: (cids) => {
-      for (const row of table.ensure(cids, wallMs())) {
-        if (jobs.has(row.cid)) continue;
-        deps.onChange(statusOf(row));
-        if (mayBeginNow(row)) launch(row, 'fresh');
-      }
-      kick();
-    },
+    pin: queue,
     exclusively,
     hurry: () => {
       table.hurry(wallMs(), hurrySpreadMs);

@@ -7,13 +7,14 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { pagesAfter } from '../../system/pages.ts';
 import type { CopySize } from '../../wire/node-message.ts';
 import type { BlockCount, PinState, PinStatus } from '../api.ts';
 import { pinPageMax } from '../api.ts';
-import { type BlockKey, cidText, parseCid } from '../formats/cid-text.ts';
+import { type BlockKey, cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import { blocksMax } from '../formats/dag-walk.ts';
 import {
   type BlockLinks,
@@ -62,6 +63,8 @@ export interface PinTable {
    * `conflict` if a block is lost or doubted by then.
    */
   complete(id: number, trace: DagTrace, nowMs: Ms): Promise<void>;
+  /** Makes pins of raw blocks that were just stored, durably. Skips those that have a pin. */
+  pinBlocks(blocks: readonly { cid: CidText; key: BlockKey }[], nowMs: Ms): PinStatus[];
   remove(id: number): Promise<void>;
   /** The newest complete pin above the largest node that the DAG shares, or null. */
   baseOf(trace: DagTrace): PinRow | null;
@@ -171,6 +174,10 @@ function prepareAll({ sql }: ContentDb) {
   return {
     insert: sql.prepare(
       "INSERT OR IGNORE INTO pins (cid, state, since_ms) VALUES (?, 'queued', ?)",
+    ),
+    insertPinned: sql.prepare(
+      `INSERT OR IGNORE INTO pins (cid, state, since_ms, next_try_ms, bytes_done, bytes_total,
+       blocks) VALUES (?1, 'pinned', ?2, ${linkedMark}, ?3, ?3, 1)`,
     ),
     find: sql.prepare(`SELECT ${columns} FROM pins WHERE cid = ?`),
     byId: sql.prepare(`SELECT ${columns} FROM pins WHERE id = ?`),
@@ -355,6 +362,16 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     });
   }
 
+  function pinBlock(cid: CidText, key: BlockKey, sinceMs: Ms): PinStatus[] {
+    const { id, bytes } = present(links.find({ code: rawCode }, key), 'a held block');
+    const { changes, lastInsertRowid } = q.insertPinned.run(cid, sinceMs, bytes);
+    if (changes === 0) return [];
+    links.add(id, [], links.floor());
+    links.setRoot(parentOfPin(Number(lastInsertRowid)), id, links.floor());
+    const sizes = { bytesDone: bytes, bytesTotal: bytes, blocks: 1 };
+    return [{ cid, state: 'pinned', sinceMs, attempts: 0, ...sizes, lastError: null }];
+  }
+
   async function relink(row: PinRow, trace: DagTrace): Promise<void> {
     function stampOf(): number {
       if (isUnchanged(row)) return trace.stamp;
@@ -433,6 +450,8 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     nextDueMs: () => (q.nextDue.get() as { at: number | null }).at,
     update,
     complete,
+    pinBlocks: (blocks, nowMs) =>
+      db.durably(() => blocks.flatMap(({ cid, key }) => pinBlock(cid, key, nowMs))),
     remove,
     baseOf,
     linkedRoot,

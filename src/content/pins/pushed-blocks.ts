@@ -20,6 +20,7 @@ const smallFileCostBytes = 512;
 export interface PushedBlocks {
   /** Takes a verified block. Resolves when the store is ready for more, and never rejects. */
   take(from: string, block: PushedBlock): Promise<void>;
+  smallFile(key: BlockKey): Uint8Array | null;
   /** Hands over a small file, once. */
   takeSmallFile(key: BlockKey): Uint8Array | null;
   /**
@@ -117,6 +118,7 @@ export function createPushedBlocks(deps: PushedBlocksDeps): PushedBlocks {
       // The pin's own fetch meets the same fault of the store, and reports it.
       await keepInStore(from, block).catch(() => undefined);
     },
+    smallFile: (key) => smallFiles.get(key)?.bytes ?? null,
     takeSmallFile,
     adopt: (key) => {
       const stream = streamOf.get(key);

@@ -1,5 +1,7 @@
 /** Estimates how much of a DAG is whole here already, before the DAG is fetched. */
+
 import type { CID } from 'multiformats/cid';
+import { blockKey } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
 import type { DagLink } from '../formats/dag-walk.ts';
 import { type BlockLinks, kindOf } from '../stores/block-links.ts';
@@ -20,7 +22,7 @@ export async function sharedBytesOf(
   load: (link: DagLink) => Promise<Uint8Array>,
 ): Promise<number> {
   const isWhole = (cid: CID): boolean => {
-    const node = links.find(cid);
+    const node = links.find(cid, blockKey(cid));
     return node !== null && links.isWhole(node);
   };
   let sharedBytes = 0;

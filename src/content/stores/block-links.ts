@@ -13,13 +13,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
 import type { ScrubPass } from '../api.ts';
-import {
-  type BlockKey,
-  blockKey,
-  dagCborCode,
-  dagJsonCode,
-  dagPbCode,
-} from '../formats/cid-text.ts';
+import { type BlockKey, dagCborCode, dagJsonCode, dagPbCode } from '../formats/cid-text.ts';
 import { createPace } from '../formats/pace.ts';
 import type { ContentDb } from './content-db.ts';
 import { aboveBlock, belowParent, isLinked, weightMax } from './content-schema.ts';
@@ -29,7 +23,7 @@ export type NodeId = number;
 
 /** Kind 0 is a block that is read as bytes. */
 const codecsWithLinks = [dagPbCode, dagCborCode, dagJsonCode];
-export const kindOf = (cid: CID): number => codecsWithLinks.indexOf(cid.code) + 1;
+export const kindOf = (cid: Pick<CID, 'code'>): number => codecsWithLinks.indexOf(cid.code) + 1;
 export const blockOf = (node: NodeId): number => Math.floor(node / 4);
 export const parentOfPin = (id: number): NodeId => -id;
 
@@ -51,7 +45,7 @@ export interface StoredNode {
 
 export interface BlockLinks {
   /** Returns null if the table has no row for the block. */
-  find(cid: CID, key?: BlockKey): StoredNode | null;
+  find(cid: Pick<CID, 'code'>, key: BlockKey): StoredNode | null;
   isWhole(node: StoredNode): boolean;
   /** The lowest stamp of a whole node. */
   floor(): number;
@@ -244,8 +238,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
   }
 
   return {
-    find: (cid, key = blockKey(cid)) =>
-      (q.find.get(key, kindOf(cid)) as StoredNode | undefined) ?? null,
+    find: (cid, key) => (q.find.get(key, kindOf(cid)) as StoredNode | undefined) ?? null,
     isWhole: ({ stamp, bytes }) => stamp >= stamps.floor && bytes >= 0,
     floor: () => stamps.floor,
     childrenOf,

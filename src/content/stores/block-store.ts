@@ -20,6 +20,8 @@ const freshBlocksMax = 1024;
 
 export interface BlockStore {
   has(key: BlockKey): boolean;
+  /** Whether it is stored, lost, being written or being deleted. */
+  isKnown(key: BlockKey): boolean;
   bytesOf(key: BlockKey): number | null;
   get(key: BlockKey, allocate?: Allocate): Promise<Uint8Array>;
   /** Says where the block is stored, as the subject of a sentence. */
@@ -288,6 +290,7 @@ export function createBlockStore(
 
   return {
     has: (key) => bytesOf(key) !== null,
+    isKnown: (key) => fresh.has(key) || deleting.has(key) || selectBlock.get(key) !== undefined,
     bytesOf,
     get,
     placeOf: (key) => deps.files.placeOf?.(key, bytesOf(key)) ?? `block ${key}`,

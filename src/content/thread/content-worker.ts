@@ -4,6 +4,7 @@
  * reports it and starts a new one.
  */
 
+import { setMaxListeners } from 'node:events';
 import { getPriority, setPriority } from 'node:os';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
@@ -54,12 +55,13 @@ beNicer();
 
 const post = (message: FromWorker): void => port.postMessage(message);
 
-let isStopping = false;
+const stopping = new AbortController();
+setMaxListeners(0, stopping.signal);
 
 /** Work that a stop cuts short fails in many ways, and none of them is a bug. */
 function explained(thrown: unknown): AgentError {
   const error = storeError(thrown);
-  if (!isStopping || error.code !== 'internal') return error;
+  if (!stopping.signal.aborted || error.code !== 'internal') return error;
   return new AgentError('stopped', 'content is stopping', { cause: thrown });
 }
 
@@ -67,7 +69,10 @@ const errorOf = (thrown: unknown): SerializedError => serializeError(explained(t
 
 const changed = new Map<string, PinStatus>();
 
+let isPosting = false;
+
 function postChanges(): void {
+  isPosting = false;
   if (changed.size === 0) return;
   post({ type: 'pins', statuses: [...changed.values()] });
   changed.clear();
@@ -76,6 +81,10 @@ function postChanges(): void {
 function onPinChange(status: PinStatus): void {
   if (changed.size === 0) setTimeout(postChanges, pinEventMs);
   changed.set(status.cid, status);
+  // An add may be waiting for this copy.
+  if (status.state !== 'pinned' || isPosting) return;
+  isPosting = true;
+  setImmediate(postChanges);
 }
 
 let refusals: { count: number; last: RefusedPeer } | null = null;
@@ -227,6 +236,7 @@ function handlersOf(service: ContentService): Operations & ThisType<CallContext>
       return block;
     },
     reuse: spares.put,
+    peek: (where, timeoutMs) => service.peek(where, { timeoutMs, signal: stopping.signal }),
     cat: sendingBytes(service.cat),
     catEach: sendingBytes(service.catEach),
     car: sendingBytes(service.car),
@@ -240,7 +250,7 @@ function handlersOf(service: ContentService): Operations & ThisType<CallContext>
       postChanges(); // if sent after the answer, they would show the pin as present
     },
     stop: () => {
-      isStopping = true;
+      stopping.abort(new AgentError('stopped', 'content is stopping'));
       return service.stop();
     },
   };

@@ -5,6 +5,7 @@
  * exponential backoff.
  */
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
@@ -43,6 +44,7 @@ const stopMsMax: Ms = 10_000;
 const forwardedNames = [
   'pins',
   'pinsOf',
+  'pinPushed',
   'abandoned',
   'looseRoots',
   'sizesOf',
@@ -50,6 +52,7 @@ const forwardedNames = [
   'challenge',
   'prove',
   'verify',
+  'beginPass',
   'reclaim',
   'usage',
 ] as const;
@@ -109,8 +112,7 @@ export function spawnContentWorker(options: EmbeddedOptions): Worker {
     workerData: options,
     name: 'content',
     execArgv: [],
-    // A small nursery: blocks are large and outside the heap, and it saves 35 MB when idle.
-    resourceLimits: { maxYoungGenerationSizeMb: 4 },
+    resourceLimits: { maxYoungGenerationSizeMb: 24 },
   });
   // The catalog's reader threads start later, and each would keep as much garbage.
   worker.once('online', () => setFlagsFromString('--initial-heap-size=0'));
@@ -132,6 +134,7 @@ export function createEmbeddedEngine(
   let providers: readonly Provider[] = [];
   let { networkKey, kubo, format = 4 } = options;
   let sentFormat: StoreFormat | null = null;
+  let turn: Promise<void> | null = null;
   let stopping = false;
   let refusal: AgentError | null = null;
   let restartTimer: NodeJS.Timeout | null = null;
@@ -147,6 +150,14 @@ export function createEmbeddedEngine(
     if (caller.pending() >= pendingMax && op !== 'unclaimAdded')
       throw new AgentError('overloaded', `${pendingMax} content calls are pending`);
     return caller.callWith({ transfer }, op, ...args);
+  }
+
+  /** The requests of one turn of the event loop then share a message to the thread. */
+  function endOfTurn(): Promise<void> {
+    turn ??= nextTurn().then(() => {
+      turn = null;
+    });
+    return turn;
   }
 
   function onMessage(message: FromWorker, opened: Opened): void {
@@ -375,6 +386,7 @@ export function createEmbeddedEngine(
       const file = await smallFileOf(entries);
       if (!('bytes' in file))
         return send(file, onProgress, (port) => call('add', [port, ...how], [port]));
+      await endOfTurn();
       const item = await call('addSmall', [file, ...how]);
       onProgress(item.bytes);
       return item;
@@ -393,6 +405,8 @@ export function createEmbeddedEngine(
       return block;
     },
     cat: (cid, path, { timeoutMs, span }) => received('cat', { cid, path, span }, { timeoutMs }),
+    peek: (cid, path, { timeoutMs }) =>
+      endOfTurn().then(() => call('peek', [{ cid, path }, timeoutMs])),
     catEach: (files, { timeoutMs }) => received('catEach', files, { timeoutMs }),
     exportCar: (cids, { timeoutMs }) => received('exportCar', cids, { timeoutMs }),
     car: (cid, { timeoutMs }) => received('car', cid, { timeoutMs }),

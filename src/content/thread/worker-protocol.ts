@@ -12,6 +12,7 @@ import type {
   BlockPlace,
   CopyTo,
   Damage,
+  PeekedFile,
   PinStatus,
   Provider,
   StoredItem,
@@ -46,6 +47,7 @@ export interface StreamOperations extends PortReads {
   block(where: BlockPlace, timeoutMs: Ms): Promise<Uint8Array>;
   /** Takes such a buffer back. */
   reuse(buffer: ArrayBuffer): void;
+  peek(where: { cid: CidText; path: string }, timeoutMs: Ms): Promise<PeekedFile | null>;
 }
 
 /** The calls that the content thread serves. */

@@ -107,14 +107,20 @@ export const givingBack =
 export async function sendBytes(
   exchange: Exchange,
   { etag, type, size }: { readonly etag: string; readonly type: string; readonly size: number },
-  read: (span?: Span) => AsyncIterable<Uint8Array>,
+  /** The whole file, or a way to read it. */
+  read: Uint8Array | ((span?: Span) => AsyncIterable<Uint8Array>),
   openLong: OpenBody = piped,
 ): Promise<unknown> {
   const { request, reply } = exchange;
   const span = spanOf(exchange, etag, size);
   // For HEAD, do not open a stream: it would be read to its end, perhaps from other nodes.
   const open = (span?.length ?? size) <= sliceBytes ? inOnePiece : openLong;
-  const send = request.method === 'HEAD' ? () => reply.send() : await open(read(span));
+  let send: Send;
+  if (request.method === 'HEAD') send = () => reply.send();
+  else if (read instanceof Uint8Array) {
+    const { offset = 0, length = size } = span ?? {};
+    send = () => reply.send(Buffer.from(read.buffer, read.byteOffset + offset, length));
+  } else send = await open(read(span));
   if (span)
     reply
       .code(206)

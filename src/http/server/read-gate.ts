@@ -10,27 +10,33 @@ const waitingMax = 8192;
 
 type Start = (refusal?: AgentError) => void;
 
-/** Calls `start` now or later, in order of arrival; with an error if too many wait. */
-export type ReadGate = (start: Start) => void;
+/**
+ * Calls `start` now or later, in order of arrival; with an error if too many wait. A read with a
+ * `weight` below 1 counts as that part of one.
+ */
+export type ReadGate = (start: Start, weight?: number) => void;
 
 export function createReadGate(readsPerIteration = 2): ReadGate {
-  const waiting: Start[] = [];
+  const waiting: { readonly start: Start; readonly weight: number }[] = [];
   let started = 0;
 
-  function admit(start: Start): void {
+  function admit(start: Start, weight: number): void {
     if (started === 0) setImmediate(nextIteration);
-    started += 1;
+    started += weight;
     start();
   }
 
   function nextIteration(): void {
     started = 0;
-    for (const start of waiting.splice(0, readsPerIteration)) admit(start);
+    for (let next = waiting[0]; next && started < readsPerIteration; next = waiting[0]) {
+      waiting.shift();
+      admit(next.start, next.weight);
+    }
   }
 
-  return (start) => {
-    if (started < readsPerIteration) admit(start);
-    else if (waiting.length < waitingMax) waiting.push(start);
+  return (start, weight = 1) => {
+    if (started < readsPerIteration) admit(start, weight);
+    else if (waiting.length < waitingMax) waiting.push({ start, weight });
     else start(new AgentError('overloaded', `${waitingMax} reads are waiting already`));
   };
 }

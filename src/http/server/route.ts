@@ -71,6 +71,8 @@ interface RouteBase {
    * ignored.
    */
   readonly probe?: true;
+  /** What a read counts for in the read gate. @default 1 */
+  readonly weight?: number;
   /** Never needs the token, because it returns nothing about the cluster, or checks a grant. */
   readonly open?: true;
   /** Content types of a body that the handler reads as a stream. */

@@ -226,7 +226,7 @@ export function createHttpServer(
       onRequest: (request, reply, done) => {
         traceRequest(each.url, request, reply);
         inRequestOrder(request, reply, write, () => {
-          admit(request, reply).then(() => (write ? done() : gate(done)), done);
+          admit(request, reply).then(() => (write ? done() : gate(done, each.weight)), done);
         });
       },
       preSerialization: write ? [keepAnswer] : [],

@@ -30,11 +30,13 @@ import { reading, whenGone, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
 import { folderArchive } from './folder-archive.ts';
 
-type Deps = Pick<Agent, 'cat' | 'catEach' | 'ls' | 'pinset'>;
+type Deps = Pick<Agent, 'cat' | 'catEach' | 'ls' | 'peek' | 'pinset'>;
 
 const fileType = 'application/octet-stream';
 const tarType = 'application/x-tar';
 const jsonType = 'application/json; charset=utf-8';
+/** The content thread does most of a read. */
+const readWeight = 1 / 8;
 const pageEntries = 1000;
 const bodyTypes = [fileType, tarType, carType];
 
@@ -156,7 +158,8 @@ async function add(
   const adding = reading(source, (body) => pins.add(contentOf(body), upload));
   const { item, roots, ...added } = await adding.catch(withoutWrapper);
   if (query.wait) {
-    const how = { timeoutMs: query.waitMs ?? waitMsFor(item.bytes), signal: whenGone(reply) };
+    const timeoutMs = query.waitMs ?? waitMsFor(item.bytes);
+    const how = { timeoutMs, isSmall: item.blocks === 1, signal: whenGone(reply) };
     const waits = roots.map(({ cid, min }) => pins.waitForCopies({ cid, min, ...how }));
     await Promise.all(waits).catch((thrown: unknown) => {
       const { code, message } = asAgentError(thrown);
@@ -199,7 +202,10 @@ async function get(
   const etag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
   if (!at.list && request.headers['if-none-match'] === etag) return reply.code(304).send();
   const reader = readersOf(agent)(exchange);
-  const items: readonly Listing[] = await agent.ls(cid, path, reader.signal);
+  const peeked = at.list || request.method === 'HEAD' ? null : await agent.peek(cid, path);
+  const items: readonly Listing[] = peeked
+    ? [peeked.file]
+    : await agent.ls(cid, path, reader.signal);
   const bodyBytes = at.list ? 0 : items.reduce((sum, { bytes }) => sum + bytes, 0);
   reader.reserve(bodyBytes, items.length > 1 ? items.length : 0);
   const listing: Sent<'ContentListing'> = { cid, path, items };
@@ -210,7 +216,7 @@ async function get(
   const [only] = items;
   if (items.length === 1 && only?.path === '' && only.type === 'file') {
     const file = { etag, type: only.symlink ? symlinkType : mediaTypeOf(path), size: only.bytes };
-    return sendBytes(exchange, file, (span) => agent.cat(cid, path, span));
+    return sendBytes(exchange, file, peeked?.content ?? ((span) => agent.cat(cid, path, span)));
   }
   reply.header('etag', etag).header('content-type', tarType);
   return reply.send(request.method === 'HEAD' ? null : folderArchive(agent, { cid, path }, items));
@@ -243,6 +249,7 @@ export function createContentRoutes(agent: Deps): Route[] {
       url: '/v1/content/{cid}',
       summary: 'A file, or a folder as tar; `?list=true` names what is in it as JSON',
       access: 'read',
+      weight: readWeight,
       params: z.object({ cid: cidField }),
       query: getQuery,
       headers: getHeaders,
@@ -256,6 +263,7 @@ export function createContentRoutes(agent: Deps): Route[] {
       url: '/v1/content/{cid}/{*path}',
       summary: 'What lies under a path of a folder',
       access: 'read',
+      weight: readWeight,
       params: z.object({ cid: cidField, '*': z.string().max(4096) }),
       query: getQuery,
       headers: getHeaders,

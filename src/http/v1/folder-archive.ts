@@ -8,7 +8,7 @@ import type { ListedFile, Listing } from '../../content/api.ts';
 import { writeTar } from '../../content/formats/tar-folder.ts';
 import type { Agent } from '../agent.ts';
 
-const smallBytesMax = 64 * 1024;
+const smallBytesMax = 1024 * 1024;
 const runItemsMax = 1000;
 
 type Reads = Pick<Agent, 'cat' | 'catEach'>;

@@ -11,6 +11,7 @@ import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Event, Outcome } from '../../consensus/api.ts';
 import { within } from '../../system/deadline.ts';
+import { type Add, addsStateVersion, fitsAdd, partsOf } from '../../wire/adds-command.ts';
 import {
   type Command,
   type CommandResult,
@@ -22,6 +23,7 @@ import { errorCodeOf } from '../../wire/frame.ts';
 import { currentCallerCheck } from '../access/caller-check.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { traced } from '../telemetry/tracing.ts';
+import { createAddGroups, type Send } from './add-groups.ts';
 import { createWaiters } from './waiters.ts';
 
 /** The limit on commands that wait for a sequence number or a result; then `overloaded`. */
@@ -31,6 +33,8 @@ const sessionOpenMsMax = 10_000;
 export interface ProposeOptions {
   readonly idempotency: Envelope['idempotency'];
   readonly timeoutMs: Ms;
+  /** The command is the batch of an add, and may share its entry with other adds. */
+  readonly isAdd?: boolean;
 }
 
 export interface Proposer {
@@ -48,6 +52,7 @@ export interface ProposerDeps {
   /** The catalog may evict a session that is idle for this many entries. */
   readonly idleEntriesMax: number;
   readonly appliedIndex: () => LogIndex;
+  readonly stateVersion: () => number;
   readonly clock: Clock;
   /** The wall time that decides whether a pin has expired. */
   readonly pinWallMs: () => Ms;
@@ -56,7 +61,7 @@ export interface ProposerDeps {
 }
 
 const putsPin = (command: Command): boolean =>
-  command.type === 'batch' ? command.commands.some(putsPin) : command.type === 'pin.put';
+  partsOf(command).some(({ type }) => type === 'pin.put');
 
 /** One session's sequence numbers. A command is sent only while its number is in the window. */
 interface Session {
@@ -172,6 +177,33 @@ export function createProposer(deps: ProposerDeps): Proposer {
     }
   }
 
+  const sendNumbered: Send = async (command, idempotency, deadlineMs) => {
+    const number = await takeNumber(deadlineMs);
+    const { id, unfinished } = number.session;
+    try {
+      const atMs = putsPin(command) ? deps.pinWallMs() : clock.wallMs();
+      const envelope = { v: 1 as const, session: id, seq: number.seq, atMs, idempotency, command };
+      const result = resultOf(await send(envelope, deadlineMs));
+      if (!result.ok && result.code === 'session-expired') {
+        number.session.expired = true;
+        throw new AgentError('session-expired', result.detail);
+      }
+      number.session.usedIndex = Math.max(number.session.usedIndex, result.index);
+      return result;
+    } finally {
+      unfinished.delete(number.seq);
+      serveBlocked(number.session);
+    }
+  };
+  const sendAdd = createAddGroups(sendNumbered, () => clock.now().monoMs);
+
+  /** Returns the command as an add that can share an entry, or null. */
+  function addOf(command: Command, { idempotency, isAdd }: ProposeOptions): Add | null {
+    if (!isAdd || command.type !== 'batch' || deps.stateVersion() < addsStateVersion) return null;
+    const { commands } = command;
+    return commands.every(fitsAdd) ? { idempotency, commands } : null;
+  }
+
   async function propose(command: Command, options: ProposeOptions): Promise<CommandResult> {
     const startedMs = performance.now();
     const deadlineMs = clock.now().monoMs + options.timeoutMs;
@@ -179,31 +211,12 @@ export function createProposer(deps: ProposerDeps): Proposer {
     try {
       const checkCaller = currentCallerCheck();
       if (checkCaller !== null) await checkCaller(options.timeoutMs);
-      const number = await takeNumber(deadlineMs);
-      const { id, unfinished } = number.session;
-      try {
-        const { idempotency } = options;
-        const atMs = putsPin(command) ? deps.pinWallMs() : clock.wallMs();
-        const envelope = {
-          v: 1 as const,
-          session: id,
-          seq: number.seq,
-          atMs,
-          idempotency,
-          command,
-        };
-        const result = resultOf(await send(envelope, deadlineMs));
-        if (!result.ok && result.code === 'session-expired') {
-          number.session.expired = true;
-          throw new AgentError('session-expired', result.detail);
-        }
-        number.session.usedIndex = Math.max(number.session.usedIndex, result.index);
-        metrics.stage('answer', performance.now() - startedMs);
-        return result;
-      } finally {
-        unfinished.delete(number.seq);
-        serveBlocked(number.session);
-      }
+      const add = addOf(command, options);
+      const result = await (add === null
+        ? sendNumbered(command, options.idempotency, deadlineMs)
+        : sendAdd({ add, deadlineMs }));
+      metrics.stage('answer', performance.now() - startedMs);
+      return result;
     } catch (error) {
       metrics.count('proposals_failed');
       throw error;

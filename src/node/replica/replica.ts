@@ -53,6 +53,8 @@ export interface ReplicaDeps {
   readonly config: Config;
   readonly clock: Clock;
   readonly pinWallMs: () => Ms;
+  /** That of the cluster's configuration. */
+  readonly stateVersion: () => number;
   readonly metrics: AgentMetrics;
   readonly mesh: Mesh;
   readonly stores: Stores;
@@ -171,6 +173,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
     windowMax: catalogLimits.sessionSequencesMax,
     idleEntriesMax: catalogLimits.sessionEntriesMax,
     appliedIndex: () => stores.catalog.appliedIndex(),
+    stateVersion: deps.stateVersion,
     clock,
     pinWallMs: deps.pinWallMs,
     metrics,

@@ -4,8 +4,10 @@
  * pins, each further removal must be confirmed. The count is in memory, so a new leader starts from
  * zero. Expired pins and confirmed removals are not counted. A batch passes or fails as a whole.
  */
+
 import type { Ms } from '../../base/brand.ts';
 import type { Objection } from '../../consensus/api.ts';
+import { partsOf } from '../../wire/adds-command.ts';
 import { decodeEnvelope } from '../../wire/command.ts';
 
 /** The removals allowed per hour, or this share of all pins if that is more. */
@@ -24,7 +26,7 @@ function removalsIn(data: Uint8Array): number[] {
   if (!Buffer.from(data.buffer, data.byteOffset, data.length).includes(removalMark)) return [];
   try {
     const { command } = decodeEnvelope(data);
-    return (command.type === 'batch' ? command.commands : [command]).flatMap((one) =>
+    return partsOf(command).flatMap((one) =>
       one.type === 'pin.rm' || one.type === 'pin.put' ? (one.ofPins ?? []) : [],
     );
   } catch {

@@ -191,7 +191,13 @@ export async function addVersion(
   const before = await currentPinOf(deps, known);
   await placementBeforeUpload(deps, wanted, before);
   const policy = { name, ...copiesOf(wanted, before ?? deps.copiesDefault), on: before?.on };
-  const how = { ...policy, bytesTotal: bytes ?? null, idempotencyKey: null, replaces: before?.cid };
+  const how = {
+    ...policy,
+    bytesTotal: bytes ?? null,
+    idempotencyKey: null,
+    replaces: before?.cid,
+    staysHere: true,
+  };
   const { result } = await deps.addCar(car, how, async ([root, ...others]) => {
     if (others.length > 0)
       throw new AgentError('bad-request', 'the CAR has several roots, but a version is one CID');

@@ -2,6 +2,7 @@
  * Replication's requests between nodes, both as they are sent and as they are served. A request to
  * this node itself skips the mesh.
  */
+
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import type { ContentEngine } from '../../content/api.ts';
@@ -25,6 +26,7 @@ import {
   takersAnswerSchema,
 } from '../../wire/node-message.ts';
 import type { ReplicationDeps } from '../deps.ts';
+import { createHoldings } from '../holdings.ts';
 import type { Orders } from '../orders.ts';
 import type { LeaderDriver, LeaderPorts } from './leader-driver.ts';
 
@@ -37,7 +39,7 @@ export interface PeerRequests {
   report(leader: PeerId, report: Report): Promise<ReportAnswer>;
   readonly holdings: LeaderPorts['holdings'];
   /** Asks the leader; null if none answers. */
-  copies(cids: readonly CidText[], awaited?: boolean): Promise<CopiesAnswer | null>;
+  copies(cids: readonly CidText[], how?: Omit<Copies, 'cids'>): Promise<CopiesAnswer | null>;
   /** null if no leader answers. A leader of an older release does not know this request. */
   gaps(after: CidText | null): Promise<GapsAnswer | null>;
   /** null if no leader answers. */
@@ -47,7 +49,7 @@ export interface PeerRequests {
 type Message = Parameters<typeof encodeNodeMessage>[0];
 
 interface Servers {
-  readonly engine: Pick<ContentEngine, 'pinsOf'>;
+  readonly engine: Pick<ContentEngine, 'pinsOf' | 'onPinChange'>;
   readonly orders: Orders;
   readonly leader: LeaderDriver['request'];
 }
@@ -66,6 +68,7 @@ export function createPeerRequests(
   { self, mesh, peers, leadership }: ReplicationDeps['node'],
   { engine, orders, leader }: Servers,
 ): PeerRequests {
+  const holdings = createHoldings(engine);
   const send = (to: PeerId, name: string, body: Message, timeoutMs: Ms): Promise<Uint8Array> =>
     mesh.request(to, name, encodeNodeMessage(body), { timeoutMs });
 
@@ -100,8 +103,8 @@ export function createPeerRequests(
       );
       peers.serve('takers', 'member', async () => encodeNodeMessage(await leader('takers', null)));
       peers.serve('holdings', 'member', async (_from, body) => {
-        const { cids } = decodeNodeMessage('holdings', copiesSchema, body);
-        return encodeNodeMessage({ pins: await engine.pinsOf(cids) });
+        const { cids, waitMs } = decodeNodeMessage('holdings', copiesSchema, body);
+        return encodeNodeMessage({ pins: await holdings(cids, waitMs) });
       });
     },
     report: async (to, report) => {
@@ -109,14 +112,14 @@ export function createPeerRequests(
       const answer = await send(to, 'report', report, reportTimeoutMs);
       return decodeNodeMessage('report answer', reportAnswerSchema, answer);
     },
-    holdings: async ({ to, cids, timeoutMs }) => {
-      if (to === self) return within(timeoutMs, 'holdings', engine.pinsOf(cids));
-      const answer = await send(to, 'holdings', { cids: [...cids] }, timeoutMs);
+    holdings: async ({ to, cids, timeoutMs, waitMs = 0 }) => {
+      if (to === self) return within(timeoutMs, 'holdings', holdings(cids, waitMs));
+      const answer = await send(to, 'holdings', { cids: [...cids], waitMs }, timeoutMs);
       return decodeNodeMessage('holdings answer', holdingsAnswerSchema, answer).pins;
     },
-    copies: (cids, awaited = false) =>
+    copies: (cids, how = {}) =>
       askLeader(async (to) => {
-        const question = { cids: [...cids], awaited };
+        const question = { ...how, cids: [...cids] };
         if (to === self) return onCopies(question);
         const answer = await send(to, 'copies', question, askTimeoutMs);
         return decodeNodeMessage('copies answer', copiesAnswerSchema, answer);

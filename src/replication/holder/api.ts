@@ -37,19 +37,29 @@ type Cids = { readonly cids: readonly CidText[] };
 export type Collected = Pick<UpkeepAnswers['collect'], 'blocks' | 'bytes'>;
 
 /** The `store.` calls are those of the content engine (content/api.ts). */
+/** Tells the store one pass of the scrub from the next. */
+export interface PassName {
+  readonly id: string;
+  readonly isUrgent: boolean;
+}
+
 export interface HolderCalls extends CatalogCalls {
   /** Ends when the local catalog has all that was committed before. Fails without a leader. */
   'catalog.catchUp'(args: null): unknown;
   'store.pins'(args: { after: CidText | null; limit: number }): readonly CopyStatus[];
   'store.pinsOf'(args: Cids): readonly CopyStatus[];
+  /** Completes the copies of those that were sent ahead as small files. */
+  'store.pinPushed'(args: Cids): unknown;
   /** Returns the CIDs that the store refuses. */
   'store.pin'(args: Cids): readonly { cid: CidText; error: string }[];
   /** Fails with `conflict` if an add has stored the copy and has not announced it yet. */
   'store.unpin'(args: { cid: CidText }): unknown;
   /** With a `pass`, the store skips the blocks that it has read in that pass. */
-  'store.verify'(args: { cid: CidText; pass?: { id: string; isUrgent: boolean } }): {
+  'store.verify'(args: { cid: CidText; pass?: PassName }): {
     blocks: number;
   };
+  /** After an urgent pass has begun, no new copy relies on an earlier hash. */
+  'store.beginPass'(args: PassName): unknown;
   /** Fails with `conflict` if the store can't descend in this copy yet. */
   'store.challenge'(args: { cid: CidText; pick: number; nonce: string }): string;
   'store.prove'(args: { cid: CidText; blockIndex: number; nonce: string }): string;

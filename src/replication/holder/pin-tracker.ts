@@ -157,9 +157,15 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   const isVouchedFor = ({ cid, allocation }: PinRecord): boolean =>
     through !== null && allocation.version <= through && exceptions.get(cid) === undefined;
 
+  const isSmallAndNew = ({ blocks, allocation }: PinRecord): boolean =>
+    blocks === 1 && allocation.peers.includes(self) && allocation.version > (through ?? Infinity);
+
   /** Fetches the missing copies and lists the exceptions. */
   function* check(cids: readonly CidText[], findings: Findings): Procedure {
     const { pins } = yield* query('pins.getMany', { cids });
+    const small = pins.flatMap((pin) => (pin !== null && isSmallAndNew(pin) ? pin.cid : []));
+    // Most small copies are then complete at once, and never become exceptions.
+    if (small.length > 0) yield* runtime.call('store.pinPushed', { cids: small });
     const copies = yield* runtime.call('store.pinsOf', { cids });
     const held = new Map(copies.map((copy) => [copy.cid, copy]));
     const missing: CidText[] = [];

@@ -12,7 +12,7 @@ import type { ErrorCode } from '../../base/error.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
 import type { UpkeepAnswers } from '../../wire/upkeep-message.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
-import type { HolderContext, HolderMachine, ScrubState } from './api.ts';
+import type { HolderContext, HolderMachine, PassName, ScrubState } from './api.ts';
 import type { StoreWatch } from './store-watch.ts';
 
 const tickMs: Ms = 5000;
@@ -24,6 +24,11 @@ const failureText = 'the scrub did not go on';
 
 /** After these errors the copy was not read, so the pass must not go past it. */
 const notRead: ReadonlySet<ErrorCode> = new Set(['unavailable', 'stopped', 'overloaded']);
+
+const nameOf = ({ begunAtMs, urgent }: ScrubState): PassName => ({
+  id: `${begunAtMs} ${urgent}`,
+  isUrgent: urgent,
+});
 
 export interface Scrub {
   start(): void;
@@ -111,9 +116,7 @@ export function createScrub(context: HolderContext, deps: ScrubDeps): Scrub {
   }
 
   function* verify(cid: CidText, current: ScrubState): Procedure {
-    const { begunAtMs, urgent: isUrgent } = current;
-    const thisPass = { id: `${begunAtMs} ${isUrgent}`, isUrgent };
-    const outcome = yield* attempt(runtime.call('store.verify', { cid, pass: thisPass }));
+    const outcome = yield* attempt(runtime.call('store.verify', { cid, pass: nameOf(current) }));
     if (outcome.ok) return;
     const { error } = outcome;
     if (notRead.has(error.code)) throw error;
@@ -129,6 +132,8 @@ export function createScrub(context: HolderContext, deps: ScrubDeps): Scrub {
     const storeChanges = store.changes();
     // What was read while the store went down or came back proves nothing.
     const isValid = (): boolean => current === pass && store.changes() === storeChanges;
+    // A copy that is made after the page was listed is not read, so it must hash all its blocks.
+    if (current.urgent) yield* runtime.call('store.beginPass', nameOf(current));
     const page = yield* runtime.call('store.pins', { after: current.after, limit });
     const width = current.urgent ? limits.scrubWidth : 1;
     for (let at = 0; at < page.length && isValid(); at += width) {

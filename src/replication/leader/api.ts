@@ -36,7 +36,12 @@ export interface LeaderCalls extends CatalogCalls {
   /** Fails with `not-leader` if this node may not act, or the receiver's fence is higher. */
   order(args: { to: PeerId; order: Order['order']; timeoutMs: Ms }): OrderResult;
   /** Asks a node for its own states of these pins. */
-  holdings(args: { to: PeerId; cids: readonly CidText[]; timeoutMs: Ms }): readonly CopyStatus[];
+  holdings(args: {
+    to: PeerId;
+    cids: readonly CidText[];
+    timeoutMs: Ms;
+    waitMs?: Ms;
+  }): readonly CopyStatus[];
 }
 
 export interface StopImpact {
@@ -57,7 +62,11 @@ export interface StopImpact {
 export interface LeaderServices {
   report(args: { from: PeerId; report: Report }): ReportAnswer;
   /** Where the copies of these pins are. `awaited`: a client has been waiting for them. */
-  copies(args: { cids: readonly CidText[]; awaited?: boolean | undefined }): CopiesAnswer;
+  copies(args: {
+    cids: readonly CidText[];
+    awaited?: boolean | undefined;
+    waitMs?: Ms | undefined;
+  }): CopiesAnswer;
   /** The next pins with allocated copies that do not count although their nodes do. */
   gaps(args: { after: CidText | null }): GapsAnswer;
   /** The nodes that take the first copies of new content. */

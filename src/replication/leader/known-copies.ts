@@ -80,6 +80,7 @@ function describe(context: LeaderContext, pin: PinRecord, cluster: Cluster): Des
 export function* knownCopies(
   context: LeaderContext,
   cids: readonly CidText[],
+  waitMs: Ms = 0,
 ): Procedure<CopiesAnswer> {
   const { runtime } = context;
   const readIndex = context.appliedIndex();
@@ -88,7 +89,7 @@ export function* knownCopies(
   function* ask(node: NodeView): Procedure {
     const own = pins.filter((pin) => concerns(pin, node)).map(({ cid }) => cid);
     if (own.length === 0 || node.state !== 'alive' || node.claim.type === 'listing') return;
-    const asked = { to: node.peer, cids: own, timeoutMs: holdingsTimeoutMs };
+    const asked = { to: node.peer, cids: own, timeoutMs: holdingsTimeoutMs + waitMs, waitMs };
     answers.set(node.peer, yield* runtime.call('holdings', asked));
   }
   yield* runtime.all([...context.cluster().nodes.values()].map(ask));

@@ -122,12 +122,12 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
           byException: true,
         };
       },
-      copies: ({ cids, awaited }) => {
+      copies: ({ cids, awaited, waitMs }) => {
         if (awaited) {
           reconciler.noteAwaited(cids);
           onCopies(cids);
         }
-        return knownCopies(context, cids);
+        return knownCopies(context, cids, waitMs);
       },
       gaps: ({ after }) => knownGaps(context, after),
       takers: () => immediately(listTakers(context)),

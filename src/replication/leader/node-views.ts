@@ -15,7 +15,8 @@ import type { Observed, ObservedNode } from './observed.ts';
 const youngMs: Ms = 60_000;
 const nothing = new Map<never, never>();
 
-export interface NodeViewsInput extends Pick<LeaderView, 'members' | 'healthOf' | 'isDraining'> {
+export interface NodeViewsInput
+  extends Pick<LeaderView, 'members' | 'healthOf' | 'isDraining' | 'rebalances'> {
   readonly observed: Observed;
   readonly tags: Readonly<Record<PeerId, Tags>>;
   readonly nowMs: Ms;
@@ -46,6 +47,7 @@ export function nodeViews(input: NodeViewsInput): NodeView[] {
       checks: node?.checks ?? nothing,
       goneForMs: state === 'alive' ? null : goneForMs,
       steadyForMs: node === null ? 0 : nowMs - node.steadySinceMs,
+      returnedAtIndex: input.rebalances() ? (node?.steadySinceIndex ?? 0) : 0,
       draining: input.isDraining(member.peerId),
       flapping: flapsForMs > 0,
       health,

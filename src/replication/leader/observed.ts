@@ -40,6 +40,8 @@ interface KeptNode {
   reportedMs: Ms;
   /** Since when its reports have come without a break. */
   steadySinceMs: Ms;
+  /** The leader's applied index at that time. */
+  steadySinceIndex: LogIndex;
   holdsContent: boolean;
   usage: Report['usage'];
   /** When it dropped the oldest copy whose blocks `usage` still counts, or null. */
@@ -80,7 +82,7 @@ export interface Observed {
   accept(
     from: PeerId,
     report: Report,
-    arrival: { claim: Claim; nowMs: Ms; lastsMs: Ms },
+    arrival: { claim: Claim; nowMs: Ms; lastsMs: Ms; appliedIndex: LogIndex },
   ): CidText[] | null;
   node(peer: PeerId): ObservedNode | null;
   nodes(): IterableIterator<ObservedNode>;
@@ -114,6 +116,7 @@ function begin(from: PeerId, report: Report, claim: Claim): KeptNode {
     seq: report.seq,
     reportedMs: -Infinity,
     steadySinceMs: 0,
+    steadySinceIndex: 0,
     holdsContent: report.holdsContent,
     usage: report.usage,
     garbageSinceMs: null,
@@ -182,7 +185,7 @@ export function createObserved(): Observed {
   const shared = createSharedErrors();
 
   return {
-    accept: (from, report, { claim, nowMs, lastsMs }) => {
+    accept: (from, report, { claim, nowMs, lastsMs, appliedIndex }) => {
       const known = nodes.get(from);
       const sameProcess = known?.incarnation === report.incarnation;
       // A report that timed out may arrive after the one that replaced it.
@@ -199,6 +202,7 @@ export function createObserved(): Observed {
       node.seq = report.seq;
       if (nowMs - node.reportedMs > lastsMs) {
         node.steadySinceMs = nowMs;
+        node.steadySinceIndex = appliedIndex;
         node.muteSinceMs = null;
         node.isComplete = false;
       }

@@ -243,7 +243,14 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     const cluster = context.cluster();
     const takes = (node: NodeView): boolean =>
       takesCopies(node, cluster) && node.health !== 'unhealthy' && !isShunned(node.peer);
-    const input = { nodes, takes, term: context.term, mayRetry: underWay.hasFailedOnce };
+    const { notableBytes } = limits;
+    const input = {
+      nodes,
+      takes,
+      notableBytes,
+      term: context.term,
+      mayRetry: underWay.hasFailedOnce,
+    };
     // Without the number of copies, nodes are uneven sooner. So an even cluster needs no query.
     if (!createBalance({ ...input, copies: Infinity }).isUneven()) return null;
     const counts = yield* query('allocations.counts', {});

@@ -68,9 +68,10 @@ export function* takeReport(
   const known = observed.node(from);
   const before = known?.claim ?? null;
   const wasComplete = known?.isComplete ?? false;
-  const claim = claimOf(report, { nowMs, appliedIndex: context.appliedIndex(), before });
+  const appliedIndex = context.appliedIndex();
+  const claim = claimOf(report, { nowMs, appliedIndex, before });
   const lastsMs = reportLastsMs(context.members().length);
-  const changed = observed.accept(from, report, { claim, nowMs, lastsMs });
+  const changed = observed.accept(from, report, { claim, nowMs, lastsMs, appliedIndex });
   if (changed === null) return true;
   const isNews = !report.more && (!wasComplete || keyOf(before) !== keyOf(claim));
   if (changed.length > 0 || isNews) onCopies(changed);

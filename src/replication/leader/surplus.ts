@@ -20,14 +20,14 @@ const isProved = (pin: PinRecord, cluster: Cluster): boolean =>
   provedPeersOf(pin, cluster).length >= Math.max(1, pin.min);
 
 /** The nodes that wait for the leader to confirm the pin's other copies. */
-export const waitingPeersOf = ({ pin, surplus }: PinCopies): PeerId[] =>
+export const waitingPeersOf = ({ pin, surplus, returning }: PinCopies): PeerId[] =>
   surplus
     .filter(({ state, claim }) => {
       const isDown = claim.type === 'none' && claim.cause === 'store-down';
       return state === 'alive' && !isDown;
     })
     .map(({ peer }) => peer)
-    .filter((peer) => mayDrop(pin, peer));
+    .filter((peer) => mayDrop(pin, peer) && peer !== returning?.to);
 
 /** `copiesMax`: for each node. */
 export function createSurplus(copiesMax: number): Surplus {

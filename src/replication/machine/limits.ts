@@ -3,6 +3,7 @@
  * so that a few pins reach every limit.
  */
 import { reportPinsMax } from '../../wire/node-message.ts';
+import { notableBytesMax } from '../plan/balance.ts';
 
 export const limits = {
   /** Pins in one page of the catalog or the store. */
@@ -39,6 +40,8 @@ export const limits = {
   window: 4000,
   /** Moves of the rebalancer that are under way. */
   moves: 500,
+  /** Nodes that a move of this many bytes would make even count as even. */
+  notableBytes: notableBytesMax,
   /** Changes in one log entry. */
   entryChanges: 250,
   /** Pins whose copies are re-hashed at once. */

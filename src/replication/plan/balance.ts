@@ -14,13 +14,19 @@ import { isNearlyFull, type NodeView } from './observed.ts';
 import type { PinCopies } from './pin-copies.ts';
 
 /** Two nodes are uneven if their fills differ by a tenth of the mean fill, or by three points. */
-const gapShare = 0.1;
-const gapMax = 0.03;
+export const gapShare = 0.1;
+export const gapMax = 0.03;
 /** Once copies move, they go on to this part of that gap, so that the next add starts nothing. */
 const closeShare = 1 / 4;
 /** Less than this many average copies are not worth moving, unless they are this many bytes. */
 const copiesMin = 2;
-const bytesMin = 2 ** 30;
+export const worthBytesMax = 2 ** 30;
+
+export const notableBytesMax = 2 ** 24;
+
+/** Fewer bytes than this make no difference to a node of that capacity. */
+export const notableBytesOf = (capacity: number, most = notableBytesMax): number =>
+  Math.min(most, capacity / 200);
 
 /**
  * `uneven`: between any two nodes that are uneven. `shares`: among the nodes that were uneven at
@@ -58,6 +64,8 @@ export interface BalanceInput {
   /** The number of allocated copies. */
   readonly copies: number;
   readonly term: Term;
+  /** Replaces `notableBytesMax`. */
+  readonly notableBytes?: number;
   /** Whether the pin may move although its last move failed in this term. */
   readonly mayRetry?: (cid: CidText) => boolean;
 }
@@ -65,7 +73,8 @@ export interface BalanceInput {
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 const fillOf = ({ stored, capacity }: Tank): number => stored / capacity;
 
-export function createBalance({ nodes, takes, copies, term, mayRetry }: BalanceInput): Balance {
+export function createBalance(input: BalanceInput): Balance {
+  const { nodes, takes, copies, term, notableBytes, mayRetry } = input;
   const all = nodes.map((node): Tank => {
     const capacity = Math.max(1, node.bytesStored + (node.bytesFree ?? 0));
     return { node, capacity, takes: takes(node), stored: node.bytesStored };
@@ -76,7 +85,7 @@ export function createBalance({ nodes, takes, copies, term, mayRetry }: BalanceI
   const room = sum(all.map((tank) => (tank.takes ? tank.capacity : 0)));
   const mean = stored / Math.max(1, room + sum(all.map((tank) => (tank.takes ? 0 : tank.stored))));
   const gap = Math.min(gapShare * mean, gapMax);
-  const worthBytes = Math.min(bytesMin, (copiesMin * stored) / Math.max(1, copies));
+  const worthBytes = Math.min(worthBytesMax, (copiesMin * stored) / Math.max(1, copies));
   const surplusOf = (tank: Tank): number => tank.stored - mean * tank.capacity;
 
   function levelOf(tank: Tank, aim: Aim): Level {
@@ -87,8 +96,9 @@ export function createBalance({ nodes, takes, copies, term, mayRetry }: BalanceI
       const givesBelow = givers.has(peer) && fill > mean ? fill - closeShare * gap : null;
       return { ...site, givesBelow, takesAt: takers.has(peer) && fill < mean ? fill : null };
     }
-    // The two nodes would still be in this order after `worthBytes` had moved between them.
-    const margin = Math.max(gap / 2, worthBytes / tank.capacity);
+    // The two nodes would still be in this order after `marginBytes` had moved between them.
+    const marginBytes = Math.max(worthBytes, notableBytesOf(tank.capacity, notableBytes));
+    const margin = Math.max(gap / 2, marginBytes / tank.capacity);
     const givesBelow = fill - (isNearlyFull(tank.node) ? gap / 2 : margin);
     return { ...site, givesBelow, takesAt: tank.takes ? fill + margin : null };
   }

@@ -8,7 +8,7 @@ import { outside, wantsZone, zoneSize } from './zones.ts';
 
 export interface DesiredCopies {
   readonly states: PinCopies;
-  readonly code: 'below-min' | 'below-max' | 'rule' | 'zone';
+  readonly code: 'below-min' | 'below-max' | 'rule' | 'zone' | 'rebalance';
   readonly count: number;
   /** The nodes to choose from. */
   readonly nodes: readonly NodeView[];
@@ -61,10 +61,15 @@ export function desiredCopiesOf(states: PinCopies, fleet: Fleet): DesiredCopies[
   // A trim then removes a copy from a shared zone.
   if (wantsZone(states, fleet.term, fleet.zoneCount))
     desired.push({ states, code: 'zone', count: 1, nodes: outside(states, nodes) });
+  const { returning, strays } = states;
+  if (returning !== null && strays.includes(returning.to)) {
+    const back = nodes.filter(({ peer }) => peer === returning.to);
+    desired.push({ states, code: 'rebalance', count: 1, nodes: back, from: returning.from });
+  }
   return desired;
 }
 
-const urgency = { 'below-min': 0, 'below-max': 1, rule: 2, zone: 3 };
+const urgency = { 'below-min': 0, 'below-max': 1, rule: 2, zone: 3, rebalance: 4 };
 
 export type Repair = DesiredCopies & { readonly bytes: number };
 

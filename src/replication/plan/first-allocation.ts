@@ -1,22 +1,24 @@
 /**
  * The first allocation of added content, which the adding node commits in one entry with the pin.
  * The leader says which nodes take copies (leader/leader.ts), and the adding node chooses among
- * them by the planner's rule. The leader then plans the pin like any other, and so corrects a
- * choice that has become wrong. A first allocation only adds copies, so a stale one loses nothing.
+ * them by the planner's rule, with scores that keep its adds even (add-shares.ts). The leader then
+ * plans the pin like any other, and so corrects a choice that has become wrong. A first allocation
+ * only adds copies, so a stale one loses nothing.
  */
 import type { CidText, PeerId, Term } from '../../base/brand.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
-import type { CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { CommandOf, CommandResult } from '../../wire/command.ts';
 import type { Taker } from '../../wire/node-message.ts';
 import { matches, type Tagged } from '../../wire/pin-rule.ts';
 import { bytesOn, chooseByScore, type PlacementRequest } from './placement.ts';
 
 export interface FirstCopies extends Copies, Pick<PlacementRequest, 'on' | 'predecessor'> {
-  /** Stands in for the CID, which is unknown while a stream is being copied. */
-  readonly seed: string;
   readonly bytes: number;
   /** Nodes that have the content or have made room for it. */
   readonly holders: readonly PeerId[];
+  /** These are taken before others. */
+  readonly preferred: readonly PeerId[];
+  readonly scoreOf: (taker: Taker) => number;
 }
 
 /** Up to `max` nodes, or none if fewer than `min` have room. The leader then finds out why. */
@@ -25,12 +27,8 @@ export function firstPeersOf(takers: readonly (Taker & Tagged)[], wanted: FirstC
   const fitting = takers.filter(
     (taker) => matches(wanted.on, taker) && taker.bytesFree >= bytesOn(taker.peer, request),
   );
-  const peers = chooseByScore(fitting, {
-    ...request,
-    cid: wanted.seed,
-    count: wanted.max,
-    zones: [],
-  });
+  const choice = { ...wanted, strays: new Set(wanted.preferred), count: wanted.max, zones: [] };
+  const peers = chooseByScore(fitting, choice, wanted.scoreOf);
   return peers.length >= wanted.min ? peers : [];
 }
 
@@ -39,7 +37,7 @@ export const firstAllocation = (
   cid: CidText,
   peers: readonly PeerId[],
   term: Term,
-): SimpleCommand => ({
+): CommandOf<'allocation.set'> => ({
   type: 'allocation.set',
   cid,
   peers: [...peers],

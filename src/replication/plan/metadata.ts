@@ -6,7 +6,7 @@
 
 import type { CidText, Ms } from '../../base/brand.ts';
 import { apiTypeOf } from '../../base/file-extensions.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CommandOf } from '../../wire/command.ts';
 
 export interface AddedContent {
   readonly cid: CidText;
@@ -60,7 +60,7 @@ export function linksOf(text: string): string[] {
  * Replaces the record of the same CID, so the latest add describes it. `addedAtMs` lets the catalog
  * distinguish this record from one that a user wrote, and remove it with the pin.
  */
-export function metadataCommand(content: AddedContent): SimpleCommand {
+export function metadataCommand(content: AddedContent): CommandOf<'index.put'> {
   const text = textOf(content.head);
   const paths = content.paths.slice(0, pathsMax);
   return {

@@ -76,6 +76,8 @@ export interface NodeView extends NodeEvidence, Tagged {
   readonly goneForMs: Ms | null;
   /** For how long this leader has heard it without a break. */
   readonly steadyForMs: Ms;
+  /** The leader's applied index when that began; 0 if rebalancing is off. */
+  readonly returnedAtIndex: LogIndex;
   readonly draining: boolean;
   /** It repeatedly fails and returns. */
   readonly flapping: boolean;

@@ -6,6 +6,7 @@
  * - `lost`: it is replaced by a repair. It stays in the allocation until others are proved, so a
  *   node that returns finds its copies still wanted.
  */
+
 import type { PeerId } from '../../base/brand.ts';
 import type { NodeState, ReplicationState } from '../../catalog/placements.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
@@ -19,7 +20,9 @@ import {
   isVerified,
   type UnknownCause,
 } from './copy-state.ts';
+import type { Move } from './moves.ts';
 import { isStoring, type Moment, type NodeView } from './observed.ts';
+import { returnOf } from './returning.ts';
 
 export interface Copy {
   readonly peer: PeerId;
@@ -45,6 +48,8 @@ export interface PinCopies {
   readonly surplus: readonly NodeView[];
   /** The storing members among those whose copy counts. */
   readonly strays: readonly PeerId[];
+  /** The move to one of those members that has returned and is to keep its copy, or null. */
+  readonly returning: Move | null;
 }
 
 /** The members at one moment. */
@@ -105,6 +110,9 @@ export const provedPeersOf = (pin: PinRecord, cluster: Cluster): PeerId[] =>
     return state.type === 'proved' && nodeLostCode(node, state) === null;
   });
 
+const verifiedNodesOf = (copies: readonly Copy[]): NodeView[] =>
+  copies.flatMap(({ worth, node }) => (worth === 'verified' && node !== null ? node : []));
+
 export function pinCopiesOf(pin: PinRecord, cluster: Cluster): PinCopies {
   const { peers, reason } = pin.allocation;
   const lost: LostCopy[] = [];
@@ -130,6 +138,10 @@ export function pinCopiesOf(pin: PinRecord, cluster: Cluster): PinCopies {
     copies,
     lost,
     surplus,
+    returning:
+      surplus.length === 0
+        ? null
+        : returnOf(pin, { holders: verifiedNodesOf(copies), others: surplus }, cluster),
     strays: surplus
       .filter((node) => isStoring(node.role) && isVerified(copyStateOf(pin, node, cluster)))
       .map(({ peer }) => peer)

@@ -147,15 +147,16 @@ export function exclusionsOf(states: PinCopies, cluster: Cluster, bytes: number)
   return [...placeCopies({ ...request, count: 1 }).excluded];
 }
 
-type Choice = Pick<PlacementRequest, 'cid' | 'count' | 'strays' | 'zones' | 'on' | 'predecessor'>;
+type Choice = Pick<PlacementRequest, 'count' | 'strays' | 'zones' | 'on' | 'predecessor'>;
 
 /** Up to `count` of these nodes: the preferred ones, then by the emptiest zone, then by score. */
-export function chooseByScore(
-  nodes: readonly (Weighted & Tagged)[],
-  { cid, count, strays, zones, on, predecessor }: Choice,
+export function chooseByScore<Node extends Weighted & Tagged>(
+  nodes: readonly Node[],
+  { count, strays, zones, on, predecessor }: Choice,
+  scoreOfNode: (node: Node) => number,
 ): PeerId[] {
   const left = nodes
-    .map((node) => ({ node, score: scoreOf(cid, node) }))
+    .map((node) => ({ node, score: scoreOfNode(node) }))
     .sort((a, b) => b.score - a.score || (a.node.peer < b.node.peer ? -1 : 1))
     .map(({ node }) => node);
   const inZone = new Map<string, number>();
@@ -188,13 +189,18 @@ export function placeCopies(request: PlacementRequest): Placement {
     else if (isLastResort(request, node, exclusion)) lastResorts.set(node, exclusion);
     else excluded.push(exclusion);
   }
-  const first = chooseByScore(steady, request);
+  const score = (node: NodeView): number => scoreOf(request.cid, node);
+  const first = chooseByScore(steady, request, score);
   const taken = steady.filter(({ peer }) => first.includes(peer)).map(({ zone }) => zone);
-  const rest = chooseByScore([...lastResorts.keys()], {
-    ...request,
-    count: request.needed - first.length,
-    zones: [...request.zones, ...taken],
-  });
+  const rest = chooseByScore(
+    [...lastResorts.keys()],
+    {
+      ...request,
+      count: request.needed - first.length,
+      zones: [...request.zones, ...taken],
+    },
+    score,
+  );
   for (const exclusion of lastResorts.values())
     if (!rest.includes(exclusion.peer)) excluded.push(exclusion);
   return { chosen: [...first, ...rest], excluded };

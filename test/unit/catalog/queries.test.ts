@@ -155,7 +155,7 @@ describe('reserved rows', () => {
     const counts = () => [ask(db, 'index.counts'), ask(db, 'indexing.counts')];
     expect(counts()).toMatchObject([{ knowledge_graph: 5 }, { edge: 2, file: 0 }]);
     db.exec(`DELETE FROM counters WHERE name LIKE 'reserved.%' OR name LIKE 'indexing.%';
-      DELETE FROM meta WHERE key = 'counted-2'`);
+      DELETE FROM meta WHERE key = 'counted-3'`);
     const { log } = createBench();
     openCatalog(db).apply([{ ...log.raw('empty', new Uint8Array()), index: keys.length + 2 }]);
     expect(counts()).toMatchObject([{ knowledge_graph: 5 }, { edge: 2 }]);

@@ -121,8 +121,8 @@ test('stalled readers share one budget for reading ahead, and others still finis
     return { readers, ahead: loads() - before - 2 * count };
   }
   const { readers, ahead } = await stall(100);
-  expect(ahead).toBeLessThanOrEqual(16);
+  expect(ahead).toBeLessThanOrEqual(32);
   expect(await readAll(cat())).toHaveLength(20);
   for (const reader of readers) await reader.return(undefined);
-  expect((await stall(1)).ahead).toBe(8);
+  expect((await stall(1)).ahead).toBe(12);
 });

@@ -265,9 +265,23 @@ describe('the block lists of older releases', () => {
     await node.stop();
 
     const raised = await place.open('a');
-    await expect.poll(() => rowsOf(raised, 'pin_blocks')).toBe(1);
-    using db = new DatabaseSync(tableOf(raised));
-    const asOlderRelease = 'CREATE INDEX IF NOT EXISTS pin_blocks_block ON pin_blocks (block)';
-    expect(() => db.exec(asOlderRelease)).toThrow();
+    await expect.poll(() => rowsOf(raised, 'pin_blocks')).toBe(0);
+  });
+
+  test('are made anew after an older release has opened a store without them', async () => {
+    const { roots } = versionsOf(2, 3);
+    const first = await place.openHere('a');
+    await add(first, roots[0]);
+    await first.stop();
+    {
+      using db = new DatabaseSync(tableOf(first));
+      db.exec('DELETE FROM holds WHERE holder < 0'); // as every older release does at its start
+      expect(db.prepare('SELECT state FROM pins').all()).toEqual([{ state: 'queued' }]);
+    }
+    expect(rowsOf(first, 'holds')).toBe(blocksOf(roots[0]).size);
+    const again = await place.openHere('a', { format: 3 });
+    await expect.poll(() => stateOf(again, roots[0])).toBe('pinned');
+    expect(rowsOf(again, 'pin_blocks')).toBe(blocksOf(roots[0]).size);
+    expect(again.damage).toEqual([]);
   });
 });

@@ -1,12 +1,15 @@
 /** Stands in for the content engine: files as bytes in memory, under a hash of all of them. */
+
 import { createHash } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
 import { CID } from 'multiformats/cid';
 import * as raw from 'multiformats/codecs/raw';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { AgentError } from '../../../src/base/error.ts';
 import type { ContentEngine } from '../../../src/content/api.ts';
 
-/** What a test agent uses of an engine. */
+/** What a test agent uses of an engine. */ import type { Agent } from '../../../src/http/agent.ts';
+
 export type TestEngine = Pick<
   ContentEngine,
   'add' | 'addCar' | 'unclaimAdded' | 'block' | 'cat' | 'catEach' | 'ls'
@@ -28,6 +31,13 @@ const cidOfBytes = (bytes: Uint8Array): string =>
 function rootOf(paths: readonly string[]): string {
   const top = `${paths[0]?.split('/')[0]}/`;
   return paths.every((path) => `${path}/`.startsWith(top)) ? top : '';
+}
+
+export async function peekWith(reads: Pick<Agent, 'ls' | 'cat'>, cid: string, path: string) {
+  const [file, ...others] = await reads.ls(cid, path);
+  if (file?.path !== '' || others.length > 0) return null;
+  const isSmall = file.bytes <= 256 * 1024;
+  return { file, content: isSmall ? await buffer(reads.cat(cid, path)) : null };
 }
 
 export function createMemoryContent(items: Map<string, Stored>): TestEngine {

@@ -29,7 +29,7 @@ import { createBench, sessionA } from '../catalog/log-writer.ts';
 import { pinStatus } from '../replication/fake-engine.ts';
 import { createFakeDaemons } from './compat/dashboard/fake-daemons.ts';
 import { createFakeOperations, type FakeOperations } from './fake-operations.ts';
-import { createMemoryContent, type Stored, type TestEngine } from './memory-content.ts';
+import { createMemoryContent, peekWith, type Stored, type TestEngine } from './memory-content.ts';
 
 export const token = 'f00d'.repeat(16);
 
@@ -122,7 +122,11 @@ function addingOf(agent: () => TestAgent, tasks: Tasks) {
     isPinned: async (cid) => agent().pinOf(cid) !== null,
     metadataOf: metadataFrom(queryOf(agent)),
     propose: (command, options) => agent().propose(command, options),
-    place: async () => ({ others: [], settle: async () => ({ peers: [], term: 0 }) }),
+    place: async () => ({
+      others: [],
+      settle: async () => ({ peers: [], term: 0 }),
+      end: () => undefined,
+    }),
     hostsOf: () => [],
     onAdd: () => undefined,
   });
@@ -265,6 +269,8 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     block: (where) => agent.engine.block(where, briefly),
     cat: (cid, path, span) => agent.engine.cat(cid, path, { ...briefly, span }),
     catEach: (files) => agent.engine.catEach(files, briefly),
+    // Through the agent's own reads, which a test may replace.
+    peek: (cid, path) => peekWith(agent, cid, path),
     ls: (cid, path) => agent.engine.ls(cid, path, briefly),
     member: async (name) =>
       name === 'master-1' ? ({ name, peerId: 'peer-1' } as MemberDetail) : null,

@@ -1,12 +1,14 @@
 import { expect, test } from 'vitest';
 import { createAddPlacer } from '../../../src/replication/add-placement.ts';
+import { createBalance } from '../../../src/replication/plan/balance.ts';
 import type { Taker } from '../../../src/wire/node-message.ts';
+import { node } from './plan/cluster.ts';
 
 const taker = (peer: string, more: Partial<Taker> = {}): Taker => ({
   peer,
   zone: '',
   health: 'healthy',
-  bytesFree: 1000,
+  bytesFree: 1e6,
   ...more,
 });
 
@@ -50,7 +52,7 @@ test('adds at the same time share one question to the leader', async () => {
 });
 
 test('a node that turns out too small for a stream is replaced', async () => {
-  const small = taker('small', { zone: 'there' });
+  const small = taker('small', { zone: 'there', bytesFree: 1000 });
   const { place } = placerOf([taker('me'), small, taker('large', { bytesFree: 9000 })]);
   const placement = await place({ min: 2, max: 2, name: '', bytesTotal: null });
   expect(placement.others).toEqual(['small']);
@@ -98,4 +100,58 @@ test('a holder of the last version sends the new blocks of the next as they are 
   const { place } = placerOf([taker('a'), taker('b'), taker('c')], [], 'a');
   const placement = await place({ min: 2, max: 2, name: 'site', bytesTotal: null });
   expect(placement.others).toEqual(['b']);
+});
+
+const gigabyte = 2 ** 30;
+const threeTakers = () =>
+  ['me', 'a', 'b'].map((peer) => taker(peer, { bytesFree: 1000 * gigabyte }));
+
+async function bytesAfter(sizes: number[], takers = threeTakers(), staysHere = false) {
+  const { place } = placerOf(takers);
+  const given: Record<string, number> = Object.fromEntries(takers.map(({ peer }) => [peer, 0]));
+  const placed = sizes.map((bytesTotal) =>
+    place({ min: 2, max: 2, name: '', bytesTotal, staysHere }),
+  );
+  for (const [at, placement] of (await Promise.all(placed)).entries()) {
+    const bytes = sizes[at] ?? 0;
+    for (const peer of (await placement.settle({ bytes, blocks: 1 })).peers)
+      given[peer] = (given[peer] ?? 0) + bytes;
+    placement.end();
+  }
+  return given;
+}
+
+test('small files stay on the adding node, and the other copies alternate', async () => {
+  expect(await bytesAfter(Array(1000).fill(1000))).toEqual({ me: 1e6, a: 5e5, b: 5e5 });
+});
+
+test.each([
+  [300, 1e6],
+  [30, 1e8],
+  [3000, 1e6],
+])('a burst of %i adds of %i bytes leaves the nodes even', async (count, bytes) => {
+  const stored = Object.values(await bytesAfter(Array(count).fill(bytes)));
+  const views = stored.map((bytesStored, i) =>
+    node(`n${i}`, { bytesStored, bytesFree: 1000 * gigabyte }),
+  );
+  const balance = createBalance({ nodes: views, takes: () => true, copies: 2 * count, term: 1 });
+  expect(balance.isUneven()).toBe(false);
+});
+
+test('a node with twice the room gets twice the bytes', async () => {
+  const takers = [...threeTakers(), taker('c', { bytesFree: 2000 * gigabyte })];
+  const { a = 0, c = 0 } = await bytesAfter(Array(2000).fill(1e6), takers);
+  expect(c / a).toBeCloseTo(2, 1);
+});
+
+test('the versions of a name stay on the adding node', async () => {
+  expect((await bytesAfter(Array(10).fill(1e9), threeTakers(), true)).me).toBe(1e10);
+});
+
+test('an add that fails counts for no node', async () => {
+  const { place } = placerOf(threeTakers());
+  const request = { min: 2, max: 2, name: '', bytesTotal: 1e11 };
+  for (let i = 0; i < 5; i++) (await place(request)).end();
+  const placement = await place({ ...request, bytesTotal: 1 });
+  expect((await placement.settle({ bytes: 1, blocks: 1 })).peers).toContain('me');
 });

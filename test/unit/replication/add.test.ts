@@ -10,6 +10,7 @@ import {
 } from '../../../src/replication/add.ts';
 import type { AddEvent } from '../../../src/replication/holder/api.ts';
 import { createTasks } from '../../../src/replication/tasks.ts';
+import { partsOf } from '../../../src/wire/adds-command.ts';
 import type { Command, CommandResult, Envelope } from '../../../src/wire/command.ts';
 import { createFakeEngine } from './fake-engine.ts';
 
@@ -17,6 +18,16 @@ async function* noEntries() {}
 
 async function* emptyFiles(...paths: string[]) {
   for (const path of paths) yield { path, content: (async function* () {})() };
+}
+
+/** An engine that has a copy of what is added. */
+function knowingEngine() {
+  const engine = createFakeEngine();
+  const add: typeof engine.add = async (...args) => ({
+    ...(await engine.add(...args)),
+    isNew: false,
+  });
+  return { ...engine, add };
 }
 
 /** Where nothing else is said the pin is made, and nothing was known of the content. */
@@ -29,7 +40,11 @@ function addingWith(change: Partial<AddingDeps>) {
     appliedIndex: () => 1,
     isPinned: async () => true,
     metadataOf: async () => null,
-    place: async () => ({ others: [], settle: async () => ({ peers: [], term: 1 }) }),
+    place: async () => ({
+      others: [],
+      settle: async () => ({ peers: [], term: 1 }),
+      end: () => undefined,
+    }),
     hostsOf: (members) => members.map((peer) => `host of ${peer}`),
     onAdd: () => undefined,
     propose: async () => ({ ok: true, index: 6, version: null, value: null }),
@@ -102,7 +117,9 @@ test.each([
 
 test('an add that cannot read the catalog ends as refused', async () => {
   const metadataOf = () => Promise.reject(new AgentError('overloaded', 'too many readers'));
-  expect((await eventsOf({ metadataOf }))[1]).toMatchObject({ end: { type: 'refused' } });
+  expect((await eventsOf({ metadataOf, engine: knowingEngine() }))[1]).toMatchObject({
+    end: { type: 'refused' },
+  });
 });
 
 test('an old Idempotency-Key makes no pin anew, and does not say so', async () => {
@@ -131,12 +148,23 @@ test.each([
   expect(proposed).toMatchObject([{ commands: [{ type: 'pin.put' }, { value: { text } }] }]);
 });
 
+const expectsNoRow = (command: Command) =>
+  partsOf(command).some((part) => part.type === 'index.put' && part.expectedVersion === 0);
+const rowIsThere = {
+  ok: false,
+  index: 1,
+  code: 'conflict',
+  detail: 'it exists',
+  version: 1,
+} as const;
+
 test('metadata that somebody else wrote of the same content stays', async () => {
   const types = async (there: Record<string, unknown> | null) => {
     let made: Command | null = null;
     const adding = addingWith({
       metadataOf: async () => there,
       propose: async (command) => {
+        if (there !== null && expectsNoRow(command)) return rowIsThere;
         made = command;
         return { ok: true, index: 2, version: null, value: null };
       },
@@ -153,7 +181,11 @@ test('metadata that somebody else wrote of the same content stays', async () => 
 function allocating(answer: (key?: string) => CommandResult, change: Partial<AddingDeps> = {}) {
   const entries: { types: string[]; key: string | undefined }[] = [];
   const adding = addingWith({
-    place: async () => ({ others: ['b'], settle: async () => ({ peers: ['me', 'b'], term: 3 }) }),
+    place: async () => ({
+      others: ['b'],
+      settle: async () => ({ peers: ['me', 'b'], term: 3 }),
+      end: () => undefined,
+    }),
     propose: async (command, { idempotency }) => {
       const types = command.type === 'batch' ? command.commands.map(({ type }) => type) : [];
       entries.push({ types, key: idempotency?.key });
@@ -177,6 +209,7 @@ test('one entry carries the pin, its metadata and its allocation', async () => {
 
 test('content that was added before keeps its allocation', async () => {
   const { entries, add } = allocating(() => committed, {
+    engine: knowingEngine(),
     metadataOf: async () => ({ addedAtMs: 1 }),
   });
   await add();

@@ -20,7 +20,7 @@ test('waits share one question, and each ends when its own copies are verified',
   const onB = vi.fn();
   const b = wait({ cid: 'b', min: 2, timeoutMs: 60_000, signal }).then(onB);
   await wait({ cid: 'a', min: 2, timeoutMs: 60_000, signal });
-  expect(ask.mock.calls).toEqual([[['b', 'a'], false]]);
+  expect(ask.mock.calls).toEqual([[['b', 'a'], expect.objectContaining({ awaited: false })]]);
   expect(onB).not.toHaveBeenCalled();
   verified.b = [true, true];
   await b;

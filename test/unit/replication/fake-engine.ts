@@ -113,6 +113,9 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     challenge(cid, pick, nonce) {
       return this.prove(cid, pick % Math.max(1, statuses.get(cid)?.blocks ?? 1), nonce);
     },
+    pinPushed: async () => undefined,
+    beginPass: async () => undefined,
+    peek: async () => null,
     prove: (cid, blockIndex, nonce) => {
       asked.push(`prove ${cid}`);
       if (statuses.get(cid)?.state !== 'pinned')

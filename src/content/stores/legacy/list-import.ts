@@ -3,8 +3,9 @@
  * is kept up to date for as long as such a release may open the store again. Since that release
  * ignores the links, they are made anew from the lists at every start.
  *
- * Afterwards a view takes the table's name. An older release then refuses the store; with an empty
- * table it would delete every block.
+ * Afterwards the table is empty, and such a release would take every block for garbage. But at its
+ * start it deletes the negative holds. One of them sets off a trigger, which requeues all pins and
+ * holds all blocks. So it hashes the copies again, and lists them.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { isLinked, linkedMark } from '../content-schema.ts';
@@ -17,8 +18,17 @@ CREATE TABLE IF NOT EXISTS pin_blocks (
   PRIMARY KEY (pin, seq)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS pin_blocks_block ON pin_blocks (block);`;
-export const noLists = "CREATE VIEW pin_blocks AS SELECT 'this store needs release 0.4 or later'";
-export const typeOfLists = "SELECT type FROM sqlite_schema WHERE name = 'pin_blocks'";
+/** No add has this GC lease. */
+export const noListsLease = -(2 ** 52);
+export const hasNoLists = `SELECT 1 FROM holds WHERE holder = ${noListsLease}`;
+export const endLists = `
+DELETE FROM pin_blocks;
+CREATE TRIGGER IF NOT EXISTS older_release AFTER DELETE ON holds WHEN old.holder = ${noListsLease}
+BEGIN
+  UPDATE pins SET state = 'queued', next_try_ms = 0 WHERE state = 'pinned';
+  INSERT OR IGNORE INTO holds SELECT 0, id FROM blocks;
+END;
+INSERT INTO holds VALUES (${noListsLease}, 0);`;
 
 /**
  * Makes each pin the parent of all its blocks, read as bytes. That is final for a CID without
@@ -38,7 +48,9 @@ UPDATE pins SET next_try_ms = iif(cid GLOB 'bafk*', ${linkedMark}, -1)
 
 /** Prepares a file that was just opened. `keepsLists` matters only to a new one. */
 export function importLists(file: DatabaseSync, keepsLists: boolean): void {
-  const type = file.prepare(typeOfLists).get()?.type;
-  if (type === 'table') file.exec(`BEGIN IMMEDIATE; ${listSchema} ${linksFromLists} COMMIT`);
-  else if (type === undefined) file.exec(keepsLists ? listSchema : noLists);
+  if (file.prepare(hasNoLists).get() !== undefined) return;
+  const isNew =
+    file.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'pin_blocks'").get() === undefined;
+  const change = isNew && !keepsLists ? endLists : linksFromLists;
+  file.exec(`BEGIN IMMEDIATE; ${listSchema} ${change} COMMIT`);
 }

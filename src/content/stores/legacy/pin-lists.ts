@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import type { ContentDb } from '../content-db.ts';
-import { noLists, typeOfLists } from './list-import.ts';
+import { endLists, hasNoLists } from './list-import.ts';
 
 const keysAtOnce = 2000;
 
@@ -13,7 +13,7 @@ export interface PinLists {
   remove(id: number): void;
   /** The block with that number in the pin's list, or null. */
   blockAt(id: number, seq: number): BlockKey | null;
-  /** Deletes all lists, for good. */
+  /** Deletes all lists. */
   end(): Promise<void>;
 }
 
@@ -26,7 +26,7 @@ export function createPinLists(db: ContentDb): PinLists {
       'SELECT key FROM pin_blocks JOIN blocks ON id = block WHERE pin = ? AND seq = ?',
     ),
   });
-  let q = sql.prepare(typeOfLists).get()?.type === 'table' ? prepareAll() : null;
+  let q = sql.prepare(hasNoLists).get() === undefined ? prepareAll() : null;
 
   async function write(id: number, keys: readonly BlockKey[]): Promise<void> {
     for (let from = 0; from < keys.length; from += keysAtOnce) {
@@ -48,7 +48,7 @@ export function createPinLists(db: ContentDb): PinLists {
       // The links were made from the lists, so damage in those must be found first.
       if (q !== null) await db.check.passed();
       if (q === null) return;
-      db.durably(() => sql.exec(`DROP TABLE pin_blocks; ${noLists}`));
+      db.durably(() => sql.exec(endLists));
       q = null;
     },
   };

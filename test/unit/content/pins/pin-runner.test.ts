@@ -39,6 +39,7 @@ function openRunner(exchange: Partial<BlockExchange>, deps: Partial<PinRunnerDep
       verifiedBlocks: {} as VerifiedBlocks,
       exchange: exchange as BlockExchange,
       pushed: { takeSmallFile: () => null, adopt: () => false, bytes: () => 0 },
+      smallPins: { underWay: () => undefined },
       wallMs: Date.now,
       random: () => 0.5,
       onChange: () => undefined,

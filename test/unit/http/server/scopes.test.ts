@@ -48,6 +48,7 @@ const contentChanges = [
   'PUT /v1/public/{cid}',
 ];
 const adminReads = [
+  'GET /v1/adoption/leftovers/{name}',
   'GET /v1/api-tokens',
   'GET /v1/audit',
   'GET /v1/authority',

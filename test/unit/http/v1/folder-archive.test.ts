@@ -42,7 +42,7 @@ test('each run of small files takes one call, and the archive keeps the order', 
   const items: Listing[] = [
     { path: 'empty', type: 'directory', bytes: 0 },
     ...small(1100),
-    file('large', 70_000),
+    file('large', 1_100_000),
     { path: 'inline', type: 'file', bytes: 3 },
     file('last', 5),
     { path: 'void', type: 'directory', bytes: 0 },

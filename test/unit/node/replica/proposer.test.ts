@@ -15,6 +15,7 @@ import {
   encodeResult,
   type SimpleCommand,
 } from '../../../../src/wire/command.ts';
+import { pin, put } from '../../catalog/log-writer.ts';
 
 const clock: Clock = { now: () => ({ monoMs: performance.now(), skippedMs: 0 }), wallMs: () => 1 };
 const command: SimpleCommand = {
@@ -32,7 +33,7 @@ const applied = (index: number): CommandResult => ({
 });
 
 /** A proposer over a queue that the test answers by hand. */
-function setUp(windowMax = 4) {
+function setUp(windowMax = 4, stateVersion = 2) {
   const sent: { ref: number; envelope: Envelope }[] = [];
   const metrics = createMetrics();
   const appliedIndex = { now: 0 };
@@ -42,6 +43,7 @@ function setUp(windowMax = 4) {
     windowMax,
     idleEntriesMax: 1000,
     appliedIndex: () => appliedIndex.now,
+    stateVersion: () => stateVersion,
     clock,
     pinWallMs: () => 77,
     metrics,
@@ -216,5 +218,72 @@ describe('proposer', () => {
     proposer.stop(new AgentError('stopped', 'stopping'));
     expect(await Promise.all(waiting)).toMatchObject([{ code: 'stopped' }, { code: 'stopped' }]);
     expect(sent).toHaveLength(1);
+  });
+});
+
+describe('adds', () => {
+  async function opened(stateVersion?: number) {
+    const made = setUp(100, stateVersion);
+    const first = made.propose();
+    await expect.poll(() => made.sent.length).toBe(1);
+    made.answer(0, applied(1));
+    await expect.poll(() => made.sent.length).toBe(2);
+    made.answer(1, applied(2));
+    await first;
+    made.sent.length = 0;
+    const add = (cid: string, key: string | null = null, text = '') => {
+      const idempotency = key === null ? null : { key, requestHash: '0'.repeat(64) };
+      const batch: Command = { type: 'batch', commands: [pin(cid), put(cid, { text })] };
+      return made.proposer.propose(batch, { idempotency, timeoutMs: 5000, isAdd: true });
+    };
+    const commands = () => made.sent.map(({ envelope }) => envelope.command);
+    return { ...made, add, commands };
+  }
+  const cids = ['bafkreione', 'bafkreitwo', 'bafkreithree'] as const;
+
+  test('that wait share an entry, and each gets its own result', async () => {
+    const { add, commands, answer } = await opened();
+    const results = Promise.all([add(cids[0], 'key'), add(cids[1])]);
+    await expect
+      .poll(commands)
+      .toMatchObject([
+        { type: 'adds', adds: [{ idempotency: { key: 'key' } }, { idempotency: null }] },
+      ]);
+    const refusal = { ok: false, index: 7, code: 'conflict', detail: 'no' } as const;
+    answer(0, { ok: true, index: 7, version: 7, value: { results: [refusal, null] } });
+    expect(await results).toMatchObject([refusal, { ok: true, index: 7, version: 7 }]);
+  });
+
+  test('of one pin take separate entries', async () => {
+    const { add, commands, answer } = await opened();
+    const results = Promise.all([add(cids[0]), add(cids[0]), add(cids[1])]);
+    await expect.poll(commands).toMatchObject([{ type: 'adds', adds: [{}, {}] }]);
+    answer(0, { ok: true, index: 7, version: 7, value: { results: [null, null] } });
+    await expect.poll(() => commands()[1]).toMatchObject({ type: 'batch' });
+    answer(1, applied(8));
+    expect((await results).map(({ index }) => index)).toEqual([7, 8, 7]);
+  });
+
+  test('that exceed an entry together are split', async () => {
+    const { add, commands } = await opened();
+    for (const cid of cids) void add(cid, null, 'x'.repeat(400_000));
+    await expect.poll(() => commands().map(({ type }) => type)).toEqual(['adds', 'batch']);
+  });
+
+  test('share no entry before the state version allows it', async () => {
+    const { add, commands } = await opened(1);
+    for (const cid of cids) void add(cid);
+    await expect
+      .poll(() => commands().map(({ type }) => type))
+      .toEqual(['batch', 'batch', 'batch']);
+  });
+
+  test('go on without one whose caller is refused', async () => {
+    const { add, commands } = await opened();
+    const check = () => Promise.reject(new AgentError('unauthorized', 'revoked'));
+    const refused = withCallerCheck(check, () => add(cids[0]));
+    for (const cid of cids.slice(1)) void add(cid);
+    await expect(refused).rejects.toMatchObject({ code: 'unauthorized' });
+    await expect.poll(commands).toMatchObject([{ type: 'adds', adds: [{}, {}] }]);
   });
 });

@@ -22,6 +22,7 @@ import {
   type Configuration,
   decodeConfiguration,
   encodeConfiguration,
+  stateVersionKnown,
 } from '../../../../src/wire/configuration.ts';
 import { makeEntry } from '../../../../src/wire/entry.ts';
 import { configurationOf, entriesOf, epoch } from '../../../formats/samples.ts';
@@ -184,7 +185,7 @@ async function configured(configuration: Configuration): Promise<void> {
 }
 
 test('a log of a later program is not recovered by an older one', async () => {
-  await configured({ ...configurationOf(peerId), stateVersion: 2 });
+  await configured({ ...configurationOf(peerId), stateVersion: stateVersionKnown + 1 });
   const forced = forceNewEpoch(dir, { epoch: nextEpoch, identity: peerId, wallMs });
   await expect(forced).rejects.toThrow(/later version/);
   expect(nodeFile().epoch).toBe(epoch);

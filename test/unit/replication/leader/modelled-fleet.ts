@@ -1,11 +1,14 @@
 /** The real leader over nodes that fetch at once, drop when released, and collect 30 s later. */
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
+import type { Limits } from '../../../../src/replication/machine/limits.ts';
 import { pinStatus } from '../fake-engine.ts';
 import { startLeader } from './test-leader.ts';
 
 const collectMs = 30_000;
 
 interface Setting {
+  /** By default every byte matters, so that small pins move. */
+  readonly limits?: Partial<Limits>;
   readonly zones?: Record<string, string>;
   /** The part of a copy that its node shares with no other. */
   readonly ownShare?: number;
@@ -14,11 +17,11 @@ interface Setting {
 export function startFleet(
   capacities: Record<string, number>,
   pins: readonly PinRecord[],
-  { zones = {}, ownShare = 1 }: Setting = {},
+  { zones = {}, ownShare = 1, limits = { notableBytes: 0 } }: Setting = {},
 ) {
   const names = Object.keys(capacities);
   const roles = Object.fromEntries(names.map((name) => [name, 'master' as const]));
-  const leader = startLeader(pins, { roles, zones });
+  const leader = startLeader(pins, { roles, zones, limits });
   const sizes = new Map(pins.map(({ cid, bytes }) => [cid, bytes ?? 0]));
   const disks = names.map((name) => ({
     name,

@@ -20,6 +20,7 @@ test.each([
       leadsSinceMs: 10 * hourMs - leadMs,
       healthOf: () => ({ health: 'unknown', flapsForMs: 0, state, lastSeenMs: hourMs }),
       isDraining: () => false,
+      rebalances: () => true,
     });
     expect(view?.goneForMs).toBe(goneForMs);
   },

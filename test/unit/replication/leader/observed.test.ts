@@ -25,7 +25,8 @@ const claim = { type: 'listing' } as const;
 function observe() {
   const observed = createObserved();
   return {
-    accept: (sent: Report, nowMs = 0) => observed.accept('a', sent, { claim, nowMs, lastsMs: 50 }),
+    accept: (sent: Report, nowMs = 0) =>
+      observed.accept('a', sent, { claim, nowMs, lastsMs: 50, appliedIndex: 1 }),
     node: () => observed.node('a'),
     copy: (cid: string) => observed.node('a')?.listed.get(cid) ?? null,
     prove: (cid: string) =>

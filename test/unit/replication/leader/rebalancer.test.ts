@@ -130,6 +130,17 @@ test.each([
   expect(fleet.seen.entries).toEqual([]);
 });
 
+test.each([
+  [10_000, 'balanced'],
+  [1_000_000, 'moving'],
+])('beside an empty node, 300 pins of %d bytes are %s', (bytes, state) => {
+  const disks = { a: 100 * gigabyte, b: 100 * gigabyte, c: 100 * gigabyte };
+  const fleet = startFleet(disks, pinsOn(['a', 'b'], 300, { bytes }), { limits: {} });
+  fleet.settings.bytesPerSecond = 100_000;
+  fleet.run(60);
+  expect(fleet.progress()?.state).toBe(state);
+});
+
 test('copies that share nearly all their blocks stay, since a move would free nothing', () => {
   const fleet = startFleet(four, pinsOn(['a', 'b', 'c'], 50), { ownShare: 0 });
   fleet.rest();

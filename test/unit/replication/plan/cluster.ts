@@ -29,6 +29,7 @@ export function node(peer: string, extra: Partial<NodeView> = {}): NodeView {
     checks: new Map(),
     goneForMs: null,
     steadyForMs: 86_400_000,
+    returnedAtIndex: 0,
     draining: false,
     flapping: false,
     health: 'healthy',

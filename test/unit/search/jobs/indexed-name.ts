@@ -1,4 +1,5 @@
 /** A name whose versions are real trees, with the jobs, a real catalog and a search index. */
+
 import { exporter } from 'ipfs-unixfs-exporter';
 import { importer } from 'ipfs-unixfs-importer';
 import type { CID } from 'multiformats/cid';
@@ -10,6 +11,7 @@ import type { Listing } from '../../../../src/content/api.ts';
 import { parseCid } from '../../../../src/content/formats/cid-text.ts';
 import { sourceOf } from '../../../../src/content/formats/folder-entries.ts';
 import { fileListing, listFolder } from '../../../../src/content/formats/list-tree.ts';
+import { createReadMemory } from '../../../../src/content/formats/read-memory.ts';
 import { loadEntry, resolvePath } from '../../../../src/content/formats/resolve-path.ts';
 import type { SourceFile } from '../../../../src/search/extract/extractor.ts';
 import { createIndexer, type IndexerDeps } from '../../../../src/search/jobs/indexer.ts';
@@ -53,6 +55,7 @@ function createMemoryContent() {
         source,
         load: (child: CID) => exporter(child, source),
         pace: async () => undefined,
+        memory: createReadMemory(),
       };
       const onPage = async (page: Listing[]) => void all.push(...page);
       await listFolder(entry, { ...how, store: { bytesOf: () => null }, onPage }, 10_000);
