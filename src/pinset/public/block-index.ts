@@ -2,24 +2,31 @@
  * Finds the public roots that contain a block. Every node builds this index by itself, from the
  * blocks that have links, so it can serve an inner block without a copy and without having served
  * its parent. A block is listed with the codec of its link: bytes that are a file's content there
- * must not be read as links to other blocks.
+ * must not be read as links to other blocks. A walk stops at what another root has indexed, so a
+ * new version costs what has changed.
  */
-import { DatabaseSync } from 'node:sqlite';
+
 import { setTimeout as wait } from 'node:timers/promises';
 import type { CID } from 'multiformats/cid';
+import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { asBytes, dagPbCode, parseCid, rawCode } from '../../content/formats/cid-text.ts';
 import { linksOf } from '../../content/formats/dag.ts';
-import { createDagWalk, type WalkKey, walkKey } from '../../content/formats/dag-walk.ts';
+import {
+  createDagWalk,
+  type DagLink,
+  type WalkKey,
+  walkKey,
+} from '../../content/formats/dag-walk.ts';
 import { createPace } from '../../content/formats/pace.ts';
 import { loadEntry } from '../../content/formats/resolve-path.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
+import { createBlockGraph } from './block-graph.ts';
 
-/** About 100 MB. Roots beyond it are served only by their paths. */
+/** About 130 MB. Roots beyond it are served only by their paths. */
 const blocksMaxDefault = 1_000_000;
 const walksAtOnce = 4;
-const rootsPerBlockMax = 16;
-const deleteRows = 500;
+const goneMax = 16;
 const retryMs: Ms = 30_000;
 const pollMs: Ms = 20;
 /** The CID of a link alone is longer than this. */
@@ -60,38 +67,64 @@ export function createBlockIndex(
   load: (cid: CID, root: CidText) => Promise<Uint8Array>,
   blocksMax = blocksMaxDefault,
 ): BlockIndex {
-  const db = new DatabaseSync(':memory:');
-  db.exec(`
-    CREATE TABLE blocks (hash BLOB, codec INTEGER, root INTEGER, PRIMARY KEY (hash, codec, root))
-      WITHOUT ROWID;
-    CREATE INDEX by_root ON blocks (root)`);
-  const insert = db.prepare('INSERT OR IGNORE INTO blocks VALUES (?, ?, ?)');
-  const select = db.prepare(
-    `SELECT root FROM blocks WHERE hash = ?1 AND ?2 IN (codec, ${rawCode})
-     ORDER BY root DESC LIMIT ${rootsPerBlockMax}`,
-  );
-  const remove = db.prepare(
-    `DELETE FROM blocks WHERE (hash, codec, root) IN
-       (SELECT hash, codec, root FROM blocks WHERE root = ? LIMIT ${deleteRows})`,
-  );
+  const graph = createBlockGraph();
   const byCid = new Map<CidText, Root>();
   const byId = new Map<number, Root>();
   const walks = createSemaphore(walksAtOnce);
   const firstWalks = new Set<Root>();
-  let nextId = 0;
-  let blocks = 0;
+  /**
+   * Roots that are gone. They stay until the new ones, which may share their blocks, are walked.
+   */
+  const gone: Root[] = [];
+  let removals: Promise<unknown> = Promise.resolve();
+  let lastId = 0;
 
   async function walk({ id, cid: root, ended: { signal } }: Root): Promise<void> {
-    const dag = createDagWalk(parseCid(root, 'cid'));
-    const leaves = new Set<WalkKey>();
-    for await (const { cid } of dag.steps(signal)) {
-      if (blocks >= blocksMax) throw new Error('the index is full');
-      blocks += Number(insert.run(cid.multihash.bytes, cid.code, id).changes);
-      if (asBytes(cid).code === rawCode || leaves.delete(walkKey(cid))) continue;
-      const block = await load(cid, root);
-      for (const leaf of await leavesOf(cid, block)) leaves.add(leaf);
-      dag.descend(linksOf(cid, block));
+    const top = parseCid(root, 'cid');
+    const pace = createPace(signal);
+    const dag = createDagWalk(top);
+    /** The numbers of the blocks that are to be read. */
+    const unread = new Map<WalkKey, number>();
+    const read: number[] = [];
+
+    async function link(parent: number, cid: CID, isLeaf: boolean): Promise<boolean> {
+      await pace();
+      if (graph.size() >= blocksMax) await removeGone();
+      signal.throwIfAborted();
+      if (graph.size() >= blocksMax) throw new Error('the index is full');
+      const child = graph.link(parent, cid);
+      if (child.isWhole || isLeaf || asBytes(cid).code === rawCode) return false;
+      unread.set(walkKey(cid), child.id);
+      return true;
     }
+
+    if (!(await link(id, top, false))) return;
+    for await (const { cid } of dag.steps(signal)) {
+      const parent = present(unread.get(walkKey(cid)), 'a linked block');
+      const block = await load(cid, root);
+      const leaves = new Set(await leavesOf(cid, block));
+      const below: DagLink[] = [];
+      for (const one of linksOf(cid, block))
+        if (await link(parent, one.cid, leaves.has(walkKey(one.cid)))) below.push(one);
+      dag.descend(below);
+      unread.delete(walkKey(cid));
+      read.push(parent);
+    }
+    for (const whole of read) {
+      await pace();
+      graph.markWhole(whole);
+    }
+  }
+
+  function removeGone(): Promise<unknown> {
+    removals = Promise.all([removals, ...gone.splice(0).map(({ id }) => graph.remove(id))]).then(
+      () => null,
+    );
+    return removals;
+  }
+
+  function removeGoneIfDue(): void {
+    if (firstWalks.size === 0 || gone.length > goneMax) void removeGone();
   }
 
   function begin(root: Root): void {
@@ -101,7 +134,10 @@ export function createBlockIndex(
       .catch(() => {
         root.failedMs = performance.now();
       })
-      .finally(() => firstWalks.delete(root));
+      .finally(() => {
+        firstWalks.delete(root);
+        removeGoneIfDue();
+      });
   }
 
   function forget(root: Root): void {
@@ -111,37 +147,28 @@ export function createBlockIndex(
     firstWalks.delete(root);
   }
 
-  async function deleteBlocks(roots: readonly Root[]): Promise<void> {
-    const pace = createPace();
-    for (const { id } of roots)
-      for (let count = deleteRows; count === deleteRows && db.isOpen; await pace()) {
-        count = Number(remove.run(id).changes);
-        blocks -= count;
-      }
-  }
-
   const rootsOf = (cid: CID): CidText[] =>
-    select
-      .all(cid.multihash.bytes, cid.code)
-      .flatMap(({ root }) => byId.get(Number(root))?.cid ?? []);
+    graph.rootsAbove(cid, (id) => byId.has(id)).flatMap((id) => byId.get(id)?.cid ?? []);
 
   return {
     setRoots: (roots) => {
       const wanted = new Set(roots);
-      const gone = [...byCid.values()].filter(({ cid }) => !wanted.has(cid));
-      gone.forEach(forget);
-      void deleteBlocks(gone);
+      for (const root of [...byCid.values()].filter(({ cid }) => !wanted.has(cid))) {
+        forget(root);
+        gone.push(root);
+      }
       for (const root of byCid.values())
         if (root.failedMs !== null && performance.now() - root.failedMs > retryMs) begin(root);
       for (const cid of wanted) {
         if (byCid.has(cid)) continue;
-        nextId += 1;
-        const root: Root = { id: nextId, cid, ended: new AbortController(), failedMs: null };
+        lastId -= 1;
+        const root: Root = { id: lastId, cid, ended: new AbortController(), failedMs: null };
         byCid.set(cid, root);
         byId.set(root.id, root);
         firstWalks.add(root);
         begin(root);
       }
+      removeGoneIfDue();
     },
     rootsOf,
     settled: async (cid, timeoutMs) => {
@@ -154,7 +181,8 @@ export function createBlockIndex(
     },
     close: () => {
       [...byCid.values()].forEach(forget);
-      db.close();
+      gone.length = 0;
+      graph.close();
     },
   };
 }

@@ -1,4 +1,5 @@
 /** No private block leaves through the public port, by any path, format or inner CID. */
+
 import { encode as encodeCbor } from '@ipld/dag-cbor';
 import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
@@ -6,6 +7,7 @@ import { expect, test } from 'vitest';
 import { formatTypes } from '../../../../../src/http/gateway/formats.ts';
 import { createBlockIndex } from '../../../../../src/pinset/public/block-index.ts';
 import { nobodysCid } from '../../../../conformance/content.ts';
+import { type Block, folderBlock, rawBlock } from '../../../content/dag-blocks.ts';
 import { token } from '../../test-agent.ts';
 import { folderBytes, useGateways } from './gateway.ts';
 
@@ -150,5 +152,29 @@ test('the index says when it is unfinished, and stops at its limit', async () =>
   index.setRoots([`${b}`]);
   await index.settled(b, 30_000);
   expect([index.rootsOf(a), index.rootsOf(b)]).toEqual([[], [`${b}`]]);
+  index.close();
+});
+
+test('the index reads only what a new version has changed, and forgets what it has dropped', async () => {
+  const [kept, dropped, added] = ['kept', 'dropped', 'added'].map(rawBlock) as [
+    Block,
+    Block,
+    Block,
+  ];
+  const shared = folderBlock({ kept });
+  const [first, second] = [folderBlock({ shared, dropped }), folderBlock({ shared, added })];
+  const read: string[] = [];
+  const index = createBlockIndex(async (cid) => {
+    read.push(`${cid}`);
+    return [shared, first, second].find((block) => block.cid.equals(cid))?.bytes as Uint8Array;
+  });
+  const absent = rawBlock('absent').cid;
+  for (const { cid } of [first, second]) {
+    index.setRoots([`${cid}`]);
+    await index.settled(absent, 30_000);
+  }
+  expect(read).toEqual([first, shared, second].map(({ cid }) => `${cid}`));
+  const roots = [kept, dropped, added].map(({ cid }) => index.rootsOf(cid));
+  expect(roots).toEqual([[`${second.cid}`], [], [`${second.cid}`]]);
   index.close();
 });
