@@ -15,7 +15,7 @@ export const secondsUsual = 3;
 
 const files = 1000;
 const largeMB = 300;
-const ratioMin = 0.7;
+const ratioMin = 0.9;
 const execute = promisify(execFile);
 
 function writeSite(folder) {
@@ -95,6 +95,9 @@ export async function run({ rounds, seconds, say }) {
     const elections = (await termOf()) - term;
     const ok = elections === 0 && rows.every(({ ratio }) => ratio >= ratioMin);
     const profileText = `${ok ? 'Within' : 'Outside'} the limits of ${ratioMin} times kubo's rate and no election (${elections}).`;
+    const [ours, peer] = [port, kuboPort].map((at) => figures[at].large[0]);
+    const first = { what: 'its first download', unit: 'MB/s', ours, peer };
+    rows.push(row({ ...first, peerName: 'kubo', digits: 0 }));
     return { rows, rounds, ok, profileText };
   } finally {
     await kubo?.end();

@@ -12,10 +12,11 @@ import { AgentError, isExhaustion, systemCode } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import type { Allocate } from '../../system/lent-buffers.ts';
 import type { PinStatus } from '../api.ts';
-import { type BlockKey, matchesKey } from '../formats/cid-text.ts';
+import type { BlockKey } from '../formats/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import { storeError } from '../stores/store-error.ts';
 import { type PinTable, statusOf } from './pin-table.ts';
+import { createRepeatCheck } from './repeat-check.ts';
 
 /** Beyond this many blocks that are known to be bad, the oldest may be reported again. */
 const badMax = 100_000;
@@ -74,6 +75,7 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
   const losing = new Map<BlockKey, Promise<Uint8Array | string>>();
   /** The blocks that were reported and have not been read successfully since, with the defect. */
   const bad = new Map<BlockKey, string>();
+  const matchesKey = createRepeatCheck();
   let damageCount = 0;
 
   async function see(key: BlockKey, allocate?: Allocate): Promise<Uint8Array | Defect> {
