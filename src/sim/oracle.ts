@@ -44,7 +44,9 @@ export interface Oracle {
 export const contentPrefix = 'bafycontent';
 
 const isAboutContent = (command: Command): boolean =>
-  command.type === 'batch' || ('cid' in command && String(command.cid).startsWith(contentPrefix));
+  command.type === 'batch' ||
+  command.type === 'adds' ||
+  ('cid' in command && String(command.cid).startsWith(contentPrefix));
 
 export const keyOf = (type: string, key: string): string => `${type}/${key}`;
 

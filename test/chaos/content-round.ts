@@ -9,7 +9,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { CID } from 'multiformats/cid';
+import { CID } from 'multiformats/cid';
 import { createPrng } from '../../src/base/prng.ts';
 import { createDaemonCluster } from '../daemons/daemon-cluster.ts';
 import { getJson, until } from '../e2e/ask.ts';
@@ -27,6 +27,7 @@ const engines = {
 type Name = keyof typeof engines;
 const names = Object.keys(engines) as Name[];
 const keptMax = 8;
+const burstFiles = 64;
 const minUsual = 2;
 const settleMsMax = 150_000;
 
@@ -34,6 +35,10 @@ interface Kept {
   readonly folder: Folder;
   readonly blocks: readonly CID[];
   readonly min: number;
+}
+
+interface Counted {
+  readonly replication: { readonly underReplicated: number } | null;
 }
 
 interface Allocated {
@@ -60,6 +65,8 @@ const folders = createFolders(prng.fork());
 const kept = new Map<string, Kept>();
 /** Acknowledged removals that nobody has tried to add since. */
 const removed = new Map<string, Kept>();
+/** Acknowledged adds of bursts. They are never removed or damaged on purpose. */
+const smallFiles: CID[] = [];
 const findings: string[] = [];
 const faults: Record<string, number> = {};
 const answers: Record<string, number> = {};
@@ -74,8 +81,12 @@ function count(counts: Record<string, number>, key: string): void {
 }
 
 /** The answer's body, or null if the request failed. */
-async function call(method: string, path: string, body?: { type: string; data: Buffer | string }) {
-  const name = anyRunning();
+async function call(
+  method: string,
+  path: string,
+  body?: { type: string; data: Buffer | string },
+  name = anyRunning(),
+) {
   const answer = await fetch(`${cluster.node(name).url}${path}`, {
     method,
     headers: {
@@ -106,6 +117,19 @@ async function add(folder: Folder, min = minUsual): Promise<boolean> {
   return true;
 }
 
+/** Adds that share batches and log entries. */
+async function addBurst(): Promise<void> {
+  const name = anyRunning();
+  const addOne = async (): Promise<void> => {
+    const body = { type: 'application/octet-stream', data: prng.hex(500) };
+    const text = await call('POST', '/v1/content?min=2&max=2&index=false', body, name);
+    if (text === null) return;
+    acknowledged += 1;
+    smallFiles.push(CID.parse((JSON.parse(text) as { cid: string }).cid));
+  };
+  await Promise.all(Array.from({ length: burstFiles }, addOne));
+}
+
 async function remove([cid, one]: [string, Kept]): Promise<void> {
   kept.delete(cid);
   if ((await call('DELETE', `/v1/pins/${cid}?confirmMany=true`)) !== null) removed.set(cid, one);
@@ -122,10 +146,23 @@ async function fragilePins(): Promise<Kept[]> {
   return fragile;
 }
 
+async function areSmallFilesCopied(): Promise<boolean> {
+  const status = await getJson<Counted>(`${cluster.node(anyRunning()).url}/status`);
+  const copiesOf = (cid: CID): number => stores.filter((store) => store.has(cid)).length;
+  return (
+    status?.replication?.underReplicated === 0 && smallFiles.every((cid) => copiesOf(cid) >= 2)
+  );
+}
+
 async function damage(): Promise<void> {
   const fragile = await fragilePins();
   const name = prng.pick(names);
-  if (fragile.length === 0 && engines[name] === 'embedded' && prng.chance(0.2)) {
+  if (
+    fragile.length === 0 &&
+    (await areSmallFilesCopied()) &&
+    engines[name] === 'embedded' &&
+    prng.chance(0.2)
+  ) {
     say(`the store of ${name} is wiped`);
     count(faults, 'store wiped');
     const folder = join(cluster.node(name).data, 'content', prng.pick(['', 'blocks']));
@@ -151,6 +188,7 @@ async function act(): Promise<void> {
   else if (kind < 3 && removed.size > 0) await add(prng.pick([...removed.values()]).folder);
   else if (kind < 4 && kept.size > 0) await add(prng.pick([...kept.values()]).folder);
   else if (kind < 7) await damage();
+  else if (kind < 8) await addBurst();
   else await add(await folders.next());
 }
 
@@ -174,6 +212,8 @@ function checkNothingIsLost(): void {
     findings.push(`lost: no store has block ${lost[0]} of ${cid}`);
     kept.delete(cid);
   }
+  const [small] = smallFiles.filter(isNowhere).filter(isNowhere);
+  if (small !== undefined) findings.push(`lost: no store has the small file ${small}`);
 }
 
 /** Why the stores are not as they should be at rest, or null. */
@@ -182,6 +222,8 @@ function unrest(): string | null {
     const holders = names.filter((name) => isWhole(name, one));
     if (holders.length < one.min) return `short: ${cid} is whole only on [${holders}]`;
   }
+  const short = smallFiles.find((cid) => stores.filter((store) => store.has(cid)).length < 2);
+  if (short !== undefined) return `short: the small file ${short} has one copy`;
   for (const [cid, { blocks }] of removed) {
     const holder = names.find((name) => blocks.slice(0, 1).some(storeOf(name).has));
     if (holder && engines[holder] === 'embedded') return `not collected: ${cid} on ${holder}`;

@@ -12,7 +12,10 @@ const jitter = createPrng(1);
 
 export interface LinkProxies {
   /** Opens a proxy to `host:port` for what `from` sends to `to`; the port it listens on. */
-  open(link: { from: number; to: number; host: string; port: number }): Promise<number>;
+  open(
+    link: { from: number; to: number; host: string; port: number },
+    at?: { host: string; port: number },
+  ): Promise<number>;
   delay(ms: number, jitterMs: number): void;
   hold(from: number, to: number): void;
   /** Breaks what is open between the two, and whatever is opened, until healed. */
@@ -112,10 +115,10 @@ export function createLinkProxies(): LinkProxies {
   }
 
   return {
-    open: async (link) => {
+    open: async (link, at = { host: '0.0.0.0', port: 0 }) => {
       const server = createServer({ allowHalfOpen: true }, (near) => join(link, near));
       servers.push(server);
-      server.listen(0, '0.0.0.0');
+      server.listen(at.port, at.host);
       await once(server, 'listening');
       return (server.address() as { port: number }).port;
     },

@@ -28,11 +28,12 @@ async function add({ engine }: Open, lengths: readonly number[]): Promise<void> 
 const first = await place.openHere('content', { format: 2 });
 await add(first, [100, 5000]);
 await first.stop();
-const second = await place.openHere('content');
+const second = await place.open('content'); // its thread ends the block lists
 await add(second, [0, 1000, 16_384, 16_385, 1_100_000]);
+await second.engine.collectGarbage();
 await second.stop();
 const third = await place.openHere('content');
-await add(third, [200, 9000]);
+await add(third, [200, 9000, 2_200_000]);
 const archive = join(target, 'content.tar.gz');
 execFileSync('tar', ['-C', third.dir, '--numeric-owner', '--sort=name', '-czf', archive, '.']);
 writeFileSync(join(target, 'files.json'), `${JSON.stringify(files, null, 1)}\n`);

@@ -2,6 +2,7 @@
 
 import { moveBugs } from './moves.ts';
 import type { PlantedBug } from './planted-bug.ts';
+import { sharingBugs } from './sharing.ts';
 
 const deletionBugs: readonly PlantedBug[] = [
   {
@@ -293,4 +294,5 @@ export const replicationBugs: readonly PlantedBug[] = [
   ...deletionBugs,
   ...vouchingBugs,
   ...moveBugs,
+  ...sharingBugs,
 ].map((bug) => ({ ...bug, isReplication: true }));

@@ -12,13 +12,23 @@ export type BlocksOf = (cid: CidText) => readonly CidText[];
 export interface Row {
   state: CopyStatus['state'];
   attempts: number;
-  /** When the read began that last hashed all its blocks. */
+  /** When the least recent hash of one of its blocks was made. */
   hashedMs: Ms;
+}
+
+/** The last hash of a block. `pass` is the scrub's pass that made it, or null. */
+export interface Hash {
+  readonly atMs: Ms;
+  readonly pass: string | null;
 }
 
 export interface ModelDisk {
   readonly blocks: Map<CidText, 'whole' | 'corrupt'>;
   readonly rows: Map<CidText, Row>;
+  /** The blocks that a new copy need not hash, as long as a complete copy has them. */
+  readonly hashes: Map<CidText, Hash>;
+  /** The id of the scrub's last pass. */
+  pass: string | null;
   /** The last time at which the table called each copy complete, unless it does now. */
   readonly heldMs: Map<CidText, Ms>;
   /** When a fault last spoilt each whole copy. */
@@ -47,6 +57,8 @@ export function createModelDisk(blocksOf: BlocksOf): ModelDisk {
   const disk: ModelDisk = {
     blocks: new Map(),
     rows: new Map(),
+    hashes: new Map(),
+    pass: null,
     heldMs: new Map(),
     spoiltMs: new Map(),
     scrub: null,

@@ -1,15 +1,16 @@
 /**
  * The content engine of one simulated process, on a model disk. It keeps the engine's contract: a
- * copy is complete only once every block was hashed here, a read that finds a bad block queues the
- * copies that need it again, and an add's root can't be unpinned until the add is announced. Calls
- * run in order, and answers and events arrive in order, as through the port of a thread.
+ * copy is complete only once every block was hashed here, perhaps for another copy, a read that
+ * finds a bad block queues the copies that need it again, and an add's root can't be unpinned until
+ * the add is announced. Calls run in order, and answers and events arrive in order, as through the
+ * port of a thread.
  */
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Prng } from '../../base/prng.ts';
-import type { HolderCalls, HolderEvent } from '../../replication/holder/api.ts';
+import type { HolderCalls, HolderEvent, PassName } from '../../replication/holder/api.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
 import type { EventQueue } from '../event-queue.ts';
 import type { BlocksOf, ModelDisk, Row } from './model-disk.ts';
@@ -52,7 +53,7 @@ export interface ModelStore {
 
 export function createModelStore(deps: ModelStoreDeps): ModelStore {
   const { queue, prng, disk, blocksOf } = deps;
-  const { rows, blocks } = disk;
+  const { rows, blocks, hashes } = disk;
   const claims = new Map<CidText, number>();
   /** How many pushes hold each block against a collection. */
   const pushes = new Map<CidText, number>();
@@ -91,11 +92,25 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
     return { cid, state: shown, sinceMs: 0, attempts, ...sizes, lastError: null };
   }
 
+  const oldestHashOf = (cid: CidText): Ms =>
+    Math.min(...blocksOf(cid).map((block) => hashes.get(block)?.atMs ?? queue.nowMs()));
+
+  function noteHash(block: CidText, pass: string | null = null): void {
+    hashes.set(block, { atMs: queue.nowMs(), pass });
+  }
+
+  function beginPass({ id, isUrgent }: PassName): void {
+    if (isUrgent && id !== disk.pass) hashes.clear();
+    disk.pass = id;
+  }
+
   function setState(cid: CidText, row: Row, state: Row['state']): void {
     if (row.state === 'pinned') disk.heldMs.set(cid, queue.nowMs());
+    if (row.state === 'pinned' && state !== 'pinned')
+      for (const block of blocksOf(cid)) hashes.delete(block);
     row.state = state;
     if (state === 'pinned') {
-      row.hashedMs = queue.nowMs();
+      row.hashedMs = oldestHashOf(cid);
       deps.onCopied(cid);
     }
     emit({ type: 'copy-changed', status: statusOf(cid, row) });
@@ -116,12 +131,16 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
 
   function fetch(cid: CidText): Row['state'] {
     if (disk.isDown) return 'unavailable';
-    for (const block of blocksOf(cid)) {
+    const complete = [...rows].filter(([, { state }]) => state === 'pinned');
+    const shared = new Set(complete.flatMap(([other]) => blocksOf(other)));
+    const unhashed = blocksOf(cid).filter((block) => !(shared.has(block) && hashes.has(block)));
+    for (const block of unhashed) {
       if (read(block)) continue;
       if (disk.isFull) return 'failed';
       if (!prng.shuffle(deps.sources()).some((source) => source.serve(block))) return 'unavailable';
       blocks.set(block, 'whole');
     }
+    for (const block of unhashed) noteHash(block);
     return 'pinned';
   }
 
@@ -204,6 +223,13 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       for (const cid of cids) if (!rows.has(cid)) setState(cid, ensure(cid), 'queued');
       return [];
     }),
+    'store.pinPushed': call(({ cids }) => {
+      for (const cid of cids) {
+        if (rows.has(cid) || disk.isDown || !pushes.get(cid) || !read(cid)) continue;
+        noteHash(cid);
+        setState(cid, ensure(cid), 'pinned');
+      }
+    }),
     'store.unpin': call(({ cid }) => {
       requireUp();
       if (claims.get(cid)) throw new AgentError('conflict', `an add claims ${cid}`);
@@ -211,15 +237,21 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       rows.delete(cid);
     }),
     'store.verify': (args, done) => {
-      const answer = call(({ cid }: typeof args) => {
+      const answer = call(({ cid, pass }: typeof args) => {
+        if (pass !== undefined) beginPass(pass);
         const row = pinnedRow(cid);
-        if (blocksOf(cid).map(read).includes(false)) throw new AgentError('damaged', cid);
-        row.hashedMs = queue.nowMs();
+        const unread = blocksOf(cid).filter(
+          (block) => !pass || hashes.get(block)?.pass !== pass.id,
+        );
+        if (unread.map(read).includes(false)) throw new AgentError('damaged', cid);
+        for (const block of unread) noteHash(block, pass?.id);
+        row.hashedMs = oldestHashOf(cid);
         return { blocks: blocksOf(cid).length };
       });
       // Later calls overtake the answer of a long read.
       answer(args, (outcome) => queue.in(prng.range(0, 5 * disk.callMs), () => done(outcome)));
     },
+    'store.beginPass': call(beginPass),
     'store.challenge': call(({ cid, pick, nonce }) =>
       prove(cid, pick % blocksOf(cid).length, nonce),
     ),
@@ -259,7 +291,10 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       requireUp();
       if (disk.isFull) throw new AgentError('disk-full', 'the disk is full');
       const isNew = !rows.has(cid);
-      for (const block of blocksOf(cid)) blocks.set(block, 'whole');
+      for (const block of blocksOf(cid)) {
+        blocks.set(block, 'whole');
+        noteHash(block);
+      }
       claims.set(cid, (claims.get(cid) ?? 0) + 1);
       setState(cid, ensure(cid), 'pinned');
       return isNew;

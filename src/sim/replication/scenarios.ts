@@ -1,9 +1,11 @@
 /** Directed scenarios of replication, for the races that random seeds meet too rarely. */
+
 import { present } from '../../base/assert.ts';
 import type { CidText } from '../../base/brand.ts';
 import type { Scenario } from '../scenarios/setup.ts';
 import { broken, cutBothWays } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
+import { createAddGroups } from './add-groups.ts';
 import { settledMs } from './copy-checks.ts';
 import { moveStories } from './move-scenarios.ts';
 import { type Stage, staged, stageLimits } from './stage.ts';
@@ -154,6 +156,72 @@ function repeatedDamage(stage: Stage): void {
   stage.run(2000);
 }
 
+/** A version that comes first in the order of CIDs, and has all blocks of `base`. */
+function versionOf({ content, fleet }: Stage, base: CidText): CidText {
+  const cid = content('0');
+  fleet.contents.set(cid, [cid, ...(fleet.contents.get(base) ?? [])]);
+  return cid;
+}
+
+function versionDuringUrgentPass(stage: Stage): void {
+  const { a, b, fleet } = stage;
+  stage.hold('1', [a, b]);
+  const base = stage.hold('9', [a, b], 3);
+  const verify = fleet.delay(a, 'store.verify');
+  fleet.processOf(a.id)?.store.handlers['store.verify']({ cid: base }, () => undefined);
+  stage.run(100);
+  for (let i = 0; i < 2; i++) {
+    const cid = stage.hold(`2${i}`, [a, b]);
+    spoil(stage, a, cid);
+    fleet.processOf(a.id)?.store.serve(cid);
+  }
+  stage.run(300);
+  const version = versionOf(stage, base);
+  stage.place(b, version);
+  stage.pin(version, { min: 2, max: 2 });
+  stage.waitFor('the version is copied', () => stage.disk(a).rows.get(version)?.state === 'pinned');
+  verify.resume();
+  stage.run(2000);
+}
+
+function addsShareAnEntry(stage: Stage): void {
+  const propose = createAddGroups(stage.fleet);
+  const at = present(stage.fleet.processOf(stage.a.id), 'a process');
+  const policy = {
+    name: '',
+    min: 1,
+    max: 2,
+    labels: {},
+    expiresAtMs: null,
+    bytes: null,
+    blocks: null,
+  };
+  const adds = [
+    ['same', null],
+    ['refused', 1],
+    ['same', null],
+    ['other', null],
+  ] as const;
+  const results: (boolean | undefined)[] = [];
+  for (const [name, expectedVersion] of adds) {
+    const put = { type: 'pin.put', cid: stage.content(name), ...policy, expectedVersion } as const;
+    propose(at, [put], (result) => results.push(result?.ok));
+  }
+  stage.waitFor('two of the adds are made', () => results.join() === 'true,false,false,true');
+}
+
+function proofOfSharedBlocks(stage: Stage): void {
+  const { a, b, fleet } = stage;
+  const cid = stage.hold('file', [a], manyBlocks);
+  const pass = { id: 'earlier', isUrgent: false };
+  fleet.processOf(a.id)?.store.handlers['store.verify']({ cid, pass }, () => undefined);
+  stage.run(100);
+  spoil(stage, a, `${cid}-7`);
+  stage.run(8000);
+  stage.place(b, cid);
+  stage.run(3000);
+}
+
 function storeStaysDown(stage: Stage): void {
   const { a, b, disk } = stage;
   const cid = stage.hold('file', [a]);
@@ -214,6 +282,9 @@ export const replicationScenarios: readonly Scenario[] = Object.entries<(stage: 
   'a pinned part outlives its folder': partOfRemovedFolder,
   'the only whole holder may not stop': stopOfOnlyWholeCopy,
   'repeated damage ends the vouching for what is not re-hashed': repeatedDamage,
+  'a version that is made during an urgent pass hashes what it shares': versionDuringUrgentPass,
+  'a proof reads the blocks that the scrub has read': proofOfSharedBlocks,
+  'each add of an entry has its own result and version': addsShareAnEntry,
   'a store that stays down is replaced': storeStaysDown,
   'a re-hash that never ends is repaired like a loss': rehashNeverEnds,
   'a node vouches with the last of its exceptions': exceptionsInParts,

@@ -3,6 +3,7 @@
  * parts of a folder before they remove it, pin content that nobody has, and change the numbers of
  * copies, the pins' rules and the nodes' tags.
  */
+
 import type { CidText } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { AddEnd } from '../../replication/holder/api.ts';
@@ -12,9 +13,11 @@ import {
   isAllocationRefused,
 } from '../../replication/plan/first-allocation.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
+import type { Add } from '../../wire/adds-command.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { TakersAnswer } from '../../wire/node-message.ts';
 import { contentPrefix } from '../oracle.ts';
+import { createAddGroups, type Proposed } from './add-groups.ts';
 import type { Fleet } from './fleet.ts';
 import type { ReplicaProcess } from './replica-process.ts';
 import { randomRule, randomTagging } from './rule-changes.ts';
@@ -39,6 +42,7 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
   const removed: CidText[] = [];
   let made = 0;
   let adds = 0;
+  const proposeInGroup = createAddGroups(fleet);
   const hasRules = prng.chance(0.4);
 
   const pinned = (): CidText[] => [...fleet.pins.all().keys()];
@@ -72,13 +76,10 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
   }
 
   /** Proposes the pin with its allocation, and again without it if only that was refused. */
-  function proposeAdd(
-    at: ReplicaProcess,
-    [pin, ...allocation]: readonly [SimpleCommand, ...SimpleCommand[]],
-    done: (result: CommandResult | null) => void,
-  ): void {
-    at.propose({ type: 'batch', commands: [pin, ...allocation] }, (result) => {
-      if (result !== null && isAllocationRefused(result)) at.propose(pin, done);
+  function proposeAdd(at: ReplicaProcess, commands: Add['commands'], done: Proposed): void {
+    proposeInGroup(at, commands, (result) => {
+      if (result !== null && isAllocationRefused(result))
+        proposeInGroup(at, commands.slice(0, 1), done);
       else done(result);
     });
   }
@@ -90,7 +91,16 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
     unsettled.add(cid);
     // An old version makes the catalog refuse the pin.
     const pin = { ...pinPut(cid, true), ...(prng.chance(0.05) && { expectedVersion: 1 }) };
-    const wanted = { ...pin, seed: prng.hex(4), bytes: pin.bytes ?? 0, holders: [at.node.id] };
+    const holders = [at.node.id];
+    // A node that has had its share allocates the copies elsewhere.
+    const preferred = prng.chance(0.7) ? holders : [];
+    const wanted = {
+      ...pin,
+      bytes: pin.bytes ?? 0,
+      holders,
+      preferred,
+      scoreOf: () => prng.float(),
+    };
     const tagged = takers.map((one) => ({ ...one, name: one.peer, tags: fleet.tagsOf(one.peer) }));
     const peers = firstPeersOf(tagged, wanted);
     for (const peer of peers) if (peer !== at.node.id) fleet.processOf(peer)?.store.takePushed(cid);

@@ -1,0 +1,116 @@
+/** Release 0.3.0 keeps a block list for each pin, and an entry for each add. Its successors do not. */
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { expect, onTestFinished, test } from 'vitest';
+import { createBursts, startBurst } from '../e2e/bursts.ts';
+import { type Cluster, createCluster } from '../e2e/cluster.ts';
+import { jsonOf, runCommand } from '../e2e/command.ts';
+import { blocksOf, storedBlocks } from '../e2e/stored-blocks.ts';
+import { programOfCommit, releasedCommits } from './releases.ts';
+
+const deadline = { timeout: 90_000, interval: 250 };
+
+async function startOld(names: string[]) {
+  const released = programOfCommit(releasedCommits['0.3.0']);
+  const upgraded = new Set<string>();
+  const programOf = (name: string) => (upgraded.has(name) ? undefined : released);
+  const cluster = await createCluster({ names, programOf, timing: { holdMs: 1000 } });
+  onTestFinished(cluster.stop);
+  cluster.startAll();
+  await cluster.leader();
+  const folder = join(cluster.dir, 'site');
+  mkdirSync(join(folder, 'same'), { recursive: true });
+  // With repeated blocks, the two releases count the blocks of a challenge differently.
+  const twice = randomBytes(1_200_000);
+  for (const path of ['twice', 'same/twice']) writeFileSync(join(folder, path), twice);
+  const versions: string[] = [];
+  const run = (name: string, ...words: string[]) =>
+    runCommand(released, [...words, '--json', '--data', cluster.node(name).data]);
+
+  async function sync(name: string): Promise<void> {
+    writeFileSync(join(folder, 'changed'), randomBytes(1000));
+    const copies = `${names.length}`;
+    const words = ['sync', folder, 'site', '--min', copies, '--max', copies, '--keep', '20'];
+    const cidOf = async () => jsonOf<{ cid: string }>(await run(name, ...words, '--no-index')).cid;
+    await expect.poll(async () => versions.push(await cidOf()), deadline).toBeGreaterThan(0);
+  }
+
+  async function restart(name: string, isNew: boolean): Promise<void> {
+    await cluster.signal(name, 'SIGTERM');
+    if (isNew) upgraded.add(name);
+    else upgraded.delete(name);
+    cluster.start(name);
+    await cluster.leader();
+  }
+
+  async function expectWholeAfterCollection(): Promise<void> {
+    const [first = ''] = names;
+    await expect.poll(async () => (await run(first, 'gc')).exit, deadline).toBe(0);
+    const lacking = () =>
+      names.filter((name) => {
+        const store = storedBlocks(cluster.node(name).data);
+        return versions.some((cid) => blocksOf(cid, [store]) === null);
+      });
+    await expect.poll(lacking, deadline).toEqual([]);
+    await expect
+      .poll(async () => (await run(first, 'pin', 'verify', '@site')).exit, deadline)
+      .toBe(0);
+  }
+  return { cluster, sync, restart, expectWholeAfterCollection };
+}
+
+function listRowsOf(cluster: Cluster, name: string): number {
+  const path = join(cluster.node(name).data, 'content/content.sqlite');
+  using db = new DatabaseSync(path, { readOnly: true });
+  return Number(db.prepare('SELECT count(*) AS n FROM pin_blocks').get()?.n);
+}
+
+test('a cluster upgrades node by node under adds and syncs', async () => {
+  const names = ['master-1', 'master-2', 'worker-1'];
+  const { cluster, sync, restart, expectWholeAfterCollection } = await startOld(names);
+  await cluster.voters(3);
+  await sync('master-1');
+  const bursts = createBursts(cluster);
+  for (const [at, name] of names.entries()) {
+    const other = names[(at + 2) % 3] ?? '';
+    expect(names.filter((one) => listRowsOf(cluster, one) === 0)).toEqual([]);
+    expect(new Set(bursts.acknowledged.map(({ index }) => index)).size).toBe(
+      bursts.acknowledged.length,
+    );
+    const burst = startBurst(bursts, [other], 300);
+    onTestFinished(burst.stop);
+    await restart(name, true);
+    await cluster.voters(3);
+    for (const entry of [name, other]) await sync(entry);
+    await burst.stop();
+  }
+  await expect
+    .poll(() => names.map((name) => listRowsOf(cluster, name)), deadline)
+    .toEqual([0, 0, 0]);
+  const burst = startBurst(bursts, ['worker-1']);
+  await expect.poll(bursts.sharesEntries, deadline).toBe(true).finally(burst.stop);
+  await sync('master-2');
+
+  await expectWholeAfterCollection();
+  const stores = names.map((name) => storedBlocks(cluster.node(name).data));
+  const isShort = ({ cid }: { cid: string }) =>
+    stores.filter((store) => blocksOf(cid, [store]) !== null).length < 2;
+  await expect.poll(() => bursts.acknowledged.filter(isShort).length, deadline).toBe(0);
+  for (const { logFile } of cluster.nodes)
+    expect(readFileSync(logFile, 'utf8')).not.toMatch(/possession-failed|was damaged/);
+});
+
+test('a node that goes back by hand, and forward again, keeps every block', async () => {
+  const name = 'master-1';
+  const { cluster, sync, restart, expectWholeAfterCollection } = await startOld([name]);
+  await sync(name);
+  await restart(name, true);
+  await expect.poll(() => listRowsOf(cluster, name), deadline).toBe(0);
+  for (const isNew of [false, true]) {
+    await sync(name);
+    await restart(name, isNew);
+    await expectWholeAfterCollection();
+  }
+});
