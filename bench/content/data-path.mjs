@@ -1,6 +1,6 @@
 // Small files, their reads, one large file and a burst of adds, on three agents, on Garage and on
-// SeaweedFS in turn. All get the same client, warm-up and load. Afterwards every copy is read back,
-// from its own store where the system allows that.
+// SeaweedFS in turn. All get the same client, warm-up and load. Afterwards every file is read back,
+// ours from each node's own store.
 // Options: --only small,reads,large,burst,rest, --count FILES, --no-peer.
 import { readFileSync } from 'node:fs';
 import { startGarage } from '../peers/garage.mjs';

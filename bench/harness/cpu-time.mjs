@@ -9,11 +9,15 @@ function parseStat(file) {
   const nameEnd = stat.lastIndexOf(')');
   const fields = stat.slice(nameEnd + 2).split(' ');
   const seconds = (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
-  return { name: stat.slice(stat.indexOf('(') + 1, nameEnd), seconds };
+  const childSeconds = (Number(fields[13]) + Number(fields[14])) / ticksPerSecond;
+  return { name: stat.slice(stat.indexOf('(') + 1, nameEnd), seconds, childSeconds };
 }
 
-/** Of all threads, also those that have ended. */
-export const cpuSecondsOf = (pid) => parseStat(`/proc/${pid}/stat`).seconds;
+/** Of all threads, also those that have ended; if asked, also of child processes that have ended. */
+export function cpuSecondsOf(pid, withChildren = false) {
+  const { seconds, childSeconds } = parseStat(`/proc/${pid}/stat`);
+  return seconds + (withChildren === true ? childSeconds : 0);
+}
 
 /** Of each running thread, by `name/id`. */
 export function threadSecondsOf(pid) {

@@ -76,10 +76,14 @@ export async function startSeaweedFs() {
     return stored.statusCode < 300 ? fid : null;
   }
 
-  async function readAt(origin, fids) {
+  async function read(fids) {
     const parts = [];
     for (const fid of fids) {
-      const answer = await dispatcher.request({ origin, method: 'GET', path: `/${fid}` });
+      const answer = await dispatcher.request({
+        origin: homes.get(fid),
+        method: 'GET',
+        path: `/${fid}`,
+      });
       parts.push(await answer.body.bytes());
       if (answer.statusCode !== 200) return null;
     }
@@ -107,9 +111,6 @@ export async function startSeaweedFs() {
       });
       return fids.includes(null) ? null : fids;
     },
-    read: (fids) => readAt(homes.get(fids[0]), fids),
-    async *stores() {
-      for (const { url } of volumes) yield (fids) => readAt(url, fids);
-    },
+    read,
   };
 }
