@@ -29,10 +29,21 @@ export const post = (cluster: Cluster, name: string, path: string, body: Uint8Ar
   });
 
 /** Adds files on one node until `count` are acknowledged. Their CIDs go into `cids`. */
-export async function burst(cluster: Cluster, name: string, count: number, cids: string[], bytes = 100) {
+export async function burst(
+  cluster: Cluster,
+  name: string,
+  count: number,
+  cids: string[],
+  bytes = 100,
+) {
   const lane = async (): Promise<void> => {
     while (cids.length < count) {
-      const answer = await post(cluster, name, '/v1/content?name=f&min=2&max=2', randomBytes(bytes));
+      const answer = await post(
+        cluster,
+        name,
+        '/v1/content?name=f&min=2&max=2',
+        randomBytes(bytes),
+      );
       const { cid } = (await answer.json()) as { cid?: string };
       if (cid !== undefined) cids.push(cid);
     }

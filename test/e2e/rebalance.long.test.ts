@@ -27,7 +27,11 @@ test.concurrent('a node that joins gets its share, and kills during the moves lo
   onTestFinished,
 }) => {
   // At this rate the moves take half a minute. The stores are small, so that these bytes matter.
-  const config = { replication: { repairBytesPerSecond: 102_400 }, content: { storeBytesMax: 20e6 }, index: { enabled: false } };
+  const config = {
+    replication: { repairBytesPerSecond: 102_400 },
+    content: { storeBytesMax: 20e6 },
+    index: { enabled: false },
+  };
   const cluster = await createCluster({ names, configOf: () => config });
   onTestFinished(() => cluster.stop());
   for (const name of names.slice(0, 3)) cluster.start(name);
