@@ -122,7 +122,7 @@ async function addBurst(): Promise<void> {
   const name = anyRunning();
   const addOne = async (): Promise<void> => {
     const body = { type: 'application/octet-stream', data: prng.hex(500) };
-    const text = await call('POST', '/v1/content?min=2&max=2&index=false', body, name);
+    const text = await call('POST', '/v1/content?name=f&min=2&max=2&index=false', body, name);
     if (text === null) return;
     acknowledged += 1;
     smallFiles.push(CID.parse((JSON.parse(text) as { cid: string }).cid));

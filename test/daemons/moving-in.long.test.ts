@@ -154,7 +154,7 @@ test('three peers with 300 mixed pins move in without copying a block', async ()
   // These make the first node the fullest, wherever the two large files go.
   const heavy: string[] = [];
   while (heavy.length < 8)
-    heavy.push(await add(`replication=1&user-allocations=${peers[0]?.peerId}`, randomBytes(6e5)));
+    heavy.push(await add(`replication=1&user-allocations=${peers[0]?.peerId}`, randomBytes(8e6)));
   const large = await add('replication=2&cid-version=1', randomBytes(600_000));
   const sharded = await add(
     'replication=2&name=big&shard=true&shard-size=600000',
@@ -367,7 +367,7 @@ test('with the engine ipfs-cluster, rules and rebalancing move the pins in the k
   }
   function addOn(node: string): Promise<string> {
     const file = join(cluster.dir, randomBytes(4).toString('hex'));
-    writeFileSync(file, randomBytes(200_000));
+    writeFileSync(file, randomBytes(8e6));
     return run('add', '-Q', '--no-index', '--on', node, '--min', '1', file);
   }
   /** For each CID: the nodes whose kubos pin it, and those whose peers it is allocated to. */

@@ -20,15 +20,18 @@ export function createBursts(cluster: Cluster) {
 
   /** Returns null if the add failed. */
   async function send(name: string, { key, body }: Request): Promise<Answer | null> {
-    const response = await fetch(`${cluster.node(name).url}/v1/content?min=2&max=2&index=false`, {
-      method: 'POST',
-      headers: {
-        authorization: `Bearer ${cluster.token(name)}`,
-        'content-type': 'application/octet-stream',
-        'idempotency-key': key,
+    const response = await fetch(
+      `${cluster.node(name).url}/v1/content?name=f&min=2&max=2&index=false`,
+      {
+        method: 'POST',
+        headers: {
+          authorization: `Bearer ${cluster.token(name)}`,
+          'content-type': 'application/octet-stream',
+          'idempotency-key': key,
+        },
+        body,
       },
-      body,
-    });
+    );
     const { cid, index } = (await response.json()) as Answer;
     return response.status === 201 ? { cid, index } : null;
   }

@@ -55,7 +55,7 @@ async function startOld(names: string[]) {
       });
     await expect.poll(lacking, deadline).toEqual([]);
     await expect
-      .poll(async () => (await run(first, 'pin', 'verify', '@site')).exit, deadline)
+      .poll(async () => (await run(first, 'pin', 'verify', versions.at(-1) ?? '')).exit, deadline)
       .toBe(0);
   }
   return { cluster, sync, restart, expectWholeAfterCollection };
@@ -72,10 +72,12 @@ test('a cluster upgrades node by node under adds and syncs', async () => {
   const { cluster, sync, restart, expectWholeAfterCollection } = await startOld(names);
   await cluster.voters(3);
   await sync('master-1');
+  const withoutLists = () => names.filter((one) => listRowsOf(cluster, one) === 0);
+  await expect.poll(withoutLists, deadline).toEqual([]);
   const bursts = createBursts(cluster);
   for (const [at, name] of names.entries()) {
     const other = names[(at + 2) % 3] ?? '';
-    expect(names.filter((one) => listRowsOf(cluster, one) === 0)).toEqual([]);
+    expect(withoutLists()).toEqual([]);
     expect(new Set(bursts.acknowledged.map(({ index }) => index)).size).toBe(
       bursts.acknowledged.length,
     );
