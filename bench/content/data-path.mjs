@@ -2,12 +2,13 @@
 // SeaweedFS in turn. All get the same client, warm-up and load. Afterwards every file is read back,
 // ours from each node's own store.
 // Options: --only small,reads,large,burst,rest, --count FILES, --no-peer.
-import { readFileSync } from 'node:fs';
-import { startGarage } from '../peers/garage.mjs';
+
 import { createHash, randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { cpuSecondsOf, threadSecondsOf } from '../harness/cpu-time.mjs';
 import { median, rounded, row } from '../harness/figures.mjs';
+import { startGarage } from '../peers/garage.mjs';
 import { startSeaweedFs } from '../peers/seaweedfs.mjs';
 import { countOf, inLanes } from '../pins/pins-load.mjs';
 import { startAgents } from './data-path-agents.mjs';

@@ -1,8 +1,7 @@
 // Writes pins straight into the data folders of stopped agents, as if they had been added and
 // copied. Every pin is one small raw block with copies on the first nodes, whose block files are
 // hard links.
-import { linkedMark } from '../../src/content/stores/content-schema.ts';
-import { endLists, hasNoLists } from '../../src/content/stores/legacy/list-import.ts';
+
 import { hash } from 'node:crypto';
 import { copyFileSync, linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,6 +11,8 @@ import { create as createDigest } from 'multiformats/hashes/digest';
 import { openCatalog } from '../../src/catalog/catalog.ts';
 import { createTables } from '../../src/catalog/tables.ts';
 import { blockKey, cidText, rawCode } from '../../src/content/formats/cid-text.ts';
+import { linkedMark } from '../../src/content/stores/content-schema.ts';
+import { endLists, hasNoLists } from '../../src/content/stores/legacy/list-import.ts';
 
 export const blockBytes = 16;
 const fastWrites = 'PRAGMA synchronous = OFF; PRAGMA cache_size = -500000; BEGIN';
