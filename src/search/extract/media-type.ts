@@ -79,7 +79,8 @@ export const mailboxSeparator = new RegExp(
   'm',
 );
 
-function typeOfText(named: string | null, text: string): string {
+function typeOfText(named: string | null, head: string): string {
+  const text = head.replace(/\r(?!\n)/g, '\n');
   if (text.trimStart().startsWith('{\\rtf')) return 'application/rtf';
   if (text.search(mailboxSeparator) === 0) return 'application/mbox';
   if (emlxLength.test(text) && isMail(text.replace(emlxLength, ''))) return 'message/rfc822';

@@ -2,12 +2,23 @@
 import { charsetOf, decodeAs, wideCharsetOf } from '../decode-text.ts';
 import { addLine, type TextSink } from '../text-sink.ts';
 
-const fold = /\r?\n[ \t]/g;
+const fold = /(?:\r\n?|\n)[ \t]/g;
+
+/**
+ * A space before a fold is a part of the text, unless a copy has added it to every line.
+ * The first line shows that, because no writer ends it with a space.
+ */
+function withoutFolds(text: string): string {
+  const padding = /^[^:]{0,20}BEGIN:\w+([ \t]{1,80})[\r\n]/i.exec(text)?.[1];
+  const unpadded =
+    padding === undefined ? text : text.replace(new RegExp(`${padding}(?=[\r\n])`, 'g'), '');
+  return unpadded.replace(fold, '');
+}
 
 /** A fold may be in the middle of a character, so it is removed before the bytes are decoded. */
 export const unfolded = (bytes: Uint8Array): Uint8Array =>
   wideCharsetOf(bytes) === null
-    ? Buffer.from(Buffer.from(bytes).toString('latin1').replace(fold, ''), 'latin1')
+    ? Buffer.from(withoutFolds(Buffer.from(bytes).toString('latin1')), 'latin1')
     : bytes;
 
 /** Phones export contacts in vCard 2.1, which has this encoding for anything but ASCII. */
@@ -23,8 +34,7 @@ function fromQuotedPrintable(line: string): string {
 }
 
 export function readCards(text: string, sink: TextSink): void {
-  const lines = text
-    .replace(fold, '')
+  const lines = withoutFolds(text)
     .split(/\r\n?|\n/)
     .values();
   for (let line of lines) {

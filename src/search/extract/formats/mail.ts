@@ -10,12 +10,18 @@ const addressText = (address: Address): string =>
     .filter(Boolean)
     .join(' ');
 
+const lineFeed = 0x0a;
+const carriageReturn = 0x0d;
+const asLineFeed = (byte: number): number => (byte === carriageReturn ? lineFeed : byte);
+
 /** A mail that was saved by an editor, or names no charset, is decoded like other text. */
 function sourceOf(bytes: Uint8Array): Uint8Array | string {
   const { text, charset } = decodeText(bytes, { detects: false });
   if (charset.startsWith('utf') && !text.includes('\ufffd'))
     return text.trimStart().replace(/\r(?!\n)/g, '\n');
-  return /charset\s*=/i.test(text) ? bytes : decodeText(bytes).text.trimStart();
+  // Elsewhere a lone CR may be a byte of an attachment that is not encoded.
+  const source = bytes.includes(lineFeed) ? bytes : bytes.map(asLineFeed);
+  return /charset\s*=/i.test(text) ? source : decodeText(source).text.trimStart();
 }
 
 /** Apple Mail has a length before the mail, and a property list after it. */

@@ -21,6 +21,8 @@ interface Characters {
   originAt(index: number): string;
   /** PDFium has put this space in, because of a gap. */
   isGuessed(index: number): boolean;
+  /** The direction in which it is written, in radians. */
+  angleAt(index: number): number;
 }
 
 /** PDFium's code for a hyphen at the end of a line, whose break it leaves out. */
@@ -32,6 +34,8 @@ const trackingMax = 0.2;
 const markedTrackingMax = 0.6;
 /** A gap between words is wider than one between letters by at least this. */
 const spaceMin = 0.12;
+/** Slanted letters and text along a curve turn by less than this. */
+const turnMin = Math.PI / 3;
 
 /** Removes the spaces that were guessed between the widely set letters of a line. */
 function joinSpacedLetters(characters: Characters, start: number, end: number): void {
@@ -77,6 +81,18 @@ function mendLigatures({ all, originAt }: Characters): void {
   }
 }
 
+/** PDFium may join upright text to the rotated text after it, such as the title of an axis. */
+function separateTurns({ all, angleAt }: Characters): void {
+  let before: number | null = null;
+  for (const [at, character] of all.entries()) {
+    if (character === '') continue;
+    const angle = character.trim() === '' ? null : angleAt(at);
+    if (angle !== null && before !== null && Math.cos(angle - before) < Math.cos(turnMin))
+      all[at] = `\n${character}`;
+    before = angle;
+  }
+}
+
 export function readPageText(pdfium: Pdfium, page: Handle): PageText {
   const text = pdfium.FPDFText_LoadPage(page);
   const { scratch } = pdfium;
@@ -101,6 +117,7 @@ export function readPageText(pdfium: Pdfium, page: Handle): PageText {
       return pdfium.memory().toString('hex', scratch, scratch + 16);
     },
     isGuessed: (index) => pdfium.FPDFText_IsGenerated(text, index) === 1,
+    angleAt: (index) => pdfium.FPDFText_GetCharAngle(text, index),
   };
   for (let start = 0; start < count; ) {
     const lineEnd = all.indexOf('\n', start);
@@ -109,6 +126,7 @@ export function readPageText(pdfium: Pdfium, page: Handle): PageText {
     start = end + 1;
   }
   mendLigatures(characters);
+  separateTurns(characters);
   pdfium.FPDFText_ClosePage(text);
   return {
     text: all.join('').replaceAll('\r\n', '\n'),

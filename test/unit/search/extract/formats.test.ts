@@ -47,9 +47,9 @@ test.each([
   ['twice.mbox', ['osprey', 'kestrel', 'harrier']],
   ['Inbox', ['osprey', 'kestrel', 'harrier']],
   ['1001.emlx', ['osprey']],
-])('%s gives each mail and nothing else, with either line end', async (name, words) => {
+])('%s gives each mail and nothing else, with any line end', async (name, words) => {
   const original = readFileSync(join(folder, '../mbox-separators', name), 'utf8');
-  for (const end of ['\n', '\r\n']) {
+  for (const end of ['\n', '\r\n', '\r']) {
     const bytes = Buffer.from(original.replace(/\r?\n/g, end));
     const { sections } = await extract(bytes, await mediaTypeOf(name, bytes));
     const bodies = sections.join('').match(/^(?!\w+: ).+/gm);

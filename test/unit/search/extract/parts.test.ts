@@ -123,3 +123,35 @@ test('the number of a printed page does not split a word, and a link does', asyn
   const html = 'du<span role="doc-pagebreak">12</span>gong sea<a href="x">cow</a>';
   expect((await read('a.html', html)).text).toBe('dugong sea cow');
 });
+
+test.each([
+  ['LF', '\n'],
+  ['CR LF', '\r\n'],
+  ['CR', '\r'],
+  ['a space and CR LF', ' \r\n'],
+  ['two spaces and LF', '  \n'],
+])('the folds of a calendar whose lines end with %s are removed', async (_, end) => {
+  const lines = ['BEGIN:VCALENDAR', 'SUMMARY:The wal', ' rus and ', ' the heron', 'END:VCALENDAR'];
+  for (const encoding of ['utf8', 'utf16le'] as const) {
+    const { text } = await read('a.ics', Buffer.from(`\ufeff${lines.join(end)}${end}`, encoding));
+    expect(text).toContain('\nSUMMARY:The walrus and the heron\n');
+  }
+});
+
+test.each(['', 'Content-Type: text/plain; charset=iso-8859-1\r'])(
+  'a mail in Latin-1 whose lines end with CR is read, with the header %j',
+  async (header) => {
+    const body = 'Viele Grüße aus Köln, und schöne Feiertage für die Möwen';
+    const mail = `From: a@example.org\rTo: b@example.org\rSubject: Walrus\r${header}\r${body}\r`;
+    const { text } = await read('mail', Buffer.from(mail, 'latin1'));
+    expect(text).toBe(`Subject: Walrus\nFrom: a@example.org\nTo: b@example.org\n\n${body}`);
+  },
+);
+
+test.each([
+  ['rotated', '0 1 -1 0 90 300', ['wal', 'rus']],
+  ['slanted', '1 0 0.3 1 90 700', ['walrus']],
+])('%s text in a PDF after upright text', async (_, matrix, words) => {
+  const stream = `BT /F1 12 Tf 72 700 Td (wal) Tj ET BT /F1 12 Tf ${matrix} Tm (rus) Tj ET`;
+  expect((await read('a.pdf', pdfWith(stream))).text.split(/\s+/)).toEqual(words);
+});
