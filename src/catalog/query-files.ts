@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { givenLabel } from './given-cid.ts';
 import { isPackPinSql } from './packs.ts';
+import { createdAtMsSql } from './pin-date.ts';
 import { pinSizeSql } from './pin-sizes.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 
@@ -13,7 +14,7 @@ export const fileOrders = ['name', 'size', 'date'] as const;
 const columns = {
   name: 'name COLLATE NOCASE',
   size: `coalesce(${pinSizeSql}, -1)`,
-  date: 'created_index',
+  date: createdAtMsSql,
 } as const;
 
 /** A deeper page would keep this many rows in the sorter. */
@@ -52,7 +53,7 @@ export const pinsSorted = defineQuery(
     // The sorter holds only the keys, which matters with a large offset.
     const rows = statement(
       db,
-      `SELECT cid, value, name, ${pinSizeSql} AS bytes, created_at_ms, labels FROM (
+      `SELECT cid, value, name, ${pinSizeSql} AS bytes, ${createdAtMsSql} AS at_ms, labels FROM (
          SELECT cid, ${column} AS value ${matching}
            AND (:afterCid IS NULL OR ${column} ${descending ? '<' : '>'} :afterValue
              OR (${column} = :afterValue AND cid > :afterCid))
@@ -67,7 +68,7 @@ export const pinsSorted = defineQuery(
       given: String(JSON.parse(String(row.labels))[givenLabel] ?? row.cid),
       name: String(row.name),
       bytes: row.bytes === null ? null : Number(row.bytes),
-      createdAtMs: Number(row.created_at_ms),
+      createdAtMs: Number(row.at_ms),
     }));
     const next = last === undefined ? null : `${last.cid}/${last.value}`;
     return { pins, next, total: Number(total), bytes: Number(bytes) };

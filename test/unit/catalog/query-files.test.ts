@@ -1,5 +1,6 @@
 /** Pins in the orders of the Files page. */
 import { expect, test } from 'vitest';
+import { dateLabel } from '../../../src/catalog/pin-date.ts';
 import type { QueryResult } from '../../../src/catalog/queries.ts';
 import { fileOrders } from '../../../src/catalog/query-files.ts';
 import { ask } from './ask.ts';
@@ -39,3 +40,18 @@ test.each(fileOrders.flatMap((sort) => [false, true].map((descending) => ({ sort
     expect(pages.flatMap(({ pins }) => pins)).toEqual(page({}).pins);
   },
 );
+
+test('an adopted pin is listed and sorted by its own date', () => {
+  const { db, run } = createBench();
+  const dates = [null, '2000', '1000', '9000', '12x', ''];
+  for (const [i, date] of dates.entries()) {
+    const labels = date === null ? {} : { [dateLabel]: date };
+    run({ ...pin(cidOf(i), 1, 1), name: `${i}`, labels }, { atMs: 5000 + i });
+  }
+  const page = (args: object) =>
+    ask(db, 'pins.sorted', { sort: 'date', ...args }) as QueryResult<'pins.sorted'>;
+  const first = page({ limit: 1 });
+  const pins = [...first.pins, ...page({ after: first.next }).pins];
+  expect(pins.map(({ name }) => name)).toEqual(['2', '1', '0', '3', '4', '5']);
+  expect(pins.map(({ createdAtMs }) => createdAtMs)).toEqual([1000, 2000, 5000, 5003, 5004, 5005]);
+});
