@@ -23,7 +23,8 @@ export interface StoringNode extends Site {
 
 export interface ArrivalEstimate {
   count(group: PinGroup): void;
-  finish(rebalances: boolean): Arrival;
+  /** `hold` says why no copy moves, or is null. */
+  finish(hold: string | null): Arrival;
 }
 
 /** A node takes no copies beyond this part of its capacity. */
@@ -68,14 +69,14 @@ export function createArrivalEstimate(
   const sumOf = (of: (node: StoringNode) => number): number =>
     nodes.reduce((sum, node) => sum + of(node), 0);
 
-  function finish(rebalances: boolean): Arrival {
+  function finish(hold: string | null): Arrival {
     const copies = sumOf(({ peer }) => held.get(peer)?.pins ?? 0);
     const copyBytes = sumOf(({ bytesStored }) => bytesStored) / Math.max(1, copies);
     const room = fillMax * newcomer.bytes;
     // A pin by CID records no size.
     const bytesMissing = Math.min(room, total.missingBytes || total.missing * copyBytes);
     // The new machine takes one copy of a pin at most.
-    const movedMax = rebalances ? Math.min(room - bytesMissing, total.movable * copyBytes) : 0;
+    const movedMax = hold === null ? Math.min(room - bytesMissing, total.movable * copyBytes) : 0;
     let low = 0;
     let high = 1;
     for (let i = 0; i < bisections; i++) {
@@ -96,7 +97,7 @@ export function createArrivalEstimate(
       pins: Math.min(total.pins, Math.round(bytes / Math.max(1, copyBytes))),
       fill: bytes / newcomer.bytes,
       from,
-      notes: rebalances ? [] : ['replication.rebalance is off, so no copy moves'],
+      notes: hold === null ? [] : [hold],
     };
   }
 

@@ -20,6 +20,7 @@ import type { Certificate } from '../wire/member.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
+import { adoptionHoldText } from './rebalance-hold.ts';
 import { type Arrival, createArrivalEstimate, type Newcomer } from './what-if-add.ts';
 import {
   type AssumedMember,
@@ -216,7 +217,11 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       }));
       const estimate = createArrivalEstimate(newcomer, nodes);
       const sizeNotes = await queued(() => eachGroup(signal, estimate.count));
-      const arrival = estimate.finish(deps.rebalances());
+      const peers = nodes.map(({ peer }) => peer);
+      const hold = deps.rebalances()
+        ? await adoptionHoldText(stores.catalog, peers)
+        : 'replication.rebalance is off, so no copy moves';
+      const arrival = estimate.finish(hold);
       const notes = [...arrival.notes, ...sizeNotes];
       const unknown = storing.filter(({ bytesFree }) => bytesFree === null).map(({ name }) => name);
       if (unknown.length > 0) notes.push(`the usage of ${listOf(unknown)} is not known yet`);

@@ -2,7 +2,8 @@
 import { sizeOf, spanOf } from '../base/words.ts';
 import type { Rebalance } from './node-message.ts';
 
-const obstacles: Readonly<Record<string, string>> = {
+/** What rebalancing waits for, as the end of a sentence. */
+export const obstacles: Readonly<Record<string, string>> = {
   pause: 'the cluster is resumed',
   update: 'the update has ended',
   adoption: 'adopt ipfs-cluster --finish has ended',

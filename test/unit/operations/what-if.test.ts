@@ -2,7 +2,9 @@ import { expect, test } from 'vitest';
 import type { QueryName } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
 import { createWhatIf, type WhatIfDeps } from '../../../src/operations/what-if.ts';
+import { adoptionState, takeOver } from '../../../src/wire/adoption-rows.ts';
 import { type Role, rankOf, rightsOf } from '../../../src/wire/member.ts';
+import { monitoringRowOf } from '../../../src/wire/monitoring-rows.ts';
 import { createPinCatalog, pinRecord } from '../replication/pin-catalog.ts';
 
 const roles: Record<string, Role> = { m: 'master', w: 'worker', x: 'witness', l: 'leecher' };
@@ -13,6 +15,8 @@ interface Setting {
   readonly down?: string;
   readonly draining?: string;
   readonly full?: string;
+  /** The values of reserved rows, by their keys. */
+  readonly rows?: Readonly<Record<string, object>>;
   readonly unknown?: readonly { node: string; peerId: string; cause: string }[];
   readonly gaps?: readonly { cid: string; peers: string[] }[];
 }
@@ -34,8 +38,12 @@ function start(setting: Setting) {
     };
   });
   const catalog = createPinCatalog(pins);
-  const query = async (name: QueryName, args: object) => ({
-    value: await catalog.query(name, { ...args, limit: 2 } as never),
+  const rowAt = (key = '') => setting.rows?.[key] && { key, value: setting.rows[key], version: 1 };
+  const query = async (name: QueryName, args: { key?: string }) => ({
+    value:
+      name === 'index.get'
+        ? (rowAt(args.key) ?? null)
+        : await catalog.query(name, { ...args, limit: 2 } as never),
   });
   const storedOn = (peer: string) =>
     pins.reduce((sum, pin) => sum + Number(pin.allocation.peers.includes(peer) && pin.bytes), 0);
@@ -143,4 +151,26 @@ test.each<[string, Partial<PinRecord>, string, object]>([
   );
   const newcomer = { bytes: 1e9, zone, tags: {} };
   expect(await start({ pins }).add(newcomer, never)).toMatchObject(expected);
+});
+
+const takenOver = { [takeOver.at().key]: {} };
+const asked = {
+  [monitoringRowOf('settings').key]: { values: { 'replication.rebalance': true }, changes: [] },
+};
+const unfinished = { [adoptionState.at().key]: { peers: [], isFinishing: false } };
+
+test.each<[Record<string, object>, number, string[]]>([
+  [takenOver, 0, ['no copy moves until you run config set replication.rebalance true']],
+  [
+    { ...takenOver, ...asked, ...unfinished },
+    0,
+    ['no copy moves until adopt ipfs-cluster --finish has ended'],
+  ],
+  [{ ...takenOver, ...asked }, 800, []],
+])('after an adoption with %j, %i bytes move to a new machine', async (rows, bytesMoved, notes) => {
+  const pins = Array.from({ length: 10 }, (_, i) =>
+    pinRecord(`c${i}`, ['m1', 'm2', 'w1', 'w2'], { max: 4, bytes: 100 }),
+  );
+  const newcomer = { bytes: 1e9, zone: '3', tags: {} };
+  expect(await start({ pins, rows }).add(newcomer, never)).toMatchObject({ bytesMoved, notes });
 });
