@@ -131,7 +131,8 @@ const blockRules: OptionRules = {
 };
 const nodeRules: OptionRules = {
   known: ['store-codec', 'input-codec', 'pin', 'allow-big-block'],
-  fixed: { hash: sha2, version: ['1'] },
+  // Clients of kubo before 0.10 send `format` and `input-enc`. These values are today's defaults.
+  fixed: { hash: sha2, version: ['1'], format: ['cbor', 'dag-cbor'], 'input-enc': ['json'] },
 };
 
 async function blockAt(agent: Deps, call: Call): Promise<{ cid: CID; bytes: Uint8Array }> {

@@ -42,7 +42,7 @@ const kuboAddRules: OptionRules = {
     fscache: off,
     'preserve-mode': off,
     'preserve-mtime': off,
-    'empty-dirs': ['true', 'false'],
+    'empty-dirs': ['true'],
     'max-file-links': ['174'],
     'max-directory-links': ['0'],
     'max-hamt-fanout': ['256'],

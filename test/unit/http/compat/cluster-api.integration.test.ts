@@ -176,6 +176,8 @@ test.each([
   ['add?s=size-1048577', 'it takes size-1024 to size-1048576'],
   ['add?trickle=True', 'trickle=true is not supported'],
   ['add?t', 'trickle=true is not supported'],
+  ['add?empty-dirs=false', 'empty-dirs=false is not supported'],
+  ['dag/put?format=raw', 'format=raw is not supported'],
   ['add?replication-min=3', 'replication-min=3 is not supported'],
   ['add?to-files=/a', 'to-files=/a is not supported'],
   ['add?cid-version=2', 'cid-version takes 0 or 1'],
@@ -205,6 +207,15 @@ test.each([
   const { rest } = await setUp();
   const { body } = await post(`${rest}/${path}`, { body: form() });
   expect(body).toEqual({ code: 400, message: expect.stringContaining(why) });
+});
+
+test('dag put takes the options that ipfshttpclient always sends', async () => {
+  const { rpc } = await setUp();
+  const body = new FormData();
+  body.set('file', new File(['{"a":1}'], 'a'));
+  expect((await post(`${rpc}/api/v0/dag/put?format=cbor&input-enc=json`, { body })).body).toEqual({
+    Cid: { '/': 'bafyreihltcnuuyqp2jm24aqydpnlj7b6w3ogwrplomrjtg5rifv44mmjey' },
+  });
 });
 
 test('ipfs-cluster takes an option without a value as not given', async () => {
