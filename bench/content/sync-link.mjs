@@ -55,7 +55,9 @@ async function measure(cluster, { rounds }) {
       if (!response.ok || received < bytes) throw new Error(`${cid} was not read`);
       return true;
     }
-    await until('the leecher reaches its holder', () => read().catch(() => null));
+    await until('the leecher reaches its holder', () => read().catch(() => null), {
+      deadlineMs: 60_000,
+    });
     const times = [];
     for (let round = 0; round < rounds; round++) times.push(await secondsOf(read));
     return median(times);
