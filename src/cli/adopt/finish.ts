@@ -93,7 +93,11 @@ export async function finish({ client, io, options, print }: Context): Promise<v
   if (unverified.length > 0) {
     io.err(listText('These lack verified copies:', unverified));
     const count = plural(unverified.length, 'pin');
-    throw new ExitError('not now', `${count} not verified yet; wait, or pin rm what nobody has`);
+    throw new ExitError(
+      'not now',
+      `${count} not verified yet; repeat this once every kubo has run for some minutes. ` +
+        'If nobody has a pin even then, remove it with pin rm',
+    );
   }
   if (options.dryRun === true)
     return print(before, () => 'Every adopted pin is verified. Nothing is changed.\n');
