@@ -99,3 +99,6 @@ export function mayMove(
   const fitsAsWell = fitOf(on, to) >= Math.max(fits.matching, fitOf(on, from));
   return fitsAsWell && othersIn(to.zone) <= othersIn(from.zone);
 }
+
+/** No copy moves to even out fewer bytes than this, unless its nodes are small. */
+export const notableBytesMax = 2 ** 24;

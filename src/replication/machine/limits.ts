@@ -2,8 +2,9 @@
  * The sizes of replication's lists, pages and queues. The simulator lowers all of them to about 5,
  * so that a few pins reach every limit.
  */
+
+import { notableBytesMax } from '../../catalog/placements.ts';
 import { reportPinsMax } from '../../wire/node-message.ts';
-import { notableBytesMax } from '../plan/balance.ts';
 
 export const limits = {
   /** Pins in one page of the catalog or the store. */

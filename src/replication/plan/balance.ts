@@ -6,7 +6,7 @@
  * the fills are equal, so no sequence of moves returns to an earlier state.
  */
 import type { CidText, PeerId, Term } from '../../base/brand.ts';
-import { mayMove } from '../../catalog/placements.ts';
+import { mayMove, notableBytesMax } from '../../catalog/placements.ts';
 import { flowsBetween, type Level } from '../../catalog/query-movable.ts';
 import type { CopySize } from '../../wire/node-message.ts';
 import { hasFailedMove, type Move } from './moves.ts';
@@ -21,8 +21,6 @@ const closeShare = 1 / 4;
 /** Less than this many average copies are not worth moving, unless they are this many bytes. */
 const copiesMin = 2;
 export const worthBytesMax = 2 ** 30;
-
-export const notableBytesMax = 2 ** 24;
 
 /** Fewer bytes than this make no difference to a node of that capacity. */
 export const notableBytesOf = (capacity: number, most = notableBytesMax): number =>
