@@ -6,7 +6,7 @@ import type { CatalogFunctions, WorkerInput } from './catalog-protocol.ts';
 /** Bounds of a thread's heap; what SQLite holds is outside of it. */
 const resourceLimits = {
   maxOldGenerationSizeMb: 256,
-  maxYoungGenerationSizeMb: 24,
+  maxYoungGenerationSizeMb: 12,
   stackSizeMb: 4,
 };
 

@@ -11,7 +11,7 @@ const checkMs = 1000;
 
 export function limitYoungGeneration(): void {
   // By default the old generation may grow to four times its live size between collections.
-  setFlagsFromString('--heap-growing-percent=100');
+  setFlagsFromString('--heap-growing-percent=50');
   let factor = 0;
   const check = (): void => {
     const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');

@@ -112,7 +112,7 @@ export function spawnContentWorker(options: EmbeddedOptions): Worker {
     workerData: options,
     name: 'content',
     execArgv: [],
-    resourceLimits: { maxYoungGenerationSizeMb: 24 },
+    resourceLimits: { maxYoungGenerationSizeMb: 12 },
   });
   // The catalog's reader threads start later, and each would keep as much garbage.
   worker.once('online', () => setFlagsFromString('--initial-heap-size=0'));
