@@ -365,9 +365,9 @@ test('with the engine ipfs-cluster, rules and rebalancing move the pins in the k
     expect(code, err).toBe(0);
     return out.trim();
   }
-  function addOn(node: string): Promise<string> {
+  function addOn(node: string, bytes = 200_000): Promise<string> {
     const file = join(cluster.dir, randomBytes(4).toString('hex'));
-    writeFileSync(file, randomBytes(8e6));
+    writeFileSync(file, randomBytes(bytes));
     return run('add', '-Q', '--no-index', '--on', node, '--min', '1', file);
   }
   /** For each CID: the nodes whose kubos pin it, and those whose peers it is allocated to. */
@@ -398,7 +398,7 @@ test('with the engine ipfs-cluster, rules and rebalancing move the pins in the k
   await poll(() => placesOf([ruled])).toEqual([on('master-2', 'worker-1')]);
 
   const cids: string[] = [];
-  while (cids.length < 10) cids.push(await addOn('master-1'));
+  while (cids.length < 10) cids.push(await addOn('master-1', 8e6));
   await poll(() => placesOf(cids)).toEqual(cids.map(() => on('master-1')));
   for (const cid of cids) await run('pin', 'add', cid, '--anywhere');
   const isSpread = async (): Promise<boolean> => {
