@@ -6,7 +6,7 @@ import { get } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { execa } from 'execa';
-import { type Browser, chromium } from 'playwright-core';
+import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { checkLooks, chromiumPath, openBrowser } from '../daemons/browser.ts';
 import { createCluster, freePorts } from '../e2e/cluster.ts';
@@ -49,6 +49,10 @@ async function cli(...words: string[]): Promise<Ended> {
 
 const at = (host: string, path = '/'): string => `https://${host}:${caddy.port}${path}`;
 
+/** A page has its title before its style sheet has arrived. */
+const colorOf = (tab: Page) =>
+  expect.poll(() => tab.evaluate('getComputedStyle(document.body).color'), deadline);
+
 /** Verifies the certificate against Caddy's root. */
 async function visit(host: string, path: string): Promise<{ status: number; body: string }> {
   const how = { host: '127.0.0.1', port: caddy.port, path, servername: host, ca: caddy.ca };
@@ -69,7 +73,7 @@ test('an app from Vite works on two domains, also in a tab from before a sync', 
   await tab.goto(at('www.app.example.test', '/users/7?tab=a'));
   expect(tab.url()).toBe(at('app.example.test', '/users/7?tab=a'));
   await title().toBe('one item true');
-  expect(await tab.evaluate('getComputedStyle(document.body).color')).toBe('rgb(1, 2, 3)');
+  await colorOf(tab).toBe('rgb(1, 2, 3)');
   expect((await script).headers()).toMatchObject({
     'content-encoding': 'br',
     'cache-control': 'public, max-age=31536000, immutable',
@@ -101,7 +105,7 @@ test('a blog from Hugo works on two domains, also in a tab from before a sync', 
   await tab.getByRole('link', { name: 'Post 7', exact: true }).click();
   await expect.poll(() => tab.title(), deadline).toBe('Post 7 two');
   expect(tab.url()).toBe(at('blog.example.test', '/posts/7'));
-  expect(await tab.evaluate('getComputedStyle(document.body).color')).toBe('rgb(4, 5, 6)');
+  await colorOf(tab).toBe('rgb(4, 5, 6)');
   await tab.goto(at('blog-example-test.ipns.pages.example.test', '/archive/3'));
   expect(await tab.title()).toBe('Post 3 two');
   const lost = await tab.goto(at('blog.pages.example.test', '/nope'));

@@ -45,7 +45,7 @@ test('an adopted pin is listed and sorted by its own date', () => {
   const { db, run } = createBench();
   const dates = [null, '2000', '1000', '9000', '12x', ''];
   for (const [i, date] of dates.entries()) {
-    const labels = date === null ? {} : { [dateLabel]: date };
+    const labels: Record<string, string> = date === null ? {} : { [dateLabel]: date };
     run({ ...pin(cidOf(i), 1, 1), name: `${i}`, labels }, { atMs: 5000 + i });
   }
   const page = (args: object) =>
