@@ -97,6 +97,10 @@ export async function createUsedCluster(disk: BadDisk) {
       globSync('history/recent.jsonl', { cwd: cluster.node(victim).data })[0] ?? null;
     await until('a sample waits in the journal', hasJournal, { deadlineMs: 60_000 });
     await endAll('SIGKILL');
+    // The process of the search index outlives its agent until it has closed the file.
+    const isClosed = () =>
+      cluster.nodes.every(({ data }) => globSync('search/*-{wal,shm}', { cwd: data }).length === 0);
+    await until('the search indexes are closed', () => isClosed() || null, { deadlineMs: 60_000 });
     keep('intact');
   }
 

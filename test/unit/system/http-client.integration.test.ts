@@ -29,10 +29,12 @@ const at = { proxy: '', plain: '', tls: '', local: '', caFile: '' };
 let seen: string[] = [];
 let proxyLog = '';
 
-const answer: RequestListener = ({ url, headers }, response) => {
+const answer: RequestListener = (request, response) => {
+  const { url, headers } = request;
   seen.push(`${url}${headers.via === undefined ? '' : ' proxied'}`);
   if (url === '/moved') response.writeHead(302, { location: `${at.plain}/target` });
-  response.end('{"data":[{"embedding":[1]}]}');
+  // After an early answer the proxy resets a client whose body it has not read, which then retries.
+  request.resume().on('end', () => response.end('{"data":[{"embedding":[1]}]}'));
 };
 
 beforeAll(async () => {
