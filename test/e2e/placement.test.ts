@@ -5,10 +5,11 @@ import { join } from 'node:path';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { present } from '../../src/base/assert.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { storeOf } from './many-pins.ts';
-import { keyOf } from './stored-blocks.ts';
+import { blocksOf, keyOf } from './stored-blocks.ts';
 
 const names = ['master-1', 'master-2', 'worker-1'];
 const disks: Record<string, string> = { 'master-1': 'hdd', 'master-2': 'ssd', 'worker-1': 'ssd' };
@@ -130,6 +131,52 @@ test('pin verify finds a corrupt block, which is then fetched again', async () =
   const pass = await json('pin', 'verify', '--node', 'master-2');
   expect(pass).toMatchObject({ running: false, damaged: 0 });
   expect(pass.checked).toBeGreaterThan(0);
+});
+
+test('a node that returns keeps its replaced copies, and no damaged one displaces a whole one', async () => {
+  const stores = names.map((name) => storeOf(cluster, name));
+  const wholeOn = (cid: string): string[] =>
+    names.filter((name) => blocksOf(cid, [storeOf(cluster, name)]) !== null);
+  async function addBytes(bytes: number, ...flags: string[]): Promise<string> {
+    const path = join(cluster.dir, 'file');
+    writeFileSync(path, randomBytes(bytes));
+    return (await json('add', path, '--profile', 'kubo-cidv1', '--wait', ...flags)).cid;
+  }
+  const copies = ['--min', '2', '--max', '2'];
+  const sound = await addBytes(1000, '--on', 'disk=ssd', ...copies);
+  // A challenge is unlikely to hit one leaf of twenty.
+  const damaged = await addBytes(5_000_000, '--on', 'disk=ssd', ...copies);
+  const cids = [sound, damaged];
+  for (const cid of cids) {
+    await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-2', 'worker-1']);
+    await cli('pin', 'add', cid, '--anywhere', ...copies);
+  }
+  await cluster.signal('worker-1', 'SIGKILL');
+  storeOf(cluster, 'worker-1').overwrite(present(blocksOf(damaged, stores)?.[7], 'a leaf'), 'rot');
+  // This makes the others fuller, but by too little for rebalancing to move anything.
+  await addBytes(6_000_000, '--on', 'master-1', '--on', 'master-2', ...copies);
+  const worker = present(await cluster.status('master-1'), 'the status').members.find(
+    ({ name }) => name === 'worker-1',
+  );
+  const allocations = async (cid: string) => (await json('pin', 'status', cid)).allocations;
+  for (const cid of cids)
+    await expect.poll(() => allocations(cid), deadline).not.toContain(worker?.peerId);
+  expect(cids.map(wholeOn)).toEqual([names, ['master-1', 'master-2']]);
+
+  cluster.start('worker-1');
+  let fewest = 2;
+  async function keepers(): Promise<string[][]> {
+    await cli('gc');
+    fewest = Math.min(fewest, ...cids.map((cid) => wholeOn(cid).length));
+    return cids.map(holdersOf);
+  }
+  const any = expect.any(String);
+  await expect.poll(keepers, deadline).toEqual([
+    [any, 'worker-1'],
+    [any, any],
+  ]);
+  expect(fewest).toBe(2);
+  expect(cids.map(wholeOn)).toEqual(cids.map(holdersOf));
 });
 
 test("a spare takes a dead node's copy although the minimum is met", async () => {

@@ -55,6 +55,22 @@ export const moveBugs: readonly PlantedBug[] = [
     edits: [{ file: 'catalog/placements.ts', find: 'return fitsAsWell && ', replace: 'return ' }],
   },
   {
+    name: 'returned-copy-released',
+    what: 'a node that returns is told to drop the copy that it is about to be given',
+    directed: 'an emptier node that returns keeps its copy',
+    edits: [
+      { file: 'replication/leader/surplus.ts', find: ' && peer !== returning?.to', replace: '' },
+    ],
+  },
+  {
+    name: 'return-ignores-fill',
+    what: 'a node that returns displaces a holder that is no fuller',
+    directed: 'a dead node is replaced up to the maximum, and loses its surplus',
+    edits: [
+      { file: 'replication/plan/returning.ts', find: 'fillOf(from) > fillOf(to) && ', replace: '' },
+    ],
+  },
+  {
     name: 'placement-ignores-rule',
     what: 'a copy is placed on a node outside the rule',
     directed: 'a copy follows its tag, and stays while no node has it',

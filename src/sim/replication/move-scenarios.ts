@@ -142,6 +142,44 @@ function deadNodeIsReplaced(stage: Stage): void {
   stage.waitFor('the surplus goes', () => !disk(a).rows.has(cid));
 }
 
+/** `a` was killed, its copy was replaced, and the other two have become fuller than it. */
+function replacedWhileAway(stage: Stage): CidText {
+  const { world, leader, a, b, disk } = stage;
+  const cid = stage.hold('file', [a, b], 200);
+  stage.pin(cid, { min: 2, max: 2 });
+  disk(leader).isFull = false;
+  world.end(a.number, 'kill');
+  stage.waitFor('it is replaced', () => !stage.allocation(cid)?.peers.includes(a.id));
+  // This repair also uses up the budget, so a move has to wait.
+  const other = stage.hold('other', [b], 6000);
+  stage.pin(other, { min: 2, max: 2, bytes: 6e6, on: [leader.id, b.id] });
+  stage.waitFor('the other pin is copied', () => disk(leader).isWhole(other));
+  return cid;
+}
+
+function nodeReturns(stage: Stage): void {
+  const { world, leader, a, b, disk } = stage;
+  const cid = replacedWhileAway(stage);
+  world.start(a.number);
+  const hasMoved = (): boolean => {
+    check(stage, disk(a).rows.has(cid), 'a node has dropped a copy that it is to hold');
+    return [leader, b].some((node) => !disk(node).rows.has(cid));
+  };
+  stage.waitFor('a holder gives up its copy', hasMoved);
+}
+
+function nodeReturnsDamaged(stage: Stage): void {
+  const { world, a, disk } = stage;
+  const cid = replacedWhileAway(stage);
+  disk(a).spoil(world.queue.nowMs(), () => disk(a).blocks.set(`${cid}-7`, 'corrupt'));
+  stage.run(8500);
+  world.start(a.number);
+  const holders = (): SimNode[] => world.nodes.filter((node) => disk(node).rows.has(cid));
+  stage.waitFor('one copy goes', () => holders().length === 2);
+  const areWhole = holders().every((node) => disk(node).isWhole(cid));
+  check(stage, areWhole, 'a damaged copy has taken the place of a whole one');
+}
+
 export const moveStories: Readonly<Record<string, (stage: Stage) => void>> = {
   'a node that joins receives its share, and nothing else moves': nodeJoins,
   'a move waits for its new copy': targetIsSlow,
@@ -152,4 +190,6 @@ export const moveStories: Readonly<Record<string, (stage: Stage) => void>> = {
   'an empty node outside the rule receives nothing': ruleKeepsCopies,
   'a copy follows its tag, and stays while no node has it': tagMoves,
   'a dead node is replaced up to the maximum, and loses its surplus': deadNodeIsReplaced,
+  'an emptier node that returns keeps its copy': nodeReturns,
+  'a damaged copy that returns displaces no whole one': nodeReturnsDamaged,
 };

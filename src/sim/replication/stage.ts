@@ -39,7 +39,7 @@ export interface Stage {
   /** Puts a complete copy on the node's disk, behind its holder's back. */
   place(node: SimNode, cid: CidText): void;
   commit(command: Command): void;
-  pin(cid: CidText, copies: { min: number; max: number; on?: string[] }): void;
+  pin(cid: CidText, copies: { min: number; max: number; on?: string[]; bytes?: number }): void;
   /** Pins new content, and waits until exactly these nodes hold it. */
   hold(name: string, nodes: readonly SimNode[], blocks?: number): CidText;
   allocation(cid: CidText): PinRecord['allocation'] | undefined;
