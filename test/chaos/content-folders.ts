@@ -9,6 +9,8 @@ const sizes = [1, 700, 5000, 40_000, 300_000, 1_200_000];
 
 export interface Folder {
   tar(): Promise<Buffer>;
+  /** The same files and one more. */
+  nextVersion(): Folder;
 }
 
 /** The root block of a file of several blocks, as the default profile cuts it. */
@@ -27,6 +29,16 @@ export function createFolders(prng: Prng) {
     createCipheriv('aes-128-ctr', prng.hex(8), Buffer.alloc(16)).update(Buffer.alloc(bytes));
   const shared = Array.from({ length: 12 }, () => random(prng.pick(sizes)));
 
+  const folderOf = (files: ReadonlyMap<string, Buffer>): Folder => ({
+    tar: () => {
+      const archive = pack();
+      for (const [name, content] of files) archive.entry({ name: `folder/${name}` }, content);
+      archive.finalize();
+      return buffer(archive as AsyncIterable<Buffer>);
+    },
+    nextVersion: () => folderOf(new Map(files).set(`new-${files.size}`, random(700))),
+  });
+
   async function next(hasTwoCodecs = prng.chance(0.4)): Promise<Folder> {
     const files = new Map([['own', random(prng.pick(sizes))]]);
     for (const [i, content] of shared.entries())
@@ -36,14 +48,7 @@ export function createFolders(prng: Prng) {
       const large = random(1_100_000);
       files.set('large', large).set('a-root.block', await rootBlockOf(large));
     }
-    return {
-      tar: () => {
-        const archive = pack();
-        for (const [name, content] of files) archive.entry({ name: `folder/${name}` }, content);
-        archive.finalize();
-        return buffer(archive as AsyncIterable<Buffer>);
-      },
-    };
+    return folderOf(files);
   }
 
   return { next };

@@ -231,6 +231,20 @@ function unrest(): string | null {
   return null;
 }
 
+async function addEverywhere(folder: Folder): Promise<void> {
+  const tryOnce = async () => (await add(folder, names.length)) || null;
+  await until('a folder is added for every node', tryOnce, { deadlineMs: 60_000, everyMs: 500 });
+}
+
+async function comeToRest(): Promise<void> {
+  const isAtRest = (): true | null => {
+    checkNothingIsLost();
+    return findings.length > 0 || unrest() === null || null;
+  };
+  const seen = async () => unrest();
+  await until('the stores come to rest', isAtRest, { deadlineMs: settleMsMax, everyMs: 500, seen });
+}
+
 async function play(): Promise<number> {
   cluster.startAll();
   await cluster.leader();
@@ -248,15 +262,15 @@ async function play(): Promise<number> {
   }
   await killing;
   // With two copies, the adder's and one in kubo would hide a fault of the embedded fetch.
-  const last = await folders.next(true);
-  const addLast = async () => (await add(last, names.length)) || null;
-  await until('a folder is added for every node', addLast, { deadlineMs: 60_000, everyMs: 500 });
-  const isAtRest = (): true | null => {
-    checkNothingIsLost();
-    return findings.length > 0 || unrest() === null || null;
-  };
-  const seen = async () => unrest();
-  await until('the stores come to rest', isAtRest, { deadlineMs: settleMsMax, everyMs: 500, seen });
+  await addEverywhere(await folders.next(true));
+  const base = await folders.next(true);
+  await addEverywhere(base);
+  await addEverywhere(base.nextVersion());
+  await addBurst();
+  await comeToRest();
+  // The blocks that the two versions share must outlive the first.
+  for (const entry of kept) if (entry[1].folder === base) await remove(entry);
+  await comeToRest();
   return operations;
 }
 

@@ -100,4 +100,34 @@ export const productBugs: readonly ProductBug[] = [
     isContent: true,
     finding: /lost: |short: /,
   },
+  {
+    name: 'group-loses-adds',
+    what: 'an entry holds only the first of the adds that are acknowledged with it',
+    edits: [
+      {
+        file: 'node/replica/add-groups.ts',
+        find: "send({ type: 'adds', adds }, null",
+        replace: "send({ type: 'adds', adds: adds.slice(0, 1) }, null",
+      },
+    ],
+    faults: [],
+    at: 'leader',
+    isContent: true,
+    finding: /(lost|short): .*small file/,
+  },
+  {
+    name: 'release-takes-shared',
+    what: 'the removal of a pin releases the subtrees that other pins share',
+    edits: [
+      {
+        file: 'content/stores/block-links.ts',
+        find: ' AND NOT EXISTS (SELECT 1 FROM links WHERE child = ?1)',
+        replace: '',
+      },
+    ],
+    faults: [],
+    at: 'leader',
+    isContent: true,
+    finding: /lost: |short: /,
+  },
 ];
