@@ -3,12 +3,12 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import { createDaemonContext } from '../../src/daemons/daemon-context.ts';
 import { createKubo } from '../../src/daemons/kubo/kubo.ts';
 import type { DaemonOptions } from '../../src/daemons/options.ts';
-import { freePorts, until } from '../e2e/cluster.ts';
+import { createCluster, freePorts, until } from '../e2e/cluster.ts';
 import { addFile } from './add-file.ts';
 import { daemonBinary } from './binaries.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
@@ -138,4 +138,41 @@ test("a user's repo changes only for a network setting, once, and gets its value
   expect(copies()).toHaveLength(1);
   await prepare({});
   expect(config()).toEqual(original);
+});
+
+test('peers are matched with the nodes on their kubos, also if those run offline', async () => {
+  const names = ['master-1', 'worker-1'];
+  const kubos = await Promise.all(
+    names.map((each) => kept(startKubo(join(home, each), { flags: ['--offline'] }))),
+  );
+  const cluster = await createCluster({
+    names,
+    configOf: (each) => {
+      const ipfs = { mode: 'external', url: kubos[names.indexOf(each)]?.url };
+      return { content: { engine: 'kubo' }, daemons: { ipfs }, index: { enabled: false } };
+    },
+  });
+  onTestFinished(cluster.stop);
+  cluster.startAll();
+  await cluster.leader();
+  const peers = kubos.map(({ peerId }, i) => ({
+    id: `${i}`,
+    name: '',
+    kubo: peerId,
+    addresses: [],
+  }));
+  async function matched(): Promise<unknown> {
+    const answer = await fetch(`${cluster.node(name).url}/v1/adoption/peers`, {
+      method: 'POST',
+      headers: {
+        authorization: `Bearer ${cluster.token(name)}`,
+        'content-type': 'application/json',
+      },
+      body: JSON.stringify({ peers, dryRun: true }),
+    });
+    return answer.json();
+  }
+  await expect
+    .poll(matched, { timeout: 60_000, interval: 200 })
+    .toMatchObject({ peers: names.map((each) => ({ node: { name: each } })) });
 });

@@ -78,6 +78,8 @@ export interface KuboOptions {
   /** Sections of its config that replace the usual ones. */
   readonly config?: object;
   readonly gatewayPort?: number;
+  /** Flags of `ipfs daemon`. */
+  readonly flags?: readonly string[];
   readonly env?: NodeJS.ProcessEnv;
 }
 
@@ -103,7 +105,8 @@ export async function startKubo(folder: string, options: KuboOptions = {}): Prom
   writeFileSync(file, JSON.stringify(config));
   const url = `http://127.0.0.1:${rpc}`;
   const answers = () => fetch(`${url}/api/v0/id`, { method: 'POST' });
-  const run = () => start({ name: 'ipfs', args: ['daemon'], folder, env, answers });
+  const args = ['daemon', ...(options.flags ?? [])];
+  const run = () => start({ name: 'ipfs', args, folder, env, answers });
   let started = await run();
   return {
     url,

@@ -97,6 +97,10 @@ export async function connectedPeers(client: DaemonClient, signal: AbortSignal) 
   return new Set(Peers?.map(({ Peer }) => Peer));
 }
 
+export async function ownId(client: DaemonClient, signal: AbortSignal): Promise<string> {
+  return (await client.json(idSchema, rpc('id', signal))).ID;
+}
+
 /** Returns the addresses where peers reach kubo. Each ends in its peer id. */
 export async function ownAddresses(client: DaemonClient, signal: AbortSignal) {
   const schema = idSchema.extend({ Addresses: z.array(z.string()).nullable() });

@@ -8,7 +8,7 @@ import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { peerIdOf } from '../../daemons/cluster/foreign.ts';
 import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
-import { connectedPeers, connectTo, ownAddresses } from '../../daemons/kubo/kubo-rpc.ts';
+import { connectedPeers, connectTo, ownAddresses, ownId } from '../../daemons/kubo/kubo-rpc.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { DaemonOptions } from '../../daemons/options.ts';
 import type { Node } from '../../node/node.ts';
@@ -21,6 +21,8 @@ const askedMax = 8;
 const addressesMax = 16;
 /** The answer is a list of multiaddrs with kubo's peer id, separated by spaces. */
 const request = 'kubo-addresses';
+/** The answer is kubo's peer id. A kubo that runs offline has no address that would name it. */
+const idRequest = 'kubo-id';
 const addressesSchema = clusterDaemonSchema.shape.addresses;
 
 export interface KuboPeeringDeps {
@@ -51,6 +53,19 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     const answer = await mesh.request(member, request, Uint8Array.of(0), { timeoutMs: askMsMax });
     return addressesSchema.parse(Buffer.from(answer).toString().split(' '));
   }
+
+  async function idHere(): Promise<string> {
+    const id = await withKubo((client) => ownId(client, AbortSignal.timeout(askMsMax)));
+    if (id === null) throw new AgentError('unavailable', 'kubo is not running');
+    return id;
+  }
+
+  /** Releases up to 0.3.0 tell only the addresses. */
+  const idOf = (node: Pick<Node, 'mesh'>, member: PeerId): Promise<string | null> =>
+    node.mesh.request(member, idRequest, Uint8Array.of(0), { timeoutMs: askMsMax }).then(
+      (answer) => Buffer.from(answer).toString(),
+      async () => peerIdOf((await addressesOf(node, member))[0] ?? ''),
+    );
 
   async function meet(node: Pick<Node, 'mesh'>, member: PeerId, client: DaemonClient) {
     const addresses = await addressesOf(node, member);
@@ -89,6 +104,7 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
         const plain = own.filter((address) => !/certhash|p2p-circuit/.test(address));
         return Buffer.from(plain.slice(0, addressesMax).join(' '));
       });
+      deps.node()?.peers.serve(idRequest, 'member', async () => Buffer.from(await idHere()));
       rounds.start();
     },
     stop: rounds.stop,
@@ -96,11 +112,7 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     kuboIdOf: async (member: PeerId): Promise<string | null> => {
       const node = deps.node();
       if (node === null || (member === node.self && deps.kuboIsStore !== true)) return null;
-      const asking =
-        member === node.self
-          ? withKubo((client) => ownAddresses(client, AbortSignal.timeout(askMsMax)))
-          : addressesOf(node, member);
-      return peerIdOf((await asking.catch(() => null))?.[0] ?? '') ?? null;
+      return (member === node.self ? idHere() : idOf(node, member)).catch(() => null);
     },
   };
 }
