@@ -43,9 +43,14 @@ export async function findWith<Pin extends StoredPin | ShownPin>(
 export const findPin = (pins: Pins, text: string): Promise<ListedPin | null> =>
   findWith(pins.latest, text);
 
-export async function existingPin(pins: Pins, text: string): Promise<ListedPin> {
+/** `missing` is the text of the refusal, by default that of ipfs-cluster. */
+export async function existingPin(
+  pins: Pins,
+  text: string,
+  missing = 'pin is not part of the pinset',
+): Promise<ListedPin> {
   const pin = await findPin(pins, text);
-  if (pin === null) throw new AgentError('not-found', 'pin is not part of the pinset');
+  if (pin === null) throw new AgentError('not-found', missing);
   return pin;
 }
 
@@ -67,16 +72,14 @@ export const pinOne = async (
   options: WriteOptions,
 ): Promise<ListedPin> => present((await pinAll(pins, [{ cid, fields }], options))[0], 'its pin');
 
-/** Removes the pins together, and returns them as they were. */
+/** Removes the pins together. */
 export async function unpinAll(
   pins: Pins,
-  texts: readonly string[],
+  found: readonly ListedPin[],
   options: WriteOptions,
-): Promise<ListedPin[]> {
-  const found = await Promise.all(texts.map((text) => existingPin(pins, text)));
+): Promise<void> {
   const asked = found.map(({ cid }) => ({ action: 'unpin' as const, cid }));
   await pins.change(asked, options);
-  return found;
 }
 
 /** The fields that `pin update` gives to the new pin. */

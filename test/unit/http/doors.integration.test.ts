@@ -171,7 +171,7 @@ const pinCases: Record<string, Case> = {
 const unpinCases: Record<string, Case> = {
   'a pin': { pinned: {}, gives: null },
   'another spelling': { pinned: {}, as: file.cid, gives: null },
-  'no pin': { refused: /no pin|not part of the pinset/ },
+  'no pin': { refused: /no pin|not part of the pinset|not pinned or pinned indirectly/ },
   "a name's version": { pinned: {}, named: 'other', gives: { given: file.v0 } },
   '@NAME': { pinned: {}, named: 'other', as: '@other', gives: { given: file.v0 } },
   'the hundredth removal': { pinned: {}, removed: 99, gives: null },
@@ -288,7 +288,7 @@ test("kubo's commands commit all their arguments together, or none", async () =>
     send({ port: 'kubo', method: 'POST', url: `/api/v0/pin/${command}?arg=${args.join('&arg=')}` });
   expect(await run('add', [...cids, ...cids])).toBeNull();
   expect(agent.proposals).toHaveLength(1);
-  expect(await run('rm', [...cids, file.cid])).toMatch('not part of the pinset');
+  expect(await run('rm', [...cids, file.cid])).toMatch('not pinned or pinned indirectly');
   expect(cids.map((cid) => agent.pinOf(cid)?.cid)).toEqual(cids);
   expect(await run('rm', cids)).toBeNull();
   expect(cids.map(agent.pinOf)).toEqual([null, null]);

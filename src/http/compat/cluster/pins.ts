@@ -212,8 +212,9 @@ export function createRestPinRoutes(agent: Deps): Route[] {
         pin(textOf(exchange), options, exchange),
       ),
       command('DELETE', url, 'write', [], async (_, exchange) => {
-        const [old] = await unpinAll(pins, [textOf(exchange)], writeOptionsOf(exchange.request));
-        return pinJson(present(old, 'the removed pin'));
+        const old = await existingPin(pins, textOf(exchange));
+        await unpinAll(pins, [old], writeOptionsOf(exchange.request));
+        return pinJson(old);
       }),
     ]),
     command('GET', '/allocations', 'read', [{ known: ['filter'] }], pinned),

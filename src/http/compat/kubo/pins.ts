@@ -70,9 +70,12 @@ const recursively: OptionRules = {
 async function* added(agent: Deps, call: Call): AsyncGenerator<object> {
   const { options } = call;
   const fields = options.flag('pin', true) ? { name: options.text('pin-name') } : null;
+  // A silent kubo still lists the folders.
+  const isSilent = options.flag('silent');
   for (const root of await addFiles(agent, call, options, fields))
     for await (const { name, cid, size } of addedIn(root))
-      yield { Name: name, Hash: `${cid}`, Size: `${size}` };
+      if (!isSilent || root.folders.has(name))
+        yield { Name: name, Hash: `${cid}`, Size: `${size}` };
 }
 
 async function* imported(agent: Deps, call: Call) {
@@ -105,6 +108,14 @@ async function pinAdd({ pins }: Agent['pinset'], call: Call) {
   });
   const made = await pinAll(pins, await Promise.all(items), writeOptionsOf(request));
   return sendPins(call, made);
+}
+
+async function pinRm({ pins }: Agent['pinset'], call: Call) {
+  // aioipfs recognises a missing pin by exactly these words of kubo's.
+  const missing = 'not pinned or pinned indirectly';
+  const found = await Promise.all(call.args.map((text) => existingPin(pins, text, missing)));
+  await unpinAll(pins, found, writeOptionsOf(call.request));
+  return sendPins(call, found);
 }
 
 async function pinUpdate({ pins }: Agent['pinset'], call: Call) {
@@ -149,8 +160,7 @@ export const pinCommands = (agent: Deps): RpcCommand[] => [
     kind: 'write',
     args: some,
     options: [recursively],
-    run: async (call) =>
-      sendPins(call, await unpinAll(agent.pinset.pins, call.args, writeOptionsOf(call.request))),
+    run: (call) => pinRm(agent.pinset, call),
   },
   {
     name: 'pin/update',

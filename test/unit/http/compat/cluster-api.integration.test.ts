@@ -144,7 +144,7 @@ test('a client of kubo adds, reads, pins by path and updates', async () => {
   await ipfs.pin.update(hello, `/ipfs/${site}/deep`);
   expect((await pinned()).sort()).toEqual([site, `${added[2]?.cid}`].sort());
   await ipfs.pin.rm(site);
-  await expect(ipfs.pin.rm(site)).rejects.toThrow('not part of the pinset');
+  await expect(ipfs.pin.rm(site)).rejects.toThrow(/^not pinned or pinned indirectly$/);
 });
 
 test('unpinned content can be read and pinned, and never shortens the life of a pin', async () => {
@@ -239,6 +239,15 @@ test("kubo's spellings of flags, options and arguments are read alike", async ()
   await expect
     .poll(async () => (await agent.access.audit.list(0, 10)).at(-1))
     .toMatchObject({ path: '/api/v0/pin/rm', subjects: [hello] });
+});
+
+test('a silent add lists only its folders, as kubo does', async () => {
+  const { ipfs } = await setUp();
+  const files = ['d/a', 'd/e/b'].map((path) => ({ path, content: path }));
+  const listed = await all(ipfs.addAll(files, { silent: true }));
+  expect(listed.map(({ path }) => path)).toEqual(['d/e', 'd']);
+  expect(await all(ipfs.addAll([{ content: 'alone' }], { silent: true }))).toEqual([]);
+  expect(await all(ipfs.pin.ls())).toHaveLength(2);
 });
 
 test('only-hash gives the CIDs of an add, and stores nothing', async () => {
