@@ -356,9 +356,11 @@ async function startHost(host: Host): Promise<void> {
     await host.start();
   } catch (cause) {
     const text = errorText(cause);
-    if (text.includes('EADDRINUSE'))
-      throw new AgentError('port-in-use', `mesh port: ${text}`, { cause });
-    throw cause;
+    // libp2p puts the stack of each listener's error into its message.
+    const [, address, port] = /EADDRINUSE: address already in use (\S+):(\d+)/.exec(text) ?? [];
+    if (port === undefined) throw cause;
+    const taken = `port ${port} of ${address} is in use; give another one with --mesh-port`;
+    throw new AgentError('port-in-use', taken, { cause });
   }
 }
 

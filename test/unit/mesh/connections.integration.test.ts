@@ -162,7 +162,10 @@ test('a taken port is one clear error', async () => {
   const node = await cluster.node();
   const [address = ''] = node.mesh.addresses();
   const listen = [address.replace(/\/p2p\/.*/, '')];
-  await expect(cluster.node({}, { listen })).rejects.toMatchObject({ code: 'port-in-use' });
+  await expect(cluster.node({}, { listen })).rejects.toMatchObject({
+    code: 'port-in-use',
+    message: `port ${address.split('/')[4]} of 127.0.0.1 is in use; give another one with --mesh-port`,
+  });
 });
 
 test('another network key is told to both sides; a knock on the port is no attempt', async () => {
