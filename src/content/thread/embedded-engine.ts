@@ -180,7 +180,9 @@ export function createEmbeddedEngine(
     const error = refusal?.message ?? why;
     worker = null;
     provider = null;
-    const lost = new AgentError('unavailable', `the content thread ended: ${error}`);
+    const lost = stopping
+      ? new AgentError('stopped', 'the agent is stopping')
+      : new AgentError('unavailable', `the content thread ended: ${error}`);
     caller?.fail(lost);
     caller = null;
     // A restart of the thread cannot fix a configuration error.

@@ -520,6 +520,25 @@ describe('the thread', () => {
     await expect(engine.usage()).rejects.toMatchObject({ code: 'stopped' });
   });
 
+  test('an add whose upload stalls during the stop says that the agent stops', async () => {
+    const { engine, stop } = await place.open('a');
+    const reading = Promise.withResolvers<void>();
+    const resumed = Promise.withResolvers<void>();
+    async function* stalling(): AsyncGenerator<Uint8Array> {
+      for (let i = 0; i < 4; i++) yield bytesOf(i, 2 ** 20);
+      reading.resolve();
+      await resumed.promise;
+    }
+    async function* entries() {
+      yield { path: 'f', content: stalling() };
+    }
+    const failure = engine.add(entries(), noProgress).catch((thrown: unknown) => thrown);
+    await reading.promise;
+    await stop();
+    resumed.resolve();
+    expect(await failure).toMatchObject({ code: 'stopped', message: 'the agent is stopping' });
+  });
+
   test('another network key keeps a host out', async () => {
     const source = await place.open('a');
     const item = await source.engine.add(entriesOf({ f: bytesOf(4, 10) }), noProgress);
