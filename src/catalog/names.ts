@@ -23,6 +23,8 @@ export interface NameVersion {
   readonly atMs: Ms;
   /** Identifies the request that made it, if that had an idempotency key. */
   readonly request?: string;
+  /** A hash of that key alone. Release 0.3 keeps it, but writes none. */
+  readonly key?: string;
   /** Set if the version before it was public until this move, and may lend it its files. */
   readonly hasPreviousFiles?: true;
 }

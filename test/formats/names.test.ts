@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { namesFind } from '../../src/catalog/names.ts';
 import { readNameKey } from '../../src/content/ipns/records.ts';
-import { lendingVersionOf } from '../../src/pinset/names/rules.ts';
+import { lendingVersionOf, versionMadeBy } from '../../src/pinset/names/rules.ts';
 import type { Command } from '../../src/wire/command.ts';
 import type { AuthorityPair } from '../../src/wire/enrolment.ts';
 import { useNodes } from '../unit/pinset/names/cluster.ts';
@@ -58,4 +58,13 @@ test.each([
   expect((await call('GET', '/v1/names/site')).body).toMatchObject(settings);
   const found = present(namesFind(bench.db, { id: settings.domains.at(-1) ?? '' }), 'the name');
   expect(lendingVersionOf(found, found.versions[0].atMs)).toBe(lending);
+});
+
+test('names-3 knows the request and the idempotency key of a move', () => {
+  const { commands } = readJson(join(folder, 'names-3/names.json')) as { commands: Command[] };
+  const { bench } = nodeOf();
+  for (const command of commands) bench.run(command);
+  const found = present(namesFind(bench.db, { id: 'site' }), 'the name');
+  expect(versionMadeBy(found, { request: 'request', key: 'key' })?.cid).toBe(recordedCids.second);
+  expect(() => versionMadeBy(found, { request: 'other', key: 'key' })).toThrow('another request');
 });

@@ -58,7 +58,10 @@ const { first, second, own } = recordedCids;
 await propose(pinPut(own, { name: 'own' }));
 await propose(markPublic(present(queries['pins.get'](bench.db, { cid: own }), 'the pin')));
 await move('site', first, { settings: { public: true, previousFilesMs: 60_000, listing: false } });
-await move('site', second, { settings: { keep: 1, domain: ['example.org', 'www.example.org'] } });
+await move('site', second, {
+  settings: { keep: 1, domain: ['example.org', 'www.example.org'] },
+  keyed: { request: 'request', key: 'key' },
+});
 await renewRecord(agent, changeOf('site'));
 await move('theirs', own, {
   follow: () => ({ source: '/ipns/example.net', seen: [], error: null }),

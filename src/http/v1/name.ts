@@ -48,6 +48,8 @@ const moveHeaders = {
 const moved = { description: 'Committed and applied', schema: 'NameWritten' } as const;
 const absent = { description: 'No such name' };
 
+const shortHash = (text: string): string => hash('sha256', text, 'base64url').slice(0, 22);
+
 export function createNameRoutes(
   agent: Pick<Agent, 'pinset' | 'query'>,
   address: PublicGateway | null,
@@ -108,9 +110,9 @@ export function createNameRoutes(
     const expected = expectedVersionOf(request, query.expectedVersion);
     const key = idempotencyKeyOf(request);
     const identity = JSON.stringify([key, request.method, request.body ?? {}, expected]);
-    const hashed = key === null ? null : hash('sha256', identity, 'base64url').slice(0, 22);
+    const keyed = key === null ? null : { request: shortHash(identity), key: shortHash(key) };
     const how = { gatewayDomain, expectedVersion: expected, timeoutMs: query.timeoutMs };
-    const done = await names.move({ ...wanted, ...how, request: hashed }, to);
+    const done = await names.move({ ...wanted, ...how, keyed }, to);
     reply.header('etag', `"${done.version}"`);
     return written(wanted.name, done);
   }

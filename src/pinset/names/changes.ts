@@ -36,8 +36,8 @@ export interface Move extends NameChange {
   readonly settings?: rules.WantedSettings;
   /** That of this node's public gateway. A change of `public` or `domain` is checked against it. */
   readonly gatewayDomain?: string | null;
-  /** A hash of the request and its idempotency key, if it has one. */
-  readonly request?: string | null;
+  /** Set if the request has an idempotency key. */
+  readonly keyed?: rules.KeyedRequest | null;
   /** Set if the move comes from a followed name. Gives what is to be stored of that. */
   readonly follow?: (old: NameRecord | null) => Follow;
   readonly isRollback?: boolean;
@@ -122,12 +122,12 @@ async function planMove(
   old: NameRecord | null,
   making: readonly [PinPut, ...SimpleCommand[]],
 ): Promise<Plan<Moved>> {
-  const { name, request = null, isRollback } = move;
+  const { name, keyed = null, isRollback } = move;
   const [{ cid }] = making;
   const settings = await checkedSettings(deps, move, old);
   const hold = rules.holdCommands(name, await holdsOf(deps, cid, localRead), making);
   const isFollowing = move.follow !== undefined;
-  const wanted = { name, cid, settings, request, isFollowing, isRollback };
+  const wanted = { name, cid, settings, keyed, isFollowing, isRollback };
   const domains = await planDomains(deps, name, old, settings);
   const commands = rules.moveCommands(old, wanted, [...hold, ...domains]);
   if (old?.versions[0].cid === cid)
@@ -150,9 +150,9 @@ async function destinationOf(
 }
 
 export function moveName(deps: PinsetDeps, move: Move, to: Destination): Promise<Moved> {
-  const { name, request = null, expectedVersion = null } = move;
+  const { name, keyed = null, expectedVersion = null } = move;
   return changeName(deps, move, async (old) => {
-    const repeated = old?.versions.find((version) => version.request === request);
+    const repeated = old && keyed && rules.versionMadeBy(old, keyed);
     if (old && repeated)
       return { commands: [], result: () => ({ ...repeated, settings: old.settings, moved: true }) };
     rules.checkVersion(name, old, expectedVersion);

@@ -174,12 +174,23 @@ export function holdCommands(
   return holds.names.includes(name) ? [] : holdForName(holds, put, name);
 }
 
+/** The hashes by which a version remembers the request that made it. */
+export type KeyedRequest = Required<Pick<NameVersion, 'request' | 'key'>>;
+
+/** The version that this request has made already. Throws if its key made one for another. */
+export function versionMadeBy(old: NameRecord, keyed: KeyedRequest): NameVersion | null {
+  const made = old.versions.find(({ request }) => request === keyed.request);
+  if (made !== undefined) return made;
+  if (old.versions.some(({ key }) => key === keyed.key))
+    throw new AgentError('conflict', 'this idempotency key came with another request');
+  return null;
+}
+
 export interface WantedMove {
   readonly name: string;
   readonly cid: CidText;
   readonly settings: NameSettings;
-  /** A hash of the request and its idempotency key, if it has one. */
-  readonly request: string | null;
+  readonly keyed: KeyedRequest | null;
   /** Whether the move comes from the name that this one follows. */
   readonly isFollowing: boolean;
   /** A rollback takes the version that it leaves offline at once. */
@@ -189,7 +200,7 @@ export interface WantedMove {
 /** `hold` are the commands that keep the CID pinned. A name that points to it keeps its version. */
 export function moveCommands(
   old: NameRecord | null,
-  { name, cid, settings, request, isFollowing, isRollback }: WantedMove,
+  { name, cid, settings, keyed, isFollowing, isRollback }: WantedMove,
   hold: readonly SimpleCommand[],
 ): SimpleCommand[] {
   if (old?.versions[0].cid === cid) {
@@ -204,7 +215,7 @@ export function moveCommands(
   const staysPublic = old?.settings.public === true && settings.public;
   const newest: NewVersion = {
     cid,
-    ...(request !== null && { request }),
+    ...keyed,
     ...(staysPublic && settings.previousFilesMs > 0 && !isRollback && { hasPreviousFiles: true }),
   };
   const versions = [newest, ...(old?.versions ?? [])];

@@ -104,6 +104,18 @@ test('a repeated request gets its first answer, on any node and after later move
   expect((await one.history('site')).map(({ cid }) => cid)).toEqual([c, a, b, a]);
 });
 
+test('a key that has moved a name is refused with another request', async () => {
+  const { call, history } = setUp();
+  const key = { 'idempotency-key': 'once' };
+  await call('PUT', site, { cid: a });
+  await call('PUT', site, { cid: b }, key);
+  const refused = { status: 409, body: { detail: expect.stringContaining('another request') } };
+  expect(await call('PUT', site, { cid: c }, key)).toMatchObject(refused);
+  expect(await call('POST', `${site}/rollback`, {}, key)).toMatchObject(refused);
+  expect(await history('site')).toMatchObject([{ cid: b }, { cid: a }]);
+  expect((await history('site'))[0]).not.toHaveProperty('key');
+});
+
 test('a move keeps settings that a later release wrote', async () => {
   const { set, bench } = setUp();
   const settings = { ...settingsDefault, later: 'kept' };
