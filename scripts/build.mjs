@@ -24,6 +24,7 @@ import { copyPdfium } from './bundle/copy-pdfium.mjs';
 import { writeNotices } from './bundle/notices.mjs';
 import { planting } from './bundle/planting.mjs';
 import { agentRuns, sweep } from './bundle/sweep.ts';
+import { withoutUnusedParts } from './bundle/unused-parts.mjs';
 import { buildWeb } from './bundle/web.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -190,6 +191,7 @@ const { metafile, outputFiles } = await build({
   lineLimit: 200,
   plugins: [
     builtinsAsUsed,
+    withoutUnusedParts,
     oneCopyOfEachVersion(),
     oneLanguage,
     ...(planted === null ? [] : [planted.plugin]),

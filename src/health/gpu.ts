@@ -3,6 +3,7 @@
  * program is missing, this process never tries again.
  */
 import type { Ms } from '../base/brand.ts';
+import { findOnPath } from '../daemons/binaries.ts';
 import { tryRun } from '../system/run.ts';
 import type { Gpu } from '../wire/health-record.ts';
 
@@ -46,7 +47,9 @@ export interface GpuProbe {
   read(): Gpu | null;
 }
 
-export function createGpuProbe(program = 'nvidia-smi'): GpuProbe {
+/** Looking for the program spares most agents the code that runs one. */
+export function createGpuProbe(program = findOnPath('nvidia-smi', process.env)): GpuProbe {
+  if (program === null) return { read: () => null };
   let gpu: Gpu | null = null;
   let dueMs = 0;
   let absent = false;
