@@ -281,6 +281,8 @@ const operations = await play().catch((thrown: Error) => {
 for (const { name, logFile } of cluster.nodes) {
   const log = readFileSync(logFile, 'utf8');
   if (/^--- ended: (?!SIGKILL)/m.test(log)) findings.push(`${name} ended unexpectedly`);
+  // No fault changes rows of the table. An agent rebuilds it, which would hide the bug that did.
+  if (/the links of block \w+ are wrong/.test(log)) findings.push(`wrong links: on ${name}`);
   writeFileSync(join(round.dir, `${name}.log`), log);
 }
 const unjudged = { elections: 0, electionsLate: 0, actingIntervals: 0, orders: 0 };

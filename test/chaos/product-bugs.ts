@@ -128,6 +128,6 @@ export const productBugs: readonly ProductBug[] = [
     faults: [],
     at: 'leader',
     isContent: true,
-    finding: /lost: |short: /,
+    finding: /wrong links: |lost: |short: /,
   },
 ];
