@@ -1,5 +1,6 @@
 /** The `agent` command. It runs an agent until a signal, a fatal error or its parent's exit. */
 
+import { flushCompileCache } from 'node:module';
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
 import type { PortOptions } from '../../agent/api.ts';
@@ -205,6 +206,8 @@ async function runUntilEnd(config: Config, options: Options, io: Io): Promise<nu
   if (options.engine !== undefined) rememberEngine(config.data, config.content.engine);
   const inPod = options.kubernetes === true ? await import('../kubernetes/duties.ts') : null;
   const endDuties = inPod?.startDuties(agent, config, io);
+  // Until then Node keeps a copy of each cached file, 3 MB in all.
+  flushCompileCache();
   const started = agent.start().then(
     () => {
       limitYoungGeneration();
