@@ -5,6 +5,8 @@ import { linesOf, type Problem, type RuleFile, skipped } from './rule-file.ts';
 /** Proxies refuse a response whose head is much longer. */
 const headBytesMax = 16 * 1024;
 const lineBytesMax = 8 * 1024;
+const excessText =
+  'with it the headers exceed 16 KiB; a response that matches so many gets only the first 16 KiB';
 
 /** The values of each header, by its name in lower case. */
 export type SiteHeaders = ReadonlyMap<string, readonly string[]>;
@@ -41,9 +43,38 @@ function headerOf(line: string): readonly [name: string, value: string] | string
   return refusals.find(([pattern]) => pattern.test(name))?.[1] ?? [name, value];
 }
 
+const sentBytesOf = (name: string, value: string): number => `${name}: ${value}\r\n`.length;
+
+/** A header's line, and the rule that it belongs to. */
+interface HeaderLine {
+  readonly line: number;
+  readonly rule: HeaderRule;
+  readonly name: string;
+  readonly bytes: number;
+}
+
+/**
+ * Names the line from which a response may lose headers. It assumes that one request can match all
+ * paths, because comparing each pair of them would take too long.
+ */
+function excessOf(lines: readonly HeaderLine[]): Problem[] {
+  const sizes = new Map<string, { rule: HeaderRule; bytes: number; bytesMax: number }>();
+  let totalBytes = 0;
+  for (const { line, rule, name, bytes: lineBytes } of lines) {
+    const before = sizes.get(name) ?? { rule, bytes: 0, bytesMax: 0 };
+    const bytes = lineBytes + (before.rule === rule ? before.bytes : 0);
+    const bytesMax = Math.max(bytes, before.bytesMax);
+    sizes.set(name, { rule, bytes, bytesMax });
+    totalBytes += bytesMax - before.bytesMax;
+    if (totalBytes > headBytesMax) return [{ line, text: excessText }];
+  }
+  return [];
+}
+
 export function parseHeaders(text: string): RuleFile<HeaderRule> {
   const rules: HeaderRule[] = [];
   const problems: Problem[] = [];
+  const headerLines: HeaderLine[] = [];
   let headers: Map<string, string[]> | null = null;
   for (const line of linesOf(text)) {
     if (/^(\/|\*|https?:\/\/)/i.test(line.text)) {
@@ -57,10 +88,14 @@ export function parseHeaders(text: string): RuleFile<HeaderRule> {
     if (typeof header === 'string') problems.push(skipped(line, header));
     else if (headers === null) problems.push(skipped(line, 'a path comes before its headers'));
     else headers.set(header[0], [...(headers.get(header[0]) ?? []), header[1]]);
+    const rule = rules.at(-1);
+    if (typeof header !== 'string' && rule?.headers === headers)
+      headerLines.push({ line: line.number, rule, name: header[0], bytes: sentBytesOf(...header) });
     // It may be a path without its slash, whose headers must not go to the path before it.
     if (typeof header === 'string' && !/[\s:]/.test(line.text)) headers = null;
   }
-  return { rules, problems };
+  // It comes first, because only the first problems are shown.
+  return { rules, problems: [...excessOf(headerLines), ...problems] };
 }
 
 /** Of several matching rules with one header the last counts. Headers beyond 16 KiB are dropped. */
@@ -69,7 +104,7 @@ export function headersAt(rules: readonly HeaderRule[], path: SitePath): SiteHea
   const all = new Map(matching.flatMap(({ headers }) => [...headers]));
   let bytes = 0;
   for (const [name, values] of all) {
-    bytes += values.reduce((sum, value) => sum + `${name}: ${value}\r\n`.length, 0);
+    bytes += values.reduce((sum, value) => sum + sentBytesOf(name, value), 0);
     if (bytes > headBytesMax) all.delete(name);
   }
   return all;

@@ -119,6 +119,27 @@ test('a response gets at most 16 KiB of headers', () => {
   expect(Object.keys(headersOf(['/*', ...lines].join('\n'), '/'))).toEqual(['a', 'b']);
 });
 
+const long = (name: string): string => `${name}: ${'x'.repeat(7000)}`;
+
+test.each([
+  ['one path', ['/*', long('a'), long('b'), long('c'), 'd: e'], [4]],
+  ['one repeated header', ['/*', long('a'), long('a'), long('a')], [4]],
+  ['paths that overlap', ['/a/*', long('a'), long('b'), '/*.js', long('c')], [5]],
+  [
+    'a header that each path replaces',
+    ['/*', long('a'), '/a/*', long('a'), '/*.js', long('a')],
+    [],
+  ],
+])('the line that exceeds 16 KiB of headers is named: %s', (_, lines, named) => {
+  const text = lines.join('\n');
+  const problems = named.map((line) => ({ line, text: expect.stringContaining('16 KiB') }));
+  expect(parseHeaders(text).problems).toEqual(problems);
+  const isWhole = lines.every(
+    (line) => line[0] === '/' || line.charAt(0) in headersOf(text, '/a/b.js'),
+  );
+  expect(isWhole).toBe(named.length === 0);
+});
+
 test('many short headers take at most 16 KiB as they are sent', () => {
   const lines = Array.from({ length: 4000 }, (_, at) => `  X-${1000 + at}: v`);
   const sent = headersAt(parseHeaders(['/*', ...lines].join('\n')).rules, sitePathOf('/'));
