@@ -1,6 +1,7 @@
 /** The options with which `sync` and `name set` configure a site, and the notes on its rules. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { asciiDomain, isSiteDomain, takesDomain } from '../wire/domain.ts';
+import { previousFilesDaysMax, previousFilesMsMax } from '../wire/previous-files.ts';
 import type { Context } from './command.ts';
 import { waitMs } from './option-values.ts';
 import { clean } from './table.ts';
@@ -24,6 +25,12 @@ function domains(text: string, before: readonly string[] | false = []): string[]
   throw new InvalidArgumentError(`${takesDomain}; repeat the option for each.`);
 }
 
+function previousFilesMs(text: string): number {
+  const ms = waitMs(text);
+  if (ms <= previousFilesMsMax) return ms;
+  throw new InvalidArgumentError(`It takes at most ${previousFilesDaysMax}d.`);
+}
+
 export const withSiteOptions = (command: Command): Command =>
   command
     .option(
@@ -36,7 +43,7 @@ export const withSiteOptions = (command: Command): Command =>
     .option(
       '--previous-files <duration>',
       'after each move, serve the files that only the previous version has for this long; 0: never',
-      waitMs,
+      previousFilesMs,
     );
 
 export function siteSettingsOf({ options }: Context): SiteSettings {

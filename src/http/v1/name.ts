@@ -11,11 +11,12 @@ import { carType } from '../../content/formats/media-type.ts';
 import { nameField } from '../../content/formats/name-reference.ts';
 import type { Reading } from '../../pinset/api.ts';
 import type { Destination, Move, Moved } from '../../pinset/names/changes.ts';
-import { domainsMax, keepMax, noName, previousFilesMsMax } from '../../pinset/names/rules.ts';
+import { domainsMax, keepMax, noName } from '../../pinset/names/rules.ts';
 import { type PublicGateway, publicUrlOf } from '../../pinset/public/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { asciiDomain, isSiteDomain, takesDomain } from '../../wire/domain.ts';
 import { cidField } from '../../wire/pin-fields.ts';
+import { previousFilesMsMax } from '../../wire/previous-files.ts';
 import type { Agent } from '../agent.ts';
 import {
   confirmMany,

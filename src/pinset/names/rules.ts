@@ -29,7 +29,6 @@ import { subdomainOf } from '../public/address.ts';
 
 export const keepMax = 50;
 export const domainsMax = 20;
-export const previousFilesMsMax: Ms = 30 * 24 * 3_600_000;
 /** Versions pile up while none is verified. A verified one gets past the first limit. */
 export const versionsMax = { unverified: 100, verified: 200 };
 

@@ -194,6 +194,18 @@ test('domains are taken as people type them, and the settings of a site stay', a
   expect((await cli('sync', folder, 'site', '--rest', '1s')).code).toBe(2);
 });
 
+test('--previous-files takes 30 days, and names that limit in days', async () => {
+  const { folder, write, cli, sync } = await setUp();
+  write('site/a.txt');
+  expect(await sync('--previous-files', '30d')).toMatchObject({ previousFilesMs: 2_592_000_000 });
+  const err = expect.stringMatching(/--previous-files.*'31d'.*at most 30d/s);
+  for (const words of [
+    ['sync', folder, 'site'],
+    ['name', 'set', 'site'],
+  ])
+    expect(await cli(...words, '--previous-files', '31d')).toMatchObject({ code: 2, err });
+});
+
 test('--gitignore leaves out what git would, with a repository and without', async () => {
   const { folder, write, cli, sync } = await setUp();
   const git = (at: string, ...words: string[]) => execFileSync('git', ['-C', at, ...words]);
