@@ -38,7 +38,7 @@ test('a redirect to another port is not followed', async () => {
 });
 
 test.each<[string, Answer]>([
-  ['more than 3 redirects', (_request, to) => to.writeHead(307, { location: '/again' }).end()],
+  ['HTTP 307 after 3 redirects', (_request, to) => to.writeHead(307, { location: '/again' }).end()],
   ['HTTP 301', (_request, to) => to.writeHead(301).end()],
   ['HTTP 404', (_request, to) => to.writeHead(404).end()],
   ['an answer of more than 10240 bytes', (_request, to) => to.end(Buffer.alloc(10_241))],

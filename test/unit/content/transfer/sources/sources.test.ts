@@ -4,10 +4,8 @@ import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, onTestFinished, test } from 'vitest';
 import { AgentError } from '../../../../../src/base/error.ts';
 import type { BlockExchange } from '../../../../../src/content/transfer/block-exchange.ts';
-import {
-  createGatewaySource,
-  hopTo,
-} from '../../../../../src/content/transfer/sources/gateway-source.ts';
+import { hopTo } from '../../../../../src/content/transfer/sources/gateway-request.ts';
+import { createGatewaySource } from '../../../../../src/content/transfer/sources/gateway-source.ts';
 import { createQuickLimit } from '../../../../../src/content/transfer/sources/search-limits.ts';
 import { createSources } from '../../../../../src/content/transfer/sources/sources.ts';
 import type { BlockRequests } from '../../../../../src/content/transfer/transport.ts';
