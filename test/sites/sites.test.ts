@@ -117,12 +117,14 @@ test('Caddy gets no certificate for a host that is not ours', async () => {
     await expect(visit(host, '/')).rejects.toThrow(/alert internal error/);
 });
 
-test("the name's page shows its domains and its visitors", async () => {
+test("the name's page shows its domains, its visitors and the previous version", async () => {
   const { page, errors, close } = await openBrowser();
   onTestFinished(close);
   await page.goto(`${url}/#/files?name=blog`);
   await page.getByText('blog.example.test, xn--bcher-kva.example.test').waitFor();
   await page.getByText('Status 404').waitFor();
+  const previous = page.getByRole('row').filter({ hasText: /files public until \d/ });
+  await previous.getByRole('button', { name: /^Roll back to/ }).waitFor();
   await checkLooks(page, 'visitors');
   expect(errors).toEqual([]);
 });

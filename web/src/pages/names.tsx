@@ -183,7 +183,7 @@ function Versions({ name, blocked }: Changing & { name: Name }): VNode {
   return (
     <Card title="Versions" aside={<span class="muted">the last {name.keep} stay pinned</span>}>
       <Loaded live={live}>
-        {({ versions }) => (
+        {({ versions, previous }) => (
           <Table
             rows={versions}
             keyOf={({ version }) => String(version)}
@@ -197,6 +197,12 @@ function Versions({ name, blocked }: Changing & { name: Name }): VNode {
                   <>
                     <a href={linkTo('files', { cid, name: name.name })}>{shortCid(cid)}</a>
                     <PublicMark of={version} />
+                    {previous && !version.public && version.version === versions[1]?.version && (
+                      <>
+                        {' '}
+                        <Badge tone="warn">files public until {moment(previous.until)}</Badge>
+                      </>
+                    )}
                   </>
                 ),
               Changes: ({ version }) =>
