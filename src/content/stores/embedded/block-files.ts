@@ -10,14 +10,16 @@ import {
   fdatasync as fdatasyncCallback,
   fsync as fsyncCallback,
   mkdirSync,
+  open as openCallback,
   openSync,
+  read as readCallback,
   readSync,
   renameSync,
   rmSync,
   statSync,
   writeSync,
 } from 'node:fs';
-import { type FileHandle, open, opendir, unlink } from 'node:fs/promises';
+import { opendir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { AgentError, systemCode } from '../../../base/error.ts';
@@ -30,9 +32,16 @@ import { createDirectWrites } from './direct-writes.ts';
 
 export const fdatasync: (fd: number) => Promise<void> = promisify(fdatasyncCallback);
 const fsync = promisify(fsyncCallback);
+const open = promisify(openCallback);
+const readAt = promisify(readCallback);
 const extension = '.data';
 /** Up to this size, a read in the thread pool costs several times more than a blocking one. */
 const smallBytesMax = 16 * 1024;
+/**
+ * Where a block begins in its buffer. glibc puts a large buffer 16 bytes into a page, and on some
+ * AMD processors the kernel copies a cached file to that address at an eighth of its usual speed.
+ */
+const readOffset = 48;
 
 /** Where the bytes of blocks are kept: in files, in files and rows, or in kubo. */
 export interface BlockFiles {
@@ -56,20 +65,20 @@ export interface BlockFiles {
   readonly check?: Omit<DatabaseCheck, 'close'>;
 }
 
-async function readWhole(
-  handle: FileHandle,
-  bytes: number,
-  allocate?: Allocate,
-): Promise<Uint8Array> {
+async function readWhole(fd: number, bytes: number, allocate?: Allocate): Promise<Uint8Array> {
   // Read one extra byte to detect a file that is longer than expected.
-  const buffer = allocate ? Buffer.from(allocate(bytes + 1)) : Buffer.allocUnsafeSlow(bytes + 1);
+  const size = readOffset + bytes + 1;
+  const buffer = new Uint8Array(
+    allocate?.(size) ?? Buffer.allocUnsafeSlow(size).buffer,
+    readOffset,
+  );
   let filled = 0;
   while (filled < bytes) {
-    const { bytesRead } = await handle.read(buffer, filled, buffer.length - filled, filled);
+    const { bytesRead } = await readAt(fd, buffer, filled, buffer.length - filled, filled);
     if (bytesRead === 0) break;
     filled += bytesRead;
   }
-  return new Uint8Array(buffer.buffer, 0, filled);
+  return buffer.subarray(0, filled);
 }
 
 function writeTemporary(path: string, bytes: Uint8Array): number {
@@ -147,8 +156,8 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
   function readAbout(path: string, bytes: number, allocate?: Allocate) {
     if (bytes <= smallBytesMax) return readSmall(path, bytes);
     return deps.lanes.run(async () => {
-      const handle = await open(path, 'r');
-      return readWhole(handle, bytes, allocate).finally(() => handle.close());
+      const fd = await open(path, 'r');
+      return readWhole(fd, bytes, allocate).finally(() => closeSync(fd));
     });
   }
 
