@@ -3,7 +3,7 @@
  * matched the hash twice, their GMAC is kept, and later reads are compared with that. The secret
  * and the tags never leave this thread, so other bytes can't be made to pass.
  */
-import { createCipheriv, randomBytes } from 'node:crypto';
+import { createCipheriv, createSecretKey, randomBytes } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { type BlockKey, matchesKey } from '../formats/cid-text.ts';
 
@@ -13,7 +13,7 @@ const blocksMax = 8192;
 const readOnce = '';
 
 export function createRepeatCheck(matches = matchesKey): typeof matchesKey {
-  const secret = randomBytes(16);
+  const secret = createSecretKey(randomBytes(16));
   const nonce = randomBytes(12);
   const tags = new LRUCache<BlockKey, string>({ max: blocksMax });
 
