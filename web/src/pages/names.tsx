@@ -198,10 +198,9 @@ function Versions({ name, blocked }: Changing & { name: Name }): VNode {
                     <a href={linkTo('files', { cid, name: name.name })}>{shortCid(cid)}</a>
                     <PublicMark of={version} />
                     {previous && !version.public && version.version === versions[1]?.version && (
-                      <>
-                        {' '}
+                      <div>
                         <Badge tone="warn">files public until {moment(previous.until)}</Badge>
-                      </>
+                      </div>
                     )}
                   </>
                 ),
