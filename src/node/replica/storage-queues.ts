@@ -14,9 +14,11 @@ import type { Entry } from '../../wire/entry.ts';
 
 /** Entries in one transaction of the catalog; keeps one apply below its 50 ms. */
 const applyEntriesMax = 1024;
-/** If nobody waits for them, entries are batched for this long or up to this many. */
+/** If nobody here waits for entries, applies begin this far apart, or once this many are there. */
 const gatherMs = 50;
 const gatherEntriesMax = 256;
+/** An entry of this size is a batch itself, such as of adds whose clients wait for their copies. */
+const batchBytesMin = 2048;
 /** Jobs in one fsync. */
 const persistJobsMax = 1024;
 /**
@@ -91,6 +93,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
   let applying: Promise<void> | null = null;
   let compacting: Promise<void> | null = null;
   let gathering: NodeJS.Timeout | null = null;
+  let appliedMs: Ms = -Infinity;
   let soon = true;
   let failed: string | null = null;
   let persisted = (_id: number, _lastIndex: LogIndex | null): void => undefined;
@@ -155,13 +158,19 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
     return entries.splice(0, groupOf(entries, count, bytesOfEntry, applyBytesMax));
   }
 
-  const mayGather = (): boolean => !soon && entries.length < gatherEntriesMax;
+  /** How much longer the waiting entries may wait for others. */
+  function gatherLeftMs(): Ms {
+    if (soon || entries.length >= gatherEntriesMax) return 0;
+    if (entries.some((entry) => bytesOfEntry(entry) >= batchBytesMin)) return 0;
+    return appliedMs + gatherMs - performance.now();
+  }
 
   /** Starts only if there is work. A run that never awaits would end before `applying` is set. */
   function startApply(): void {
     const next = entries[0];
     if (applying !== null || next === undefined || next.index > log.lastIndex()) return;
-    if (mayGather()) gathering ??= setTimeout(applyGathered, gatherMs);
+    const leftMs = gatherLeftMs();
+    if (leftMs > 0) gathering ??= setTimeout(applyGathered, leftMs);
     else applyGathered();
   }
 
@@ -176,12 +185,13 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
     while (batch.length > 0 && failed === null) {
       try {
         const before = catalog.changedIndex();
+        appliedMs = performance.now();
         const results = await catalog.apply(batch);
         applied(batch.at(-1)?.index ?? 0, results, catalog.changedIndex() !== before);
       } catch (error) {
         fail('the catalog could not be written', error);
       }
-      batch = mayGather() ? [] : nextEntries();
+      batch = gatherLeftMs() > 0 ? [] : nextEntries();
     }
     applying = null;
     startApply();

@@ -1,7 +1,7 @@
 /**
  * Schedules the rounds of a level-triggered task in a step machine: soon after a trigger, and
  * periodically without one. Rounds never overlap, and their share of the time is bounded however
- * often they are triggered.
+ * often they are triggered, unless they are hurried.
  */
 import type { Ms } from '../../base/brand.ts';
 import { attempt, type Procedure, type Scheduler } from './runtime.ts';
@@ -18,7 +18,7 @@ export interface Rounds {
   start(): void;
   /** Something may have changed. */
   trigger(): void;
-  /** Like `trigger`, but someone may be waiting: it idles only as long as the last round took. */
+  /** Like `trigger`, but someone may be waiting, so the next round begins without idle time. */
   hurry(): void;
 }
 
@@ -44,10 +44,8 @@ export function createRounds(scheduler: Scheduler, options: RoundsOptions): Roun
       const workedMs = outcome.ok ? outcome.value : 0;
       const idleMs = Math.max(Math.min(workedMs * idlePerWork, idleMsMax), workedMs);
       const earliestMs = begunMs + Math.max(apartMs, workedMs + idleMs);
-      const hurriedMs = begunMs + 2 * (scheduler.nowMs() - begunMs);
       yield* triggered.wait(options.periodMs);
-      if (yield* hurried.wait(Math.max(gatherMs, earliestMs - scheduler.nowMs())))
-        yield* scheduler.sleep(Math.min(hurriedMs - scheduler.nowMs(), idleMsMax));
+      yield* hurried.wait(Math.max(gatherMs, earliestMs - scheduler.nowMs()));
     }
   }
 

@@ -184,29 +184,32 @@ describe('storage queues', () => {
 
   describe('what nobody waits for gathers before it is applied', () => {
     beforeEach(() => {
-      vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+      vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
     });
     afterEach(() => {
       vi.useRealTimers();
     });
 
-    /** Two entries are durable, the first is handed over without haste. */
+    /** Three entries are durable. The first was just applied, and the second is not urgent. */
     async function gathering() {
       const bench = setUp();
-      bench.queues.persist(job(1, 1, 2));
+      bench.queues.persist(job(1, 1, 2, 3));
+      await bench.finish();
+      bench.queues.apply([entry(1)], false);
+      expect(bench.happened.at(-1)).toBe('apply 1');
       await bench.finish();
       bench.happened.length = 0;
-      bench.queues.apply([entry(1)], false);
+      bench.queues.apply([entry(2)], false);
       return bench;
     }
 
-    test('for a while', async () => {
+    test('for a while after the last apply', async () => {
       const { queues, happened, finish } = await gathering();
-      queues.apply([entry(2)], false);
+      queues.apply([entry(3)], false);
       vi.advanceTimersByTime(49);
       expect(happened).toEqual([]);
       vi.advanceTimersByTime(1);
-      expect(happened).toEqual(['apply 1,2']);
+      expect(happened).toEqual(['apply 2,3']);
       await finish();
       await queues.idle();
     });
@@ -214,22 +217,30 @@ describe('storage queues', () => {
     test('until somebody waits', async () => {
       const { queues, happened, finish } = await gathering();
       queues.apply([], true);
-      expect(happened).toEqual(['apply 1']);
+      expect(happened).toEqual(['apply 2']);
       await finish();
       vi.advanceTimersByTime(100);
-      expect(happened).toEqual(['apply 1', 'applied 1']);
+      expect(happened).toEqual(['apply 2', 'applied 2']);
+      await queues.idle();
+    });
+
+    test('until an entry comes that is a batch itself', async () => {
+      const { queues, happened, finish } = await gathering();
+      queues.apply([{ ...entry(3), data: new Uint8Array(2048) }], false);
+      expect(happened).toEqual(['apply 2,3']);
+      await finish();
       await queues.idle();
     });
 
     test('until a snapshot or the end needs it done', async () => {
       const { queues, happened, finish } = await gathering();
       queues.persist({ ...job(2), installSnapshot: { meta, ref: 'file' } });
-      expect(happened).toEqual(['apply 1']);
+      expect(happened).toEqual(['apply 2']);
       for (let i = 0; i < 3; i++) await finish();
-      expect(happened.slice(1, 3)).toEqual(['applied 1', 'install file']);
+      expect(happened.slice(1, 3)).toEqual(['applied 2', 'install file']);
       const other = await gathering();
       const idle = other.queues.idle();
-      expect(other.happened).toEqual(['apply 1']);
+      expect(other.happened).toEqual(['apply 2']);
       await other.finish();
       await idle;
     });
