@@ -6,7 +6,12 @@ import type { Client } from '../../client/index.ts';
 import { carHeader, sectionHead } from '../../content/formats/car-file.ts';
 import { inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
 import { linksOf } from '../../content/formats/dag.ts';
-import { createDagWalk, type WalkKey, walkKey } from '../../content/formats/dag-walk.ts';
+import {
+  cidOfWalkKey,
+  createDagWalk,
+  type WalkKey,
+  walkKey,
+} from '../../content/formats/dag-walk.ts';
 import type { PutBlock } from '../../content/formats/file-nodes.ts';
 import { type Difference, differences } from '../../content/formats/tree-diff.ts';
 import { createMutex } from '../../system/mutex.ts';
@@ -38,7 +43,18 @@ export async function compare(client: Client, old: string, dag: LocalDag): Promi
   const to = { root: dag.root, load: blockOf, isFile };
   const changes: Difference[] = [];
   for await (const change of differences(from, to)) changes.push(change);
+  addDescendants(stored, dag);
   return { changes, stored };
+}
+
+/** Adds what lies below the unchanged folders, so that a copy of any of it is not sent. */
+function addDescendants(stored: Set<WalkKey>, { folderBlocks }: LocalDag): void {
+  // The loop also visits the keys that it adds.
+  for (const key of stored) {
+    const block = folderBlocks.get(key);
+    if (block === undefined) continue;
+    for (const link of linksOf(cidOfWalkKey(key), block)) stored.add(walkKey(link.cid));
+  }
 }
 
 async function writeBlocks(dag: LocalDag, isNew: (cid: CID) => boolean, put: PutBlock) {

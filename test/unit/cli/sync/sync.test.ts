@@ -1,6 +1,6 @@
 /** `sync` against the HTTP API on a real catalog and a real content engine. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, expect, test } from 'vitest';
@@ -82,6 +82,18 @@ test('it sends only new blocks, and lists the changes', async () => {
   expect((await sync('--full')).bytesSent).toBeGreaterThan(first.bytesSent);
   await cli('name', 'rollback', 'site');
   expect((await cli('sync', folder, '@site')).out).toContain('changed  /docs/page.txt\n');
+});
+
+test('a copy of what lies deep in an unchanged folder is not sent', async () => {
+  const { folder, write, sync } = await setUp();
+  write('site/a/b/c/photo.bin', bytesOf(5, 100_000));
+  write('site/a/b/other.bin', bytesOf(6, 100_000));
+  await sync();
+  cpSync(join(folder, 'a/b/c'), join(folder, 'copy'), { recursive: true });
+  cpSync(join(folder, 'a/b/other.bin'), join(folder, 'other.bin'));
+  const { cid, bytesSent } = await sync();
+  expect(bytesSent).toBeLessThan(1000);
+  expect(await engine.verify(cid)).toMatchObject({ blocks: 6 });
 });
 
 test('of two syncs at once, one wins and the other is told', async () => {
