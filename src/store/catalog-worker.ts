@@ -24,6 +24,7 @@ import {
   packResults,
   type WorkerInput,
 } from './catalog-protocol.ts';
+import { createCheckpointPace } from './checkpoint-pace.ts';
 import { readSnapshot, writeSnapshot } from './snapshot-file.ts';
 import { openSyncedFiles, type SyncedFiles, unsyncedMark } from './synced-files.ts';
 
@@ -32,6 +33,7 @@ interface Connection {
   readonly catalog: CheckedCatalog;
   /** Null for a reader, which has nothing to sync. */
   readonly files: SyncedFiles | null;
+  readonly onApplied?: ReturnType<typeof createCheckpointPace>;
 }
 
 const busyTimeoutMs = 5000;
@@ -47,7 +49,8 @@ function openWriter(path: string): Connection {
   db.exec('PRAGMA journal_size_limit = 67108864');
   // Keep the undo journal of a batch in memory: a full /tmp must not fail the store.
   db.exec('PRAGMA temp_store = MEMORY');
-  return { db, catalog: openCatalog(db), files: openSyncedFiles(path) };
+  const catalog = openCatalog(db);
+  return { db, catalog, files: openSyncedFiles(path), onApplied: createCheckpointPace(db, path) };
 }
 
 function close({ db, files }: Connection): void {
@@ -171,9 +174,12 @@ const functions: CatalogFunctions = {
     return orDamaged(connection.catalog.appliedIndex);
   },
   apply: (block, previousIndex) => {
-    const { catalog } = opened();
+    const { catalog, onApplied } = opened();
+    const begunMs = performance.now();
+    const results = catalog.apply(unpackEntries(block, previousIndex));
+    onApplied?.(performance.now() - begunMs);
     return {
-      results: packResults(catalog.apply(unpackEntries(block, previousIndex))),
+      results: packResults(results),
       changedIndex: catalog.changedIndex(),
       controlIndex: catalog.controlIndex(),
       changedRows: catalog.changedRows(),
