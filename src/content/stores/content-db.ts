@@ -27,6 +27,8 @@ import { storeError } from './store-error.ts';
 
 /** The rows of an intact file break no constraint. */
 const constraintCode = 19;
+/** Another program that opens the file locks it for a moment. */
+const busyMsMax = 1000;
 
 export type Statement = Pick<StatementSync, 'run' | 'get' | 'all'>;
 
@@ -61,8 +63,10 @@ function connect(path: string, keepsLists: boolean): DatabaseSync | string {
   let file: DatabaseSync | null = null;
   let defect: string | null = null;
   try {
-    file = openDatabase(path);
-    file.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -2000;');
+    file = openDatabase(path, { timeout: busyMsMax });
+    file.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -8000;');
+    // A checkpoint blocks for two syncs, so it waits for 16 MB of log.
+    file.exec('PRAGMA wal_autocheckpoint = 4000');
     file.exec(schema);
     if (hasOwnColumns(file)) importLists(file, keepsLists);
     else defect = 'its tables have other columns';

@@ -110,7 +110,8 @@ test('a verification that finds links missing from the table has the table rebui
   const node = await place.open('a');
   await add(node.engine);
   {
-    using db = new DatabaseSync(join(node.dir, 'content.sqlite'));
+    using db = new DatabaseSync(join(node.dir, 'content.sqlite'), { timeout: 30_000 });
+    db.exec('PRAGMA synchronous = OFF');
     db.exec('DELETE FROM links WHERE child IN (SELECT id FROM nodes WHERE links = 0) AND seq = 1');
   }
   await expect(node.engine.verify(cid)).rejects.toThrow('content.sqlite was damaged');
