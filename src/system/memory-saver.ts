@@ -7,10 +7,10 @@ import type { Ms } from '../base/brand.ts';
 
 const checkMs: Ms = 500;
 /** An idle agent takes 1 to 5% of a core. */
-const busyShare = 0.25;
+export const busyShare = 0.25;
 const quietChecksMin = 6;
 
-function cpuMsOfProcess(): Ms {
+export function cpuMsOfProcess(): Ms {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }

@@ -1,9 +1,10 @@
 /**
  * Lets V8's young generation grow under load, but only to about 32 MB. Left alone it reaches 128
  * MB, and its maximum can be set only on Node's command line. Its growth factor can be set at any
- * time.
+ * time. An idle process would grow it too, by and by, so it grows only in a busy second.
  */
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import { busyShare, cpuMsOfProcess } from './memory-saver.ts';
 
 /** The next doubling of a larger space would pass the limit. */
 const growsBelowBytes = 24 * 1024 * 1024;
@@ -13,9 +14,13 @@ export function limitYoungGeneration(): void {
   // By default the old generation may grow to four times its live size between collections.
   setFlagsFromString('--heap-growing-percent=50');
   let factor = 0;
+  let lastCpuMs = cpuMsOfProcess();
   const check = (): void => {
+    const cpuMs = cpuMsOfProcess();
+    const isBusy = cpuMs - lastCpuMs >= busyShare * checkMs;
+    lastCpuMs = cpuMs;
     const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
-    const wanted = (young?.space_size ?? 0) < growsBelowBytes ? 2 : 1;
+    const wanted = isBusy && (young?.space_size ?? 0) < growsBelowBytes ? 2 : 1;
     if (wanted !== factor) setFlagsFromString(`--semi-space-growth-factor=${wanted}`);
     factor = wanted;
   };
