@@ -244,9 +244,11 @@ test("kubo's spellings of flags, options and arguments are read alike", async ()
 test('a silent add lists only its folders, as kubo does', async () => {
   const { ipfs } = await setUp();
   const files = ['d/a', 'd/e/b'].map((path) => ({ path, content: path }));
-  const listed = await all(ipfs.addAll(files, { silent: true }));
+  // The client passes the flag on, although its types lack it.
+  const silent: object = { silent: true };
+  const listed = await all(ipfs.addAll(files, silent));
   expect(listed.map(({ path }) => path)).toEqual(['d/e', 'd']);
-  expect(await all(ipfs.addAll([{ content: 'alone' }], { silent: true }))).toEqual([]);
+  expect(await all(ipfs.addAll([{ content: 'alone' }], silent))).toEqual([]);
   expect(await all(ipfs.pin.ls())).toHaveLength(2);
 });
 

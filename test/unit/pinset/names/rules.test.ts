@@ -98,7 +98,7 @@ test('a move adds a version, unless the name is there already or follows another
   const move = (old: NameRecord, cid: string, isFollowing = false) =>
     rules.moveCommands(
       old,
-      { name: 'site', cid, settings: old.settings, request: null, isFollowing },
+      { name: 'site', cid, settings: old.settings, keyed: null, isFollowing },
       [],
     );
   const moved = [{ expectedVersion: 9, value: { versions: [{ cid: 'b' }, { cid: 'a' }] } }];
