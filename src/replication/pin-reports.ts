@@ -37,7 +37,12 @@ type Source = Pick<CopiesAnswer, 'leads' | 'gathering'>;
 
 export function createPinReports(deps: PinReportsDeps): PinReports {
   async function ownOnly(cids: readonly CidText[]): Promise<CopiesAnswer> {
-    const own = new Map((await deps.engine.pinsOf(cids)).map((status) => [status.cid, status]));
+    // While the store starts, its copy is as unknown as the others.
+    const held = await deps.engine.pinsOf(cids).catch((thrown: unknown) => {
+      if (thrown instanceof AgentError && thrown.code === 'unavailable') return [];
+      throw thrown;
+    });
+    const own = new Map(held.map((status) => [status.cid, status]));
     const pins = cids.map((cid) => {
       const status = own.get(cid);
       const copy = { peerId: deps.self, verified: false, unasked: false, ageMs: 0 };

@@ -1,5 +1,6 @@
 /** A pin's page shows which copies count now, as the leader judges them. */
 import { expect, test } from 'vitest';
+import { AgentError } from '../../../src/base/error.ts';
 import { progressOf } from '../../../src/pinset/requests/rules.ts';
 import { createPinReports, type PinReportsDeps } from '../../../src/replication/pin-reports.ts';
 import { createFakeEngine, pinStatus } from './fake-engine.ts';
@@ -8,11 +9,14 @@ import { pinRecord } from './pin-catalog.ts';
 
 const pin = pinRecord('x', ['a', 'b'], { min: 2, max: 2, expiresAtMs: 86_400_000 });
 
-function setUp(askLeader?: PinReportsDeps['askLeader']) {
+function setUp(
+  askLeader?: PinReportsDeps['askLeader'],
+  engine: PinReportsDeps['engine'] = createFakeEngine(),
+) {
   const leader = startLeader([pin]);
   const reports = createPinReports({
     self: 'a',
-    engine: createFakeEngine(),
+    engine,
     query: leader.catalog.query,
     nameOf: (peer) => peer,
     askLeader: askLeader ?? (async (cids) => leader.ask('copies', { cids })() ?? null),
@@ -95,5 +99,13 @@ test('without a leader nobody knows which copies count', async () => {
       { peerId: 'a', verified: null },
       { peerId: 'b', verified: null },
     ],
+  });
+});
+
+test('without a leader and a running store, a pin is shown and no copy is known', async () => {
+  const pinsOf = () => Promise.reject(new AgentError('unavailable', 'content is not running'));
+  expect(await setUp(async () => null, { pinsOf }).shown()).toMatchObject({
+    verified: null,
+    copies: [{ status: null, verified: null }, { verified: null }],
   });
 });
