@@ -20,6 +20,13 @@ export const apiTokenText = (id: string, secret: string): string =>
 export const idInToken = (text: string): string | null =>
   /^bwat_([0-9a-f]{12})_[0-9a-f]{64}$/.exec(text)?.[1] ?? null;
 
+/**
+ * Releases before 0.4 ignore a row's `only`. They hash the token alone, so they refuse one that is
+ * for a name, and can still list and revoke it.
+ */
+export const hashedText = (token: string, only: string | null): string =>
+  only === null ? token : `only @${only} ${token}`;
+
 export const apiTokenRows = {
   index: 'content_metadata',
   prefix: privatePrefixes.apiTokens,
@@ -29,10 +36,12 @@ export const apiTokenRows = {
 const wallMs = z.number().min(0).max(8.64e15);
 
 export const apiTokenRow = z.looseObject({
-  /** Of the whole text. The secret has 256 random bits, so a fast hash is enough. */
+  /** Of `hashedText`. The secret has 256 random bits, so a fast hash is enough. */
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   scope: z.enum(scopes),
   name: z.string().nullable(),
+  /** The one name that the token reaches. */
+  only: z.string().optional(),
   createdAtMs: wallMs,
   createdBy: z.string(),
   expiresAtMs: wallMs.nullable(),

@@ -1556,6 +1556,8 @@ export interface Operations {
       body: {
         scope: 'read' | 'write' | 'admin';
         name?: string;
+        /** Limits it to the files of this name, given without @ */
+        only?: string;
         ttlSeconds?: number;
       };
     };
@@ -1563,6 +1565,8 @@ export interface Operations {
       id: string;
       name: string | null;
       scope: 'read' | 'write' | 'admin';
+      /** The one name that it reaches */
+      only: string | null;
       state: 'active' | 'expired' | 'revoked' | 'unsigned';
       createdAt: string;
       createdBy: string;
@@ -1601,6 +1605,8 @@ export interface Operations {
           id: string;
           name: string | null;
           scope: 'read' | 'write' | 'admin';
+          /** The one name that it reaches */
+          only?: string | null;
         };
         method: string;
         path: string;
@@ -4472,6 +4478,8 @@ type ListApiTokensTokens = {
   id: string;
   name: string | null;
   scope: 'read' | 'write' | 'admin';
+  /** The one name that it reaches */
+  only: string | null;
   state: 'active' | 'expired' | 'revoked' | 'unsigned';
   createdAt: string;
   createdBy: string;

@@ -2,8 +2,9 @@
  * Access control, checked before a body is read. `Host` must be one of this node's names, which
  * defeats DNS rebinding. Cross-site browser requests cannot write. The token is required for
  * writes, and for everything when the server listens beyond loopback. It is the node's own token,
- * or an API token whose scope covers the route. An API token is checked again, against the leader,
- * before a change begins and each time it is proposed.
+ * or an API token whose scope covers the route. A token for one name is refused wherever a route
+ * is not opened to it. An API token is checked again, against the leader, before a change begins
+ * and each time it is proposed.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -16,6 +17,7 @@ import type { AccessServices, Caller } from '../../node/access/api.ts';
 import { withCallerCheck } from '../../node/access/caller-check.ts';
 import { isLoopback } from '../../system/loopback.ts';
 import { apiTokenPrefix, covers, type Scope } from '../../wire/api-token.ts';
+import type { NameOpening } from './name-tokens.ts';
 
 /** The name in a Host header: lower case, without port and brackets; null if it is malformed. */
 export function hostNameOf(header: string | undefined): string | null {
@@ -44,7 +46,12 @@ export interface Access {
    * Rejects with `forbidden` or `unauthorized`. `write`: the token is needed on loopback too.
    * Resolves with null if no token was needed and none was recognised.
    */
-  check(request: FastifyRequest, write: boolean, scope?: Scope): Promise<Caller | null>;
+  check(
+    request: FastifyRequest,
+    write: boolean,
+    scope?: Scope,
+    forOneName?: NameOpening,
+  ): Promise<Caller | null>;
   /** Runs the handler of a request that needs the token, unless that has ended since `check`. */
   whileValid<T>(request: FastifyRequest, handle: () => T): T | Promise<T>;
   /** Ends a response that still runs when its API token expires or is revoked. */
@@ -67,6 +74,16 @@ export function callerOf(request: FastifyRequest): Caller {
 /** For the handler of a read route, which may have no caller. */
 export const hasScope = (request: FastifyRequest, scope: Scope): boolean =>
   covers(callers.get(request)?.scope ?? 'read', scope);
+
+/** The one name that the request's token reaches, or null if it is not limited to one. */
+export const onlyNameOf = (request: FastifyRequest): string | null =>
+  callers.get(request)?.only ?? null;
+
+export const beyondName = ({ id, only }: Caller): AgentError =>
+  new AgentError(
+    'forbidden',
+    `the API token ${id} reaches only the files of @${only}, and only by their paths`,
+  );
 
 const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
 
@@ -156,13 +173,14 @@ export function createAccess(rules: AccessRules): Access {
 
   return {
     checkHost,
-    async check(request, write, scope = 'read') {
+    async check(request, write, scope = 'read', forOneName = undefined) {
       const isSafe = safeVerbs.has(request.method);
       if (rules.openProbes && isSafe && probe.test(request.url)) return null;
       checkHost(request);
       if (!isSafe) refuseCrossSite(request);
       const caller = await identify(request, write);
       if (caller === null) return null;
+      if (caller.only !== null && !forOneName?.(request, caller.only)) throw beyondName(caller);
       if (!covers(caller.scope, scope))
         throw new ProblemError(
           'forbidden',

@@ -5,6 +5,7 @@ import Fastify, { type FastifyInstance } from 'fastify';
 import { AgentError, systemCode } from '../../base/error.ts';
 import type { Client } from '../../client/index.ts';
 import { type AccessRules, createAccess, tokenOf } from './access.ts';
+import { byHandler } from './name-tokens.ts';
 import { problemOf, sendProblem } from './problem.ts';
 import { followCertificate, listenHostOf, tlsOptions } from './tls.ts';
 
@@ -37,7 +38,8 @@ function createApp(options: McpPortOptions): FastifyInstance {
   app.server.maxConnections = connectionsMax;
   app.setErrorHandler((thrown, _request, reply) => sendProblem(reply, problemOf(thrown)));
   app.addHook('onRequest', async (request, reply) => {
-    await access.check(request, false);
+    // The tools call the HTTP API with the same token, so its limits apply there.
+    await access.check(request, false, 'read', byHandler);
     access.endWithToken(request, reply);
   });
   app.setNotFoundHandler(() => {

@@ -5,6 +5,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import type * as components from '../../wire/answers/components.ts';
+import type { NameOpening } from './name-tokens.ts';
 
 export type Verb = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
@@ -75,6 +76,8 @@ interface RouteBase {
   readonly weight?: number;
   /** Never needs the token, because it returns nothing about the cluster, or checks a grant. */
   readonly open?: true;
+  /** Without it, the route refuses every token for one name. */
+  readonly forOneName?: NameOpening;
   /** Content types of a body that the handler reads as a stream. */
   readonly streams?: readonly string[];
   /**

@@ -202,7 +202,7 @@ export function createHttpServer(
     const scope = dialect ? dialectScopeOf(each) : scopeOf(each);
     async function admit(request: FastifyRequest, reply: FastifyReply): Promise<void> {
       if (each.open) return access.checkHost(request);
-      const caller = await access.check(request, write, scope);
+      const caller = await access.check(request, write, scope, each.forOneName);
       access.endWithToken(request, reply);
       if (caller && write && isAudited(each)) auditRequest(audit, caller, request, reply);
       if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);

@@ -1,5 +1,6 @@
 /** Routes that manage the cluster's API tokens and read this node's audit log. */
 import { z } from 'zod';
+import { nameField } from '../../content/formats/name-reference.ts';
 import { apiTokenId, scopes } from '../../wire/api-token.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
@@ -10,7 +11,10 @@ const ttlSecondsMax = 10 * 366 * 86_400;
 
 const caller = z.object({ id: z.string(), name: z.string().nullable(), scope: z.enum(scopes) });
 
+const only = z.string().nullable().describe('The one name that it reaches');
+
 const apiToken = caller.extend({
+  only,
   state: z.enum(['active', 'expired', 'revoked', 'unsigned']),
   createdAt: z.string(),
   createdBy: z.string(),
@@ -22,7 +26,7 @@ const apiToken = caller.extend({
 const auditEntry = z.object({
   seq: z.int(),
   at: z.string(),
-  token: caller,
+  token: caller.extend({ only: only.optional() }),
   method: z.string(),
   path: z.string(),
   subjects: z.array(z.string()).readonly(),
@@ -47,6 +51,7 @@ export function createApiTokenRoutes(agent: Pick<Agent, 'access'>): Route[] {
           .string()
           .regex(/^\P{C}{1,64}$/u, 'It takes 1 to 64 printable characters')
           .optional(),
+        only: nameField.optional().describe('Limits it to the files of this name, given without @'),
         /** Without it the token never expires. */
         ttlSeconds: orDuration(z.number().min(1).max(ttlSecondsMax), 1000).optional(),
       }),
@@ -57,8 +62,10 @@ export function createApiTokenRoutes(agent: Pick<Agent, 'access'>): Route[] {
         },
         403: { description: 'Only a master creates admin tokens' },
       },
-      handle: async ({ query, body: { scope, name = null, ttlSeconds } }, { request, reply }) => {
-        const asked = { scope, name, ttlMs: ttlSeconds === undefined ? null : ttlSeconds * 1000 };
+      handle: async ({ query, body }, { request, reply }) => {
+        const { scope, name = null, only = null, ttlSeconds } = body;
+        const ttlMs = ttlSeconds === undefined ? null : ttlSeconds * 1000;
+        const asked = { scope, name, only, ttlMs };
         const made = await tokens.create(asked, callerOf(request), query.timeoutMs);
         reply.code(201).header('cache-control', 'no-store');
         return made;

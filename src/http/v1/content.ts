@@ -25,6 +25,7 @@ import type { Agent } from '../agent.ts';
 import { mediaTypeOf } from '../gateway/file-type.ts';
 import { sendBytes } from '../server/byte-range.ts';
 import { idempotencyKeyOf, orDuration, wholeNumber } from '../server/fields.ts';
+import { byReference } from '../server/name-tokens.ts';
 import { readersOf } from '../server/readers.ts';
 import { reading, whenGone, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
@@ -247,6 +248,7 @@ export function createContentRoutes(agent: Deps): Route[] {
       operationId: 'getContent',
       method: 'GET',
       url: '/v1/content/{cid}',
+      forOneName: byReference,
       summary: 'A file, or a folder as tar; `?list=true` names what is in it as JSON',
       access: 'read',
       weight: readWeight,
@@ -261,6 +263,7 @@ export function createContentRoutes(agent: Deps): Route[] {
       operationId: 'getContentPath',
       method: 'GET',
       url: '/v1/content/{cid}/{*path}',
+      forOneName: byReference,
       summary: 'What lies under a path of a folder',
       access: 'read',
       weight: readWeight,

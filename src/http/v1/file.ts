@@ -6,6 +6,7 @@ import { localRead } from '../../pinset/api.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
 import { limit, wholeNumber, withFreshness } from '../server/fields.ts';
+import { byReference } from '../server/name-tokens.ts';
 import { type Route, route } from '../server/route.ts';
 import type { DescribeEntry } from './file-entry.ts';
 
@@ -56,6 +57,7 @@ export function createFileRoutes(agent: Pick<Agent, 'block' | 'pinset' | 'query'
       operationId: 'getFile',
       method: 'GET',
       url: '/v1/files/{cid}',
+      forOneName: byReference,
       summary: 'Describes a pinned file, or lists one level of a pinned folder',
       access: 'read',
       params: z.object({ cid: cidField }),
@@ -68,6 +70,7 @@ export function createFileRoutes(agent: Pick<Agent, 'block' | 'pinset' | 'query'
       operationId: 'getFilePath',
       method: 'GET',
       url: '/v1/files/{cid}/{*path}',
+      forOneName: byReference,
       summary: 'Describes a file, or lists one level of a folder, inside a pin',
       access: 'read',
       params: z.object({ cid: cidField, '*': z.string().max(4096) }),

@@ -29,6 +29,7 @@ import {
   wholeNumber,
   withFreshness,
 } from '../server/fields.ts';
+import { byNameParam } from '../server/name-tokens.ts';
 import { readersOf } from '../server/readers.ts';
 import { reading, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
@@ -146,6 +147,7 @@ export function createNameRoutes(
       url: '/v1/names/{name}',
       summary: "A name's current version",
       access: 'read',
+      forOneName: byNameParam,
       params,
       query: readQuery,
       answers: { 200: { description: 'The name', schema: 'FreshName' }, 404: absent },

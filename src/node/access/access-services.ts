@@ -63,7 +63,7 @@ export function createAccessServices(deps: AccessDeps): RunningAccessServices {
       () => certificate.current().leaf.validToDate.getTime() / 1000,
     );
   return {
-    owner: { id: `node:${config.nodeId}`, name: null, scope: 'admin' },
+    owner: { id: `node:${config.nodeId}`, name: null, scope: 'admin', only: null },
     tokens: createApiTokens({
       clock,
       event,

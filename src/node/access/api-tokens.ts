@@ -16,6 +16,7 @@ import {
   apiTokenRow,
   apiTokenRows,
   apiTokenText,
+  hashedText,
   idInToken,
 } from '../../wire/api-token.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
@@ -49,6 +50,11 @@ type Stored = Row<ApiTokenRow>;
 const tokenRows = defineRow(apiTokenRows.prefix, apiTokenRow);
 const refusal = (why: string): AgentError => new AgentError('unauthorized', why);
 
+function isRowOf(token: string, row: ApiTokenRow): boolean {
+  const digest = hash('sha256', hashedText(token, row.only ?? null), 'buffer');
+  return timingSafeEqual(digest, Buffer.from(row.sha256, 'hex'));
+}
+
 function describe({ id, value: row }: Omit<Stored, 'version'>, wallMs: Ms): ApiToken {
   const { name, scope, createdBy, revokedBy, expiresAtMs, revokedAtMs } = row;
   const unrevoked = expiresAtMs !== null && expiresAtMs <= wallMs ? 'expired' : 'active';
@@ -56,6 +62,7 @@ function describe({ id, value: row }: Omit<Stored, 'version'>, wallMs: Ms): ApiT
     id,
     name,
     scope,
+    only: row.only ?? null,
     state: revokedAtMs === null ? unrevoked : 'revoked',
     createdAt: timeText(row.createdAtMs),
     createdBy,
@@ -116,21 +123,20 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
   async function verify(text: string, isChange: boolean): Promise<Caller> {
     const id = idInToken(text);
     if (id === null) throw refusal('the API token is truncated or mistyped');
-    const digest = hash('sha256', text, 'buffer');
     const matches = (stored: Stored | null): stored is Stored =>
-      stored !== null && timingSafeEqual(digest, Buffer.from(stored.value.sha256, 'hex'));
+      stored !== null && isRowOf(text, stored.value);
     const known = cache.get(id) ?? (await read(id));
     // A token that was created on another node a moment ago may not have arrived yet.
     if (known === null ? mayAskForUnknown() : isChange && matches(known)) await tryCatchUp();
     const stored = await read(id);
     if (!matches(stored))
       throw refusal(`the API token ${id} is mistyped, or not one of this cluster's`);
-    const { name, scope, state, expiresAt, revokedAt } = await shown(stored);
+    const { name, scope, only, state, expiresAt, revokedAt } = await shown(stored);
     if (state === 'revoked') throw refusal(`the API token ${id} was revoked at ${revokedAt}`);
     if (state === 'expired') throw refusal(`the API token ${id} expired at ${expiresAt}`);
     if (state === 'unsigned')
       throw refusal(`the admin token ${id} is not signed by this cluster's CA; create a new one`);
-    return { id, name, scope };
+    return { id, name, scope, only };
   }
 
   return {
@@ -141,7 +147,9 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
       await verify(text, false);
     },
 
-    async create({ scope, name, ttlMs }, by, timeoutMs) {
+    async create({ scope, name, only = null, ttlMs }, by, timeoutMs) {
+      if (only !== null && scope === 'admin')
+        throw new AgentError('bad-request', 'a token for one name has the scope read or write');
       const all = await readAll();
       const nowMs = clock.wallMs();
       const ended = all.filter((stored) => describe(stored, nowMs).state !== 'active');
@@ -150,9 +158,10 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
       const id = randomBytes(6).toString('hex');
       const token = apiTokenText(id, randomBytes(32).toString('hex'));
       const row: ApiTokenRow = {
-        sha256: hash('sha256', token, 'hex'),
+        sha256: hash('sha256', hashedText(token, only), 'hex'),
         scope,
         name,
+        ...(only !== null && { only }),
         createdAtMs: nowMs,
         createdBy: by.id,
         expiresAtMs: ttlMs === null ? null : Math.round(nowMs + ttlMs),

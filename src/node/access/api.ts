@@ -9,6 +9,8 @@ export interface Caller {
   readonly id: string;
   readonly name: string | null;
   readonly scope: Scope;
+  /** The one name that it reaches, without `@`; null if it is not limited to one. */
+  readonly only: string | null;
 }
 
 export interface ApiToken extends Caller {
@@ -25,6 +27,7 @@ export interface ApiToken extends Caller {
 export interface TokenRequest {
   readonly scope: Scope;
   readonly name: string | null;
+  readonly only?: string | null;
   /** null: it never expires. */
   readonly ttlMs: Ms | null;
 }
@@ -48,7 +51,8 @@ export interface ApiTokens {
 }
 
 export type Change = {
-  readonly token: Caller;
+  /** `only` is missing in relayed requests, and in the entries of releases before 0.4. */
+  readonly token: Omit<Caller, 'only'> & Partial<Pick<Caller, 'only'>>;
   readonly method: string;
   /** Includes the query string. */
   readonly path: string;

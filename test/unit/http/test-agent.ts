@@ -184,7 +184,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     role,
     token,
     access: {
-      owner: { id: 'node:master-1', name: null, scope: 'admin' },
+      owner: { id: 'node:master-1', name: null, scope: 'admin', only: null },
       tokens: createApiTokens(tokenDepsOf(() => agent)),
       audit: {
         record: (change) => changes.push({ seq: changes.length + 1, at: today, ...change }),

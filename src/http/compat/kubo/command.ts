@@ -3,6 +3,7 @@
  * last segment of the path, or be a line of the body, where `ipfs` puts its standard input.
  */
 import { Readable } from 'node:stream';
+import type { NameOpening } from '../../server/name-tokens.ts';
 import type { Exchange, Route } from '../../server/route.ts';
 import { command, type Kind } from '../command.ts';
 import { bytesOf } from '../multipart.ts';
@@ -31,6 +32,8 @@ export interface RpcCommand {
   /** Without it, the command ignores arguments. */
   readonly args?: Arity;
   readonly options?: readonly OptionRules[];
+  /** Without it, the command refuses every token for one name. */
+  readonly forOneName?: NameOpening;
   run(call: Call): unknown;
 }
 
@@ -66,9 +69,11 @@ async function argumentsOf(
 
 export function routesOf(rpc: RpcCommand): Route[] {
   const url = rpcPrefix + rpc.name;
-  return (rpc.args === undefined ? [url] : [url, `${url}/{arg}`]).map((each) =>
+  const { forOneName } = rpc;
+  const routes = (rpc.args === undefined ? [url] : [url, `${url}/{arg}`]).map((each) =>
     command('POST', each, rpc.kind, [common, ...(rpc.options ?? [])], async (options, exchange) =>
       rpc.run({ ...exchange, options, args: await argumentsOf(rpc, options, exchange) }),
     ),
   );
+  return forOneName === undefined ? routes : routes.map((each) => ({ ...each, forOneName }));
 }

@@ -45,7 +45,7 @@ function setUp() {
 test('a token is stored only as a hash, and no other text passes for it', async () => {
   const { agent, tokens, create } = setUp();
   const { token, id } = await create();
-  expect(await tokens.verify(token, false)).toEqual({ id, name: 'ci', scope: 'write' });
+  expect(await tokens.verify(token, false)).toEqual({ id, name: 'ci', scope: 'write', only: null });
   expect(JSON.stringify([agent.proposals, await tokens.list()])).not.toContain(token.slice(-64));
   const stored = /"sha256":"(\w+)"/.exec(JSON.stringify(agent.proposals))?.[1];
   await expect(tokens.verify(`bwat_${id}_${stored}`, false)).rejects.toThrow(/is mistyped/);
