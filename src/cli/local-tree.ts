@@ -3,23 +3,36 @@
  * Downloaded names cannot escape their folder.
  */
 import { isUtf8 } from 'node:buffer';
-import { closeSync, lstatSync, mkdirSync, openSync, type Stats, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  closeSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readlinkSync,
+  type Stats,
+  writeFileSync,
+} from 'node:fs';
 import { mkdir, readdir, rename, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { present } from '../base/assert.ts';
 import { systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
+import { type Attributes, attributesOfStats } from '../content/formats/attributes.ts';
 import { pathInside, readTar, type TarItem, writeTar } from '../content/formats/tar-folder.ts';
 import { syncPath } from '../system/durable-file.ts';
 import { intoFile, writeAtomically } from './atomic-output.ts';
 import { isExcluded, spellingsOf } from './exclude.ts';
 import { ExitError } from './exit-code.ts';
+import { draftMode, restoreAttributes, restoreMtime } from './restore-attributes.ts';
 import { openStable, unreadable } from './stable-file.ts';
 
 export interface TreeItem extends TarItem {
   /** For a file in a folder: what changes whenever its content does. */
   readonly version?: { readonly inode: number; readonly mtimeMs: number; readonly ctimeMs: number };
+  /** The text of a symbolic link. */
+  readonly target?: string;
 }
 
 export interface Tree {
@@ -27,7 +40,9 @@ export interface Tree {
   readonly items: readonly TreeItem[];
   readonly files: number;
   readonly bytes: number;
-  /** Links and devices, which are not added. */
+  /** Those of the top file or folder. Only a tree that is listed with `preserve` has them. */
+  readonly attributes?: Attributes | undefined;
+  /** Devices, which are not added, and links unless they are preserved. */
   readonly skipped: readonly string[];
   /** The included entries whose name starts with a dot, without what is inside them. */
   readonly hidden: readonly string[];
@@ -45,6 +60,8 @@ export interface TreeFilter {
   readonly includes?: ((path: string) => boolean) | undefined;
   /** Whether `/.well-known`, which sites need, is included although hidden entries are not. */
   readonly keepsWellKnown?: boolean;
+  /** Whether symbolic links are included, and entries have their attributes. */
+  readonly preserve?: boolean | undefined;
 }
 
 interface Glob {
@@ -67,7 +84,7 @@ const notUtf8 = 'the name is not UTF-8, so it cannot be stored; rename it, for e
 
 /** Lists everything below `path`; throws `not found` if it does not exist. */
 export async function treeOf(path: string, filter: TreeFilter = {}): Promise<Tree> {
-  const top = await stat(path).catch((cause: unknown) => {
+  const top = await stat(path, { bigint: true }).catch((cause: unknown) => {
     if (!['ENOENT', 'ENOTDIR'].includes(systemCode(cause))) throw unreadable(path, cause);
     // Node has replaced the invalid bytes of the argument.
     if (path.includes('\ufffd')) throw new ExitError('usage', `${path}: not found, or ${notUtf8}`);
@@ -86,12 +103,13 @@ export async function treeOf(path: string, filter: TreeFilter = {}): Promise<Tre
     globs,
   };
   const { items, skipped, hidden, hiddenLeftOut } = found;
-  if (top.isFile()) items.push({ path: '', type: 'file', bytes: top.size });
+  if (top.isFile()) items.push({ path: '', type: 'file', bytes: Number(top.size) });
   else if (top.isDirectory()) await walk(found, '');
   else
     throw new ExitError('usage', `${path} is neither a file nor a folder; - reads standard input`);
-  const files = items.filter(({ type }) => type === 'file');
+  const files = items.filter(({ type, symlink }) => type === 'file' && !symlink);
   return {
+    attributes: filter.preserve ? attributesOfStats(top) : undefined,
     isFolder: top.isDirectory(),
     items,
     files: files.length,
@@ -117,6 +135,20 @@ function infoOf(path: Buffer): Stats {
   }
 }
 
+/** What `preserve` adds to an item. Plain stats have no exact time, but are faster to make. */
+function preservedOf(path: string): Pick<TreeItem, 'attributes' | 'symlink' | 'target'> {
+  try {
+    const info = lstatSync(path, { bigint: true });
+    const attributes = attributesOfStats(info);
+    if (!info.isSymbolicLink()) return { attributes };
+    const target = readlinkSync(path, 'buffer');
+    if (isUtf8(target)) return { attributes, symlink: true, target: target.toString() };
+  } catch (cause) {
+    throw unreadable(path, cause);
+  }
+  throw new ExitError('usage', `${path}: the link's target is not UTF-8, so it cannot be stored`);
+}
+
 function excludes({ globs }: Walk, path: string, isFolder: boolean): boolean {
   const matching = globs.filter(({ spellings }) => isExcluded(spellings, path, isFolder));
   for (const glob of matching) glob.hasMatched = true;
@@ -125,7 +157,7 @@ function excludes({ globs }: Walk, path: string, isFolder: boolean): boolean {
 
 async function walk(found: Walk, below: string): Promise<void> {
   const { top, items } = found;
-  const { hidden = true, keepsWellKnown = false, includes } = found.filter;
+  const { hidden = true, keepsWellKnown = false, includes, preserve } = found.filter;
   const folder = join(top, below);
   const names = await readdir(folder, 'buffer').catch((cause: unknown) => {
     throw unreadable(folder, cause, below === '' ? null : below);
@@ -145,19 +177,21 @@ async function walk(found: Walk, below: string): Promise<void> {
     }
     const info = infoOf(Buffer.concat([Buffer.from(`${folder}/`), raw]));
     if (info.isDirectory() && excludes(found, path, true)) continue;
-    if (!info.isDirectory() && !info.isFile()) {
+    if (!info.isDirectory() && !info.isFile() && !(preserve && info.isSymbolicLink())) {
       found.skipped.push(path);
       continue;
     }
     if (!isUtf8(raw)) throw new ExitError('usage', `${join(folder, escaped(raw))}: ${notUtf8}`);
     pathInside(path, 'file');
     if (isHidden && !/(^|\/)\./.test(below)) found.hidden.push(path);
+    const preserved = preserve ? preservedOf(join(top, path)) : {};
     if (info.isDirectory()) {
-      items.push({ path, type: 'directory', bytes: 0 });
+      items.push({ path, type: 'directory', bytes: 0, ...preserved });
       await walk(found, path);
     } else {
       const version = { inode: info.ino, mtimeMs: info.mtimeMs, ctimeMs: info.ctimeMs };
-      items.push({ path, type: 'file', bytes: info.size, version });
+      const bytes = preserved.symlink ? 0 : info.size;
+      items.push({ path, type: 'file', bytes, version, ...preserved });
     }
   }
 }
@@ -177,11 +211,16 @@ export async function* bytesOf(
 }
 
 /** Opens each file when it is sent, so that its size and its bytes belong to the same version. */
-async function* opened(top: string, { items }: Tree) {
-  for (const item of items) {
-    const file = item.type === 'file' ? await openStable(join(top, item.path), false) : null;
+async function* opened(top: string, { items, attributes: own }: Tree) {
+  const itself: TreeItem[] = own
+    ? [{ path: '', type: 'directory', bytes: 0, attributes: own }]
+    : [];
+  for (const item of itself.concat(items)) {
+    const isFile = item.type === 'file' && !item.symlink;
+    const file = isFile ? await openStable(join(top, item.path), false) : null;
+    const attributes = own && file ? attributesOfStats(file.stats) : item.attributes;
     try {
-      yield { ...item, bytes: file?.bytes ?? 0, file };
+      yield { ...item, bytes: file?.bytes ?? 0, attributes, file };
     } finally {
       await file?.close();
     }
@@ -190,8 +229,10 @@ async function* opened(top: string, { items }: Tree) {
 
 /** The folder as an archive, each file as it is when it is sent. */
 export function tarOf(path: string, tree: Tree, onBytes: (count: number) => void): Readable {
-  return writeTar(opened(path, tree), ({ file, bytes }) =>
-    present(file, 'the open file').read(onBytes, bytes),
+  return writeTar(opened(path, tree), ({ file, bytes, target }) =>
+    target === undefined
+      ? present(file, 'the open file').read(onBytes, bytes)
+      : Buffer.from(target),
   );
 }
 
@@ -225,21 +266,28 @@ export const writeFileWhole = (
   path: string,
   source: AsyncIterable<Uint8Array>,
   onBytes: (count: number) => void,
+  attributes?: Attributes,
 ): Promise<void> =>
   writeAtomically(path, async (draft) => {
-    await intoFile(draft, counted(source, onBytes));
+    await intoFile(draft, counted(source, onBytes), draftMode(attributes, 0o666));
     await syncPath(draft);
+    restoreAttributes(draft, attributes);
     await rename(draft, path);
   });
 
 /** It blocks, because a small file takes less time than its three trips to the thread pool. */
-async function unpackFile(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-  const file = openSync(path, 'wx');
+async function unpackFile(
+  path: string,
+  content: AsyncIterable<Uint8Array>,
+  attributes?: Attributes,
+): Promise<void> {
+  const file = openSync(path, 'wx', draftMode(attributes, 0o666));
   try {
     for await (const chunk of content) writeFileSync(file, chunk);
   } finally {
     closeSync(file);
   }
+  restoreAttributes(path, attributes);
 }
 
 /** Unpacks a tar stream into a new folder, which appears only when it is complete. */
@@ -251,18 +299,30 @@ export const writeFolderWhole = (
   writeAtomically(path, async (draft) => {
     await mkdir(draft);
     let made = draft;
-    const symlinks: { at: string; target: string }[] = [];
-    for await (const { path: below, content, link } of readTar(source, { takesSymlinks: true })) {
+    const symlinks: { at: string; target: string; attributes: Attributes | undefined }[] = [];
+    const folders = new Map<string, Attributes>();
+    const entries = readTar(source, { takesSymlinks: true, attributes: 'stored' });
+    for await (const { path: below, content, link, attributes } of entries) {
       if (link?.type === 'hard')
         throw new ExitError('failure', `the agent sent a link at ${below}`);
       const target = join(draft, below);
       const folder = content === null && link === undefined ? target : dirname(target);
       if (folder !== made) mkdirSync(folder, { recursive: true });
       made = folder;
-      if (content !== null) await unpackFile(target, counted(content, onBytes));
-      if (link !== undefined) symlinks.push({ at: target, target: link.target });
+      if (content !== null) await unpackFile(target, counted(content, onBytes), attributes);
+      else if (link !== undefined) symlinks.push({ at: target, target: link.target, attributes });
+      else if (attributes !== undefined) {
+        folders.set(below, attributes);
+        if (attributes.mode !== undefined) chmodSync(target, draftMode(attributes, 0o777));
+      }
     }
     // Links come after all files and folders, so that nothing is written through one.
-    for (const { at, target } of symlinks) await symlink(target, at);
+    for (const { at, target, attributes } of symlinks) {
+      await symlink(target, at);
+      restoreMtime(at, attributes);
+    }
+    // A draft with a read-only folder could not be removed. Inner folders come first.
     await rename(draft, path);
+    for (const [below, attributes] of [...folders].reverse())
+      restoreAttributes(join(path, below), attributes);
   });

@@ -76,10 +76,11 @@ export function guardTree(
   if (list !== undefined)
     throw new ExitError('usage', `--exclude takes one glob, not the list '${list}'; repeat it`);
   const name = basename(resolve(top));
-  const entries: Examined[] = tree.items.map(({ path, type }) => ({
+  const entries: Examined[] = tree.items.map(({ path, type, symlink }) => ({
     path: path || name,
     type,
-    secret: type === 'file' ? secretAt(path) : null,
+    // A link publishes its text, and nothing of its target.
+    secret: type === 'file' && !symlink ? secretAt(path) : null,
   }));
   if (tree.isFolder) entries.push({ path: name, type: 'directory' });
   const allowed = allowedIn(context).flatMap((glob) => spellingsOf(glob, top));

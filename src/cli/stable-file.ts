@@ -15,6 +15,7 @@ const tickMs = 20;
 
 export interface StableFile {
   readonly bytes: number;
+  readonly stats: BigIntStats;
   /** Streams the file, or its first `bytesMax` bytes. */
   read(onBytes: (count: number) => void, bytesMax: number): AsyncIterable<Uint8Array>;
   close(): Promise<void>;
@@ -78,5 +79,5 @@ export async function openStable(path: string, followLink: boolean): Promise<Sta
       fail(cause);
     }
   }
-  return { bytes, read, close: () => file.close() };
+  return { bytes, stats: before, read, close: () => file.close() };
 }

@@ -49,12 +49,26 @@ const queryOf = (options: UploadOptions, nameDefault: string) => ({
   root: options.root,
 });
 
+/** A folder's attributes are in its archive. */
+function preservingOf({ isFolder, attributes }: Tree) {
+  if (attributes === undefined) return {};
+  if (isFolder) return { preserve: true };
+  return { mode: attributes.mode?.toString(8), mtime: attributes.mtime };
+}
+
 export function upload(client: Client, path: string, tree: Tree, options: UploadOptions) {
   const { profile, onBytes = () => undefined } = options;
   const body = tree.isFolder ? tarOf(path, tree, onBytes) : bytesOf(path, onBytes);
   const contentType = tree.isFolder ? 'application/x-tar' : fileType(options);
   const query = queryOf(options, basename(resolve(path)));
-  return client.addContent({ ...query, profile, bytes: tree.bytes, contentType, body });
+  return client.addContent({
+    ...query,
+    ...preservingOf(tree),
+    profile,
+    bytes: tree.bytes,
+    contentType,
+    body,
+  });
 }
 
 /** Stores a stream of unknown length as one file. */

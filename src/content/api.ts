@@ -8,6 +8,7 @@ import type { CidText, Ms } from '../base/brand.ts';
 import type { Remote } from '../system/call-protocol.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { CopySize } from '../wire/node-message.ts';
+import type { Attributes } from './formats/attributes.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
 
 export interface AddEntry {
@@ -15,6 +16,8 @@ export interface AddEntry {
   readonly path: string;
   readonly content: AsyncIterable<Uint8Array> | null; // null: an empty directory, or a link
   readonly link?: EntryLink | undefined;
+  /** A folder that is not empty needs an entry only for these. */
+  readonly attributes?: Attributes | undefined;
 }
 
 /** A hard link repeats the file at an earlier path of the add. A symbolic link stores its text. */
@@ -43,7 +46,10 @@ export interface Span {
   readonly length: number;
 }
 
-/** An entry of a folder, with its path from the listed folder. A file lists itself as ''. */
+/**
+ * An entry of a folder, with its path from the listed folder. A file lists itself as '', and so
+ * does a folder that has attributes.
+ */
 export interface Listing {
   readonly path: string;
   readonly type: 'file' | 'directory';
@@ -52,6 +58,7 @@ export interface Listing {
   readonly cid?: CidText | undefined;
   /** Set for a symbolic link, whose bytes are its target. */
   readonly symlink?: true;
+  readonly attributes?: Attributes | undefined;
 }
 
 /** A file that is small enough to be read in one piece, with the size that its listing gave. */

@@ -355,7 +355,7 @@ async function* watch(entries: AsyncIterable<AddEntry>, seen: Seen): AsyncIterab
     if (seen.tops.size < 2) seen.tops.add(entry.path.split('/', 1).join());
     const { content } = entry;
     if (content === null || seen.paths.length > 1) yield entry;
-    else yield { path: entry.path, content: headOf(content, seen) };
+    else yield { ...entry, content: headOf(content, seen) };
   }
 }
 

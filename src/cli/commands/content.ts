@@ -31,6 +31,7 @@ import { contentAt, withPinResolved } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { createProgress } from '../progress.ts';
 import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
+import { attributesInHeaders, restoreMtime } from '../restore-attributes.ts';
 import { watchHead } from '../secrets.ts';
 import { clean, firstOf, sizeOf } from '../table.ts';
 import { columns, widthOf, wrapped } from '../terminal.ts';
@@ -62,7 +63,7 @@ function tellOf({ io, options }: Context, path: string, tree: Tree): void {
   const { skipped, hidden, hiddenLeftOut } = tree;
   for (const each of skipped)
     io.err(`bellwether: left out ${clean(each)}: neither a file nor a folder\n`);
-  if (skipped.length > 0 && isLikeKubo(options))
+  if (skipped.length > 0 && isLikeKubo(options) && !options.preserve)
     io.err(
       'bellwether: ipfs add stores symbolic links, so its CID differs; add --car keeps them\n',
     );
@@ -179,9 +180,10 @@ async function store(
 
 /** `ipfs add` leaves all hidden entries out. So does `--public`, apart from `/.well-known`. */
 function filterOf(options: Context['options']): TreeFilter {
-  const { hidden, exclude } = options as TreeFilter;
-  if (hidden !== undefined || isLikeKubo(options)) return { hidden: hidden ?? false, exclude };
-  return { hidden: options.public !== true, keepsWellKnown: true, exclude };
+  const { hidden, exclude, preserve } = options as TreeFilter;
+  if (hidden !== undefined || isLikeKubo(options))
+    return { hidden: hidden ?? false, exclude, preserve };
+  return { hidden: options.public !== true, keepsWellKnown: true, exclude, preserve };
 }
 
 /** Checks all paths before any is sent. A glob need match in only one of them. */
@@ -204,6 +206,8 @@ async function add(context: Context): Promise<void> {
     throw new ExitError('usage', `--name names one pin, but ${paths.length} paths make one each`);
   if (paths.indexOf('-') !== paths.lastIndexOf('-'))
     throw new ExitError('usage', '- is given twice, but standard input can be read only once');
+  if (context.options.preserve === true && paths.includes('-'))
+    throw new ExitError('usage', 'standard input has no mode or time for --preserve to keep');
   // List all paths first, so that a wrong one stops the command before anything is sent.
   const listed: [string, Tree | null][] = [];
   const { options } = context;
@@ -276,10 +280,12 @@ async function get({
       'usage',
       `${target} names a folder, but ${what.trim()} is a file; name the file to write`,
     );
+  const attributes = attributesInHeaders(headers);
   if (headers['content-type'] === symlinkType) {
     progress.end();
     const link = await symlinkTarget({ path: target, bytes: length }, () => body);
     await writeAtomically(target, () => symlink(link, target));
+    restoreMtime(target, attributes);
     print(
       { path: target, folder: false, bytes: length, link },
       () => `${target} -> ${clean(link)}\n`,
@@ -288,7 +294,7 @@ async function get({
   }
   const writing = isFolder
     ? writeFolderWhole(target, Readable.from(body, { objectMode: false }), onBytes)
-    : writeFileWhole(target, body, onBytes);
+    : writeFileWhole(target, body, onBytes, attributes);
   await writing.finally(progress.end);
   print({ path: target, folder: isFolder, bytes }, () => `${target}  ${sizeOf(bytes)}\n`);
 }
@@ -323,6 +329,11 @@ export function addContentCommands(program: Command, act: Act): void {
       '--profile <name>',
       'unixfs-v1-2025 (default), unixfs-v0-2015 (the CID of ipfs add), ' +
         'kubo-cidv1 (with --cid-version=1) or kubo-raw-leaves (with --raw-leaves)',
+    )
+    .addOption(
+      new Option('--preserve', 'keep modes, modification times and symbolic links').conflicts(
+        'car',
+      ),
     )
     .option('--label <key=value>', 'label the pin; repeat for each label', keyValue)
     .option('--public', 'let the public gateway serve it; of hidden names only /.well-known')

@@ -21,7 +21,7 @@ const restMsDefault = 2000;
 
 /** Returns a function that lists the folder, and names each entry once that it leaves out. */
 function listerOf({ io, options }: Context, folder: string): () => Promise<Listing> {
-  const { hidden = false, exclude } = options as TreeFilter;
+  const { hidden = false, exclude, preserve } = options as TreeFilter;
   let told = new Set<string>();
   function tell(paths: readonly string[], why: string): void {
     const fresh = paths.filter((path) => !told.has(path));
@@ -31,7 +31,13 @@ function listerOf({ io, options }: Context, folder: string): () => Promise<Listi
   return async () => {
     const listedMs = Date.now();
     const includes = options.gitignore === true ? await gitFilterOf(folder) : undefined;
-    const tree = await treeOf(folder, { hidden, exclude, includes, keepsWellKnown: true });
+    const tree = await treeOf(folder, {
+      hidden,
+      exclude,
+      includes,
+      preserve,
+      keepsWellKnown: true,
+    });
     if (!tree.isFolder)
       throw new ExitError('usage', `${folder} is a file; add it, then run 'bellwether name set'`);
     tell(tree.hiddenLeftOut, 'hidden; --hidden includes such entries');
@@ -97,6 +103,7 @@ export function addSyncCommand(program: Command, act: Act): void {
       "leave out what matches, such as '*.map' or drafts/; repeat for each glob",
       repeated,
     )
+    .option('--preserve', 'keep modes, modification times and symbolic links')
     .option('--gitignore', 'leave out what git would')
     .option('--no-index', 'do not extract, embed or search its text')
     .option(

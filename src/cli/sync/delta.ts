@@ -72,7 +72,7 @@ async function writeBlocks(dag: LocalDag, isNew: (cid: CID) => boolean, put: Put
   const queue = files.values();
   async function work(): Promise<void> {
     for (const { cid, path } of queue)
-      if (!(await readBlocks(path, put)).cid.equals(cid)) throw changed(path);
+      if (!(await readBlocks(path, put, dag.preserves)).cid.equals(cid)) throw changed(path);
   }
   await Promise.all(Array.from({ length: filesAtOnce }, work));
 }

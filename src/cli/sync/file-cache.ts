@@ -27,9 +27,14 @@ export interface HashedFile extends TreeNode {
 /** The hashed files, by their `stampOf`. */
 export type FileCache = ReadonlyMap<string, HashedFile>;
 
-/** Changes whenever the file's content does. */
-export const stampOf = ({ path, bytes, version }: TreeItem): string =>
-  `${bytes} ${version?.inode} ${version?.mtimeMs} ${version?.ctimeMs} ${path}`;
+/**
+ * Changes whenever a file's CID does. It lacks the time of a folder, which also changes with files
+ * that are left out or never rest.
+ */
+export function stampOf({ path, bytes, version, attributes }: TreeItem): string {
+  const stamp = `${bytes} ${version?.inode} ${version?.mtimeMs} ${version?.ctimeMs} ${path}`;
+  return attributes === undefined ? stamp : `mode ${attributes.mode} ${stamp}`;
+}
 
 /** Whether a write after `listedMs` is certain to change the stamp. */
 export const isSettled = ({ version }: TreeItem, listedMs: number): boolean =>

@@ -5,8 +5,10 @@
 import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
+import { type Attributes, attributesOfStats } from '../../content/formats/attributes.ts';
 import { type WalkKey, walkKey } from '../../content/formats/dag-walk.ts';
-import type { PutBlock } from '../../content/formats/file-nodes.ts';
+import { type PutBlock, storeSymlink } from '../../content/formats/file-nodes.ts';
+import { shapeOf } from '../../content/formats/import-profile.ts';
 import {
   importFileNode,
   importFolderNode,
@@ -33,6 +35,9 @@ export interface Listing {
 
 export interface LocalDag {
   readonly root: CID;
+  /** Whether its files have attributes. */
+  readonly preserves: boolean;
+  /** With those of symbolic links. */
   readonly folderBlocks: ReadonlyMap<WalkKey, Uint8Array>;
   /** A path on this machine for the CID of each file. */
   readonly files: ReadonlyMap<WalkKey, string>;
@@ -47,12 +52,14 @@ export interface LocalDag {
 export async function readBlocks(
   path: string,
   put: PutBlock,
+  preserves: boolean,
   onBytes: (count: number) => void = () => undefined,
 ): Promise<HashedFile> {
   const file = await openStable(path, false);
   try {
     const { bytes, secret } = watchHead(file.read(onBytes, file.bytes));
-    const { cid, size } = await importFileNode(put, bytes);
+    const attributes = preserves ? attributesOfStats(file.stats) : undefined;
+    const { cid, size } = await importFileNode(put, bytes, attributes);
     return { cid, size, secret: secret() };
   } finally {
     await file.close();
@@ -69,6 +76,9 @@ export async function localDagOf(
   const files = new Map<WalkKey, string>();
   const folderBlocks = new Map<WalkKey, Uint8Array>();
   const folders = new Map<string, Map<string, TreeNode>>([['', new Map()]]);
+  const folderAttributes = new Map<string, Attributes | undefined>();
+  const preserves = tree.attributes !== undefined;
+  const keep: PutBlock = async (cid, bytes) => void folderBlocks.set(walkKey(cid), bytes);
   const readers = createSemaphore(filesAtOnce);
   const failed = new AbortController();
   let filesRead = 0;
@@ -83,12 +93,17 @@ export async function localDagOf(
     filesRead += 1;
     return readers.run(async () => {
       failed.signal.throwIfAborted();
-      return readBlocks(path, async () => undefined, onBytes);
+      return readBlocks(path, async () => undefined, preserves, onBytes);
     });
   }
 
   const hashing = tree.items.map(async (item) => {
-    if (item.type === 'directory') return void folders.set(item.path, new Map());
+    if (item.type === 'directory') {
+      folderAttributes.set(item.path, item.attributes);
+      return void folders.set(item.path, new Map());
+    }
+    if (item.target !== undefined && !kept?.has(item.path))
+      return link(item.path, await storeSymlink(keep, shapeOf(), item.target, item.attributes));
     const path = join(folder, item.path);
     const stamp = stampOf(item);
     const node = kept?.get(item.path) ?? known.get(stamp) ?? (await read(path));
@@ -99,10 +114,10 @@ export async function localDagOf(
   });
   await Promise.all(hashing).finally(() => failed.abort());
 
-  const keep: PutBlock = async (cid, bytes) => void folderBlocks.set(walkKey(cid), bytes);
   // A listing has each folder before what is in it.
   for (const [path, children] of [...folders].slice(1).reverse())
-    link(path, await importFolderNode(keep, children));
-  const { cid: root } = await importFolderNode(keep, present(folders.get(''), 'the top folder'));
-  return { root, folderBlocks, files, secrets, filesRead, cache };
+    link(path, await importFolderNode(keep, children, folderAttributes.get(path)));
+  const top = present(folders.get(''), 'the top folder');
+  const { cid: root } = await importFolderNode(keep, top, tree.attributes);
+  return { root, preserves, folderBlocks, files, secrets, filesRead, cache };
 }

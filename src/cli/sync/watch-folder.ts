@@ -42,7 +42,7 @@ class Disturbed extends Error {}
 
 function digestOf({ tree }: Listing, busy: readonly string[]): string {
   const resting = tree.items.filter(({ path }) => !busy.includes(path));
-  return hash('sha256', resting.map(stampOf).join('\0'));
+  return hash('sha256', [tree.attributes?.mode, ...resting.map(stampOf)].join('\0'));
 }
 
 /** Why the new version looks like half a build, or null. */
@@ -59,7 +59,7 @@ function lossOf(old: Outline | null, now: Outline, restedMs: Ms): string | null 
 async function withoutBusy(deps: WatchDeps, listing: Listing, busy: readonly string[]) {
   const kept = await deps.stored.filesAt(busy);
   const items = listing.tree.items.filter(({ path }) => kept.has(path) || !busy.includes(path));
-  const files = items.filter(({ type }) => type === 'file');
+  const files = items.filter(({ type, symlink }) => type === 'file' && !symlink);
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
   return { ...listing, kept, tree: { ...listing.tree, items, files: files.length, bytes } };
 }

@@ -908,6 +908,9 @@ export interface Operations {
       on?: string | string[];
       everywhere?: boolean;
       profile?: 'unixfs-v1-2025' | 'unixfs-v0-2015' | 'kubo-cidv1' | 'kubo-raw-leaves';
+      preserve?: boolean;
+      mode?: string;
+      mtime?: string;
       car?: boolean;
       root?: string | string[];
       base?: string;
@@ -2792,6 +2795,11 @@ export interface ContentListing {
     cid?: string;
     /** A symbolic link, whose bytes are its target */
     symlink?: boolean;
+    /** The stored permission bits, and the modification time in seconds since 1970 */
+    attributes?: {
+      mode?: number;
+      mtime?: string;
+    };
   }[];
 }
 export interface FilePage {

@@ -9,7 +9,8 @@ import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { present } from '../../base/assert.ts';
-import { checkFileNode } from './built-nodes.ts';
+import { type Attributes, attributeFields, withAttributes } from './attributes.ts';
+import { checkFileNode, misbuilt } from './built-nodes.ts';
 import { dagPbCode, rawCode } from './cid-text.ts';
 import type { FileShape } from './import-profile.ts';
 
@@ -109,12 +110,38 @@ export async function storeAbove(
   }
 }
 
-/** A block is passed on as soon as it is cut. The store overlaps the writes. */
+/** Runs `build`, whose last block is its root, and stores that root with the attributes. */
+export async function storeWithAttributes<Node extends Pick<FileNode, 'cid' | 'size'>>(
+  put: PutBlock,
+  attributes: Attributes,
+  build: (put: PutBlock) => Promise<Node>,
+): Promise<Node> {
+  const held: [CID, Uint8Array][] = [];
+  const plain = await build(async (cid, bytes) => {
+    for (const earlier of held.splice(0, 1, [cid, bytes])) await put(...earlier);
+  });
+  const [last, bare] = present(held[0], 'the last block');
+  if (!last.equals(plain.cid)) throw misbuilt(plain.cid, 'it is not the last block');
+  const block = withAttributes(bare, attributes);
+  const cid = CID.create(last.version, dagPbCode, await sha256.digest(block));
+  await put(cid, block);
+  return { ...plain, cid, size: plain.size + BigInt(block.length - bare.length) };
+}
+
+/**
+ * A block is passed on as soon as it is cut. The store overlaps the writes. As in kubo, a file with
+ * attributes has no raw leaves.
+ */
 export function storeFile(
   put: PutBlock,
   shape: FileShape,
   content: AsyncIterable<Uint8Array>,
+  attributes?: Attributes,
 ): Promise<FileNode> {
+  if (attributes !== undefined)
+    return storeWithAttributes(put, attributes, (own) =>
+      storeFile(own, { ...shape, hasRawLeaves: false }, content),
+    );
   async function* leaves(): AsyncGenerator<FileNode> {
     for await (const chunk of fixedSize({ chunkSize: shape.leafBytes })(content))
       yield await storeLeaf(put, shape, chunk);
@@ -122,17 +149,19 @@ export function storeFile(
   return storeAbove(put, shape, leaves());
 }
 
-/** The target is not content, so it adds no bytes to an import. */
+/** The target is not content, so it adds no bytes to an import. A link has no mode. */
 export async function storeSymlink(
   put: PutBlock,
   shape: FileShape,
   target: string,
+  { mtime }: Attributes = {},
 ): Promise<FileNode> {
   const text = Buffer.from(target);
   const data = Buffer.concat([
     field(tags.type, types.symlink),
     field(tags.data, text.length),
     text,
+    attributeFields({ mtime }),
   ]);
   return { ...(await storeNode(put, shape, { data, bytes: text.length }, [])), bytes: 0 };
 }

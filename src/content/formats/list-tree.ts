@@ -8,6 +8,7 @@ import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Listing } from '../api.ts';
+import { type Attributes, attributesOfEntry } from './attributes.ts';
 import { type BlockKey, blockKey, cidText, rawCode, wantedCid } from './cid-text.ts';
 import { type WalkKey, walkKey } from './dag-walk.ts';
 import { sizeOf } from './file-bytes.ts';
@@ -54,6 +55,7 @@ interface Child extends Listing {
 interface Folder {
   readonly children: Child[];
   readonly bytes: number;
+  readonly attributes: Attributes | undefined;
   entries: number;
   characters: number;
   longestPath: number;
@@ -66,7 +68,13 @@ const tooLarge = (why: string): AgentError =>
 const flatText = (cid: CID): CidText => Buffer.from(cidText(cid), 'latin1').toString('latin1');
 
 export function fileListing(path: string, entry: Entry): Listing {
-  const file = { path, type: 'file', bytes: sizeOf(entry) } as const;
+  const attributes = attributesOfEntry(entry);
+  const file: Listing = {
+    path,
+    type: 'file',
+    bytes: sizeOf(entry),
+    ...(attributes && { attributes }),
+  };
   return entry.type === 'file' && entry.unixfs.type === 'symlink'
     ? { ...file, symlink: true }
     : file;
@@ -108,7 +116,8 @@ function readFolders(top: Directory, deps: TreeDeps, entriesMax: number): Promis
       folders.get(walkKey(cid)) ??
       (await readFolder(seen ?? ((await deps.load(cid)) as Directory), depth + 1));
     folders.set(walkKey(cid), folder);
-    return { path: name, type: 'directory', bytes: folder.bytes, folder } as const;
+    const { bytes, attributes } = folder;
+    return { path: name, type: 'directory', bytes, attributes, folder } as const;
   }
 
   async function readFolder(directory: Directory, depth: number): Promise<Folder> {
@@ -116,7 +125,15 @@ function readFolders(top: Directory, deps: TreeDeps, entriesMax: number): Promis
     if (depth > depthMax) throw tooLarge(`more than ${depthMax} levels`);
     if (openLinks > openLinksMax) throw tooLarge(`more than ${openLinksMax} links on one path`);
     const bytes = sizeOf(directory);
-    const folder: Folder = { children: [], bytes, entries: 0, characters: 0, longestPath: 0 };
+    const attributes = attributesOfEntry(directory);
+    const folder: Folder = {
+      children: [],
+      bytes,
+      attributes,
+      entries: 0,
+      characters: 0,
+      longestPath: 0,
+    };
     const links = readAhead(childrenOf(directory, deps.source), {
       read: look,
       bytesOf: ({ cid }) => (cid.code === rawCode ? 0 : aheadBytes),
@@ -160,15 +177,19 @@ export async function listFolder(
     for (const child of children) {
       await deps.pace();
       if (found.length >= pageEntries) await deps.onPage(found.splice(0));
-      const { type, bytes, cid, symlink, folder } = child;
+      const { type, bytes, cid, symlink, attributes, folder } = child;
       const path = `${prefix}${child.path}`;
-      if (folder === undefined) found.push({ path, type, bytes, cid, ...(symlink && { symlink }) });
+      const own: Listing = { path, type, bytes, ...(attributes && { attributes }) };
+      if (folder === undefined) found.push({ ...own, cid, ...(symlink && { symlink }) });
       else {
-        found.push({ path, type, bytes });
+        found.push(own);
         await unfold(folder, path === '' ? '' : `${path}/`);
       }
     }
   }
-  await unfold(await readFolders(top, deps, entriesMax), '');
+  const folder = await readFolders(top, deps, entriesMax);
+  const { bytes, attributes } = folder;
+  if (attributes !== undefined) found.push({ path: '', type: 'directory', bytes, attributes });
+  await unfold(folder, '');
   await deps.onPage(found);
 }

@@ -1,10 +1,11 @@
 /**
  * Converts between folders and tar streams. Entries are processed one at a time with backpressure,
  * so memory does not grow with the folder. An archive may be gzipped. Names that would escape the
- * folder are refused, and so are symbolic links in an upload.
+ * folder are refused, and so are symbolic links in an upload that does not preserve them.
  */
 import { isUtf8 } from 'node:buffer';
 import { once } from 'node:events';
+import { constants } from 'node:fs';
 import { PassThrough, type Readable, Transform } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
@@ -12,6 +13,7 @@ import tar from 'tar-stream';
 import { AgentError, errorText } from '../../base/error.ts';
 import { unpacked } from '../../system/byte-streams.ts';
 import type { AddEntry, Listing } from '../api.ts';
+import { type Attributes, mtimePattern } from './attributes.ts';
 import { createPace } from './pace.ts';
 
 const pathCharactersMax = 4096;
@@ -53,7 +55,10 @@ function mustBePlain(name: string, header: tar.Header): void {
     throw refusedEntry(pax['GNU.sparse.name'] ?? name, `is a sparse file; ${noHoles}`);
   if (type === null) throw refusedEntry(name, `is a special or sparse file; ${noHoles}`);
   if (storedTypes.has(type)) return;
-  const remedy = type === 'symlink' ? '; --dereference packs its target instead' : '';
+  const remedy =
+    type === 'symlink'
+      ? '; --dereference packs its target instead, and preserve=true keeps it'
+      : '';
   throw refusedEntry(name, `is a ${type}: only files and folders can be added${remedy}`);
 }
 
@@ -113,10 +118,44 @@ function endMarkCheck(): Transform {
 
 function linkOf(path: string, header: tar.Header): AddEntry {
   const name = paxOf(header).linkpath || Buffer.from(header.linkname ?? '', 'latin1').toString();
-  if (header.type === 'symlink')
+  if (header.type === 'symlink') {
+    if (name === '' || name.includes('\0') || Buffer.byteLength(name) >= pathCharactersMax)
+      throw refusedEntry(path, 'is a symbolic link without a valid target');
     return { path, content: null, link: { type: 'symbolic', target: name } };
+  }
   const target = pathInside(name, 'the target of a hard link') ?? '';
   return { path, content: null, link: { type: 'hard', target } };
+}
+
+/** Every header has a mode. This pax comment tells a stored one from a default. */
+const storedMode = 'stored mode';
+
+/** `all` takes those of every header, and `stored` only those that `writeTar` was given. */
+type AttributeSource = 'all' | 'stored';
+
+function attributesIn(header: tar.Header, source?: AttributeSource): Attributes | undefined {
+  if (source === undefined) return undefined;
+  const { comment, mtime: exact } = paxOf(header);
+  const takesAll = source === 'all';
+  const mode = takesAll || comment === storedMode ? header.mode & 0o7777 : undefined;
+  const mtime = exact ?? (takesAll ? `${header.mtime.getTime() / 1000}` : undefined);
+  if (mtime !== undefined && !mtimePattern.test(mtime))
+    throw refusedEntry(header.name, 'has no valid modification time');
+  return mode === undefined && mtime === undefined ? undefined : { mode, mtime };
+}
+
+/** The fields of a header that hold an item's attributes, or else the defaults. */
+function attributeFieldsOf({ attributes }: TarItem, modeDefault: number, mtimeDefault: Date) {
+  if (attributes === undefined) return { mode: modeDefault, mtime: mtimeDefault };
+  const { mode, mtime } = attributes;
+  // The plain field has whole seconds in 31 bits.
+  const seconds = Math.min(Math.max(0, Number(mtime)), 2 ** 31 - 1);
+  return {
+    // The packer would replace a mode of 0. It drops the bits of the file type.
+    mode: (mode ?? modeDefault) | constants.S_IFREG,
+    mtime: mtime === undefined ? mtimeDefault : new Date(seconds * 1000),
+    pax: { ...(mtime && { mtime }), ...(mode !== undefined && { comment: storedMode }) },
+  };
 }
 
 /** One entry's bytes; whatever the consumer left unread is skipped, so that the archive goes on. */
@@ -139,13 +178,19 @@ function contentOf(entry: AsyncIterable<Uint8Array>) {
   };
 }
 
+interface TarReading {
+  readonly takesSymlinks?: boolean;
+  /** Without it, entries have no attributes. */
+  readonly attributes?: AttributeSource;
+}
+
 /**
  * Yields the entries of an archive in order. A folder is yielded only if it is empty; an archive
- * names a folder before its files.
+ * names a folder before its files. A folder with attributes is always yielded, the top one as ''.
  */
 export async function* readTar(
   source: Readable,
-  { takesSymlinks = false } = {},
+  { takesSymlinks = false, attributes: attributeSource }: TarReading = {},
 ): AsyncIterable<AddEntry> {
   const { extract, nameOf } = createParser();
   // tar-stream is typed for streamx, but works with Node's streams.
@@ -167,13 +212,16 @@ export async function* readTar(
       if (type !== 'symlink' || !takesSymlinks) mustBePlain(name, entry.header);
       const path = pathInside(name);
       if (folder !== null && !path?.startsWith(`${folder}/`)) yield { path: folder, content: null };
-      folder = type === 'directory' ? path : null;
+      const attributes = attributesIn(entry.header, attributeSource);
+      const own = attributes && { attributes };
+      folder = type === 'directory' && own === undefined ? path : null;
       const { content, skip } = contentOf(entry as AsyncIterable<Uint8Array>);
       if (path !== null && (type === 'link' || type === 'symlink'))
-        yield linkOf(path, entry.header);
-      else if (path !== null && type !== 'directory') yield { path, content };
+        yield { ...linkOf(path, entry.header), ...own };
+      else if (path !== null && type !== 'directory') yield { path, content, ...own };
       else if (type !== 'directory')
         throw new AgentError('bad-request', `tar entry '${name}': a file has a name`);
+      else if (own !== undefined) yield { path: path ?? '', content: null, ...own };
       await skip();
     }
   } catch (thrown) {
@@ -227,15 +275,22 @@ async function packInto<Item extends TarItem>(
     while (out.writableNeedDrain) await once(out, 'drain', { signal: closed.signal });
     const { path, type, bytes } = item;
     if (type === 'directory') {
-      pack.entry({ name: path + folderSuffix, type: 'directory', mode: 0o755, mtime });
+      const name = (path || '.') + folderSuffix;
+      pack.entry({ name, type: 'directory', ...attributeFieldsOf(item, 0o755, mtime) });
       continue;
     }
     if (item.symlink) {
       const linkname = await symlinkTarget(item, () => read(item));
-      pack.entry({ name: path, type: 'symlink', linkname, mode: 0o777, mtime });
+      pack.entry({
+        name: path,
+        type: 'symlink',
+        linkname,
+        ...attributeFieldsOf(item, 0o777, mtime),
+      });
       continue;
     }
-    const header = { name: path, type: 'file', size: bytes, mode: 0o644, mtime } as const;
+    const fields = attributeFieldsOf(item, 0o644, mtime);
+    const header = { name: path, type: 'file', size: bytes, ...fields } as const;
     const content = read(item);
     if (content instanceof Uint8Array) await packWhole(pack, header, content);
     else await pipeline(content, pack.entry(header) as unknown as NodeJS.WritableStream);

@@ -1,6 +1,8 @@
 /** Compares two UnixFS trees. A folder, or a shard of one, that is the same in both is not read. */
+import { isDeepStrictEqual } from 'node:util';
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
+import { attributesOfEntry } from './attributes.ts';
 import type { BlockLoader } from './car-file.ts';
 import { cidText, dagPbCode } from './cid-text.ts';
 import { childrenOf, type Directory, sourceOf, withoutShared } from './folder-entries.ts';
@@ -23,8 +25,15 @@ export interface Tree {
   readonly isFile?: (cid: CID) => boolean;
 }
 
-/** Yields the differences in the order of their names, depth first. */
-export function differences(from: Tree, to: Tree): AsyncGenerator<Difference> {
+/**
+ * Yields the differences in the order of their names, depth first. A folder with other attributes
+ * is changed only if nothing in it differs, because a change in it also changes its time.
+ */
+export function differences(
+  from: Tree,
+  to: Tree,
+  { ignoresFolderAttributes = false } = {},
+): AsyncGenerator<Difference> {
   let entries = 0;
   const tooLarge = (why: string): AgentError =>
     new AgentError('too-large', `the folders that differ ${why}`);
@@ -62,13 +71,18 @@ export function differences(from: Tree, to: Tree): AsyncGenerator<Difference> {
     }
     const before = await entriesOf(withoutShared(oldFolder, newFolder), from);
     const after = await entriesOf(withoutShared(newFolder, oldFolder), to);
+    let isSameInside = true;
     for (const name of [...new Set([...before.keys(), ...after.keys()])].sort()) {
       const was = before.get(name);
       const is = after.get(name);
-      if (was && is) {
-        if (!was.equals(is)) yield* compare(was, is, [...names, name]);
-      } else yield { path: [...names, name].join('/'), change: was ? 'removed' : 'added' };
+      if (was?.equals(is)) continue;
+      isSameInside = false;
+      if (was && is) yield* compare(was, is, [...names, name]);
+      else yield { path: [...names, name].join('/'), change: was ? 'removed' : 'added' };
     }
+    if (!isSameInside || ignoresFolderAttributes) return;
+    if (!isDeepStrictEqual(attributesOfEntry(oldFolder), attributesOfEntry(newFolder)))
+      yield { path: names.join('/'), change: 'changed' };
   }
 
   return compare(from.root, to.root, []);

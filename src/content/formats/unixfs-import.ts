@@ -12,10 +12,17 @@ import { sha256 } from 'multiformats/hashes/sha2';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import type { AddEntry, SmallFile } from '../api.ts';
+import { type Attributes, attributeFields } from './attributes.ts';
 import { countFolderLinks, misbuilt } from './built-nodes.ts';
 import { rawCode } from './cid-text.ts';
 import { entryNames } from './entry-path.ts';
-import { type FileNode, type PutBlock, storeFile, storeSymlink } from './file-nodes.ts';
+import {
+  type FileNode,
+  type PutBlock,
+  storeFile,
+  storeSymlink,
+  storeWithAttributes,
+} from './file-nodes.ts';
 import {
   type ImportProfile,
   importProfileDefault,
@@ -25,6 +32,8 @@ import {
 
 const filesAtOnceMax = 8;
 const entriesMax = 2_000_000;
+/** The default profile shards a folder whose block would be larger. */
+const flatFolderBytesMax = 256 * 1024;
 
 export interface Imported {
   readonly root: CID;
@@ -78,13 +87,15 @@ interface Stored {
   readonly file: FileNode | null;
   /** For a hard link: the path of its file, which may still be on its way. */
   readonly sameAs?: string;
+  /** Those of a folder. */
+  readonly attributes?: Attributes | undefined;
 }
 
 type Target = Parameters<typeof importer>[1];
 
-const folderOptionsOf = (profile: ImportProfile): ImporterOptions =>
+const folderOptionsOf = (profile: ImportProfile, reservedBytes: number): ImporterOptions =>
   profile === 'unixfs-v1-2025'
-    ? { profile }
+    ? { profile, shardSplitThresholdBytes: flatFolderBytesMax - reservedBytes }
     : { profile: 'unixfs-v0-2015', cidVersion: shapeOf(profile).cidVersion };
 
 /** Stores up to `filesAtOnceMax` files concurrently and yields each as it completes. */
@@ -153,12 +164,16 @@ export async function importUnixfs(
     onBytes(file.bytes);
   };
 
-  async function storeOne({ path, content, link }: AddEntry): Promise<Stored> {
+  async function storeOne({ path, content, link, attributes }: AddEntry): Promise<Stored> {
     if (link?.type === 'hard') return { path, file: null, sameAs: link.target };
-    if (link !== undefined) return { path, file: await storeSymlink(put, shape, link.target) };
-    if (content === null) return { path, file: null };
+    if (link !== undefined)
+      return { path, file: await storeSymlink(put, shape, link.target, attributes) };
+    if (content === null) return { path, file: null, attributes };
     files += 1;
-    return { path, file: await storeFile(put, shape, countingContent(content, onBytes)) };
+    return {
+      path,
+      file: await storeFile(put, shape, countingContent(content, onBytes), attributes),
+    };
   }
 
   async function* checkPaths(source: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
@@ -173,7 +188,7 @@ export async function importUnixfs(
     checkPaths,
     (checked) => importFiles(checked, storeOne),
     (stored) => withHardLinks(stored, onCopy),
-    (stored) => buildTree(stored, (children) => makeFolder(put, children, profile)),
+    (stored) => buildTree(stored, (children, own) => makeFolder(put, children, profile, own)),
   );
   return { root, bytes, files };
 }
@@ -220,10 +235,15 @@ function childrenOf(folders: Folders, path: string): Map<string, ImportResult> {
  */
 async function buildTree(
   stored: AsyncIterable<Stored>,
-  folderOf: (children: ReadonlyMap<string, ImportResult>) => Promise<ImportResult>,
+  folderOf: (
+    children: ReadonlyMap<string, ImportResult>,
+    own?: Attributes,
+  ) => Promise<ImportResult>,
 ): Promise<CID> {
   const folders: Folders = new Map();
-  for await (const { path, file } of stored) {
+  const attributesByPath = new Map<string, Attributes>();
+  for await (const { path, file, attributes } of stored) {
+    if (attributes !== undefined) attributesByPath.set(path, attributes);
     const [folder, name] = splitPath(path);
     if (file === null) childrenOf(folders, path);
     else childrenOf(folders, folder).set(name, file);
@@ -232,17 +252,28 @@ async function buildTree(
   for (const [path, children] of [...folders].reverse()) {
     if (path === '') continue;
     const [folder, name] = splitPath(path);
-    childrenOf(folders, folder).set(name, await folderOf(children));
+    childrenOf(folders, folder).set(name, await folderOf(children, attributesByPath.get(path)));
   }
   const [only] = top.values();
   if (only === undefined) throw new AgentError('bad-request', 'entries: nothing to add');
   return (top.size === 1 ? only : await folderOf(top)).cid;
 }
 
-async function makeFolder(
+function makeFolder(
   put: PutBlock,
   children: ReadonlyMap<string, ImportResult>,
   profile: ImportProfile,
+  attributes?: Attributes,
+): Promise<ImportResult> {
+  const options = folderOptionsOf(profile, attributes ? attributeFields(attributes).length : 0);
+  const build = (own: PutBlock): Promise<ImportResult> => makePlainFolder(own, children, options);
+  return attributes === undefined ? build(put) : storeWithAttributes(put, attributes, build);
+}
+
+async function makePlainFolder(
+  put: PutBlock,
+  children: ReadonlyMap<string, ImportResult>,
+  options: ImporterOptions,
 ): Promise<ImportResult> {
   // Every block but the root is itself the target of one link.
   let entries = 1;
@@ -256,7 +287,7 @@ async function makeFolder(
   };
   // The importer's own types ask for a whole store; it only ever puts.
   const results = importer([], blocks as unknown as Target, {
-    ...folderOptionsOf(profile),
+    ...options,
     wrapWithDirectory: true,
     // All in it is stored already: its results go straight to the tree builder.
     dagBuilder: async function* () {
@@ -278,10 +309,12 @@ export type TreeNode = Pick<ImportResult, 'cid' | 'size'>;
 export const importFileNode = (
   put: PutBlock,
   content: AsyncIterable<Uint8Array>,
-): Promise<TreeNode> => storeFile(put, shapeOf(), content);
+  attributes?: Attributes,
+): Promise<TreeNode> => storeFile(put, shapeOf(), content, attributes);
 
 /** One folder of finished entries under the default profile. */
 export const importFolderNode = (
   put: PutBlock,
   children: ReadonlyMap<string, TreeNode>,
-): Promise<TreeNode> => makeFolder(put, children, importProfileDefault);
+  attributes?: Attributes,
+): Promise<TreeNode> => makeFolder(put, children, importProfileDefault, attributes);

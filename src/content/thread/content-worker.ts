@@ -105,16 +105,17 @@ async function* entriesOf(reader: PartReader): AsyncGenerator<AddEntry> {
     const part = await reader.next();
     if (part === null) return;
     const path = present(part.path, 'the first part of an entry has its path');
+    const { attributes } = part;
     if (part.isDirectory) {
-      yield { path, content: null, link: part.link };
+      yield { path, content: null, link: part.link, attributes };
       continue;
     }
     if (part.last) {
-      yield { path, content: one(part.bytes) };
+      yield { path, content: one(part.bytes), attributes };
       continue;
     }
     const content = contentOf(reader, part.bytes);
-    yield { path, content: content.parts() };
+    yield { path, content: content.parts(), attributes };
     if (!(await content.readToEnd)) return; // its import failed and reports the error
   }
 }

@@ -24,6 +24,7 @@ export interface Part {
   /** True for a link too, since neither has content. */
   readonly isDirectory: boolean;
   readonly link?: AddEntry['link'];
+  readonly attributes?: AddEntry['attributes'];
   readonly bytes: Uint8Array | null;
   readonly last: boolean;
 }
@@ -181,9 +182,9 @@ export async function sendEntries(
   entries: AsyncIterable<AddEntry>,
 ): Promise<void> {
   const chunks = createChunker();
-  for await (const { path, content, link } of entries) {
+  for await (const { path, content, link, attributes } of entries) {
     if (content === null) {
-      await writer.write({ path, isDirectory: true, link, bytes: null, last: true });
+      await writer.write({ path, isDirectory: true, link, attributes, bytes: null, last: true });
       continue;
     }
     let waiting: Uint8Array | null = null;
@@ -191,12 +192,18 @@ export async function sendEntries(
     for await (const chunk of chunks(content)) {
       if (waiting !== null) {
         const name = first ? path : null;
-        await writer.write({ path: name, isDirectory: false, bytes: waiting, last: false });
+        await writer.write({
+          path: name,
+          isDirectory: false,
+          attributes,
+          bytes: waiting,
+          last: false,
+        });
         first = false;
       }
       waiting = chunk;
     }
     const name = first ? path : null;
-    await writer.write({ path: name, isDirectory: false, bytes: waiting, last: true });
+    await writer.write({ path: name, isDirectory: false, attributes, bytes: waiting, last: true });
   }
 }

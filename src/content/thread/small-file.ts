@@ -15,9 +15,9 @@ export async function smallFileOf(
   const rest = entries[Symbol.asyncIterator]();
   const first = await rest.next();
   if (first.done === true) return rejoined([], rest);
-  const { path, content } = first.value;
+  const { path, content, attributes } = first.value;
   // A file in a folder makes the folder the root.
-  if (content === null || path.includes('/')) return rejoined([first.value], rest);
+  if (content === null || path.includes('/') || attributes) return rejoined([first.value], rest);
   const source = content[Symbol.asyncIterator]();
   const chunks: Uint8Array[] = [];
   const whole: AddEntry = { path, content: rejoined(chunks, source) };

@@ -9,6 +9,11 @@ import { present } from '../../base/assert.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { ProblemError, wrongField } from '../../base/problem-error.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
+import {
+  type Attributes,
+  attributeHeaders,
+  mtimePattern,
+} from '../../content/formats/attributes.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { importProfiles } from '../../content/formats/import-profile.ts';
 import { carType, symlinkType } from '../../content/formats/media-type.ts';
@@ -54,6 +59,15 @@ const addQuery = z.strictObject({
   on: z.union([z.string(), z.array(z.string())]).optional(),
   everywhere: z.stringbool().optional(),
   profile: z.enum(importProfiles).optional(),
+  /** Keeps the modes, modification times and symbolic links of a tar. */
+  preserve: z.stringbool().default(false),
+  /** For a single file: the mode to store, in octal. */
+  mode: z
+    .string()
+    .regex(/^[0-7]{1,4}$/, 'It takes up to four octal digits')
+    .optional(),
+  /** For a single file: the modification time to store, in seconds since 1970. */
+  mtime: z.string().regex(mtimePattern, 'It takes seconds since 1970').optional(),
   /** The tar holds CAR files, which are one import. */
   car: z.stringbool().default(false),
   /** For CARs: the roots to pin, in place of those in the headers. */
@@ -85,8 +99,9 @@ const getAnswers = {
 async function* oneFile(
   content: AsyncIterable<Uint8Array>,
   path = 'file',
+  attributes?: Attributes,
 ): AsyncIterable<AddEntry> {
-  yield { path, content: whole(content) };
+  yield { path, content: whole(content), attributes };
 }
 
 /**
@@ -95,10 +110,11 @@ async function* oneFile(
  */
 async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEntry> {
   let isEmpty = true;
-  for await (const { path, content, link: own } of entries) {
+  for await (const { path, content, link: own, attributes } of entries) {
     isEmpty = false;
-    const link = own && { ...own, target: `folder/${own.target}` };
-    yield { path: `folder/${path}`, content: content && swept(content), link };
+    const link = own?.type === 'hard' ? { ...own, target: `folder/${own.target}` } : own;
+    const inside = path === '' ? 'folder' : `folder/${path}`;
+    yield { path: inside, content: content && swept(content), link, attributes };
   }
   if (isEmpty) yield { path: 'folder', content: null };
 }
@@ -123,6 +139,26 @@ function ruleOf(given: string | readonly string[] | undefined): PinFields['on'] 
   throw wrongField('query.on', given, error.issues[0]?.message ?? '');
 }
 
+/** The attributes of a single file. Refuses the fields that do not fit the body. */
+function attributesOf(
+  { preserve, mode, mtime, profile }: z.infer<typeof addQuery>,
+  body: 'file' | 'tar' | 'car',
+): Attributes | undefined {
+  const given = mode ?? mtime;
+  if (preserve && body !== 'tar')
+    throw wrongField(
+      'query.preserve',
+      preserve,
+      'Only a folder takes it; a file takes mode and mtime',
+    );
+  if (given !== undefined && body !== 'file')
+    throw wrongField(mode ? 'query.mode' : 'query.mtime', given, 'Only a single file takes it');
+  if ((preserve || given !== undefined) && profile === 'kubo-raw-leaves')
+    throw wrongField('query.profile', profile, 'A file with a mode or a time has no raw leaves');
+  if (given === undefined) return undefined;
+  return { mode: mode === undefined ? undefined : Number.parseInt(mode, 8), mtime };
+}
+
 async function add(
   { pins }: Agent['pinset'],
   query: z.infer<typeof addQuery>,
@@ -142,6 +178,7 @@ async function add(
     throw wrongField('query.root', query.root, 'Only a CAR takes it');
   if (!isCar && query.base !== undefined)
     throw wrongField('query.base', query.base, 'Only a CAR takes it');
+  const attributes = attributesOf(query, isCar ? 'car' : isTar ? 'tar' : 'file');
   const asked = [query.root ?? []].flat().map(rootOf);
   const upload: Upload = {
     fields: { name, min, max, on: ruleOf(query.on), everywhere },
@@ -154,7 +191,9 @@ async function add(
   };
   function contentOf(body: Readable): Content {
     if (isCar) return { car: { files: isTar ? readTar(body) : oneFile(body, ''), roots: asked } };
-    return { entries: isTar ? oneFolder(readTar(body)) : oneFile(body) };
+    if (!isTar) return { entries: oneFile(body, 'file', attributes) };
+    const preserving = { takesSymlinks: true, attributes: 'all' } as const;
+    return { entries: oneFolder(readTar(body, query.preserve ? preserving : {})) };
   }
   const adding = reading(source, (body) => pins.add(contentOf(body), upload));
   const { item, roots, ...added } = await adding.catch(withoutWrapper);
@@ -216,6 +255,9 @@ async function get(
   guard(exchange);
   const [only] = items;
   if (items.length === 1 && only?.path === '' && only.type === 'file') {
+    const { mode, mtime } = only.attributes ?? {};
+    if (mode !== undefined) reply.header(attributeHeaders.mode, mode.toString(8));
+    if (mtime !== undefined) reply.header(attributeHeaders.mtime, mtime);
     const file = { etag, type: only.symlink ? symlinkType : mediaTypeOf(path), size: only.bytes };
     return sendBytes(exchange, file, peeked?.content ?? ((span) => agent.cat(cid, path, span)));
   }

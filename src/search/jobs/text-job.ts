@@ -51,11 +51,14 @@ function edgesOf(cid: CidText, path: string, links: readonly string[], paths: Re
 }
 
 /** Content that is not UnixFS has no files. It can still be found by its pin's name. */
-const listingOf = (content: ContentSource, cid: CidText): Promise<readonly Listing[]> =>
-  content.ls(cid, '').catch((thrown: unknown) => {
+async function listingOf(content: ContentSource, cid: CidText): Promise<readonly Listing[]> {
+  const all = await content.ls(cid, '').catch((thrown: unknown): Listing[] => {
     if (asAgentError(thrown).code === 'bad-request') return [];
     throw thrown;
   });
+  // A folder with attributes lists itself.
+  return all[0]?.path === '' && all[0].type === 'directory' ? all.slice(1) : all;
+}
 
 /** What an attempt has written. */
 interface Written {

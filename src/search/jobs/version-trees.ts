@@ -26,7 +26,12 @@ export async function changedPaths(
   const { differences } = await import('../../content/formats/tree-diff.ts');
   const paths = new Set<string>();
   let characters = 0;
-  for await (const { path, change } of differences(treeOf(content, from), treeOf(content, to))) {
+  const how = { ignoresFolderAttributes: true };
+  for await (const { path, change } of differences(
+    treeOf(content, from),
+    treeOf(content, to),
+    how,
+  )) {
     if (path === '') return null;
     const sides = [...(change === 'added' ? [] : [from]), ...(change === 'removed' ? [] : [to])];
     const below = (await Promise.all(sides.map((side) => content.ls(side, path)))).flat();

@@ -30,6 +30,10 @@ export const ContentListing = z.object({
       bytes: int,
       cid: text.optional(),
       symlink: flag.optional().describe('A symbolic link, whose bytes are its target'),
+      attributes: z
+        .object({ mode: int.optional(), mtime: text.optional() })
+        .optional()
+        .describe('The stored permission bits, and the modification time in seconds since 1970'),
     }),
   ),
 });
