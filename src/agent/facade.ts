@@ -25,7 +25,7 @@ export function createFacade(context: Context, services: Services): Facade {
     whatIf: () => joined(services.whatIf),
     stores: content,
     copiesDefault: config.replication,
-    mayWriteNewFormats: async () => joined(services.mayWriteNewFormats)(),
+    mayWriteNewFormats: async (format) => joined(services.mayWriteNewFormats)(format),
     add: async (entries, how, plan) => content().add(entries, how, plan),
     addCar: async (car, how, plan) => content().addCar(car, how, plan),
     waitForCopies: async (wanted) => content().waitForCopies(wanted),
@@ -49,6 +49,7 @@ export function createFacade(context: Context, services: Services): Facade {
     peerId: () => node.current()?.self ?? null,
     status: () => joined(view).status(),
     clusterWallMs: () => joined(view).clusterWallMs(),
+    reachedWallMs: () => joined(view).reachedWallMs(),
     readiness: () => runningView()?.readiness() ?? notJoined,
     leader: () =>
       runningView()?.leader() ?? {

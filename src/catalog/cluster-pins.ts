@@ -8,7 +8,7 @@ import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { isPackPin, reservedPrefix } from '../wire/reserved-keys.ts';
 import { anyValue, defineRow } from '../wire/row.ts';
-import { namesHolding } from './holds.ts';
+import { isShared, namesHolding } from './holds.ts';
 import { defineQuery, pageLimitMax } from './query.ts';
 import { indexKeys, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
@@ -43,7 +43,7 @@ export interface SharedPin {
   readonly cid: CidText;
   readonly pin: PinRecord | null;
   readonly hasTombstone: boolean;
-  /** The cluster itself or a name needs the pin, so they cannot end it. */
+  /** The cluster itself, a name or a share needs the pin, so they cannot end it. */
   readonly isNeeded: boolean;
   readonly row: ClusterPinRow | null;
   /** 0 without a row. */
@@ -60,7 +60,8 @@ export const clusterPinsGet = defineQuery(
         cid,
         pin,
         hasTombstone: pin === null && tombstonesGet(db, { cid }) !== null,
-        isNeeded: pin !== null && (isPackPin(pin) || namesHolding(db, cid).length > 0),
+        isNeeded:
+          pin !== null && (isPackPin(pin) || namesHolding(db, cid).length > 0 || isShared(db, cid)),
         row: row?.value ?? null,
         rowVersion: row?.version ?? 0,
       };

@@ -1,5 +1,5 @@
 /**
- * Records who wants a pin besides a user. A CID that pinning requests or names hold has one
+ * Records who wants a pin besides a user. A CID that pinning requests, names or shares hold has one
  * reserved row. It counts the holds, and has the version of the pin that the first of them made.
  * The pin goes with the last hold only at that version, so a pin that was made or changed in any
  * other way stays. Release 0.2.0 uses the same row for its requests and drops fields that it does
@@ -19,8 +19,10 @@ import { readRow } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
 
 interface Stored {
-  /** The number of holds, those of names included. */
+  /** The number of holds, those of names and shares included. */
   readonly requests: number;
+  /** How many of them are those of shares. Missing if none are. */
+  readonly shares: number;
   /** `same`: the pin was written with this row and has its version. 0: no hold made it. */
   readonly pinVersion: LogIndex | 'same';
 }
@@ -34,6 +36,8 @@ export interface Holds {
   readonly count: number;
   /** The names that have it among their versions. Each is one hold. */
   readonly names: readonly string[];
+  /** The number of shares that hold it. */
+  readonly shares: number;
   /** While the pin has this version, it goes with its last hold. */
   readonly pinVersion: LogIndex;
   /** 0 if there is no row. */
@@ -43,19 +47,23 @@ export interface Holds {
 export const namesHolding = (db: DatabaseSync, cid: CidText): string[] =>
   readRow(db, nameRows, cid)?.value.names ?? [];
 
+export const isShared = (db: DatabaseSync, cid: CidText): boolean =>
+  (readRow(db, countRows, cid)?.value.shares ?? 0) > 0;
+
 /** The pin and the holds of each CID, read at one index. */
 export const holdsGet = defineQuery(
   z.object({ cids: z.array(z.string()).max(pageLimitMax) }),
   (db, { cids }): Holds[] =>
     cids.map((cid) => {
       const row = readRow(db, countRows, cid);
-      const { requests = 0, pinVersion = 0 } = row?.value ?? {};
+      const { requests = 0, shares = 0, pinVersion = 0 } = row?.value ?? {};
       const rowVersion = row?.version ?? 0;
       return {
         cid,
         pin: pinsGet(db, { cid }),
         count: requests,
         names: namesHolding(db, cid),
+        shares,
         pinVersion: pinVersion === 'same' ? rowVersion : pinVersion,
         rowVersion,
       };
@@ -67,8 +75,8 @@ export const belongsToHolders = ({ pin, pinVersion }: Holds): boolean =>
   pin?.version === pinVersion;
 
 function write(holds: Holds, change: Partial<Stored>): SimpleCommand {
-  const { requests = holds.count, pinVersion = holds.pinVersion } = change;
-  const value = requests === 0 ? null : { requests, pinVersion };
+  const { requests = holds.count, shares = holds.shares, pinVersion = holds.pinVersion } = change;
+  const value = requests === 0 ? null : { requests, pinVersion, ...(shares > 0 && { shares }) };
   return countRows.write(holds.cid, value, holds.rowVersion);
 }
 
@@ -88,32 +96,40 @@ export const holdForRequest = (holds: Holds, put: PinPut, added: 0 | 1): SimpleC
  * `put` makes the pin if there is none. An existing pin is written again as it is, so that this
  * batch and a concurrent removal of the pin cannot both succeed.
  */
-export function holdForName(holds: Holds, put: PinPut, name: string): SimpleCommand[] {
-  if (holds.names.includes(name)) return hold(holds, put, {});
-  const requests = holds.count + 1;
-  const listed = writeNames(holds, [...holds.names, name].sort());
-  if (holds.pin === null) return [...hold(holds, put, { requests }), listed];
+function holdFirmly(holds: Holds, put: PinPut, shares: number): SimpleCommand[] {
+  const counts = { requests: holds.count + 1, shares };
+  if (holds.pin === null) return hold(holds, put, counts);
   return [
     pinPut(holds.cid, {}, { expectedVersion: holds.pin.version }),
-    write(holds, { requests, pinVersion: belongsToHolders(holds) ? 'same' : 0 }),
-    listed,
+    write(holds, { ...counts, pinVersion: belongsToHolders(holds) ? 'same' : 0 }),
   ];
 }
 
+export function holdForName(holds: Holds, put: PinPut, name: string): SimpleCommand[] {
+  if (holds.names.includes(name)) return hold(holds, put, {});
+  const listed = writeNames(holds, [...holds.names, name].sort());
+  return [...holdFirmly(holds, put, holds.shares), listed];
+}
+
+export const holdForShare = (holds: Holds, put: PinPut): SimpleCommand[] =>
+  holdFirmly(holds, put, holds.shares + 1);
+
 export interface Release {
-  /** The name whose hold ends; a request's if there is none. */
+  /** The name whose hold ends; a request's or a share's if there is none. */
   readonly name?: string;
+  readonly isShare?: boolean;
   readonly keepPin?: boolean | undefined;
   /** The number of pins, if the guard against mass removals is to count a removal. */
   readonly ofPins?: number | undefined;
 }
 
 /** Ends one hold. With the last one, a pin that only the holds wanted goes. */
-export function release(holds: Holds, { name, keepPin, ofPins }: Release): SimpleCommand[] {
+export function release(holds: Holds, how: Release): SimpleCommand[] {
+  const { name, isShare, keepPin, ofPins } = how;
   if (name === undefined ? holds.count === 0 : !holds.names.includes(name)) return [];
   const others = holds.names.filter((one) => one !== name);
   const rows = [
-    write(holds, { requests: holds.count - 1 }),
+    write(holds, { requests: holds.count - 1, shares: holds.shares - (isShare ? 1 : 0) }),
     ...(name === undefined ? [] : [writeNames(holds, others)]),
   ];
   if (keepPin || holds.count > 1 || !belongsToHolders(holds)) return rows;

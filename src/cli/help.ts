@@ -5,7 +5,7 @@ import type { Command, HelpConfiguration } from 'commander';
 const groups: Readonly<Record<string, string>> = {
   'Get started:': 'demo init token join agent ui doctor completion',
   'Watch the cluster:': 'status top members usage leader health alerts events why why-not what-if',
-  'Store and find content:': 'add sync get ls cat du pin name public search graph index mcp',
+  'Store and find content:': 'add sync get ls cat du pin name public share search graph index mcp',
   'Operate:':
     'daemon config gc switchover drain undrain pause resume safe-to-stop update leave forget',
   'Control access:': 'api-token audit role revoke authority network-key',
@@ -24,6 +24,7 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   get: ['get CID/notes/todo.txt -o -'],
   ls: ['ls --sort size', 'ls photos/2019'],
   cat: ['cat notes/todo.txt'],
+  share: ['share @family/2019 --for 7d', 'share rm ID'],
   search: ['search how to restore a backup', 'search invoice --media-type application/pdf'],
   pin: ['pin add CID --name site --wait', 'pin ls --state under-replicated --watch'],
   name: ['name set site CID', 'name rollback site', 'get @site/index.html'],

@@ -29,6 +29,7 @@ import { addPinCommands } from './commands/pin.ts';
 import { addPublicCommand } from './commands/public.ts';
 import { addRecoveryCommands } from './commands/recovery.ts';
 import { addSearchCommand } from './commands/search.ts';
+import { addShareCommands } from './commands/share.ts';
 import { addIndexCommands } from './commands/shared-index.ts';
 import { addStatusCommands } from './commands/status.ts';
 import { addSupportBundleCommand } from './commands/support-bundle.ts';
@@ -215,6 +216,7 @@ export function createProgram(io: Io, exit: Run): Command {
   addNameCommands(program, act);
   addSyncCommand(program, act);
   addPublicCommand(program, act);
+  addShareCommands(program, act);
   addSearchCommand(program, act);
   addGraphCommands(program, act);
   addIndexCommands(program, act);

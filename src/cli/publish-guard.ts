@@ -156,15 +156,15 @@ async function entriesOf(context: Context, target: string): Promise<Examined[] |
 }
 
 /** For content that is in the cluster already. It can leave nothing out. */
-export async function guardStored(context: Context, target: string): Promise<void> {
+export async function guardStored(
+  context: Context,
+  target: string,
+  remedy = 'Add the files again with --public and --exclude GLOB',
+): Promise<void> {
   const entries = await entriesOf(context, target).catch(unlessAbsent);
   if (entries === null)
     return tell(context, `${target} can't be listed, so it is not checked for secrets`);
-  refuseSecrets(
-    entries,
-    allowedIn(context),
-    'Add the files again with --public and --exclude GLOB',
-  );
+  refuseSecrets(entries, allowedIn(context), remedy);
   const hidden = new Set(entries.flatMap(({ path }) => /^(.*?\/)??\.[^/]*/.exec(path)?.[0] ?? []));
   hidden.delete('.well-known');
   if (hidden.size > 0) tell(context, `${target} includes hidden ${listOf([...hidden])}`);

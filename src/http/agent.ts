@@ -17,7 +17,7 @@ import type { AskDaemons } from '../operations/daemons/daemon-relay.ts';
 import type { DaemonServices } from '../operations/daemons/daemon-services.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
 import type { WhatIf } from '../operations/what-if.ts';
-import type { CatalogReader } from '../pinset/api.ts';
+import type { CatalogReader, PinsetDeps } from '../pinset/api.ts';
 import type { Pinset } from '../pinset/pinset.ts';
 import type { Task } from '../replication/tasks.ts';
 import type { SearchApi } from '../search/api.ts';
@@ -26,7 +26,7 @@ import type { MemberDetail, StatusPage } from '../status/status-document.ts';
 import type { Resources } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
 
-export interface Agent extends CatalogReader {
+export interface Agent extends CatalogReader, Pick<PinsetDeps, 'clusterWallMs' | 'reachedWallMs'> {
   /** Everything that can be done with content. */
   readonly pinset: Omit<Pinset, 'loops'>;
   /** Throws `unavailable` before the agent has joined. */

@@ -83,13 +83,15 @@ export interface PinsetDeps extends CatalogReader, Adding {
   replication(): ReplicationSummary | null;
   /** The copies of a new pin whose request names none. They follow the cluster-wide settings. */
   readonly copiesDefault: Copies;
-  /** Whether no member runs a release before 0.3, or can be rolled back to one. */
-  mayWriteNewFormats(): Promise<boolean>;
+  /** Whether no member runs a release before 0.3 (or 0.4), or can be rolled back to one. */
+  mayWriteNewFormats(format?: 3 | 4): Promise<boolean>;
   /**
    * The time from which a pin's expiry is counted: this node's clock, or the voters' clocks if they
    * are later. Throws `unavailable` while too few of those are known.
    */
   clusterWallMs(): Ms;
+  /** The latest time that most voters' clocks have reached; -Infinity while that is unknown. */
+  reachedWallMs(): Ms;
   readonly role: Role;
   leader(): LeaderAnswer;
   status(): Promise<StatusPage>;

@@ -28,6 +28,8 @@ import { resolveCid, resolveGraphNode, resolveName } from './references.ts';
 import { releaseOldVersions, releaseReplacedPins } from './releases.ts';
 import { createProviderHints } from './requests/provider-hints.ts';
 import { createPinningRequests } from './requests/requests.ts';
+import { releaseShares } from './shares/releases.ts';
+import { createShare, listShares, removeShare } from './shares/shares.ts';
 
 const releaseEveryMs: Ms = 2000;
 const signEveryMs: Ms = 500;
@@ -86,6 +88,7 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
   const loops = [
     loopOf(() => releaseReplacedPins(deps), releaseEveryMs),
     loopOf(() => releaseOldVersions(deps), releaseEveryMs),
+    loopOf(() => releaseShares(deps), releaseEveryMs),
     loopOf(upkeep.sign, signEveryMs),
     loopOf(upkeep.hand, exchangeEveryMs),
     loopOf(upkeep.follow, exchangeEveryMs),
@@ -138,6 +141,7 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       mark: <Item extends { readonly cid: string }>(items: readonly Item[]) =>
         withPublicMarks(deps, items),
     },
+    shares: bound(deps, { create: createShare, list: listShares, remove: removeShare }),
     index: bound(deps, { write: writeEntries }),
     adoption: bound(deps, adoption),
     loops: {

@@ -20,7 +20,7 @@ import { type Replaced, readRow, replacedRows, requestRows, rowPages } from './r
 type TryCommit = (commands: SimpleCommand[]) => Promise<LogIndex | null>;
 
 /** For one round. Once the guard has refused a removal, no further one is proposed. */
-function createTryCommit(deps: PinsetDeps): TryCommit {
+export function createTryCommit(deps: PinsetDeps): TryCommit {
   let isGuarded = false;
   return async (commands) => {
     if (isGuarded && commands.some(({ type }) => type === 'pin.rm')) return null;
@@ -35,7 +35,7 @@ function createTryCommit(deps: PinsetDeps): TryCommit {
   };
 }
 
-const mayRelease = async (deps: PinsetDeps): Promise<boolean> =>
+export const mayRelease = async (deps: PinsetDeps): Promise<boolean> =>
   deps.leader().acting && (await deps.operations.paused()) === null;
 
 export async function releaseOldVersions(deps: PinsetDeps): Promise<void> {

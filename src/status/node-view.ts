@@ -14,7 +14,7 @@ import { incidentsOf } from '../monitoring/rules/incidents.ts';
 import type { Config } from '../node/config/config.ts';
 import { engineWarnings, type Warning, warningsOf } from '../node/config/warnings.ts';
 import type { Node } from '../node/node.ts';
-import { clusterWallMs } from '../node/replica/cluster-clock.ts';
+import { clusterWallMs, majorityMs } from '../node/replica/cluster-clock.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import { damageFoundIn } from '../node/telemetry/damage-events.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
@@ -76,6 +76,7 @@ export interface NodeView {
   member(name: string): Promise<MemberDetail | null>;
   readonly healMesh: HealthWatch['healMesh'];
   clusterWallMs(): Ms;
+  reachedWallMs(): Ms;
   /** The reason code that a voter reports for being unable to vote now, or null. */
   whyMute(peer: PeerId): string | null;
   /** Whether a voter takes part in decisions. */
@@ -295,6 +296,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     }),
     healMesh: deps.health.healMesh,
     clusterWallMs: () => clusterWallMs(deps.clock, directory),
+    reachedWallMs: () => majorityMs(deps.clock, directory),
     votes: (peer) => votes(voting(), peer),
     whyMute: (peer) => whyMute(voting(), peer),
     member: async (name) => {

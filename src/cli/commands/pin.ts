@@ -197,7 +197,9 @@ async function watchCopies(
   return waitForCopies(client, written, limitMs, tell).finally(() => io.err(erase));
 }
 
-function unpinnedText({ cid, keptFor }: PinWritten): string {
+function unpinnedText({ cid, keptFor, keptForShares }: PinWritten): string {
+  if (keptFor === undefined && keptForShares !== undefined)
+    return `${cid} stays pinned while it is shared; see 'bellwether share ls'\n`;
   if (keptFor === undefined) return `unpinned ${cid}\n`;
   const names = keptFor.map((name) => `@${name}`).join(', ');
   return `${cid} stays pinned until it is no longer a version of ${names}\n`;

@@ -66,6 +66,9 @@ export const operations = {
   listPublic: { method: 'GET', path: '/v1/public', effect: 'none' },
   publishPin: { method: 'PUT', path: '/v1/public/{cid}', effect: 'cluster' },
   unpublishPin: { method: 'DELETE', path: '/v1/public/{cid}', effect: 'cluster' },
+  createShare: { method: 'POST', path: '/v1/shares', effect: 'cluster' },
+  listShares: { method: 'GET', path: '/v1/shares', effect: 'none' },
+  deleteShare: { method: 'DELETE', path: '/v1/shares/{id}', effect: 'cluster' },
   getGatewayContent: { method: 'GET', path: '/ipfs/{cid}', effect: 'none', answer: 'download' },
   getGatewayPath: {
     method: 'GET',

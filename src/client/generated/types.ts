@@ -1212,6 +1212,34 @@ export interface Operations {
     };
     answer: PublicWritten;
   };
+  /** Makes a secret link to a file or folder as it is now */
+  createShare: {
+    input: {
+      timeoutMs?: number;
+      body: {
+        /** @NAME or a pin's CID, optionally with a path */
+        path: string;
+        ttlSeconds: number;
+      };
+    };
+    answer: ShareCreated;
+  };
+  /** The shares that have not ended, newest first, without their links */
+  listShares: {
+    input: {
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+    };
+    answer: ShareList;
+  };
+  /** Ends a share on every gateway */
+  deleteShare: {
+    input: {
+      id: string;
+      timeoutMs?: number;
+    };
+    answer: Share;
+  };
   /** IPFS gateway: content that the cluster pins */
   getGatewayContent: {
     input: {
@@ -2907,6 +2935,8 @@ export interface PinWritten {
   index: number;
   /** After a removal: the names that keep the pin for now */
   keptFor?: string[];
+  /** After a removal: how many shares keep it for now */
+  keptForShares?: number;
 }
 export interface FreshPin extends Pin {
   /** The last log entry that this node has applied */
@@ -2924,6 +2954,8 @@ export interface PinBatchResult {
     version?: number;
     /** After a removal: the names that keep the pin for now */
     keptFor?: string[];
+    /** After a removal: how many shares keep it for now */
+    keptForShares?: number;
     code?: string;
     detail?: string;
   }[];
@@ -3101,6 +3133,26 @@ export interface PublicWritten {
   url: string | null;
   /** The lines of its _redirects and _headers that are not honoured */
   warnings: string[];
+}
+export interface ShareCreated extends Share {
+  /** The link at this node's public gateway, if it has one */
+  url: string | null;
+  /** The path of the link, which every public gateway of the cluster serves */
+  urlPath: string;
+}
+export interface Share {
+  id: string;
+  /** What was asked to be shared */
+  path: string;
+  cid: string;
+  type: 'file' | 'directory';
+  createdAt: string;
+  /** The id of a token */
+  createdBy: string;
+  expiresAt: string;
+}
+export interface ShareList {
+  shares: Share[];
 }
 export interface PinRequestList {
   count: number;

@@ -13,6 +13,8 @@ import type { GatewayQuery, Negotiated } from './formats.ts';
 export interface Mount {
   /** `/ipfs/CID` or `/ipns/NAME`. */
   readonly contentPath: string;
+  /** What generated pages show in its place. */
+  readonly title?: string;
   /** What precedes the content's paths in a URL. Empty if it has an origin of its own. */
   readonly prefix: string;
   readonly cacheControl: string;
@@ -117,4 +119,5 @@ export function sendPage(found: Found, etag: string, render: () => Promise<strin
   return unlessCached(found, etag, send, found.mount.pageCacheControl);
 }
 
-export const titleOf = ({ mount, names }: Found): string => [mount.contentPath, ...names].join('/');
+export const titleOf = ({ mount, names }: Found): string =>
+  [mount.title || mount.contentPath, ...names].join('/');

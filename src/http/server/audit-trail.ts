@@ -1,6 +1,7 @@
 /** Writes a request to the audit log once its outcome is known. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AuditLog, Caller } from '../../node/access/api.ts';
+import { withoutShareSecrets } from '../../wire/share.ts';
 import type { Route } from './route.ts';
 
 const pathCharactersMax = 1024;
@@ -63,7 +64,7 @@ export function auditRequest(
       token,
       method: request.method,
       // A whole token may be sent by mistake in place of its id. `ipfs` sends --api-auth along.
-      path: request.url
+      path: withoutShareSecrets(request.url)
         .replace(/(?<=bwat_\w{12}_)\w+|(?<=[?&]api-auth=)[^&]+/g, '***')
         .slice(0, pathCharactersMax),
       // JSON escapes of control characters would exceed the size of an entry.

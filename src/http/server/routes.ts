@@ -27,6 +27,7 @@ import { createPublicRoutes } from '../v1/public.ts';
 import { createRecoveryRoutes } from '../v1/recovery.ts';
 import { createSearchRoutes } from '../v1/search.ts';
 import { createSettingRoutes } from '../v1/setting.ts';
+import { createShareRoutes } from '../v1/share.ts';
 import { createIndexRoutes } from '../v1/shared-index.ts';
 import { createSignInRoutes } from '../v1/sign-in.ts';
 import { createStatusRoutes } from '../v1/status.ts';
@@ -56,6 +57,7 @@ export function routesOf(
     ...createNameRoutes(agent, gateway),
     ...createIpnsRoutes(pinset),
     ...createPublicRoutes(pinset, gateway),
+    ...createShareRoutes(pinset, gateway),
     ...createGatewayRoutes(agent),
     ...createPinningRoutes(pinset),
     ...createIndexRoutes(agent),

@@ -79,9 +79,9 @@ export function createPinRoutes(agent: Pick<Agent, 'pinset' | 'freshness'>): Rou
     const item = { ...asked, expectedVersion: expectedVersionOf(request, query.expectedVersion) };
     const options = { ...writeOptionsOf(request, query), index: query.index ?? false };
     const changed = await pins.change([item], options);
-    const { cid, keptFor } = present(changed.results[0], 'the result of one change');
+    const { cid, keptFor, keptForShares } = present(changed.results[0], 'the result of one change');
     const index = present(changed.index, 'the entry of one change');
-    return { cid, version: asked.action === 'pin' ? index : null, index, keptFor };
+    return { cid, version: asked.action === 'pin' ? index : null, index, keptFor, keptForShares };
   }
 
   const pinOf = (cid: string, fields: PinFields): Asked => ({ action: 'pin', cid, fields });

@@ -27,8 +27,8 @@ function votersMs(clock: Clock, directory: Times, unheardMs: Ms): Ms[] {
   return times.sort((a, b) => b - a);
 }
 
-/** The latest time that a majority has reached for certain. */
-function majorityMs(clock: Clock, directory: Times): Ms {
+/** The latest time that a majority has reached for certain; -Infinity while that is unknown. */
+export function majorityMs(clock: Clock, directory: Times): Ms {
   const times = votersMs(clock, directory, Number.NEGATIVE_INFINITY);
   return times[Math.floor(times.length / 2)] ?? Number.NEGATIVE_INFINITY;
 }

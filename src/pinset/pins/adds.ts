@@ -76,7 +76,15 @@ async function planAsNew(deps: PinsetDeps, changes: readonly PinChange[]): Promi
   );
   const facts = { ...fleet, pinCount: null, wallMs: Date.now() };
   return changes.map((change) => {
-    const holds = { cid: change.cid, pin: null, count: 0, names: [], pinVersion: 0, rowVersion: 0 };
+    const holds = {
+      cid: change.cid,
+      pin: null,
+      count: 0,
+      names: [],
+      shares: 0,
+      pinVersion: 0,
+      rowVersion: 0,
+    };
     return { holds, command: planChange({ ...change, expectedVersion: 0 }, holds, facts) };
   });
 }

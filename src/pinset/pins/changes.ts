@@ -16,7 +16,7 @@ import { latestRead, localRead, type PinsetDeps, type Reading, type WriteOptions
 import { resolveCid, resolveTarget } from '../references.ts';
 import { checkIndexing } from './indexing.ts';
 import type { Fleet } from './placement.ts';
-import { type Change, endsPin, keptFor, planChange, wantedPinOf } from './rules.ts';
+import { type Change, endsPin, type Kept, keptFor, planChange, wantedPinOf } from './rules.ts';
 
 /**
  * Lists create no pins while both counts are exceeded. The cluster then works on content that
@@ -42,10 +42,8 @@ export interface ChangeOptions extends WriteOptions {
   readonly request?: object;
 }
 
-interface Outcome {
+interface Outcome extends Kept {
   readonly refusal: AgentError | null;
-  /** The names that a removal leaves the pin to. */
-  readonly keptFor?: readonly string[];
 }
 
 export interface Changed {

@@ -102,9 +102,16 @@ export const endsPin = (change: Change): boolean =>
   change.action === 'unpin' ||
   (typeof change.wanted.expiresAtMs === 'number' && !change.wanted.keepsExisting);
 
-/** The names that a removal leaves the pin to. */
-export const keptFor = ({ pin, names }: Holds): { keptFor?: readonly string[] } =>
-  pin === null || names.length === 0 ? {} : { keptFor: names };
+/** The names, and the number of shares, that a removal leaves the pin to. */
+export interface Kept {
+  readonly keptFor?: readonly string[];
+  readonly keptForShares?: number;
+}
+
+export const keptFor = ({ pin, names, shares }: Holds): Kept => ({
+  ...(pin !== null && names.length > 0 && { keptFor: names }),
+  ...(pin !== null && shares > 0 && { keptForShares: shares }),
+});
 
 /** The command that makes a pin for a name or a pinning request, which has none yet. */
 export const newPin = ({ cid, spelling }: Target, request: PinRequest, usual: Copies): PinPut =>
@@ -127,7 +134,7 @@ function putOf(change: PinChange, { pin }: Holds, facts: Facts): PinPut {
  */
 export function planChange(change: Change, holds: Holds, facts: Facts): SimpleCommand {
   const { cid, expectedVersion = null } = change;
-  const { pin, names } = holds;
+  const { pin, names, shares } = holds;
   const command: PinPut | Extract<SimpleCommand, { type: 'pin.rm' }> =
     change.action === 'pin'
       ? putOf(change, holds, facts)
@@ -136,8 +143,10 @@ export function planChange(change: Change, holds: Holds, facts: Facts): SimpleCo
   // The catalog refuses a version that the caller has got wrong.
   if (!endsPin(change) || (expectedVersion ?? version) !== version) return command;
   if (pin === null && change.action === 'unpin') throw new AgentError('not-found', `no pin ${cid}`);
-  if (pin !== null && names.length > 0) {
+  if (pin !== null && (names.length > 0 || shares > 0)) {
     if (change.action === 'unpin') return handOver(holds);
+    if (names.length === 0)
+      throw new AgentError('conflict', `pin ${cid} cannot expire while a share holds it`);
     const others = names.length > 1 ? ` and ${names.length - 1} more` : '';
     const text = `pin ${cid} cannot expire while it is a version of @${names[0]}${others}`;
     throw new AgentError('conflict', text);

@@ -49,3 +49,11 @@ export function publicUrlOf(address: PublicAddress | null, what: Published): str
   else url.pathname = name === undefined ? `/ipfs/${cid}` : `/ipns/${name}/`;
   return url.href;
 }
+
+/** A share is served at the gateway's own domain or address. null if this node has no gateway. */
+export function shareUrlOf(address: PublicAddress | null, urlPath: string): string | null {
+  if (address === null) return null;
+  const url = new URL(urlPath, address.url);
+  if (address.domain !== null) url.hostname = address.domain;
+  return url.href;
+}

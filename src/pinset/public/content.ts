@@ -11,9 +11,11 @@ import { AgentError } from '../../base/error.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import { cidText, inlineBytes } from '../../content/formats/cid-text.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
-import { type CatalogReader, type Fresh, localRead, type PinsetDeps } from '../api.ts';
+import { type Fresh, localRead, type PinsetDeps } from '../api.ts';
 import { type Blocks, type OpenBlocks, pinCidCharactersMax } from '../pins/blocks.ts';
 import { createBlockIndex } from './block-index.ts';
+import { createCatalogCache } from './catalog-cache.ts';
+import { createShareFinder, type FindShare, type ShareDeps } from './shared-content.ts';
 
 const indexWaitMs: Ms = 5000;
 /** The roots are listed again this often, so that a walk that has failed is repeated. */
@@ -21,7 +23,6 @@ const listLastsMs: Ms = 10_000;
 const cacheBytesMax = 32 * 1024 * 1024;
 const cachedBlockBytesMax = 256 * 1024;
 const entryOverheadBytes = 300;
-const answersMax = 2000;
 
 export interface PublicContent {
   readonly open: OpenBlocks;
@@ -33,24 +34,11 @@ export interface PublicContent {
   rootOf(cid: CID): Promise<CidText | null>;
   /** The public name with this name, domain or IPNS name, or null. */
   nameOf(id: string): Promise<NameRecord | null>;
+  readonly findShare: FindShare;
   close(): void;
 }
 
-type Deps = Pick<PinsetDeps, 'query' | 'block' | 'freshness'>;
-
-/** Keeps the answers of catalog queries until this node applies the next log entry. */
-function createCatalogCache<T>(
-  deps: CatalogReader,
-): (key: string, ask: () => Promise<Fresh<T>>) => Promise<T> {
-  const answers = new LRUCache<string, Fresh<T>>({ max: answersMax });
-  return async (key, ask) => {
-    const known = answers.get(key);
-    if (known && known.appliedIndex >= deps.freshness().appliedIndex) return known.value;
-    const fresh = await ask();
-    answers.set(key, fresh);
-    return fresh.value;
-  };
-}
+type Deps = ShareDeps & Pick<PinsetDeps, 'block'>;
 
 export function createPublicContent(deps: Deps): PublicContent {
   const cached = createCatalogCache<boolean>(deps);
@@ -128,19 +116,22 @@ export function createPublicContent(deps: Deps): PublicContent {
     rememberLinks: () => undefined,
   });
 
+  const openVersion: OpenBlocks = async (start, signal) => {
+    if (inlineBytes(start) !== null) return blocksBelow(null, signal);
+    const cid = cidText(start);
+    async function isPinned(): Promise<Fresh<boolean>> {
+      const { value: pin, ...fresh } = await deps.query('pins.get', { cid }, localRead);
+      return { ...fresh, value: pin !== null };
+    }
+    if (await cached(`pin ${cid}`, isPinned)) return blocksBelow(cid, signal);
+    throw new AgentError('not-found', `${cid} is not published here`);
+  };
+
   return {
     rootOf,
     isRoot: isPublic,
-    openVersion: async (start, signal) => {
-      if (inlineBytes(start) !== null) return blocksBelow(null, signal);
-      const cid = cidText(start);
-      async function isPinned(): Promise<Fresh<boolean>> {
-        const { value: pin, ...fresh } = await deps.query('pins.get', { cid }, localRead);
-        return { ...fresh, value: pin !== null };
-      }
-      if (await cached(`pin ${cid}`, isPinned)) return blocksBelow(cid, signal);
-      throw new AgentError('not-found', `${cid} is not published here`);
-    },
+    openVersion,
+    findShare: createShareFinder(deps, openVersion),
     nameOf: async (id) => {
       if (id.length > 253) return null;
       const find = () => deps.query('names.find', { id: ipnsIdOf(id) ?? id }, localRead);

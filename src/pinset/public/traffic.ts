@@ -5,7 +5,7 @@ import { LRUCache } from 'lru-cache';
 import { namesMax } from '../../catalog/names.ts';
 
 /** What is counted for requests without a public name. No name has parentheses. */
-export const otherSites = { cid: '(cid)', none: '(none)' } as const;
+export const otherSites = { cid: '(cid)', share: '(share)', none: '(none)' } as const;
 
 export interface SiteTraffic {
   /** The bytes of the bodies, as they were sent. */
@@ -23,7 +23,9 @@ export interface Traffic {
 const noTraffic = (): SiteTraffic => ({ bytes: 0, statuses: {} });
 
 export function createTraffic(registry: Registry): Traffic {
-  const sites = new LRUCache<string, SiteTraffic>({ max: namesMax + 2 });
+  const sites = new LRUCache<string, SiteTraffic>({
+    max: namesMax + Object.keys(otherSites).length,
+  });
   new Counter({
     name: 'bellwether_gateway_requests_total',
     help: 'Requests that the public gateway has answered, by site and status',

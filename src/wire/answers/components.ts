@@ -16,5 +16,6 @@ export * from './monitoring.ts';
 export * from './names.ts';
 export * from './operations.ts';
 export * from './search.ts';
+export * from './shares.ts';
 export * from './status.ts';
 export * from './stores.ts';

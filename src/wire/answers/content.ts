@@ -112,7 +112,14 @@ export const Pin = z.object({
 export const FreshPin = Pin.extend(freshness);
 export const PinPage = z.object({ pins: z.array(Pin), next, ...freshness });
 const keptFor = texts.optional().describe('After a removal: the names that keep the pin for now');
-export const PinWritten = z.object({ cid: text, version: int.nullable(), index: int, keptFor });
+const keptForShares = int.optional().describe('After a removal: how many shares keep it for now');
+export const PinWritten = z.object({
+  cid: text,
+  version: int.nullable(),
+  index: int,
+  keptFor,
+  keptForShares,
+});
 
 export const PinBatchResult = z.object({
   index: int.nullable().describe('The log entry; null if no item was valid'),
@@ -123,6 +130,7 @@ export const PinBatchResult = z.object({
       ok: flag,
       version: int.optional(),
       keptFor,
+      keptForShares,
       code: text.optional(),
       detail: text.optional(),
     }),

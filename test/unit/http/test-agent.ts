@@ -250,6 +250,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     }),
     leader: () => agent.answer,
     clusterWallMs: () => Date.now(),
+    reachedWallMs: () => Date.now(),
     async propose(command, { idempotency, timeoutMs }) {
       agent.proposals.push({ command, key: idempotency?.key ?? null, timeoutMs });
       if (agent.failNext) {

@@ -7,6 +7,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { systemReason } from '../../../base/system-reason.ts';
+import { withoutShareSecrets } from '../../../wire/share.ts';
 
 const waitingCharactersMax = 4 * 1024 * 1024;
 const batchMs: Ms = 200;
@@ -55,7 +56,7 @@ export async function openAccessLog(
   return {
     write: (entry) => {
       if (waiting.length > waitingCharactersMax) return lose('the disk is too slow');
-      waiting += `${JSON.stringify(entry)}\n`;
+      waiting += `${withoutShareSecrets(JSON.stringify(entry))}\n`;
       writing ??= writeBatches();
     },
     flushed: async () => void (await writing),

@@ -1,6 +1,6 @@
 /**
  * The public gateway's server. It has no token and no route to the API, and can read only what is
- * public. Its downloads have a budget of their own, so visitors cannot use up that of
+ * public or shared. Its downloads have a budget of their own, so visitors cannot use up that of
  * the HTTP port, and few requests start in each turn of the loop that carries the heartbeats.
  */
 
@@ -15,6 +15,7 @@ import type { GatewayConfig } from '../../../node/config/gateway-schema.ts';
 import type { OpenBlocks } from '../../../pinset/pins/blocks.ts';
 import type { PublicContent } from '../../../pinset/public/content.ts';
 import { otherSites, type Traffic } from '../../../pinset/public/traffic.ts';
+import { sharePathPrefix } from '../../../wire/share.ts';
 import { problemAnswer, problemOf } from '../../server/problem.ts';
 import { createReadGate } from '../../server/read-gate.ts';
 import { createReaders, type ReadBudget } from '../../server/readers.ts';
@@ -24,6 +25,7 @@ import { createGateway } from '../gateway.ts';
 import { partsOf } from '../response.ts';
 import type { AccessLog } from './access-log.ts';
 import { createRouting, routingPrefix } from './routing.ts';
+import { createShares } from './shares.ts';
 import { createSites } from './sites.ts';
 import {
   type BlockPace,
@@ -86,6 +88,10 @@ export function createPublicServer(
   const gateway = createGateway(paced(content.open, pace), createReaders(undefined, budget));
   const openVersion = paced(content.openVersion, pace);
   const sites = createSites({ ...content, openVersion }, gateway, options.domain);
+  const shares = createShares(async (secret) => {
+    const found = await content.findShare(secret);
+    return found && { ...found, open: paced(found.open, pace) };
+  }, gateway);
   const visits = createVisits(options.traffic, options.log);
   const routing = createRouting(content, sites.sendRecord);
   const takeTurn = createTurns(options.requestsPerVisitor);
@@ -165,6 +171,10 @@ export function createPublicServer(
     if (place?.record) visits.name(exchange, place.record.name);
     if (place?.space === 'ipfs') visits.name(exchange, otherSites.cid);
     if (place !== null) return sites.send(exchange, place);
+    if (request.url.startsWith(sharePathPrefix)) {
+      visits.name(exchange, otherSites.share);
+      return shares(exchange);
+    }
     if (request.url.startsWith(routingPrefix)) return routing(exchange);
     if (partsOf(exchange).path === '/ask') return answerProxy(exchange);
     if (request.url === '/livez') return reply.header('cache-control', 'no-store').send('ok\n');

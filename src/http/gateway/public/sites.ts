@@ -51,7 +51,7 @@ interface Place {
   readonly record: NameRecord | null;
 }
 
-function decodedPath(path: string): string {
+export function decodedPath(path: string): string {
   try {
     return decodeURIComponent(path);
   } catch {
@@ -59,12 +59,12 @@ function decodedPath(path: string): string {
   }
 }
 
-/** On its own origin a page may have any query. A request for a block or an archive may not. */
-function queryOf({ request }: Exchange, hasOwnOrigin: boolean): GatewayQuery {
+/** A site's or a share's page may have any query. A request for a block or an archive may not. */
+export function queryOf({ request }: Exchange, isPage: boolean): GatewayQuery {
   const checked = validateQuery(request.query);
   if ('value' in checked) return checked.value as GatewayQuery;
   const query = gatewayQuery.parse(withoutPageParameters(request.query));
-  if (hasOwnOrigin && !isForPrograms(negotiate(query, request.headers.accept).format)) return query;
+  if (isPage && !isForPrograms(negotiate(query, request.headers.accept).format)) return query;
   throw checked.error;
 }
 

@@ -87,7 +87,7 @@ test.each<[Partial<PinRecord> | null, string[], number | string]>([
   [{ expiresAtMs: 5 }, [], 'expires'],
   [{ name: '$bw/pack/x' }, [], 'stored search result'],
 ])('a version whose pin is %j, held by %j', (old, names, outcome) => {
-  const holds = { cid: 'x', pin: old && pin('x', [], old), names, count: names.length };
+  const holds = { cid: 'x', pin: old && pin('x', [], old), names, shares: 0, count: names.length };
   const hold = () =>
     rules.holdCommands('site', { ...holds, pinVersion: 0, rowVersion: 0 }, [pinPut('x', {})]);
   if (typeof outcome === 'string') expect(hold).toThrow(outcome);

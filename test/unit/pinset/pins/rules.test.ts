@@ -51,6 +51,7 @@ describe('a change', () => {
     cid: 'x',
     pin: old && pin('x', [], { version: 7, ...old }),
     names,
+    shares: 0,
     count: names.length,
     pinVersion: 0,
     rowVersion: 0,

@@ -8,7 +8,7 @@ const request = { id: '5-x', createdMs: 5, cid, pin: { cid, name: 'a' } };
 
 function plan(taken: string[]) {
   const count = taken.includes(cid) ? 1 : 0;
-  const holds = { cid, pin: null, count, names: [], pinVersion: 0, rowVersion: 0 };
+  const holds = { cid, pin: null, count, names: [], shares: 0, pinVersion: 0, rowVersion: 0 };
   return requestCommands(request, { holds, taken, usual: { min: 2, max: 3 } });
 }
 

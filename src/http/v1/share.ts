@@ -1,0 +1,88 @@
+/** The routes that make, list and remove secret links. */
+import { z } from 'zod';
+import type { Pinset } from '../../pinset/pinset.ts';
+import { type PublicAddress, shareUrlOf } from '../../pinset/public/address.ts';
+import { shareSecondsMax } from '../../pinset/shares/rules.ts';
+import { timeText } from '../../system/time-text.ts';
+import { cidField } from '../../wire/pin-fields.ts';
+import { type ShareRow, shareId, shareIdOf, sharePathPrefix } from '../../wire/share.ts';
+import { callerOf } from '../server/access.ts';
+import { consistency, orDuration, timeoutMs } from '../server/fields.ts';
+import { type Route, route, type Sent } from '../server/route.ts';
+
+function shown(share: ShareRow): Sent<'Share'> {
+  const { path, cid, isFolder, createdBy } = share;
+  return {
+    id: shareIdOf(share.sha256),
+    path,
+    cid,
+    type: isFolder ? 'directory' : 'file',
+    createdAt: timeText(share.createdAtMs),
+    createdBy,
+    expiresAt: timeText(share.expiresAtMs),
+  };
+}
+
+function urlPathOf({ isFolder, name }: ShareRow, secret: string): string {
+  // A browser would take a name of only dots for a step out of the link.
+  const last = isFolder || /^\.\.?$/.test(name) ? '' : encodeURIComponent(name.toWellFormed());
+  return `${sharePathPrefix}${secret}/${last}`;
+}
+
+export function createShareRoutes(
+  { shares }: Pick<Pinset, 'shares'>,
+  address: PublicAddress | null,
+): Route[] {
+  return [
+    route({
+      operationId: 'createShare',
+      method: 'POST',
+      url: '/v1/shares',
+      summary: 'Makes a secret link to a file or folder as it is now',
+      access: 'write',
+      query: z.strictObject({ timeoutMs }),
+      body: z.strictObject({
+        path: cidField.describe("@NAME or a pin's CID, optionally with a path"),
+        ttlSeconds: orDuration(z.number().min(1).max(shareSecondsMax), 1000),
+      }),
+      answers: {
+        201: { description: 'The share; its link is shown only here', schema: 'ShareCreated' },
+        404: { description: 'Not pinned, or nothing is there under this path' },
+        409: { description: 'A pin that expires sooner, or a member before release 0.4' },
+      },
+      handle: async ({ query, body: { path, ttlSeconds } }, { request, reply }) => {
+        const asked = { ...query, path, ttlMs: ttlSeconds * 1000, by: callerOf(request).id };
+        const { share, secret } = await shares.create(asked);
+        const urlPath = urlPathOf(share, secret);
+        reply.code(201).header('cache-control', 'no-store');
+        return { ...shown(share), url: shareUrlOf(address, urlPath), urlPath };
+      },
+    }),
+    route({
+      operationId: 'listShares',
+      method: 'GET',
+      url: '/v1/shares',
+      summary: 'The shares that have not ended, newest first, without their links',
+      access: 'read',
+      query: z.strictObject({ consistency, timeoutMs }),
+      answers: { 200: { description: 'Shares', schema: 'ShareList' } },
+      handle: async ({ query }) => ({ shares: (await shares.list(query)).map(shown) }),
+    }),
+    route({
+      operationId: 'deleteShare',
+      method: 'DELETE',
+      url: '/v1/shares/{id}',
+      summary: 'Ends a share on every gateway',
+      access: 'write',
+      params: z.strictObject({
+        id: z.string().regex(shareId, "It takes the 12 digits that 'share ls' shows"),
+      }),
+      query: z.strictObject({ timeoutMs }),
+      answers: {
+        200: { description: 'No gateway serves it any more', schema: 'Share' },
+        404: { description: 'There is no such share' },
+      },
+      handle: async ({ params, query }) => shown(await shares.remove(params.id, query.timeoutMs)),
+    }),
+  ];
+}

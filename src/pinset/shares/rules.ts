@@ -1,0 +1,48 @@
+/** The rules for making and ending a share, as pure functions from the rows to commands. */
+import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { type Holds, holdForShare } from '../../catalog/holds.ts';
+import { pinPut } from '../../catalog/pin-request.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
+import { type ShareRow, shareIdOf, shareRows } from '../../wire/share.ts';
+
+export const sharesMax = 1000;
+export const shareSecondsMax = 366 * 86_400;
+
+export const hasEnded = ({ isRemoved, expiresAtMs }: ShareRow, nowMs: Ms): boolean =>
+  isRemoved || expiresAtMs <= nowMs;
+
+/** An earlier release would remove a pin that a share holds, and write links to its logs. */
+export function checkNewShare(mayWriteNewFormats: boolean, shares: number): void {
+  if (!mayWriteNewFormats)
+    throw new AgentError('conflict', 'shares need release 0.4 or later on every member');
+  if (shares >= sharesMax)
+    throw new AgentError('too-large', `there are ${sharesMax} shares; remove one first`);
+}
+
+/** Only what is pinned can be shared. Throws `not-found`. */
+export function sourcePinOf({ cid, pin }: Holds): PinRecord {
+  if (pin !== null && !isPackPin(pin)) return pin;
+  throw new AgentError('not-found', `no pin ${cid}; share a pin or a name, or a path inside one`);
+}
+
+function checkLasts({ cid, pin }: Holds, { expiresAtMs }: ShareRow): void {
+  if ((pin?.expiresAtMs ?? expiresAtMs) >= expiresAtMs) return;
+  throw new AgentError(
+    'conflict',
+    `the pin ${cid} expires before the share would end; share it for less time, or first run ` +
+      `'bellwether pin add ${cid} --expire-in never'`,
+  );
+}
+
+/** A part of a pin gets a pin of its own, with the copies and the rule of the whole. */
+export function shareCommands(row: ShareRow, own: Holds, source: Holds): SimpleCommand[] {
+  const { min, max, on } = sourcePinOf(source);
+  const put = pinPut(row.cid, { name: `shared: ${row.name}`, min, max, on, expiresAtMs: null });
+  const held = row.sourceCid === null ? [own] : [own, source];
+  for (const holds of held) checkLasts(holds, row);
+  const holding = held.flatMap((holds) => holdForShare(holds, put));
+  return [shareRows.put(shareIdOf(row.sha256), row, 0), ...holding];
+}
