@@ -1,6 +1,6 @@
 /** Lets a pin's name, optionally with a path, stand where a command takes a CID. */
 
-import type { Client, Download } from '../client/index.ts';
+import { type Client, ClientError, type Download } from '../client/index.ts';
 import { cidReferenceOf } from '../content/formats/cid-reference.ts';
 import { isNameReference } from '../content/formats/name-reference.ts';
 import { ExitError } from './exit-code.ts';
@@ -8,6 +8,17 @@ import { ExitError } from './exit-code.ts';
 export interface Place {
   readonly cid: string;
   readonly path: string;
+  /** The name whose version `cid` is, if the user gave one. */
+  readonly name?: string | undefined;
+}
+
+/** Reads by the CID, which stays the same when the name moves. A token for one name can't. */
+export function readAt<T>({ cid, name }: Place, read: (root: string) => Promise<T>): Promise<T> {
+  return read(cid).catch((thrown: unknown) => {
+    const isRefused = thrown instanceof ClientError && thrown.code === 'forbidden';
+    if (!isRefused || name === undefined) throw thrown;
+    return read(`@${name}`);
+  });
 }
 
 /** null if the text is no CID. */
@@ -54,5 +65,9 @@ export async function withPinResolved(client: Client, text: string): Promise<str
 }
 
 /** Downloads what is at a place or, with `list`, the listing of all that is below it. */
-export const contentAt = (client: Client, { cid, path }: Place, list?: true): Promise<Download> =>
-  path === '' ? client.getContent({ cid, list }) : client.getContentPath({ cid, path, list });
+export function contentAt(client: Client, place: Place, list?: true): Promise<Download> {
+  const { path } = place;
+  return readAt(place, (cid) =>
+    path === '' ? client.getContent({ cid, list }) : client.getContentPath({ cid, path, list }),
+  );
+}

@@ -34,6 +34,7 @@ const secretContents: readonly (readonly [why: string, content: RegExp])[] = [
   ['the key of a private network', /^\/key\/swarm\/psk\//],
   ['a backup of a cluster', /^BWBACK1\n/],
   ['an access token', /\b(bwat_[0-9a-f]{12}_[0-9a-f]{64}|gh[pousr]_[A-Za-z0-9]{36})\b/],
+  ['the link of a share', /\bbwsh_[0-9a-f]{40}\b/],
   ['an access token', /aws_secret_access_key ?= ?"?(?![\w+/]{0,40}EXAMPLE)[\w+/]{40}/i],
 ];
 

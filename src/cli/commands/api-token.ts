@@ -1,6 +1,7 @@
 /** The `api-token` and `audit` commands. */
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { firstAnswering } from '../../client/connect.ts';
+import { isName } from '../../content/formats/name-reference.ts';
 import type { AuditEntry } from '../../node/access/api.ts';
 import { idInToken, type Scope, scopes } from '../../wire/api-token.ts';
 import type { Act, Context } from '../command.ts';
@@ -10,20 +11,48 @@ import { tableOf } from '../table.ts';
 const pageLimit = 1000;
 const lastDefault = 30;
 
+function oneName(text: string): string {
+  const name = text.replace(/^@/, '');
+  if (isName(name)) return name;
+  throw new InvalidArgumentError('It takes a name without a path, such as @photos.');
+}
+
+/** It has a variable in place of the token, because standard error often ends up in a log. */
+function exampleOf(url: string, name: string, scope: Scope): string {
+  const curl = 'curl -fsS -H "Authorization: Bearer $BELLWETHER_TOKEN"';
+  const writes = [
+    `echo hello | bellwether put - @${name}/hello.txt --url ${url}`,
+    `${curl} -X PUT -H 'Content-Type: application/octet-stream' --data-binary hello ` +
+      `'${url}/v1/names/${name}/files/hello.txt'`,
+  ];
+  const reads = [`bellwether ls @${name} --url ${url}`, `${curl} '${url}/v1/files/@${name}'`];
+  const lines = (scope === 'write' ? [...writes, ...reads] : reads).map((line) => `  ${line}\n`);
+  return `It reaches only @${name}. Export it as BELLWETHER_TOKEN, and try:\n${lines.join('')}`;
+}
+
+interface CreateOptions {
+  readonly scope: Scope;
+  readonly name?: string;
+  readonly only?: string;
+  readonly ttl?: number;
+}
+
 async function create({ client, io, options, print, json }: Context): Promise<void> {
-  const { scope, name, ttl } = options as { scope: Scope; name?: string; ttl?: number };
+  const { scope, name, only, ttl } = options as unknown as CreateOptions;
   const ttlSeconds = ttl !== undefined && Number.isFinite(ttl) ? ttl / 1000 : undefined;
-  const made = await client.createApiToken({ body: { scope, name, ttlSeconds } });
+  const made = await client.createApiToken({ body: { scope, name, only, ttlSeconds } });
   // Only the token goes to standard output, so that a script can capture it.
   print(made, () => `${made.token}\n`);
   const end = made.expiresAt === null ? 'never expires' : `expires at ${made.expiresAt}`;
   if (!json) io.err(`API token ${made.id} has the scope ${scope} and ${end}. It is shown once.\n`);
+  if (!json && only !== undefined) io.err(exampleOf(client.url, only, scope));
 }
 
 async function list({ client, print }: Context): Promise<void> {
   const { tokens } = await client.listApiTokens();
-  const rows = tokens.map(({ id, name, scope, state, createdAt, createdBy, expiresAt }) => {
-    return [id, name, scope, state, createdAt, createdBy, expiresAt ?? 'never'];
+  const rows = tokens.map(({ id, name, scope, only, state, createdAt, createdBy, expiresAt }) => {
+    const reach = only ? `${scope} @${only}` : scope;
+    return [id, name, reach, state, createdAt, createdBy, expiresAt ?? 'never'];
   });
   const head = ['ID', 'NAME', 'SCOPE', 'STATE', 'CREATED', 'BY', 'EXPIRES'];
   print({ tokens }, () => (rows.length === 0 ? 'no API tokens\n' : tableOf(head, rows)));
@@ -73,6 +102,7 @@ export function addApiTokenCommands(program: Command, act: Act): void {
     .addOption(
       new Option('--scope <scope>', 'what it may do').choices(scopes).makeOptionMandatory(),
     )
+    .option('--only <@name>', 'reach only the files of this name, by their paths', oneName)
     .option('--name <name>', 'who or what uses it; shown in listings and the audit log')
     .option(
       '--ttl <duration>',

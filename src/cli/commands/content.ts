@@ -223,10 +223,10 @@ async function add(context: Context): Promise<void> {
   for (const [path, tree] of listed) await addOne(context, path, tree);
 }
 
-function download(client: Client, what: string, isCar: boolean): Promise<Download> {
+function download(client: Client, what: string, isCar: boolean, name?: string): Promise<Download> {
   const { cid, spelling, names } = cidReferenceOf(what);
   const path = names.join('/');
-  if (!isCar) return contentAt(client, { cid, path });
+  if (!isCar) return contentAt(client, { cid, path, name });
   const car = { cid: spelling.startsWith('Qm') ? spelling : cid, format: 'car' } as const;
   return path === '' ? client.getGatewayContent(car) : client.getGatewayPath({ ...car, path });
 }
@@ -262,7 +262,7 @@ async function get({
   const target = (options.output as string | undefined) ?? (name === '-' ? './-' : name);
   if (target !== '-' && existsSync(target))
     throw new ExitError('failure', `${target} already exists; give another name with --output`);
-  const { headers, body } = await download(client, source, isCar);
+  const { headers, body } = await download(client, source, isCar, named?.name);
   if (target === '-') {
     await pipeline(body, process.stdout, { end: false });
     return;

@@ -11,7 +11,7 @@ import { asMissing } from '../client/failure.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { wholeNumber } from '../option-values.ts';
-import { cidPlaceOf, contentAt, namedPlaceOf, type Place } from '../pin-name.ts';
+import { cidPlaceOf, contentAt, namedPlaceOf, type Place, readAt } from '../pin-name.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
 const pageSize = 1000;
@@ -21,24 +21,27 @@ const targetHelp = "a CID, @NAME or a pin's name, optionally with a path: photos
 type Order = Pick<InputOf<'listFiles'>, 'sort' | 'descending'>;
 
 /** A pin's own name may begin with `@` too, so only an existing name is replaced. */
-async function withNameResolved(client: Client, text: string): Promise<string> {
+async function placeInName(client: Client, text: string): Promise<Place | null> {
   const [, name = '', path = ''] = /^@([^/]+)(.*)$/s.exec(text) ?? [];
-  if (!isName(name)) return text;
+  if (!isName(name)) return null;
   const found = await client.getName({ name }).catch(asMissing);
-  return 'cid' in found ? found.cid + path : text;
+  const place = 'cid' in found ? cidPlaceOf(found.cid + path) : null;
+  return place && { ...place, name };
 }
 
 async function placeOf(client: Client, text: string): Promise<Place> {
   const place =
-    cidPlaceOf(await withNameResolved(client, text)) ?? (await namedPlaceOf(client, text));
+    (await placeInName(client, text)) ?? cidPlaceOf(text) ?? (await namedPlaceOf(client, text));
   if (place !== null) return place;
   throw new AgentError('not-found', `${text.split('/')[0]} is no CID, and no pin has that name`);
 }
 
-const entryAt = (client: Client, { cid, path }: Place, offset: number, limit: number) =>
-  path === ''
-    ? client.getFile({ cid, offset, limit })
-    : client.getFilePath({ cid, path, offset, limit });
+const entryAt = (client: Client, place: Place, offset: number, limit: number) =>
+  readAt(place, (cid) =>
+    place.path === ''
+      ? client.getFile({ cid, offset, limit })
+      : client.getFilePath({ cid, path: place.path, offset, limit }),
+  );
 
 async function pinsIn(client: Client, order: Order, limit: number): Promise<FilePage> {
   const page = (after: string | undefined, known: number): Promise<FilePage> =>
@@ -73,6 +76,8 @@ async function readEntries(client: Client, place: Place, limit: number): Promise
   const found: FileEntry = await entryAt(client, place, 0, Math.min(pageSize, limit));
   while (found.next !== null && found.next < limit) {
     const more = await entryAt(client, place, found.next, Math.min(pageSize, limit - found.next));
+    if (more.cid !== found.cid)
+      throw new ExitError('conflict', 'the folder changed while it was listed; try again');
     found.entries.push(...more.entries);
     found.next = more.next;
   }
@@ -103,10 +108,10 @@ async function ls(context: Context): Promise<void> {
 
 async function cat({ client, args }: Context): Promise<void> {
   for (const text of args.map(String)) {
-    const { cid, path } = await placeOf(client, text);
-    const { type } = await entryAt(client, { cid, path }, 0, 1);
+    const place = await placeOf(client, text);
+    const { type } = await entryAt(client, place, 0, 1);
     if (type !== 'file') throw new ExitError('usage', `${text} is a ${type}, not a file`);
-    const { body } = await contentAt(client, { cid, path });
+    const { body } = await contentAt(client, place);
     await pipeline(body, process.stdout, { end: false });
   }
 }

@@ -31,7 +31,7 @@ const quote = '(?:\\\\?")?';
 const secrets: readonly RegExp[] = [
   // Network keys and cluster secrets; JSON web tokens; libp2p private keys.
   /\b[0-9a-f]{64,}\b|\beyJ[\w-]+\.[\w-]+\.[\w-]+|\bCA[AE]S[\w+/]{60,}=*/gi,
-  /\bbwat_\w+/g,
+  /\bbw(at|sh)_\w+/g,
   /(?<=:\/\/)[^\s/@"]+(?=@)/g,
   /(?<=\b(?:Bearer|Basic) )[\w+/.=-]{8,}/g,
   new RegExp(`(?<=${secretName}${quote} ?[=:] ?${quote})[^\\s"\\\\,&{}[\\]]{6,}`, 'gi'),
