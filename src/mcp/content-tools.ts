@@ -61,7 +61,12 @@ export async function getContent(client: Client, place: ContentPlace): Promise<o
   if (extracted !== null) return { ...about, ...extracted };
   if (offset >= file.bytes) return { ...about, text: '', nextOffset: null };
   const headers = { range: `bytes=${offset}-${offset + length - 1}` };
-  const bytes = Buffer.from(await (await client.getContentPath(at, { headers })).bytes());
+  const answer = await client.getContentPath(at, { headers }).catch((thrown: unknown) => {
+    // A token for one name can't read by CID.
+    if (asAgentError(thrown).code !== 'forbidden') throw thrown;
+    return client.getContentPath(asked, { headers });
+  });
+  const bytes = Buffer.from(await answer.bytes());
   const text = textIn(bytes, offset + bytes.length >= file.bytes);
   const content = text === null ? { base64: bytes.toString('base64') } : { text: text.toString() };
   return {

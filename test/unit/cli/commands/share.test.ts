@@ -1,7 +1,9 @@
 /** `share`, and the commands of a token for one name, on a real catalog and content engine. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { createClient } from '../../../../src/client/index.ts';
+import { openMcpPort } from '../../../../src/http/server/mcp-port.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
 import { token } from '../../http/test-agent.ts';
 import { useNodes } from '../../pinset/names/cluster.ts';
@@ -26,7 +28,7 @@ async function setUp() {
   write('app/docs/a.txt', 'first');
   write('app/keys/id_rsa', 'key');
   const { cid } = JSON.parse((await cli('sync', join(home, 'app'), 'app', '--json')).out);
-  return { home, write, cli, cliOf, cid: String(cid) };
+  return { home, write, cli, cliOf, agent, url, cid: String(cid) };
 }
 
 test('a share is made, listed, and removed by its link', async () => {
@@ -64,4 +66,31 @@ test('a token for one name lists and downloads by path', async () => {
   expect(readFileSync(join(home, 'copy/a.txt'), 'utf8')).toBe('first');
   for (const words of [['ls'], ['ls', cid], ['cat', '@other/a'], ['get', cid], ['share', '@app']])
     expect((await own(...words)).err, `${words}`).toContain('reaches only the files of @app');
+});
+
+test('the tools of the MCP port have the limits of a token for one name', async () => {
+  const { agent, url, cli, cid } = await setUp();
+  const made = await cli('api-token', 'create', '--scope', 'write', '--only', '@app');
+  const mcp = await openMcpPort({
+    ...{ host: '127.0.0.1', port: 0, names: [], token, access: agent.access, openProbes: false },
+    clientFor: (given) => createClient({ urls: url, token: given }),
+  });
+  onTestFinished(mcp.close);
+  async function call(name: string, input: object = {}): Promise<string> {
+    const params = { name, arguments: input };
+    const answer = await fetch(`http://127.0.0.1:${mcp.port}/mcp`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${made.out.trim()}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params }),
+    });
+    return answer.text();
+  }
+  expect(await call('get_content', { cid: '@app', path: 'docs/a.txt' })).toContain('first');
+  const refused = [
+    await call('get_content', { cid, path: 'docs/a.txt' }),
+    await call('status'),
+    await call('list_names'),
+    await call('remove_name', { name: 'app' }),
+  ];
+  for (const text of refused) expect(text).toContain('reaches only the files of @app');
 });
