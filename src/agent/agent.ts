@@ -10,6 +10,7 @@ import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { startCatalogChecks } from '../node/replica/catalog-check.ts';
 import { startTracing } from '../node/telemetry/start-tracing.ts';
 import { createStateVersionRaise } from '../operations/update/legacy/state-version.ts';
+import { serveEdits } from '../pinset/names/edit-relay.ts';
 import { createPinset } from '../pinset/pinset.ts';
 import { openEventStore } from '../store/event-store.ts';
 import { version } from '../system/version.ts';
@@ -52,6 +53,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
       // The work of these parts may wait for content or a commit, and ends when those stop.
       { ...services.search, stopsInBackground: true },
       { ...loops, stopsInBackground: true },
+      { start: () => serveEdits(started(services.node), agent.pinset.names.takeEdits) },
       services.whatIf,
       lastHealthRecord(context, services),
       leadershipTransfer(context, services),

@@ -1,5 +1,6 @@
 /** Passes each call of a door or an operation to the service that owns it. */
 import { createRecovery } from '../operations/recovery/recovery.ts';
+import { passEdits } from '../pinset/names/edit-relay.ts';
 import type { Replication } from '../replication/api.ts';
 import type { Readiness } from '../status/mode.ts';
 import type { NodeView } from '../status/node-view.ts';
@@ -29,6 +30,7 @@ export function createFacade(context: Context, services: Services): Facade {
     add: async (entries, how, plan) => content().add(entries, how, plan),
     addCar: async (car, how, plan) => content().addCar(car, how, plan),
     waitForCopies: async (wanted) => content().waitForCopies(wanted),
+    passEdits: async (to, request, timeoutMs) => passEdits(joined(node), to, request, timeoutMs),
     block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),
     peek: async (cid, path) => content().peek(cid, path),

@@ -114,6 +114,15 @@ export function holdForName(holds: Holds, put: PinPut, name: string): SimpleComm
 export const holdForShare = (holds: Holds, put: PinPut): SimpleCommand[] =>
   holdFirmly(holds, put, holds.shares + 1);
 
+/** A temporary pin is nobody's, so the name takes it over with the fields of `put`. */
+export function holdTemporary(holds: Holds, put: PinPut, name: string): SimpleCommand[] {
+  return [
+    { ...put, expectedVersion: holds.pin?.version ?? 0 },
+    write(holds, { requests: holds.count + 1, pinVersion: 'same' }),
+    writeNames(holds, [...holds.names, name].sort()),
+  ];
+}
+
 export interface Release {
   /** The name whose hold ends; a request's or a share's if there is none. */
   readonly name?: string;

@@ -10,12 +10,14 @@ import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { reservedPrefix } from '../wire/reserved-keys.ts';
+import { prefixOf, reservedPrefix } from '../wire/reserved-keys.ts';
 import { anyValue, defineRow, type Row } from '../wire/row.ts';
 import { allPages, defineQuery, pageArgs } from './query.ts';
 import { type IndexRecord, indexGet, indexKeys, indexList, readRow } from './query-index.ts';
 
 export const namesMax = 1000;
+/** The states within runs of edits that a name keeps besides its versions. */
+export const stepsMax = 5;
 
 export interface NameVersion {
   readonly cid: CidText;
@@ -27,6 +29,10 @@ export interface NameVersion {
   readonly key?: string;
   /** Set if the version before it was public until this move, and may lend it its files. */
   readonly hasPreviousFiles?: true;
+  /** Set if an edit made it: the end of a run of edits, or a state within one (names/runs.ts). */
+  readonly edit?: 'last' | 'step' | 'passed';
+  /** Set on the newest state of a run until the leader has it indexed. */
+  readonly awaitsIndexing?: true;
 }
 
 /** A version as it is first written. It takes its number and time from the row. */
@@ -218,19 +224,61 @@ export const namesWithSurplus = defineQuery(z.object({}), (db) =>
   indexKeys(db, { ...surplusRows.range, limit: namesMax }).keys.map(surplusRows.idOf),
 );
 
+/** How far search is with the text of a pin. */
+export type Indexing = 'none' | 'waiting' | 'done';
+
+function indexingOf(db: DatabaseSync, cid: CidText): Indexing {
+  const rowOf = (kind: 'pin' | 'queue' | 'job') =>
+    indexGet(db, { index: 'content_metadata', key: prefixOf(kind) + cid })?.value;
+  const marker = rowOf('pin');
+  if (marker?.hasText === true && marker.kept === undefined) return 'done';
+  return rowOf('queue') || rowOf('job') ? 'waiting' : 'none';
+}
+
+export const namesIndexing = defineQuery(z.object({ cids: z.array(z.string()) }), (db, { cids }) =>
+  cids.map((cid) => indexingOf(db, cid)),
+);
+
+/** While edits go on, search is always behind them, and shows the last state that it has. */
+function searchedOf(db: DatabaseSync, versions: NameRecord['versions']): NameVersion {
+  if (versions[0].edit === undefined) return versions[0];
+  return versions.find(({ cid }) => indexingOf(db, cid) === 'done') ?? versions[0];
+}
+
 /** The CIDs that are an earlier version of some name, and the current version of none. */
 export const namesSuperseded = defineQuery(z.object({}), (db): CidText[] => {
   const current = new Set<CidText>();
   const all = new Set<CidText>();
   for (const { versions } of allNames(db)) {
-    current.add(versions[0].cid);
+    current.add(searchedOf(db, versions).cid);
     for (const { cid } of versions) all.add(cid);
   }
   return [...all].filter((cid) => !current.has(cid));
 });
 
-const hasSurplus = (value: NameValue | null): boolean =>
-  value !== null && value.versions.length > value.settings.keep;
+/** The entries of the history. */
+export const shownVersions = <Version extends NewVersion>(
+  versions: readonly Version[],
+): Version[] => versions.filter(({ edit }) => edit !== 'passed');
+
+/** The number of newest versions that `keep` covers. The states within runs of edits are free. */
+export function keptCount({ versions, settings }: NameValue): number {
+  const counted = versions.filter(({ edit }) => edit !== 'passed' && edit !== 'step');
+  const first = counted[settings.keep];
+  if (settings.keep > 1) return first === undefined ? versions.length : versions.indexOf(first);
+  // A name that keeps one version keeps no steps either.
+  const old = versions.findIndex(({ edit }, at) => at > 0 && edit !== 'passed');
+  return old < 0 ? versions.length : old;
+}
+
+function hasSurplus(value: NameValue | null): boolean {
+  if (value === null) return false;
+  const count = (kind: NewVersion['edit']): number =>
+    value.versions.filter(({ edit }) => edit === kind).length;
+  return (
+    value.versions.length > keptCount(value) || count('passed') > 0 || count('step') > stepsMax
+  );
+}
 
 const aliasesOf = (value: NameValue | null): string[] =>
   [value?.settings.domain, value?.settings.ipns?.id].flatMap((alias) => alias ?? []);

@@ -6,6 +6,7 @@ const groups: Readonly<Record<string, string>> = {
   'Get started:': 'demo init token join agent ui doctor completion',
   'Watch the cluster:': 'status top members usage leader health alerts events why why-not what-if',
   'Store and find content:': 'add sync get ls cat du pin name public share search graph index mcp',
+  'Edit a name:': 'put rm mv cp mkdir',
   'Operate:':
     'daemon config gc switchover drain undrain pause resume safe-to-stop update leave forget',
   'Control access:': 'api-token audit role revoke authority network-key',
@@ -21,6 +22,8 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   add: ['add report.pdf photos/ --min 3 --wait', 'add --car site.car --name site'],
   sync: ['sync dist site --public --wait', 'sync ~/notes notes --watch'],
+  put: ['put beach.jpg @family/photos/', 'put ~/scans @family/papers'],
+  cp: ['cp @family/photos/beach.jpg @site/images/', 'cp OLD_CID/notes.txt @family/'],
   get: ['get CID/notes/todo.txt -o -'],
   ls: ['ls --sort size', 'ls photos/2019'],
   cat: ['cat notes/todo.txt'],

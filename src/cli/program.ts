@@ -16,6 +16,7 @@ import { addBackupCommands } from './commands/backup.ts';
 import { addConfigCommands } from './commands/config.ts';
 import { addContentCommands } from './commands/content.ts';
 import { addDaemonCommands } from './commands/daemon.ts';
+import { addEditCommands } from './commands/edit.ts';
 import { addEventsCommand } from './commands/events.ts';
 import { addFileCommands } from './commands/files.ts';
 import { addGraphCommands } from './commands/graph.ts';
@@ -211,6 +212,7 @@ export function createProgram(io: Io, exit: Run): Command {
   addDoctorCommand(program, act);
   addContentCommands(program, act);
   addFileCommands(program, act);
+  addEditCommands(program, act);
   addPinCommands(program, act);
   addAdoptCommand(program, act);
   addNameCommands(program, act);

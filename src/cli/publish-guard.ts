@@ -71,6 +71,7 @@ export function guardTree(
   top: string,
   tree: Tree,
   secretAt = (path: string): string | null => secretInFile(join(top, path)),
+  remedyForFile = 'Leave --public out',
 ): void {
   const list = tree.unmatched.find(isList);
   if (list !== undefined)
@@ -87,7 +88,7 @@ export function guardTree(
   refuseSecrets(
     entries,
     allowed,
-    tree.isFolder ? 'Leave it out with --exclude GLOB' : 'Leave --public out',
+    tree.isFolder ? 'Leave it out with --exclude GLOB' : remedyForFile,
   );
 }
 
@@ -100,6 +101,26 @@ export function guardStream(
 ): void {
   const remedy = `It is stored as the private pin ${cid}. Leave it so`;
   refuseSecrets([{ path, type: 'file', secret }], allowedIn(context), remedy);
+}
+
+/** Checks the beginning of standard input before any of it is sent, and returns all of it. */
+export async function guardInput(
+  context: Context,
+  path: string,
+): Promise<AsyncIterable<Uint8Array>> {
+  const reader = process.stdin[Symbol.asyncIterator]();
+  let head = Buffer.alloc(0);
+  while (head.length < headBytes) {
+    const { done, value } = await reader.next();
+    if (done) break;
+    head = Buffer.concat([head, value]);
+  }
+  const secret = secretIn(head.subarray(0, headBytes));
+  refuseSecrets([{ path, type: 'file', secret }], allowedIn(context), 'Put it elsewhere');
+  return (async function* () {
+    yield head;
+    yield* { [Symbol.asyncIterator]: () => reader };
+  })();
 }
 
 /** The codes for content that has not arrived, or is no tree of files. */

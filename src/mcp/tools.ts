@@ -9,6 +9,7 @@ import { asAgentError } from '../base/error.ts';
 import type { Client } from '../client/index.ts';
 import { directions } from '../search/api.ts';
 import { version } from '../system/version.ts';
+import { askedChanges } from '../wire/edit-message.ts';
 import { daemonTypes, searchModes } from '../wire/enums.ts';
 import { addContent, getContent, readBytesMax } from './content-tools.ts';
 import { lenientObject } from './lenient-input.ts';
@@ -234,6 +235,18 @@ export function createMcpServer(client: Client): McpServer {
       expectedVersion: z.int().min(0).optional().describe('Only at this version; 0: absent'),
     },
     ({ cid: target, ...query }) => client.putName({ ...query, body: { cid: target } }),
+  );
+  tool(
+    'edit_files',
+    destroys,
+    'Puts, removes, moves and copies files and makes folders in a name, all or none. Paths are ' +
+      'relative to the name, which the first write makes. Needs the token.',
+    {
+      name,
+      changes: askedChanges,
+      expectedVersion: z.int().min(0).optional().describe('Only at this version; 0: absent'),
+    },
+    ({ changes, ...query }) => client.editNameFiles({ ...query, body: { changes } }),
   );
   tool(
     'remove_name',

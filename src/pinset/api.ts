@@ -1,5 +1,5 @@
 /** What the operations on content need from the layers below, and what their callers can choose. */
-import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Copies } from '../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
 import type { BlockPlace } from '../content/api.ts';
@@ -16,6 +16,7 @@ import type { PinReport } from '../replication/pin-reports.ts';
 import type { SearchApi } from '../search/api.ts';
 import type { StatusPage } from '../status/status-document.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
+import type { EditOutcome, EditRequest } from '../wire/edit-message.ts';
 import type { Role } from '../wire/member.ts';
 
 export const timeoutMsDefault: Ms = 10_000;
@@ -93,6 +94,10 @@ export interface PinsetDeps extends CatalogReader, Adding {
   /** The latest time that most voters' clocks have reached; -Infinity while that is unknown. */
   reachedWallMs(): Ms;
   readonly role: Role;
+  /** null until this node has joined. */
+  peerId(): PeerId | null;
+  /** Has another member apply edits of a name, and gives the outcome of each. */
+  passEdits(to: PeerId, request: EditRequest, timeoutMs: Ms): Promise<EditOutcome[]>;
   leader(): LeaderAnswer;
   status(): Promise<StatusPage>;
   mesh(): MeshReport | null;

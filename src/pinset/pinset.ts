@@ -2,6 +2,7 @@
  * Everything that can be done with content, as the doors receive it, and the loops that release and
  * renew. The IPNS libraries are loaded by the first operation that needs them.
  */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
@@ -9,6 +10,7 @@ import * as adoption from './adoption.ts';
 import type { PinsetDeps } from './api.ts';
 import { writeEntries } from './index-entries.ts';
 import { addVersion, moveName, type NameChange, removeName, unfollow } from './names/changes.ts';
+import type { Edits } from './names/edits.ts';
 import { diffOf, historyOf } from './names/history.ts';
 import { createSources } from './names/ipns-sources.ts';
 import { createNameUpkeep } from './names/upkeep.ts';
@@ -68,6 +70,14 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
   const sources = createSources(deps, gateways, stopped.signal);
   const hints = createProviderHints(deps);
   const keys = () => import('./names/ipns-keys.ts');
+  const outside = AsyncLocalStorage.snapshot();
+  let editing: Promise<Edits> | undefined;
+  function edits(): Promise<Edits> {
+    editing ??= import('./names/edits.ts').then((loaded) =>
+      loaded.createEdits(deps, stopped.signal, outside),
+    );
+    return editing;
+  }
 
   const onFailure = (error: unknown): void => {
     const isBug = asAgentError(error).code === 'internal' && !stopped.signal.aborted;
@@ -122,6 +132,8 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
         remove: removeName,
         unfollow,
       }),
+      edit: (async (...given) => (await edits()).edit(...given)) as Edits['edit'],
+      takeEdits: (async (request) => (await edits()).take(request)) as Edits['take'],
       follow: async (change: NameChange & { readonly source: string }) =>
         (await import('./names/follow.ts')).followName(deps, sources, change),
       importKey: async (change: NameChange, key: { file: Uint8Array; replaces: boolean }) =>

@@ -5,13 +5,17 @@
  */
 import type { LogIndex } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
+import { keptCount, type NameRecord } from '../catalog/names.ts';
+import { commit } from '../node/replica/commit.ts';
+import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { Row } from '../wire/row.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite } from './api.ts';
 import { planTrim } from './names/changes.ts';
 import { versionsNeeded } from './names/rules.ts';
+import { planFold } from './names/runs.ts';
 import { proposerOf } from './pins/changes.ts';
-import { pinNow } from './pins/listing.ts';
+import { pinNow, type ShownPin } from './pins/listing.ts';
 import { supersedes } from './pins/rules.ts';
 import { planRelease } from './requests/requests.ts';
 import { type Replaced, readRow, replacedRows, requestRows, rowPages } from './requests/rows.ts';
@@ -38,20 +42,68 @@ export function createTryCommit(deps: PinsetDeps): TryCommit {
 export const mayRelease = async (deps: PinsetDeps): Promise<boolean> =>
   deps.leader().acting && (await deps.operations.paused()) === null;
 
+async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | null): Promise<void> {
+  const { versions } = record;
+  const keep = keptCount(record);
+  const surplus = versions.slice(keep).map(({ cid }) => pinNow(deps, cid));
+  const kept = versions.slice(0, versionsNeeded(keep, current, await Promise.all(surplus)));
+  if (kept.length === versions.length) return;
+  await changeVersions(deps, record, async (now) => {
+    if (now.settings.keep !== record.settings.keep) return [];
+    const gone = new Set(versions.slice(kept.length).map(({ version }) => version));
+    const left = now.versions.filter(({ version }) => !gone.has(version));
+    return planTrim(deps, now, { kept: left, confirmMany: false });
+  });
+}
+
+/** Releases the states that edits have passed. They are no versions, so the guard counts none. */
+async function fold(deps: PinsetDeps, record: NameRecord): Promise<void> {
+  const verifiedUpTo = record.versions[0].version;
+  await changeVersions(deps, record, async (now) => {
+    const cids = now.versions.map(({ cid }) => cid);
+    const { value: states } = await deps.query('names.indexing', { cids }, localRead);
+    const plan = planFold(now.versions, (cid) => states[cids.indexOf(cid)] ?? 'none');
+    const [newest, ...older] = now.versions;
+    const left = older.filter(
+      ({ version }) => version >= verifiedUpTo || !plan.released.has(version),
+    );
+    if (left.length === older.length && !plan.indexesNewest) return [];
+    const { awaitsIndexing: _, ...indexed } = newest;
+    const kept = [plan.indexesNewest ? indexed : newest, ...left];
+    const indexing = plan.indexesNewest ? [requestIndexing(newest.cid)] : [];
+    return [...(await planTrim(deps, now, { kept, confirmMany: true })), ...indexing];
+  });
+}
+
+/**
+ * Edits may go on meanwhile, since each state has its copies before it counts. After any other move
+ * the name is judged again in the next round.
+ */
+async function changeVersions(
+  deps: PinsetDeps,
+  { name, versions: [judged] }: NameRecord,
+  commandsOf: (record: NameRecord) => Promise<SimpleCommand[]>,
+): Promise<void> {
+  await commit(proposerOf(deps, plainWrite), async () => {
+    const { value: record } = await deps.query('names.get', { name }, localRead);
+    const newer = record?.versions.filter(({ version }) => version > judged.version) ?? [];
+    const stands = record !== null && newer.every(({ edit }) => edit !== undefined);
+    return { commands: stands ? await commandsOf(record) : [], result: () => undefined };
+  }).catch((thrown: unknown) => {
+    if (!['needs-confirmation', 'overloaded'].includes(asAgentError(thrown).code)) throw thrown;
+  });
+}
+
 export async function releaseOldVersions(deps: PinsetDeps): Promise<void> {
   if (!deps.leader().acting) return;
   for (const name of (await deps.query('names.withSurplus', {}, localRead)).value) {
     if (!(await mayRelease(deps))) return;
     const { value: record } = await deps.query('names.get', { name }, localRead);
     if (record === null) continue;
-    const { versions, settings } = record;
-    const current = await pinNow(deps, versions[0].cid);
+    const current = await pinNow(deps, record.versions[0].cid);
     if (!supersedes(current)) continue;
-    const surplus = versions.slice(settings.keep).map(({ cid }) => pinNow(deps, cid));
-    const kept = versionsNeeded(settings.keep, current, await Promise.all(surplus));
-    if (kept >= versions.length) continue;
-    // A name with few versions to release may pass the guard after one with many was refused.
-    await createTryCommit(deps)(await planTrim(deps, record, { kept, confirmMany: false }));
+    if (record.versions.some(({ edit }) => edit !== undefined)) await fold(deps, record);
+    await trim(deps, record, current);
   }
 }
 

@@ -110,6 +110,7 @@ export function addSyncCommand(program: Command, act: Act): void {
       '--allow-empty',
       'confirm, although the folder has no files; a watch holds nothing back',
     )
+    .option('--discard-edits', 'confirm, although edits that were made in the name are lost')
     .option('--full', 'read and send every file, whatever has changed')
     .action(act(sync));
 }

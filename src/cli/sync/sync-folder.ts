@@ -13,6 +13,7 @@ import { type SiteSettings, siteSettingsOf, warnOfRules } from '../site-options.
 import { clean, sizeOf } from '../table.ts';
 import { waitForCopies, waitLimitMs } from '../upload.ts';
 import { type Comparison, compare, deltaCar } from './delta.ts';
+import { confirmDiscard } from './edit-guard.ts';
 import { cacheFileOf, readCache, writeCache } from './file-cache.ts';
 import { type Listing, type LocalDag, localDagOf } from './local-dag.ts';
 
@@ -99,7 +100,12 @@ async function send(context: Context, dag: LocalDag, target: Target): Promise<Se
     return { ...same, bytesSent: 0, changes: [] };
   }
 
+  let isDiscardConfirmed = false;
+
   async function upload(comparison: Comparison | null): Promise<Sent> {
+    if (old !== null && old.cid !== `${dag.root}` && !isDiscardConfirmed)
+      await confirmDiscard(context, old, comparison?.changes ?? null);
+    isDiscardConfirmed = true;
     const progress = createProgress(io, `sending to @${name}`, null);
     let bytesSent = 0;
     const body = deltaCar(dag, comparison?.stored ?? new Set(), (count) => {

@@ -1059,6 +1059,76 @@ export interface Operations {
     };
     answer: PinBatchResult;
   };
+  /** Writes a file, or adds the entries of a tar to a folder; makes the name if need be */
+  putNameFile: {
+    input: {
+      name: string;
+      path: string;
+      timeoutMs?: number;
+      expectedVersion?: number;
+      contentType?: 'application/octet-stream' | 'application/x-tar';
+    };
+    upload: true;
+    answer: NameWritten;
+  };
+  /** Removes a file, or with `recursive=true` a folder */
+  deleteNameFile: {
+    input: {
+      name: string;
+      path: string;
+      timeoutMs?: number;
+      expectedVersion?: number;
+      recursive?: boolean;
+    };
+    answer: NameWritten;
+  };
+  /** Makes several changes to the files of a name, all or none */
+  editNameFiles: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      expectedVersion?: number;
+      confirmPublic?: boolean;
+      body: {
+        changes: (
+          | {
+              type: 'put';
+              path: string;
+              parents?: boolean;
+              expectedCid?: string | null;
+              text?: string;
+              base64?: string;
+              /** A CID or @NAME, optionally with a path */
+              source?: string;
+            }
+          | {
+              type: 'remove';
+              path: string;
+              recursive?: boolean;
+              expectedCid?: string | null;
+            }
+          | {
+              type: 'mkdir';
+              path: string;
+              parents?: boolean;
+            }
+          | {
+              type: 'move';
+              from: string;
+              to: string;
+              parents?: boolean;
+            }
+          | {
+              type: 'copy';
+              from: string;
+              to: string;
+              parents?: boolean;
+            }
+        )[];
+      };
+    };
+    answer: NameWritten;
+  };
   /** Names in alphabetical order, with their current versions */
   listNames: {
     input: {
@@ -2960,6 +3030,36 @@ export interface PinBatchResult {
     detail?: string;
   }[];
 }
+export interface NameWritten {
+  name: string;
+  cid: string;
+  /** The log index of the move to this CID */
+  version: number;
+  /** Its IPNS name, once it has been public or was given a key */
+  ipns: string | null;
+  /** A restore left the key out, so no new records are signed */
+  ipnsKeyMissing: boolean;
+  /** Whether the public gateway serves its current version */
+  public: boolean;
+  /** Whether its CID is public: by any name, or as a pin */
+  cidPublic: boolean;
+  /** A host name of its own at the public gateway */
+  domain: string | null;
+  /** All its host names; the others redirect to the first */
+  domains: string[];
+  /** Whether visitors get listings, archives and blocks, and may ask by CID */
+  listing: boolean;
+  /** How long after a move the previous version's files are served */
+  previousFilesMs: number;
+  /** At this node's public gateway, if it has one and this is public */
+  url: string | null;
+  /** The number of versions that stay pinned */
+  keep: number;
+  /** False if the name pointed to this CID already */
+  moved: boolean;
+  /** The lines of its _redirects and _headers that are not honoured */
+  warnings: string[];
+}
 export interface NamePage {
   names: Name[];
   /** Goes into `after`; null at the end */
@@ -2995,6 +3095,8 @@ export interface Name {
   /** The number of versions that stay pinned */
   keep: number;
   updatedAt: string;
+  /** Whether edits in place made this version */
+  edited: boolean;
   /** The IPNS or DNSLink name that moves it */
   follows: string | null;
   /** Why the last check of that name failed */
@@ -3016,36 +3118,6 @@ export interface FreshName extends Name {
   /** Time since this node was known to have every entry */
   staleMs: number | null;
 }
-export interface NameWritten {
-  name: string;
-  cid: string;
-  /** The log index of the move to this CID */
-  version: number;
-  /** Its IPNS name, once it has been public or was given a key */
-  ipns: string | null;
-  /** A restore left the key out, so no new records are signed */
-  ipnsKeyMissing: boolean;
-  /** Whether the public gateway serves its current version */
-  public: boolean;
-  /** Whether its CID is public: by any name, or as a pin */
-  cidPublic: boolean;
-  /** A host name of its own at the public gateway */
-  domain: string | null;
-  /** All its host names; the others redirect to the first */
-  domains: string[];
-  /** Whether visitors get listings, archives and blocks, and may ask by CID */
-  listing: boolean;
-  /** How long after a move the previous version's files are served */
-  previousFilesMs: number;
-  /** At this node's public gateway, if it has one and this is public */
-  url: string | null;
-  /** The number of versions that stay pinned */
-  keep: number;
-  /** False if the name pointed to this CID already */
-  moved: boolean;
-  /** The lines of its _redirects and _headers that are not honoured */
-  warnings: string[];
-}
 export interface NameRemoved {
   name: string;
   index: number;
@@ -3064,6 +3136,8 @@ export interface NameHistory {
     version: number;
     cid: string;
     createdAt: string;
+    /** Whether edits in place made this version */
+    edited: boolean;
     /** name: it goes when no name or pinning request needs it; user: it stays */
     pin: 'name' | 'user' | 'missing';
     /** Whether its CID is public: by any name, or as a pin */

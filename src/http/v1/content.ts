@@ -108,7 +108,7 @@ async function* oneFile(
  * Wraps the entries in one folder. The engine takes a single top entry as the root, which would
  * change a folder with one entry or none.
  */
-async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEntry> {
+export async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEntry> {
   let isEmpty = true;
   for await (const { path, content, link: own, attributes } of entries) {
     isEmpty = false;
@@ -120,7 +120,7 @@ async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEn
 }
 
 /** The engine's refusal of a path names the wrapping folder, which the user has never seen. */
-function withoutWrapper(thrown: unknown): never {
+export function withoutWrapper(thrown: unknown): never {
   const wrapped = /^path "folder\//;
   if (!(thrown instanceof AgentError) || !wrapped.test(thrown.message)) throw thrown;
   throw new AgentError(thrown.code, thrown.message.replace(wrapped, 'path "'), { cause: thrown });

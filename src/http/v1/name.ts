@@ -33,6 +33,7 @@ import { byNameParam } from '../server/name-tokens.ts';
 import { readersOf } from '../server/readers.ts';
 import { reading, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
+import { createNameFileRoutes } from './name-files.ts';
 import { shownLending } from './public.ts';
 
 const params = z.object({ name: nameField });
@@ -84,6 +85,7 @@ export function createNameRoutes(
       ...shownSettings(name, cid, settings),
       cidPublic,
       updatedAt: timeText(atMs),
+      edited: versions[0].edit !== undefined,
       follows: settings.follow?.source ?? null,
       followError: settings.follow?.error ?? null,
     };
@@ -119,7 +121,13 @@ export function createNameRoutes(
     return written(wanted.name, done);
   }
 
+  function edited(name: string, done: Moved, { reply }: Exchange): Promise<Sent<'NameWritten'>> {
+    reply.header('etag', `"${done.version}"`);
+    return written(name, done);
+  }
+
   return [
+    ...createNameFileRoutes(agent.pinset, edited),
     route({
       operationId: 'listNames',
       method: 'GET',
@@ -170,10 +178,11 @@ export function createNameRoutes(
       answers: { 200: { description: 'Newest first', schema: 'NameHistory' }, 404: absent },
       handle: async ({ params: { name }, query }, exchange) => {
         const { record, fresh } = await read(name, query, exchange);
-        const kept = (await names.history(record)).map(({ cid, version, atMs, pin }) => ({
+        const kept = (await names.history(record)).map(({ cid, version, atMs, edit, pin }) => ({
           version,
           cid,
           createdAt: timeText(atMs),
+          edited: edit !== undefined,
           pin,
         }));
         const versions = await published.mark(kept);

@@ -2,6 +2,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { showGiven } from '../../catalog/given-cid.ts';
+import { holdTemporary } from '../../catalog/holds.ts';
 import {
   type Follow,
   furtherDomainsOf,
@@ -12,7 +14,7 @@ import {
   writeDomains,
   writeName,
 } from '../../catalog/names.ts';
-import { copiesOf, type PinPut } from '../../catalog/pin-request.ts';
+import { copiesOf, type PinPut, pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { commit, type Plan } from '../../node/replica/commit.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
@@ -20,10 +22,12 @@ import type { SimpleCommand } from '../../wire/command.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite } from '../api.ts';
 import { placementBeforeUpload } from '../pins/adds.ts';
 import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
-import { pinNow } from '../pins/listing.ts';
+import { isUsersPin, pinNow } from '../pins/listing.ts';
+import type { PlacedPin } from '../pins/placement.ts';
 import { newPin, type Target, wantedPinOf } from '../pins/rules.ts';
 import { resolveToText, targetOf } from '../references.ts';
 import * as rules from './rules.ts';
+import { beforeEdit } from './runs.ts';
 
 export interface NameChange {
   readonly name: string;
@@ -52,7 +56,7 @@ export interface Moved extends Pick<NameVersion, 'cid' | 'version'> {
   readonly moved: boolean;
 }
 
-const readName = async (deps: PinsetDeps, { name, timeoutMs }: NameChange) =>
+export const readName = async (deps: PinsetDeps, { name, timeoutMs }: NameChange) =>
   (await deps.query('names.get', { name }, latestRead(timeoutMs))).value;
 
 /**
@@ -85,8 +89,10 @@ async function checkNewName(deps: PinsetDeps): Promise<void> {
 }
 
 /** The pin of the current version. A new version inherits its copies and its rule. */
-const currentPinOf = async (deps: PinsetDeps, old: NameRecord | null): Promise<PinRecord | null> =>
-  old && (await holdsOf(deps, old.versions[0].cid, localRead)).pin;
+export const currentPinOf = async (
+  deps: PinsetDeps,
+  old: NameRecord | null,
+): Promise<PinRecord | null> => old && (await holdsOf(deps, old.versions[0].cid, localRead)).pin;
 
 async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | null) {
   const { name, gatewayDomain = null } = move;
@@ -212,6 +218,62 @@ export async function addVersion(
   return appliedHere(deps, move, result);
 }
 
+/** A state that edits have made of `base`, and that has its copies. */
+export interface EditedState {
+  readonly cid: CidText;
+  readonly base: NameRecord | null;
+  readonly policy: PlacedPin;
+  /** Whether the edits have replaced or removed something. */
+  readonly hasLoss: boolean;
+}
+
+/** Whether search has any version of the name. One that was synced without it stays out. */
+async function isIndexed(deps: PinsetDeps, old: NameRecord | null): Promise<boolean> {
+  if (old === null || !deps.search().isEnabled) return deps.search().isEnabled;
+  const cids = old.versions.map(({ cid }) => cid);
+  return (await deps.query('names.indexing', { cids }, localRead)).value.some(
+    (one) => one !== 'none',
+  );
+}
+
+/** Resolves with null if the name is no longer as the edits found it, or the state has no pin. */
+export function moveByEdit(
+  deps: PinsetDeps,
+  change: NameChange,
+  { cid, base, policy, hasLoss }: EditedState,
+): Promise<Omit<Moved, 'settings'> | null> {
+  const { name } = change;
+  const judged = (record: NameRecord | null) =>
+    record && [record.versions[0].version, record.settings.public, record.settings.follow];
+  const propose = proposerOf(deps, { ...plainWrite, timeoutMs: change.timeoutMs });
+
+  async function plan(): Promise<Plan<Omit<Moved, 'settings'> | null>> {
+    const old = await readName(deps, change);
+    const holds = await holdsOf(deps, cid, localRead);
+    if (holds.pin === null || !isDeepStrictEqual(judged(old), judged(base)))
+      return { commands: [], result: () => null };
+    if (old === null) await checkNewName(deps);
+    else rules.checkRoom(old, { min: 1, allocations: [], verified: 1 });
+    const put = pinPut(cid, { ...policy, name, labels: {}, expiresAtMs: null });
+    const hold = isUsersPin(showGiven(holds.pin))
+      ? rules.holdCommands(name, holds, [put])
+      : holdTemporary(holds, put, name);
+    const older = old === null ? [] : beforeEdit(old.versions, { hasLoss, wallMs: Date.now() });
+    const wantsIndex = await isIndexed(deps, old);
+    // Within a run, the leader asks for one state at a time.
+    const awaitsIndexing = wantsIndex && older[0]?.edit === 'passed';
+    const newest = { cid, edit: 'last', ...(awaitsIndexing && { awaitsIndexing }) } as const;
+    const value = { versions: [newest, ...older], settings: old?.settings ?? settingsDefault };
+    const indexing = wantsIndex && !awaitsIndexing ? [requestIndexing(cid)] : [];
+    return {
+      commands: [...writeName(name, old, value), ...hold, ...indexing],
+      result: (index) => ({ cid, version: index ?? 0, moved: true }),
+    };
+  }
+
+  return commit(propose, plan, `name ${name}`);
+}
+
 /** Resolves with the current version. */
 export function changeSettings(
   deps: PinsetDeps,
@@ -233,11 +295,11 @@ export function changeSettings(
 export const unfollow = (deps: PinsetDeps, change: NameChange): Promise<NameVersion> =>
   changeSettings(deps, change, (old) => ({ ...old, follow: null }));
 
-/** The commands that leave the name its newest `kept` versions. With 0 they remove it. */
+/** The commands that leave the name these of its versions. Without any, they remove it. */
 export async function planTrim(
   deps: PinsetDeps,
   old: NameRecord,
-  { kept, confirmMany }: { readonly kept: number; readonly confirmMany: boolean },
+  { kept, confirmMany }: { readonly kept: readonly NameVersion[]; readonly confirmMany: boolean },
 ): Promise<SimpleCommand[]> {
   const cids = rules.droppedCids(old, kept);
   const { value: dropped } = await deps.query('holds.get', { cids }, localRead);
@@ -263,7 +325,7 @@ export function removeName(
   return changeName(deps, change, async (old) => {
     rules.checkVersion(name, old, expectedVersion);
     if (old === null) throw rules.noName(name);
-    const commands = await planTrim(deps, old, { kept: 0, confirmMany });
+    const commands = await planTrim(deps, old, { kept: [], confirmMany });
     commands.push(...(await planDomains(deps, name, old, null)));
     const unpinned = commands.flatMap((one) => (one.type === 'pin.rm' ? [one.cid] : []));
     const last = { cid: old.versions[0].cid, ipns: old.settings.ipns?.id ?? null };

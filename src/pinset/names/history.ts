@@ -1,7 +1,7 @@
 /** Reads the versions that a name keeps, and what differs between two of them. */
 import type { CidText, LogIndex } from '../../base/brand.ts';
 import { belongsToHolders, type Holds } from '../../catalog/holds.ts';
-import type { NameRecord, NameVersion } from '../../catalog/names.ts';
+import { type NameRecord, type NameVersion, shownVersions } from '../../catalog/names.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
 import { createPace } from '../../content/formats/pace.ts';
 import type { Difference, Tree } from '../../content/formats/tree-diff.ts';
@@ -19,10 +19,8 @@ function ownerOf(holds: Holds | undefined): KeptVersion['pin'] {
   return belongsToHolders(holds) ? 'name' : 'user';
 }
 
-export async function historyOf(
-  deps: PinsetDeps,
-  { versions }: NameRecord,
-): Promise<KeptVersion[]> {
+export async function historyOf(deps: PinsetDeps, record: NameRecord): Promise<KeptVersion[]> {
+  const versions = shownVersions(record.versions);
   const cids = versions.map(({ cid }) => cid);
   const { value: holds } = await deps.query('holds.get', { cids }, localRead);
   return versions.map((version, at) => ({ ...version, pin: ownerOf(holds[at]) }));

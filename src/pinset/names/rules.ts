@@ -19,10 +19,12 @@ import {
   type NewVersion,
   namesMax,
   settingsDefault,
+  shownVersions,
   writeName,
 } from '../../catalog/names.ts';
 import type { PinPut } from '../../catalog/pin-request.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
+import type { Edit } from '../../wire/edit-message.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { type Replicated, supersedes } from '../pins/rules.ts';
 import { subdomainOf } from '../public/address.ts';
@@ -102,16 +104,42 @@ export function settingsOf(
   return settings;
 }
 
-/** A gateway of an earlier release would go on showing what the name wants hidden. */
-export function checkHiding(
-  members: readonly { readonly name: string; readonly version?: string | null }[],
-): void {
+type Members = readonly { readonly name: string; readonly version?: string | null }[];
+
+function checkRelease(members: Members, what: string, otherwise: string): void {
   const older = members.filter(({ version }) => !version || /^0\.[0-3]\./.test(version));
   if (older.length === 0) return;
   throw new AgentError(
     'conflict',
-    'listings can be turned off once every member is known to run release 0.4 or later, unlike ' +
-      `${listOf(older.map(({ name }) => name))}; earlier releases would still show them`,
+    `${what} once every member is known to run release 0.4 or later, unlike ` +
+      `${listOf(older.map(({ name }) => name))}; earlier releases would ${otherwise}`,
+  );
+}
+
+export const checkHiding = (members: Members): void =>
+  checkRelease(members, 'listings can be turned off', 'still show them');
+
+export const checkEditors = (members: Members): void =>
+  checkRelease(members, 'a name can be edited', 'let each edit push a version out of its history');
+
+function checkUnfollowed(name: string, { follow }: NameSettings): void {
+  if (follow === null) return;
+  const text = `name ${name} follows ${follow.source}; 'bellwether name unfollow' ends that`;
+  throw new AgentError('conflict', text);
+}
+
+export function checkEdit(
+  name: string,
+  old: NameRecord | null,
+  { expectedVersion, mustStayPrivate }: Pick<Edit, 'expectedVersion' | 'mustStayPrivate'>,
+): void {
+  checkVersion(name, old, expectedVersion);
+  checkUnfollowed(name, old?.settings ?? settingsDefault);
+  if (!mustStayPrivate || !old?.settings.public) return;
+  throw new AgentError(
+    'needs-confirmation',
+    `name ${name} is public, so what is copied into it becomes public too. ` +
+      'Confirm that with --yes, or with ?confirmPublic=true',
   );
 }
 
@@ -206,11 +234,7 @@ export function moveCommands(
     const isSame = hold.length === 0 && isDeepStrictEqual(settings, old.settings);
     return isSame ? [] : [...writeName(name, old, { versions: old.versions, settings }), ...hold];
   }
-  if (settings.follow !== null && !isFollowing)
-    throw new AgentError(
-      'conflict',
-      `name ${name} follows ${settings.follow.source}; 'bellwether name unfollow' ends that`,
-    );
+  if (!isFollowing) checkUnfollowed(name, settings);
   const staysPublic = old?.settings.public === true && settings.public;
   const newest: NewVersion = {
     cid,
@@ -226,8 +250,8 @@ export function versionOf(
   { name, versions }: { readonly name: string; readonly versions: readonly NameVersion[] },
   version?: LogIndex,
 ): NameVersion {
-  const found =
-    version === undefined ? versions[1] : versions.find((one) => one.version === version);
+  const shown = shownVersions(versions);
+  const found = version === undefined ? shown[1] : shown.find((one) => one.version === version);
   if (found !== undefined) return found;
   const missing = version === undefined ? 'earlier version' : `version ${version}`;
   const advice = `'bellwether name history ${name}' lists those it keeps`;
@@ -247,22 +271,21 @@ export function versionsNeeded(
   return keep + 1 + surplus.findLastIndex((old) => old !== null && !supersedes(current, old));
 }
 
-/** The CIDs that the name no longer holds once it has only its newest `kept` versions. */
-export function droppedCids({ versions }: NameRecord, kept: number): CidText[] {
-  const staying = new Set(versions.slice(0, kept).map(({ cid }) => cid));
+/** The CIDs that the name no longer holds once it has only these of its versions. */
+export function droppedCids({ versions }: NameRecord, kept: readonly NameVersion[]): CidText[] {
+  const staying = new Set(kept.map(({ cid }) => cid));
   return [...new Set(versions.map(({ cid }) => cid))].filter((cid) => !staying.has(cid));
 }
 
-/** Leaves the name its newest `kept` versions, or removes it with 0. */
+/** Leaves the name these of its versions. Without any, it is removed. */
 export function trimCommands(
   old: NameRecord,
-  kept: number,
+  versions: readonly NameVersion[],
   { dropped, ofPins }: { readonly dropped: readonly Holds[]; readonly ofPins: number | undefined },
 ): SimpleCommand[] {
   const { name, settings } = old;
-  const versions = old.versions.slice(0, kept);
   return [
-    ...writeName(name, old, kept === 0 ? null : { versions, settings }),
+    ...writeName(name, old, versions.length === 0 ? null : { versions, settings }),
     ...dropped.flatMap((holds) => release(holds, { name, ofPins })),
   ];
 }

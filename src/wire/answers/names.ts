@@ -17,6 +17,8 @@ const previous = z
   .nullable()
   .describe('The previous version, while the public gateway serves the files that only it has');
 
+const edited = flag.describe('Whether edits in place made this version');
+
 const fields = {
   name: text,
   cid: text,
@@ -36,6 +38,7 @@ const fields = {
 export const Name = z.object({
   ...fields,
   updatedAt: time,
+  edited,
   follows,
   followError: text.nullable().describe('Why the last check of that name failed'),
 });
@@ -63,6 +66,7 @@ export const NameHistory = z.object({
       version: int,
       cid: text,
       createdAt: time,
+      edited,
       pin: z
         .enum(['name', 'user', 'missing'])
         .describe('name: it goes when no name or pinning request needs it; user: it stays'),

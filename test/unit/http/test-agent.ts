@@ -218,7 +218,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     status: async () =>
       ({
         node: { name: 'master-1', peerId: 'peer-1', role },
-        members: [{ name: 'master-1', peerId: 'peer-1', role }],
+        members: [{ name: 'master-1', peerId: 'peer-1', role, version: '0.4.0' }],
         departed: [],
         content: { engine: 'embedded' },
         replication: {
@@ -341,6 +341,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     fakeDaemons,
     scores: {},
     peerId: () => null,
+    passEdits: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     askDaemons: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     daemons: fakeDaemons as unknown as Facade['daemons'],
     resources: () => ({

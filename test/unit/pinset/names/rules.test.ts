@@ -120,5 +120,6 @@ test.each([
 });
 
 test('a CID that a kept version has too is not dropped', () => {
-  expect(rules.droppedCids(nameOf(['a', 'b', 'a', 'c', 'c']), 1)).toEqual(['b', 'c']);
+  const record = nameOf(['a', 'b', 'a', 'c', 'c']);
+  expect(rules.droppedCids(record, [record.versions[0]])).toEqual(['b', 'c']);
 });

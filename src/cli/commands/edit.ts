@@ -1,0 +1,210 @@
+/** The commands that edit the files of a name in place: `put`, `rm`, `mv`, `cp` and `mkdir`. */
+import { basename, posix, resolve } from 'node:path';
+import { Readable } from 'node:stream';
+import type { Command } from 'commander';
+import { ClientError, type InputOf, type NameWritten } from '../../client/index.ts';
+import { readNames } from '../../content/formats/entry-path.ts';
+import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import type { Act, Context } from '../command.ts';
+import { ExitError } from '../exit-code.ts';
+import { bytesOf, type Tree, type TreeFilter, tarOf, treeOf } from '../local-tree.ts';
+import { repeated, wholeNumber } from '../option-values.ts';
+import { withPinResolved } from '../pin-name.ts';
+import { createProgress } from '../progress.ts';
+import { isConfirmed } from '../prompt.ts';
+import { guardInput, guardStored, guardTree, withSecretOption } from '../publish-guard.ts';
+import { warnOfRules } from '../site-options.ts';
+import { clean } from '../table.ts';
+import { currentOf, movedText } from './name.ts';
+
+type Change = InputOf<'editNameFiles'>['body']['changes'][number];
+
+interface Options extends Pick<TreeFilter, 'hidden' | 'exclude'> {
+  readonly ifVersion?: number;
+  readonly recursive?: true;
+  readonly yes?: true;
+}
+
+/** A path in a name. With `isInto` it was written as a folder: with a last slash, or as the name. */
+interface Place {
+  readonly name: string;
+  readonly path: string;
+  readonly isInto: boolean;
+}
+
+function placeOf(text: string): Place {
+  const reference = nameReferenceOf(text);
+  if (reference === null)
+    throw new ExitError('usage', `${text} is no path in a name, such as @family/photos/a.jpg`);
+  const path = reference.path.split('/').filter(Boolean).join('/');
+  readNames(path);
+  return { name: reference.name, path, isInto: path === '' || text.endsWith('/') };
+}
+
+const optionsOf = ({ options }: Context): Options => options as Options;
+
+function report(context: Context, done: NameWritten): void {
+  warnOfRules(context, done);
+  context.print(done, () => movedText(done));
+}
+
+/** The sources, and the target that follows them. */
+function withTarget({ args }: Context): [sources: string[], target: Place] {
+  const sources = args.map(String);
+  const target = sources.pop() ?? '';
+  if (sources.length === 0)
+    throw new ExitError('usage', `the target is missing after ${target}, such as @family/photos/`);
+  const place = placeOf(target);
+  return [sources, { ...place, isInto: place.isInto || sources.length > 1 }];
+}
+
+async function isFolderAt({ client }: Context, { name, path }: Place): Promise<boolean> {
+  const entry = await client.getFilePath({ cid: `@${name}`, path, limit: 1 }).catch((thrown) => {
+    if (thrown instanceof ClientError && thrown.code === 'not-found') return null;
+    throw thrown;
+  });
+  return entry?.type === 'directory';
+}
+
+/** One edit. All places must be in one name. */
+async function edit(context: Context, places: readonly Place[], changes: Change[]): Promise<void> {
+  const [name = '', other] = new Set(places.map((place) => place.name));
+  if (other !== undefined)
+    throw new ExitError('usage', `one command changes one name, not @${name} and @${other}`);
+  const { ifVersion: expectedVersion, yes } = optionsOf(context);
+  const send = (confirmPublic: boolean): Promise<NameWritten> =>
+    context.client.editNameFiles({ name, expectedVersion, confirmPublic, body: { changes } });
+  const done = await send(yes === true).catch(async (thrown: unknown) => {
+    if (!(thrown instanceof ClientError) || thrown.code !== 'needs-confirmation') throw thrown;
+    const problem = `@${name} is public, so what is copied into it becomes public too`;
+    if (await isConfirmed(context.io, problem)) return send(true);
+    throw thrown;
+  });
+  report(context, done);
+}
+
+interface Upload {
+  readonly local: string;
+  /** null for standard input. */
+  readonly tree: Tree | null;
+  readonly path: string;
+}
+
+async function uploadOf(context: Context, local: string, target: Place, isPublic: boolean) {
+  const { hidden = !isPublic, exclude } = optionsOf(context);
+  const tree = local === '-' ? null : await treeOf(local, { hidden, exclude });
+  const isInto = target.isInto || (!tree?.isFolder && (await isFolderAt(context, target)));
+  if (tree === null && isInto)
+    throw new ExitError('usage', `standard input needs a file name, such as @${target.name}/a.txt`);
+  const path = isInto ? posix.join(target.path, basename(resolve(local))) : target.path;
+  for (const each of tree?.skipped ?? [])
+    context.io.err(`bellwether: left out ${clean(each)}: neither a file nor a folder\n`);
+  for (const each of tree?.hiddenLeftOut ?? [])
+    context.io.err(`bellwether: left out ${clean(each)}: hidden; --hidden includes it\n`);
+  if (isPublic && tree !== null) guardTree(context, local, tree, undefined, 'Put it elsewhere');
+  return { local, tree, path };
+}
+
+async function put(context: Context): Promise<void> {
+  const { client, io } = context;
+  const [sources, target] = withTarget(context);
+  const { name } = target;
+  const isPublic = (await currentOf(context, name))?.public === true;
+  // List all paths first, so that a wrong one stops the command before anything is sent.
+  const uploads: Upload[] = [];
+  for (const local of sources) uploads.push(await uploadOf(context, local, target, isPublic));
+  let expectedVersion = optionsOf(context).ifVersion;
+  for (const [at, { local, tree, path }] of uploads.entries()) {
+    const progress = createProgress(io, local, tree?.bytes ?? null);
+    const input = isPublic && tree === null ? await guardInput(context, path) : process.stdin;
+    const file = tree === null ? input : bytesOf(local, progress.add);
+    const body = tree?.isFolder ? tarOf(local, tree, progress.add) : Readable.from(file);
+    let localFailure: Error | null = null;
+    body.on('error', (error) => {
+      if (error instanceof ExitError) localFailure = error;
+    });
+    const contentType = tree?.isFolder ? 'application/x-tar' : 'application/octet-stream';
+    const done = await client
+      .putNameFile({ name, path, expectedVersion, contentType, body })
+      .catch((thrown: unknown) => Promise.reject(localFailure ?? thrown))
+      .finally(() => {
+        progress.end();
+        body.destroy();
+        if (tree === null) process.stdin.destroy();
+      });
+    if (expectedVersion !== undefined) expectedVersion = done.version;
+    if (at === uploads.length - 1) report(context, done);
+  }
+}
+
+function remove(context: Context): Promise<void> {
+  const places = context.args.map((text) => placeOf(String(text)));
+  const recursive = optionsOf(context).recursive === true;
+  const changes = places.map(({ path }): Change => ({ type: 'remove', path, recursive }));
+  return edit(context, places, changes);
+}
+
+function mkdir(context: Context): Promise<void> {
+  const places = context.args.map((text) => placeOf(String(text)));
+  const changes = places.map(({ path }): Change => ({ type: 'mkdir', path }));
+  return edit(context, places, changes);
+}
+
+/** A target that was written as a folder is one afterwards. */
+const folderFor = ({ path, isInto }: Place): Change[] => (isInto ? [{ type: 'mkdir', path }] : []);
+
+function move(context: Context): Promise<void> {
+  const [sources, target] = withTarget(context);
+  const places = sources.map(placeOf);
+  if (places.some(({ name }) => name !== target.name))
+    throw new ExitError('usage', "mv works within one name; between two, use 'cp' and then 'rm'");
+  const moves = places.map(({ path }): Change => ({ type: 'move', from: path, to: target.path }));
+  return edit(context, [target], [...folderFor(target), ...moves]);
+}
+
+async function copyOf(context: Context, text: string, target: Place): Promise<Change> {
+  const place = nameReferenceOf(text) === null ? null : placeOf(text);
+  if (place?.name === target.name) return { type: 'copy', from: place.path, to: target.path };
+  const source = place === null ? await withPinResolved(context.client, text) : text;
+  if ((await currentOf(context, target.name))?.public) await guardStored(context, source);
+  const isInto = target.isInto || (await isFolderAt(context, target));
+  const last = posix.basename(place === null ? text : `${place.name}/${place.path}`);
+  return { type: 'put', path: isInto ? posix.join(target.path, last) : target.path, source };
+}
+
+async function copy(context: Context): Promise<void> {
+  const [sources, target] = withTarget(context);
+  const changes = folderFor(target);
+  for (const source of sources) changes.push(await copyOf(context, source, target));
+  return edit(context, [target], changes);
+}
+
+export function addEditCommands(program: Command, act: Act): void {
+  const command = (name: string, description: string): Command =>
+    program
+      .command(name)
+      .description(description)
+      .option('--if-version <number>', 'only if the name is at this version', wholeNumber);
+  withSecretOption(command('put', 'upload files or folders into a name'))
+    .argument('<path...>', 'local paths, or - for standard input, and then @NAME/path')
+    .option('--hidden', 'include names that start with a dot (default, unless the name is public)')
+    .option('--no-hidden', 'leave out names that start with a dot')
+    .option('--exclude <glob>', 'leave out what matches; repeat for each glob', repeated)
+    .action(act(put));
+  command('rm', 'remove files or folders from a name')
+    .argument('<path...>', '@NAME/path')
+    .option('-r, --recursive', 'remove folders with all that is in them')
+    .action(act(remove));
+  command('mv', 'move or rename files or folders within a name')
+    .argument('<path...>', 'sources and then the target, each as @NAME/path')
+    .action(act(move));
+  withSecretOption(command('cp', 'copy stored files or folders into a name, without an upload'))
+    .argument('<path...>', "sources (@NAME, a CID or a pin's name, with a path), then @NAME/path")
+    .option('-r, --recursive', 'has no effect: folders are always copied whole')
+    .option('--yes', 'confirm that a copy into a public name becomes public')
+    .action(act(copy));
+  command('mkdir', 'make folders in a name, with their parents')
+    .argument('<path...>', '@NAME/path')
+    .option('-p, --parents', 'has no effect: parents are always made')
+    .action(act(mkdir));
+}

@@ -1,0 +1,174 @@
+/** The rules of the changes to a tree: put, remove, move, copy, and make a folder. */
+import { AgentError } from '../../../base/error.ts';
+import { ProblemError } from '../../../base/problem-error.ts';
+import type { TreeChange } from '../../../wire/edit-message.ts';
+import { cidText, parseCid } from '../cid-text.ts';
+import { readNames } from '../entry-path.ts';
+import {
+  asFolder,
+  childOf,
+  type Draft,
+  draftAt,
+  newFolder,
+  shownPath,
+  withEntry,
+  writeDraft,
+} from './draft.ts';
+import type { FolderBlocks, Linked } from './folder-blocks.ts';
+import { allEntries } from './folders.ts';
+
+const mergeDepthMax = 256;
+
+export interface Changed {
+  readonly root: Draft;
+  /** Whether something that the tree had was replaced or removed. */
+  readonly hasLoss: boolean;
+}
+
+type Names = readonly string[];
+type ChangeOf<Type> = Extract<TreeChange, { type: Type }>;
+
+const conflict = (names: Names, why: string): AgentError =>
+  new AgentError('conflict', `${shownPath(names)} ${why}`);
+
+const isFolder = async (blocks: FolderBlocks, draft: Draft | null): Promise<boolean> =>
+  draft !== null && (await asFolder(blocks, draft)) !== null;
+
+async function existing(blocks: FolderBlocks, root: Draft, names: Names): Promise<Draft> {
+  const draft = await draftAt(blocks, root, names);
+  if (draft !== null) return draft;
+  throw new AgentError('not-found', `${shownPath(names)} does not exist`);
+}
+
+/** Throws unless the entry has the expected CID. With null it must not exist. */
+async function checkExpected(
+  blocks: FolderBlocks,
+  names: Names,
+  old: Draft | null,
+  expected: string | null | undefined,
+): Promise<void> {
+  if (expected === undefined) return;
+  const currentCid = old && cidText((await writeDraft(blocks, old)).cid);
+  if (currentCid === (expected && cidText(parseCid(expected, 'expectedCid')))) return;
+  const changed = expected === null ? 'exists already' : `has changed to ${currentCid}`;
+  const text = `${shownPath(names)} ${old === null ? 'does not exist' : changed}`;
+  throw new ProblemError('conflict', text, { currentCid });
+}
+
+async function checkParent(blocks: FolderBlocks, root: Draft, names: Names): Promise<void> {
+  await existing(blocks, root, names.slice(0, -1));
+}
+
+/** A file replaces a file. A folder's entries go into a folder that is there, by the same rule. */
+async function merged(
+  blocks: FolderBlocks,
+  names: Names,
+  old: Draft | null,
+  added: Linked,
+): Promise<Changed> {
+  if (old === null || ('cid' in old && old.cid.equals(added.cid)))
+    return { root: added, hasLoss: false };
+  const into = await asFolder(blocks, old);
+  const from = await blocks.read(added.cid);
+  if (into === null && from === null) return { root: added, hasLoss: true };
+  if (into === null) throw conflict(names, "is a file, so a folder can't be put there");
+  if (from === null) throw conflict(names, "is a folder, so a file can't replace it");
+  if (names.length > mergeDepthMax)
+    throw new AgentError('too-large', `folders are merged to a depth of ${mergeDepthMax}`);
+  const changed = new Map(into.changed);
+  let hasLoss = false;
+  for (const link of await allEntries(blocks, from)) {
+    const child = await childOf(blocks, into, link.name);
+    const result = await merged(blocks, [...names, link.name], child, link);
+    changed.set(link.name, result.root);
+    hasLoss ||= result.hasLoss;
+  }
+  return { root: { base: into.base, changed }, hasLoss };
+}
+
+async function put(blocks: FolderBlocks, root: Draft, change: ChangeOf<'put'>): Promise<Changed> {
+  const names = readNames(change.path);
+  if (change.parents === false) await checkParent(blocks, root, names);
+  const old = await draftAt(blocks, root, names);
+  await checkExpected(blocks, names, old, change.expectedCid);
+  const added = { cid: parseCid(change.cid, 'cid'), size: change.size };
+  const { root: entry, hasLoss } = await merged(blocks, names, old, added);
+  return { root: await withEntry(blocks, root, names, entry), hasLoss };
+}
+
+async function remove(
+  blocks: FolderBlocks,
+  root: Draft,
+  { path, recursive, expectedCid }: ChangeOf<'remove'>,
+): Promise<Changed> {
+  const names = readNames(path);
+  if (names.length === 0)
+    throw new AgentError('bad-request', "/ is the name itself; 'bellwether name rm' removes it");
+  const old = await existing(blocks, root, names);
+  await checkExpected(blocks, names, old, expectedCid);
+  if (!recursive && (await isFolder(blocks, old)))
+    throw conflict(names, 'is a folder; remove it with -r, or with recursive=true');
+  return { root: await withEntry(blocks, root, names, null), hasLoss: true };
+}
+
+async function mkdir(
+  blocks: FolderBlocks,
+  root: Draft,
+  { path, parents }: ChangeOf<'mkdir'>,
+): Promise<Changed> {
+  const names = readNames(path);
+  if (parents === false) await checkParent(blocks, root, names);
+  const old = await draftAt(blocks, root, names);
+  if (old === null)
+    return { root: await withEntry(blocks, root, names, newFolder), hasLoss: false };
+  if (parents !== false && (await isFolder(blocks, old))) return { root, hasLoss: false };
+  throw conflict(names, (await isFolder(blocks, old)) ? 'exists already' : 'is a file');
+}
+
+/** As `mv` and `cp` do, it goes into a folder that is at the target, and replaces a file. */
+async function transfer(
+  blocks: FolderBlocks,
+  root: Draft,
+  change: ChangeOf<'move' | 'copy'>,
+): Promise<Changed> {
+  const from = readNames(change.from);
+  const source = await existing(blocks, root, from);
+  const given = readNames(change.to);
+  const isInto = await isFolder(blocks, await draftAt(blocks, root, given));
+  const to = isInto ? [...given, ...from.slice(-1)] : given;
+  if (from.every((name, at) => to[at] === name)) {
+    const verb = change.type === 'move' ? 'moved' : 'copied';
+    const where = to.length === from.length ? 'onto' : 'into';
+    throw new AgentError('bad-request', `${shownPath(from)} can't be ${verb} ${where} itself`);
+  }
+  if (change.parents === false) await checkParent(blocks, root, to);
+  const old = await draftAt(blocks, root, to);
+  if (await isFolder(blocks, old)) throw conflict(to, 'is a folder that exists already');
+  if (old !== null && (await isFolder(blocks, source)))
+    throw conflict(to, "is a file, so a folder can't be put there");
+  const copied = await withEntry(blocks, root, to, source);
+  const result = change.type === 'move' ? await withEntry(blocks, copied, from, null) : copied;
+  return { root: result, hasLoss: old !== null };
+}
+
+function applyChange(blocks: FolderBlocks, root: Draft, change: TreeChange): Promise<Changed> {
+  if (change.type === 'put') return put(blocks, root, change);
+  if (change.type === 'remove') return remove(blocks, root, change);
+  return change.type === 'mkdir' ? mkdir(blocks, root, change) : transfer(blocks, root, change);
+}
+
+/** Applies all of the changes in order, or throws. */
+export async function applyChanges(
+  blocks: FolderBlocks,
+  before: Draft,
+  changes: readonly TreeChange[],
+): Promise<Changed> {
+  let root = before;
+  let hasLoss = false;
+  for (const change of changes) {
+    const result = await applyChange(blocks, root, change);
+    root = result.root;
+    hasLoss ||= result.hasLoss;
+  }
+  return { root, hasLoss };
+}

@@ -1,0 +1,150 @@
+/** Reads and writes the single blocks of UnixFS folders, flat or sharded. */
+import { encode, prepare } from '@ipld/dag-pb';
+import { UnixFS } from 'ipfs-unixfs';
+import { LRUCache } from 'lru-cache';
+import { varint } from 'multiformats';
+import { CID } from 'multiformats/cid';
+import { sha256 } from 'multiformats/hashes/sha2';
+import { AgentError } from '../../../base/error.ts';
+import type { BlockLoader } from '../car-file.ts';
+import { dagPbCode, rawCode } from '../cid-text.ts';
+import { type WalkKey, walkKey } from '../dag-walk.ts';
+import { childrenOf, sourceOf } from '../folder-entries.ts';
+import { createPace } from '../pace.ts';
+import { loadEntry, readError } from '../resolve-path.ts';
+
+/** A file or folder as its parent links to it. `size` is that of all its blocks. */
+export interface Linked {
+  readonly cid: CID;
+  readonly size: number;
+}
+
+export interface Link extends Linked {
+  /** In a shard it begins with two hex digits, which are all that the link to a shard has. */
+  readonly name: string;
+}
+
+/** A folder's mode and time, if it has them. */
+export type Attributes = Pick<UnixFS, 'mode' | 'mtime'>;
+
+export interface FolderBlock {
+  readonly isShard: boolean;
+  readonly links: readonly Link[];
+  readonly attributes: Attributes;
+}
+
+export const fanout = 256;
+const murmurCode = 0x22n;
+
+/** Decoded blocks, which the next edit of a large folder will want again. About 15 MB. */
+const decoded = new LRUCache<WalkKey, FolderBlock>({
+  maxSize: 30_000,
+  sizeCalculation: ({ links }) => links.length + 1,
+  ttl: 10_000,
+  ttlAutopurge: true,
+});
+
+export interface FolderBlocks {
+  /** null for a file. A folder that is sharded in another way is read whole, as a flat one. */
+  read(cid: CID): Promise<FolderBlock | null>;
+  write(block: FolderBlock): Promise<Linked>;
+  /** The encoded blocks that `write` has made. */
+  readonly written: ReadonlyMap<WalkKey, Uint8Array>;
+}
+
+/** One bit for each bucket in use, as a big-endian number. */
+function bucketBits(links: readonly Link[]): Uint8Array {
+  const bits = new Uint8Array(fanout / 8);
+  for (const { name } of links) {
+    const bucket = Number.parseInt(name.slice(0, 2), 16);
+    const at = bits.length - 1 - (bucket >> 3);
+    bits[at] = (bits[at] ?? 0) | (1 << (bucket & 7));
+  }
+  return bits.subarray(bits.findIndex((byte) => byte !== 0));
+}
+
+function dataOf({ isShard, links, attributes: { mode, mtime } }: FolderBlock): Uint8Array {
+  const kept = { ...(mode !== undefined && { mode }), ...(mtime && { mtime }) };
+  if (!isShard) return new UnixFS({ type: 'directory', ...kept }).marshal();
+  const shard = { data: bucketBits(links), fanout: BigInt(fanout), hashType: murmurCode };
+  return new UnixFS({ type: 'hamt-sharded-directory', ...shard, ...kept }).marshal();
+}
+
+/** A protobuf field with a one-byte tag and a length. */
+const fieldBytes = (length: number): number => 1 + varint.encodingLength(length) + length;
+
+/** What the link adds to the block of a flat folder. */
+export function linkBytes({ name, cid, size }: Link): number {
+  const sizeBytes = 1 + varint.encodingLength(size);
+  return fieldBytes(fieldBytes(cid.bytes.length) + fieldBytes(Buffer.byteLength(name)) + sizeBytes);
+}
+
+/** The size of a flat folder without entries. */
+export const emptyBytes = (attributes: Attributes): number =>
+  fieldBytes(dataOf({ isShard: false, links: [], attributes }).length);
+
+async function decode(cid: CID, load: BlockLoader): Promise<FolderBlock | null> {
+  const entry = await loadEntry(cid, load);
+  if (entry.type !== 'directory') return null;
+  const { unixfs, node } = entry;
+  const attributes = { mode: unixfs.mode, mtime: unixfs.mtime } as Attributes;
+  const isShard = unixfs.fanout === BigInt(fanout) && unixfs.type === 'hamt-sharded-directory';
+  const links: Link[] = [];
+  if (isShard)
+    for (const { Name = '', Hash, Tsize = 0 } of node.Links)
+      links.push({ name: Name, cid: Hash, size: Tsize });
+  else
+    for await (const { name, cid, bytes = 0 } of childrenOf(entry, sourceOf(load)))
+      links.push({ name, cid, size: bytes });
+  return { isShard, links, attributes };
+}
+
+export function createFolderBlocks(loadStored: BlockLoader): FolderBlocks {
+  const written = new Map<WalkKey, Uint8Array>();
+  const reads = new Map<WalkKey, Promise<FolderBlock | null>>();
+  const load: BlockLoader = async (cid) => written.get(walkKey(cid)) ?? loadStored(cid);
+  const pace = createPace();
+
+  async function readOnce(cid: CID, key: WalkKey): Promise<FolderBlock | null> {
+    await pace();
+    const block = decoded.get(key) ?? (await decode(cid, load));
+    if (block !== null) decoded.set(key, block);
+    return block;
+  }
+
+  return {
+    written,
+    read: async (cid) => {
+      if (cid.code !== dagPbCode) return null;
+      const key = walkKey(cid);
+      const reading = reads.get(key) ?? readOnce(cid, key);
+      reads.set(key, reading);
+      return reading;
+    },
+    write: async (block) => {
+      await pace();
+      const Links = block.links.map(({ name, cid, size }) => ({
+        Name: name,
+        Hash: cid,
+        Tsize: size,
+      }));
+      const bytes = encode(prepare({ Data: dataOf(block), Links }));
+      const cid = CID.createV1(dagPbCode, await sha256.digest(bytes));
+      written.set(walkKey(cid), bytes);
+      decoded.set(walkKey(cid), block);
+      return { cid, size: block.links.reduce((sum, { size }) => sum + size, bytes.length) };
+    },
+  };
+}
+
+/** Reads the root block of stored content for its size. Throws unless it is UnixFS. */
+export async function linkedOf(cid: CID, load: BlockLoader): Promise<Linked> {
+  const block = await load(cid);
+  if (cid.code === rawCode) return { cid, size: block.length };
+  const entry = await loadEntry(cid, load).catch((thrown: unknown) => {
+    throw readError(thrown, `${cid}`);
+  });
+  if (entry.type !== 'file' && entry.type !== 'directory')
+    throw new AgentError('bad-request', `${cid} is neither a file nor a folder`);
+  return { cid, size: entry.node.Links.reduce((sum, { Tsize = 0 }) => sum + Tsize, block.length) };
+}

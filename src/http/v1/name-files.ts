@@ -1,0 +1,137 @@
+/** The routes that edit the files of a name in place. */
+import { Readable } from 'node:stream';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { AgentError } from '../../base/error.ts';
+import { wrongField } from '../../base/problem-error.ts';
+import { nameField } from '../../content/formats/name-reference.ts';
+import { readTar } from '../../content/formats/tar-folder.ts';
+import type { Moved } from '../../pinset/names/changes.ts';
+import type { EditContent } from '../../pinset/names/edit-content.ts';
+import type { FileChange } from '../../pinset/names/edits.ts';
+import { type AskedChange, askedChanges } from '../../wire/edit-message.ts';
+import type { Agent } from '../agent.ts';
+import { expectedVersion, expectedVersionOf, timeoutMs } from '../server/fields.ts';
+import { byNameParam } from '../server/name-tokens.ts';
+import { reading, whenGone, whole } from '../server/request-body.ts';
+import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
+import { oneFolder, withoutWrapper } from './content.ts';
+
+const tarType = 'application/x-tar';
+const bodyTypes = ['application/octet-stream', tarType];
+
+const params = z.object({ name: nameField, '*': z.string().max(4096) });
+const query = z.strictObject({ timeoutMs, expectedVersion });
+const conditions = {
+  'If-Match': 'In quotes, the version that the name must have, or the CID that the file must have',
+};
+const answers = {
+  200: { description: 'Committed, and `min` holders have it', schema: 'NameWritten' },
+  409: { description: 'A condition fails, or a file or folder is in the way; nothing has changed' },
+} as const;
+
+interface Conditions {
+  readonly expectedVersion: number | null;
+  readonly expectedCid?: string | null;
+}
+
+/** A condition on one file lets other files change meanwhile. */
+function conditionsOf(request: FastifyRequest, fromQuery: number | undefined): Conditions {
+  const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
+  const cid = /^"([A-Za-z]\w{7,200})"$/.exec(match ?? '')?.[1];
+  if (cid !== undefined && noneMatch === undefined)
+    return { expectedVersion: fromQuery ?? null, expectedCid: cid };
+  if (noneMatch === '*' && match === undefined)
+    return { expectedVersion: fromQuery ?? null, expectedCid: null };
+  return { expectedVersion: expectedVersionOf(request, fromQuery) };
+}
+
+function changeOf(asked: AskedChange, at: number): FileChange {
+  if (asked.type !== 'put') return asked;
+  const { text, base64, source, ...put } = asked;
+  if ([text, base64, source].filter((one) => one !== undefined).length !== 1)
+    throw wrongField(`body.changes.${at}`, asked, 'A put takes one of text, base64 and source');
+  if (source !== undefined) return { ...put, content: { source } };
+  const bytes = text === undefined ? Buffer.from(base64 ?? '', 'base64') : Buffer.from(text);
+  return { ...put, content: { file: Readable.from([bytes]) } };
+}
+
+const withoutEndSlash = (path: string): string => path.replace(/\/$/, '');
+
+export function createNameFileRoutes(
+  { names }: Pick<Agent['pinset'], 'names'>,
+  written: (name: string, done: Moved, exchange: Exchange) => Promise<Sent<'NameWritten'>>,
+): Route[] {
+  return [
+    route({
+      operationId: 'putNameFile',
+      method: 'PUT',
+      url: '/v1/names/{name}/files/{*path}',
+      summary: 'Writes a file, or adds the entries of a tar to a folder; makes the name if need be',
+      access: 'write',
+      forOneName: byNameParam,
+      params,
+      query,
+      streams: bodyTypes,
+      headers: { ...conditions, 'If-None-Match': '* : nothing may be at the path yet' },
+      answers,
+      handle: async ({ params: { name, '*': path }, query }, exchange) => {
+        const { request, reply } = exchange;
+        const { expectedVersion, ...expected } = conditionsOf(request, query.expectedVersion);
+        const isTar = request.headers['content-type']?.toLowerCase().startsWith(tarType) === true;
+        const source = request.body ?? Readable.from([]);
+        if (!(source instanceof Readable))
+          throw new AgentError('bad-request', `send the file as ${bodyTypes.join(' or ')}`);
+        const how = { name, expectedVersion, timeoutMs: query.timeoutMs, signal: whenGone(reply) };
+        const editing = reading(source, (body) => {
+          const content: EditContent = isTar
+            ? { entries: oneFolder(readTar(body)) }
+            : { file: whole(body) };
+          const at = isTar ? withoutEndSlash(path) : path;
+          return names.edit(how, [{ type: 'put', path: at, content, ...expected }]);
+        });
+        return written(name, await editing.catch(withoutWrapper), exchange);
+      },
+    }),
+    route({
+      operationId: 'deleteNameFile',
+      method: 'DELETE',
+      url: '/v1/names/{name}/files/{*path}',
+      summary: 'Removes a file, or with `recursive=true` a folder',
+      access: 'write',
+      forOneName: byNameParam,
+      params,
+      query: query.extend({ recursive: z.stringbool().default(false) }),
+      headers: conditions,
+      answers: { ...answers, 404: { description: 'Nothing is at the path' } },
+      handle: async ({ params: { name, '*': path }, query }, exchange) => {
+        const { expectedVersion, ...expected } = conditionsOf(
+          exchange.request,
+          query.expectedVersion,
+        );
+        const { recursive, timeoutMs } = query;
+        const done = await names.edit({ name, expectedVersion, timeoutMs }, [
+          { type: 'remove', path: withoutEndSlash(path), recursive, ...expected },
+        ]);
+        return written(name, done, exchange);
+      },
+    }),
+    route({
+      operationId: 'editNameFiles',
+      method: 'POST',
+      url: '/v1/names/{name}/files',
+      summary: 'Makes several changes to the files of a name, all or none',
+      access: 'write',
+      params: z.object({ name: nameField }),
+      query: query.extend({ confirmPublic: z.stringbool().default(false) }),
+      body: z.strictObject({ changes: askedChanges }),
+      headers: { 'If-Match': 'The version in quotes that the name must have' },
+      answers: { ...answers, 404: { description: 'Nothing is at a path that a change needs' } },
+      handle: async ({ params: { name }, query, body }, exchange) => {
+        const expected = expectedVersionOf(exchange.request, query.expectedVersion);
+        const how = { ...query, name, expectedVersion: expected, signal: whenGone(exchange.reply) };
+        return written(name, await names.edit(how, body.changes.map(changeOf)), exchange);
+      },
+    }),
+  ];
+}

@@ -1,0 +1,53 @@
+/**
+ * How edits appear in a name's history. Each state that a batch of edits commits is a version. When
+ * the next edit follows soon, that state is passed: nobody sees it, and it is soon released. So a
+ * run of edits leaves one entry. A few states before a loss stay as steps, to undo it. Neither kind
+ * counts towards `keep`, so a busy program pushes nothing out.
+ */
+import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import { type Indexing, type NameVersion, stepsMax } from '../../catalog/names.ts';
+
+/** A longer pause ends a run. */
+const runPauseMs: Ms = 5 * 60_000;
+/** Losses that follow each other faster come from a program, and only the first makes a step. */
+const stepPauseMs: Ms = 1000;
+
+type Versions = readonly [NameVersion, ...NameVersion[]];
+
+/** The versions as they are once another edit follows the newest. */
+export function beforeEdit(
+  [{ awaitsIndexing: _, ...newest }, ...older]: Versions,
+  { hasLoss, wallMs }: { readonly hasLoss: boolean; readonly wallMs: Ms },
+): Versions {
+  const pauseMs = wallMs - newest.atMs;
+  if (newest.edit === undefined || pauseMs >= runPauseMs) return [newest, ...older];
+  const hasStep = older.find(({ edit }) => edit !== 'passed')?.edit === 'step';
+  const isStep = hasLoss && (pauseMs >= stepPauseMs || !hasStep);
+  return [{ ...newest, edit: isStep ? 'step' : 'passed' }, ...older];
+}
+
+export interface Fold {
+  readonly released: ReadonlySet<LogIndex>;
+  /** Whether the newest version is now to be indexed. */
+  readonly indexesNewest: boolean;
+}
+
+/**
+ * Which states can go. Search needs those that it is working on, and the newest one that it has
+ * indexed: the next is indexed as a difference from that. It gets one state of a run at a time.
+ */
+export function planFold(versions: Versions, indexingOf: (cid: CidText) => Indexing): Fold {
+  const [newest] = versions;
+  const passed = versions.filter(({ edit }) => edit === 'passed');
+  const waiting = passed.filter(({ cid }) => indexingOf(cid) === 'waiting');
+  const isIndexed = versions.some(({ cid }) => indexingOf(cid) !== 'none');
+  const isDue = newest.awaitsIndexing === true && isIndexed;
+  const isComing = isDue || indexingOf(newest.cid) === 'waiting';
+  const searched = isComing && versions.find(({ cid }) => indexingOf(cid) === 'done');
+  const needless = passed.filter((one) => one !== searched && !waiting.includes(one));
+  const oldSteps = versions.filter(({ edit }) => edit === 'step').slice(stepsMax);
+  return {
+    released: new Set([...needless, ...oldSteps].map(({ version }) => version)),
+    indexesNewest: isDue && waiting.length === 0,
+  };
+}

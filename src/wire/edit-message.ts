@@ -1,0 +1,73 @@
+/** The edits of a name, as a node passes them to the holder that applies them. */
+import { z } from 'zod';
+
+export const editRequest = 'edit';
+export const changesMax = 1000;
+export const editsMax = 256;
+
+/** Relative to the name, with `/` between the names. Empty for the name's own folder. */
+const path = z.string().max(4096);
+const cid = z.string().max(256);
+/** Whether missing folders on the way are made. @default true */
+const parents = z.boolean().optional();
+/** The CID that the entry must have; null if it must not exist. */
+const expectedCid = cid.nullable().optional();
+
+const changeFields = {
+  put: { type: z.literal('put'), path, parents, expectedCid },
+  remove: { type: z.literal('remove'), path, recursive: z.boolean().optional(), expectedCid },
+  mkdir: { type: z.literal('mkdir'), path, parents },
+  move: { type: z.literal('move'), from: path, to: path, parents },
+  copy: { type: z.literal('copy'), from: path, to: path, parents },
+};
+
+const treeChange = z.discriminatedUnion('type', [
+  /** `size` is that of all blocks of the content. */
+  z.object({ ...changeFields.put, cid, size: z.int().min(0) }),
+  z.object(changeFields.remove),
+  z.object(changeFields.mkdir),
+  z.object(changeFields.move),
+  z.object(changeFields.copy),
+]);
+export type TreeChange = z.infer<typeof treeChange>;
+
+/** A change as a client asks for it. A put has one of `text`, `base64` and `source`. */
+const askedChange = z.discriminatedUnion('type', [
+  z.strictObject({
+    ...changeFields.put,
+    text: z.string().optional(),
+    base64: z.base64().optional(),
+    source: z.string().max(4500).optional().describe('A CID or @NAME, optionally with a path'),
+  }),
+  z.strictObject(changeFields.remove),
+  z.strictObject(changeFields.mkdir),
+  z.strictObject(changeFields.move),
+  z.strictObject(changeFields.copy),
+]);
+export type AskedChange = z.infer<typeof askedChange>;
+export const askedChanges = z.array(askedChange).min(1).max(changesMax);
+
+const editSchema = z.object({
+  changes: z.array(treeChange).max(changesMax),
+  /** The blocks of its small files. Larger content is stored on the holders already. */
+  blocks: z.array(z.object({ cid, bytes: z.instanceof(Uint8Array) })).max(changesMax),
+  expectedVersion: z.int().min(0).nullable(),
+  /** It links content from outside the name, and nobody has agreed to make that public. */
+  mustStayPrivate: z.boolean(),
+});
+export type Edit = z.infer<typeof editSchema>;
+
+export const editRequestSchema = z.looseObject({
+  name: z.string().max(64),
+  edits: z.array(editSchema).max(editsMax),
+});
+export type EditRequest = z.infer<typeof editRequestSchema>;
+
+const outcomeSchema = z.union([
+  z.object({ cid, version: z.int().min(0), moved: z.boolean() }),
+  z.object({ code: z.string(), message: z.string(), members: z.record(z.string(), z.unknown()) }),
+]);
+export type EditOutcome = z.infer<typeof outcomeSchema>;
+
+/** One outcome for each edit. */
+export const editAnswerSchema = z.looseObject({ outcomes: z.array(outcomeSchema).max(editsMax) });

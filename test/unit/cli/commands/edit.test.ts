@@ -1,0 +1,171 @@
+/** The commands and routes that edit a name, on a real catalog and a real content engine. */
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { afterAll, expect, test } from 'vitest';
+import { AgentError } from '../../../../src/base/error.ts';
+import { queries } from '../../../../src/catalog/queries.ts';
+import { releaseOldVersions } from '../../../../src/pinset/releases.ts';
+import { bytesOf } from '../../../conformance/content.ts';
+import { createEnginePlace } from '../../content/engine-fixture.ts';
+import { token, useEngine } from '../../http/test-agent.ts';
+import { useNodes } from '../../pinset/names/cluster.ts';
+import { scratchHome } from '../command-line.ts';
+
+const nodeOf = useNodes();
+const place = await createEnginePlace();
+afterAll(() => place.close());
+const { engine } = await place.openHere('edit');
+
+async function setUp() {
+  const node = nodeOf();
+  const { agent, port, bench } = node;
+  const { home, write, run } = scratchHome();
+  useEngine(agent, engine);
+  agent.verifiedCopiesOf = () => 2;
+  agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
+  agent.search = ((search) => () => ({ ...search, isEnabled: false }))(agent.search());
+  const url = `http://127.0.0.1:${(await port.listen()).port}`;
+  const cli = (...words: string[]) => run(words, { BELLWETHER_URL: url, BELLWETHER_TOKEN: token });
+  async function json(...words: string[]) {
+    const { code, out, err } = await cli(...words, '--json');
+    expect(code, err).toBe(0);
+    return JSON.parse(out);
+  }
+  async function putFile(path: string, body: string, headers = {}) {
+    const answer = await fetch(`${url}/v1/names/home/files/${path}`, {
+      method: 'PUT',
+      headers: {
+        authorization: `Bearer ${token}`,
+        'content-type': 'application/octet-stream',
+        ...headers,
+      },
+      body,
+    });
+    return {
+      status: answer.status,
+      ...((await answer.json()) as { cid: string; version: number }),
+    };
+  }
+  const current = () => queries['names.get'](bench.db, { name: 'home' })?.versions[0].cid ?? '';
+  const read = (path: string) => text(agent.cat(current(), path));
+  const pins = () => queries['pins.list'](bench.db, {}).pins;
+  const local = (path: string): string => join(home, path);
+  return { ...node, write, local, cli, json, putFile, current, read, pins };
+}
+
+test('the commands give the CID that sync gives the same files, and leave no other pin', async () => {
+  const { agent, write, local, json, pins, current } = await setUp();
+  const large = bytesOf(1, 3_000_000);
+  write('in/large.bin', large);
+  write('in/scans/a.txt', 'a');
+  write('in/scans/deep/b.txt', '');
+  await json('put', local('in/large.bin'), '@home/');
+  await json('put', local('in/scans'), '@home/papers');
+  await json('put', local('in/scans/a.txt'), '@other/x/a.txt');
+  await json('mkdir', '@home/empty/inner', '@home/gone');
+  await json('mv', '@home/large.bin', '@home/papers/deep');
+  await json('cp', '@home/papers/a.txt', '@home/copy.txt');
+  await json('cp', '@other/x', '@home/');
+  await json('rm', '-r', '@home/gone', '@home/empty');
+  write('same/papers/a.txt', 'a');
+  write('same/papers/deep/b.txt', '');
+  write('same/papers/deep/large.bin', large);
+  write('same/copy.txt', 'a');
+  write('same/x/a.txt', 'a');
+  expect((await json('sync', local('same'), 'same')).cid).toBe(current());
+  expect(await engine.verify(current())).toMatchObject({ blocks: 10 });
+  await releaseOldVersions(agent);
+  const names = pins().map(({ name, expiresAtMs }) => `${name} ${expiresAtMs}`);
+  expect(names.sort()).toEqual(['home null', 'home null', 'other null']);
+});
+
+test('edits that wait together share a state, and a refused one fails no other', async () => {
+  const { putFile, read, bench } = await setUp();
+  await putFile('file', 'x');
+  const before = bench.log.index();
+  const paths = Array.from({ length: 40 }, (_, n) => (n % 10 === 0 ? `file/${n}` : `d/${n}`));
+  const answers = await Promise.all(paths.map((path) => putFile(path, path)));
+  expect(answers.map(({ status }) => status)).toEqual(paths.map((_, n) => (n % 10 ? 200 : 409)));
+  expect(bench.log.index() - before).toBeLessThan(36);
+  for (const path of paths.filter((one) => one.startsWith('d/')))
+    expect(await read(path)).toBe(path);
+});
+
+test('of writers with one condition, one wins', async () => {
+  const { putFile, json } = await setUp();
+  const { version } = await putFile('a', 'one');
+  const race = async (path: string, headers: object) => {
+    const answers = await Promise.all(['x', 'y', 'z'].map((body) => putFile(path, body, headers)));
+    return answers.map(({ status }) => status).sort();
+  };
+  const { cid } = await json('ls', '@home/a');
+  expect(await race('b', { 'if-match': `"${version}"` })).toEqual([200, 409, 409]);
+  expect(await race('a', { 'if-match': `"${cid}"` })).toEqual([200, 409, 409]);
+  expect(await race('c', { 'if-none-match': '*' })).toEqual([200, 409, 409]);
+});
+
+test('the name moves only once the holders have the state', async () => {
+  const { agent, putFile, current, pins } = await setUp();
+  const { cid } = await putFile('a', 'one');
+  const why = 'x is stored and pinned, but 1 of its 2 copies are verified';
+  Object.assign(agent, { waitForCopies: () => Promise.reject(new AgentError('timeout', why)) });
+  expect(await putFile('a', 'two')).toMatchObject({
+    status: 503,
+    detail: 'the edit was not made: 1 of its 2 copies are verified',
+  });
+  expect(current()).toBe(cid);
+  await expect.poll(() => pins().map((pin) => pin.cid)).toEqual([cid]);
+});
+
+test('after a move by another node, the edit is applied to the new version', async () => {
+  const { agent, putFile, set, read } = await setUp();
+  const first = await putFile('a', 'one');
+  await putFile('a', 'two');
+  let moves = 0;
+  const waitForCopies = async () => void (moves++ === 0 && (await set('home', first.cid)));
+  Object.assign(agent, { waitForCopies });
+  expect((await putFile('b', 'new')).status).toBe(200);
+  expect([await read('a'), await read('b')]).toEqual(['one', 'new']);
+});
+
+test('a busy program pushes no version out, and the first loss can be undone', async () => {
+  const { agent, write, local, json, putFile, history, read, pins } = await setUp();
+  write('in/a', 'synced');
+  const synced = await json('sync', local('in'), 'home', '--keep', '2');
+  for (let n = 0; n < 30; n++) await putFile(`log/${n}`, `${n}`);
+  await putFile('log/0', 'replaced');
+  await releaseOldVersions(agent);
+  expect((await history('home')).map(({ cid }) => cid).slice(2)).toEqual([synced.cid]);
+  expect(pins()).toHaveLength(3);
+  await json('name', 'rollback', 'home');
+  expect([await read('log/0'), await read('log/29')]).toEqual(['0', '29']);
+});
+
+test('a sync asks before it discards an edit, and only then', async () => {
+  const { write, local, cli, json, putFile, read } = await setUp();
+  write('in/a', 'one');
+  await json('sync', local('in'), 'home');
+  await putFile('d/b', 'edited');
+  write('in/a', 'two');
+  const refused = await cli('sync', local('in'), 'home');
+  expect(refused).toMatchObject({ code: 4, err: expect.stringContaining('discard those of /d;') });
+  write('in/d/b', 'edited');
+  await json('sync', local('in'), 'home');
+  await putFile('a', 'edited');
+  await json('sync', local('in'), 'home', '--discard-edits');
+  expect(await read('a')).toBe('two');
+});
+
+test('nothing private gets into a public name unasked', async () => {
+  const { write, local, cli, json, putFile, current } = await setUp();
+  write('diary.txt', 'private');
+  write('id_rsa', '-----BEGIN OPENSSH PRIVATE KEY-----\nabc');
+  await json('put', local('diary.txt'), '@other/');
+  await putFile('index.html', 'hello');
+  const { cid } = await json('name', 'set', 'home', '--public');
+  expect((await cli('cp', '@other/diary.txt', '@home/')).err).toContain('becomes public too');
+  expect((await cli('put', local('id_rsa'), '@home/')).err).toContain('looks secret');
+  expect(current()).toBe(cid);
+  await json('cp', '@home/index.html', '@home/404.html');
+  await json('cp', '@other/diary.txt', '@home/', '--yes');
+});

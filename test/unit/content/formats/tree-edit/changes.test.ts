@@ -1,0 +1,135 @@
+import { CID } from 'multiformats/cid';
+import { sha256 } from 'multiformats/hashes/sha2';
+import { expect, test } from 'vitest';
+import { createPrng } from '../../../../../src/base/prng.ts';
+import { applyChanges } from '../../../../../src/content/formats/tree-edit/changes.ts';
+import {
+  type Draft,
+  newFolder,
+  writeDraft,
+} from '../../../../../src/content/formats/tree-edit/draft.ts';
+import { createFolderBlocks } from '../../../../../src/content/formats/tree-edit/folder-blocks.ts';
+import { importFolderNode } from '../../../../../src/content/formats/unixfs-import.ts';
+import type { TreeChange } from '../../../../../src/wire/edit-message.ts';
+
+const file = CID.createV1(0x55, await sha256.digest(Buffer.from('a')));
+const other = CID.createV1(0x55, await sha256.digest(Buffer.from('b')));
+const put = (path: string, cid: CID = file): TreeChange => ({
+  type: 'put',
+  path,
+  cid: `${cid}`,
+  size: 1,
+});
+
+/** The CID that an import gives these paths. One that ends in a slash is a folder. */
+async function importedCid(paths: Iterable<string>): Promise<string> {
+  async function folderOf(below: string[]) {
+    const children = new Map();
+    for (const [name, group] of Map.groupBy(below, (path) => path.split('/')[0] ?? '')) {
+      const inner = group.map((path) => path.slice(name.length + 1)).filter(Boolean);
+      children.set(name, group[0] === name ? { cid: file, size: 1n } : await folderOf(inner));
+    }
+    return importFolderNode(async () => undefined, children);
+  }
+  return `${(await folderOf([...paths])).cid}`;
+}
+
+function createTree() {
+  const stored = new Map<string, Uint8Array>();
+  let root: Draft = newFolder;
+  return async (...changes: TreeChange[]) => {
+    const blocks = createFolderBlocks(async (cid) => stored.get(`${cid}`) ?? expect.unreachable());
+    const changed = await applyChanges(blocks, root, changes);
+    const linked = await writeDraft(blocks, changed.root);
+    root = linked;
+    for (const bytes of blocks.written.values())
+      stored.set(`${CID.createV1(0x70, await sha256.digest(bytes))}`, bytes);
+    return { cid: `${linked.cid}`, hasLoss: changed.hasLoss, written: blocks.written.size };
+  };
+}
+
+const start = [put('a'), put('d/b'), put('d/e/c')];
+
+test.each<[TreeChange, string[], boolean]>([
+  [put('x/y/\ufeffü'), ['a', 'd/b', 'd/e/c', 'x/y/\ufeffü'], false],
+  [{ type: 'mkdir', path: 'd/f/g' }, ['a', 'd/b', 'd/e/c', 'd/f/g/'], false],
+  [{ type: 'remove', path: 'd/e/c' }, ['a', 'd/b', 'd/e/'], true],
+  [{ type: 'remove', path: 'd', recursive: true }, ['a'], true],
+  [{ type: 'move', from: 'a', to: 'd' }, ['d/a', 'd/b', 'd/e/c'], false],
+  [{ type: 'move', from: 'a', to: 'd/b' }, ['d/b', 'd/e/c'], true],
+  [{ type: 'move', from: 'd/e', to: '' }, ['a', 'd/b', 'e/c'], false],
+  [{ type: 'copy', from: 'd', to: 'n/m' }, ['a', 'd/b', 'd/e/c', 'n/m/b', 'n/m/e/c'], false],
+])('%j gives the CID of an import', async (change, paths, hasLoss) => {
+  const edit = createTree();
+  await edit(...start);
+  expect(await edit(change)).toMatchObject({ cid: await importedCid(paths), hasLoss });
+});
+
+test.each<[TreeChange, string]>([
+  [put('d/../a'), 'holds the name ..'],
+  [put('a/b'), "/a is a file, so it can't hold /a/b"],
+  [put('d'), "/d is a folder, so a file can't replace it"],
+  [{ ...put('x/y'), parents: false } as TreeChange, '/x does not exist'],
+  [{ ...put('a'), expectedCid: null } as TreeChange, '/a exists already'],
+  [{ ...put('a'), expectedCid: `${other}` } as TreeChange, `/a has changed to ${file}`],
+  [{ type: 'remove', path: 'd' }, '/d is a folder; remove it with -r'],
+  [{ type: 'remove', path: 'x' }, '/x does not exist'],
+  [{ type: 'remove', path: '', recursive: true }, '/ is the name itself'],
+  [{ type: 'mkdir', path: 'a' }, '/a is a file'],
+  [{ type: 'move', from: 'd', to: 'd/e/f' }, "/d can't be moved into itself"],
+  [{ type: 'move', from: 'd/b', to: 'd' }, "/d/b can't be moved onto itself"],
+  [{ type: 'move', from: 'd', to: 'a' }, "/a is a file, so a folder can't be put there"],
+])('%j is refused, with the changes before it', async (change, why) => {
+  const edit = createTree();
+  const { cid } = await edit(...start);
+  await expect(edit(put('first'), change)).rejects.toThrow(why);
+  expect((await edit()).cid).toBe(cid);
+});
+
+test('a folder is merged into one that is there', async () => {
+  const edit = createTree();
+  const upload = await edit(put('e/new'), put('b', other));
+  await edit(...start, put('d/b', other), put('d/b'));
+  const merged = await edit(put('d', CID.parse(upload.cid)), put('d/b'), put('b'));
+  const paths = ['a', 'b', 'e/new', 'd/b', 'd/e/c', 'd/e/new'];
+  expect(merged).toMatchObject({ cid: await importedCid(paths), hasLoss: true });
+});
+
+test('a folder becomes sharded and flat again at the byte at which an import does', async () => {
+  const edit = createTree();
+  const prng = createPrng(7);
+  const nameOf = (n: number): string => `${n}`.padEnd(250, '-');
+  // 879 links of 298 bytes and the folder's data leave 198 bytes of the limit.
+  const paths = new Set(Array.from({ length: 879 }, (_, n) => nameOf(n)));
+  await edit(...[...paths].map((path) => put(path)));
+  const counts = new Set<boolean>();
+  for (let length = 148; length < 153; length++) {
+    const path = 'x'.repeat(length);
+    const added = await edit(put(path));
+    expect(added.cid).toBe(await importedCid([...paths, path]));
+    counts.add(added.written > 1);
+    expect((await edit({ type: 'remove', path })).cid).toBe(await importedCid(paths));
+  }
+  expect(counts, 'both sides of the limit were met').toEqual(new Set([false, true]));
+  for (const [adds, removals] of [
+    [1000, 0],
+    [1, 1],
+    [200, 700],
+    [0, 600],
+  ] as const) {
+    const changes: TreeChange[] = [];
+    for (let i = 0; i < removals; i++) {
+      const path = prng.pick([...paths]);
+      paths.delete(path);
+      changes.push({ type: 'remove', path });
+    }
+    for (let i = 0; i < adds; i++) {
+      const path = nameOf(1000 + prng.int(1e9));
+      paths.add(path);
+      changes.push(put(path));
+    }
+    const { cid, written } = await edit(...changes);
+    expect(cid).toBe(await importedCid(paths));
+    if (adds === 1) expect(written, 'only the shards on the way').toBeLessThan(8);
+  }
+});

@@ -1,0 +1,56 @@
+import { expect, test } from 'vitest';
+import { type Indexing, keptCount, settingsDefault } from '../../../../src/catalog/names.ts';
+import { beforeEdit, planFold } from '../../../../src/pinset/names/runs.ts';
+
+const kinds = { v: undefined, l: 'last', s: 'step', p: 'passed' } as const;
+
+/** One letter for each version, newest first. Its CID and number are its place. */
+const versionsOf = (letters: string, newest = {}) =>
+  [...letters].map((letter, at) => ({
+    cid: `${at}`,
+    version: at,
+    atMs: 0,
+    edit: kinds[letter as keyof typeof kinds],
+    ...(at === 0 && newest),
+  })) as never;
+
+test.each([
+  ['v', true, 0, undefined],
+  ['lv', false, 2000, 'passed'],
+  ['lv', false, 300_000, 'last'],
+  ['lpv', true, 10, 'step'],
+  ['lpsv', true, 10, 'passed'],
+  ['lpsv', true, 1000, 'step'],
+  ['llsv', true, 10, 'step'],
+])(
+  '%s before an edit with loss %s after %d ms: the newest is %s',
+  (letters, hasLoss, wallMs, is) => {
+    expect(beforeEdit(versionsOf(letters), { hasLoss, wallMs })[0].edit).toBe(is);
+  },
+);
+
+test.each([
+  ['lppspvlv', 2, 6],
+  ['lpsv', 1, 2],
+  ['vvv', 10, 3],
+])('of %s, keep %d covers %d', (letters, keep, count) => {
+  const settings = { ...settingsDefault, keep };
+  expect(keptCount({ versions: versionsOf(letters), settings })).toBe(count);
+});
+
+test.each([
+  ['a name without search', 'lppv', '----', false, [1, 2], false],
+  ['the last indexed state stays as the base', 'lpppv', '--ddd', true, [1, 3], true],
+  ['search gets one state at a time', 'lpppv', '--wdd', true, [1], false],
+  ['the base stays while the newest is indexed', 'lpv', 'wdd', false, [], false],
+  ['the base goes once the newest is indexed', 'lpv', 'ddd', false, [1], false],
+  ['the base goes if search has given the newest up', 'lpv', '-dd', false, [1], false],
+  ['five steps stay', 'lssslssss', '---------', false, [7, 8], false],
+])('%s', (_, letters, states, awaitsIndexing, released, indexesNewest) => {
+  const names: Record<string, Indexing> = { '-': 'none', w: 'waiting', d: 'done' };
+  const indexingOf = (cid: string) => names[states[Number(cid)] ?? ''] ?? 'none';
+  expect(planFold(versionsOf(letters, { awaitsIndexing }), indexingOf)).toEqual({
+    released: new Set(released),
+    indexesNewest,
+  });
+});
