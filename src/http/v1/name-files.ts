@@ -11,6 +11,7 @@ import type { EditContent } from '../../pinset/names/edit-content.ts';
 import type { FileChange } from '../../pinset/names/edits.ts';
 import { type AskedChange, askedChanges } from '../../wire/edit-message.ts';
 import type { Agent } from '../agent.ts';
+import { beyondName, callerOf } from '../server/access.ts';
 import { expectedVersion, expectedVersionOf, timeoutMs } from '../server/fields.ts';
 import { byNameParam } from '../server/name-tokens.ts';
 import { reading, whenGone, whole } from '../server/request-body.ts';
@@ -55,6 +56,9 @@ function changeOf(asked: AskedChange, at: number): FileChange {
   const bytes = text === undefined ? Buffer.from(base64 ?? '', 'base64') : Buffer.from(text);
   return { ...put, content: { file: Readable.from([bytes]) } };
 }
+
+const hasSource = (asked: AskedChange): boolean =>
+  asked.type === 'put' && asked.source !== undefined;
 
 const withoutEndSlash = (path: string): string => path.replace(/\/$/, '');
 
@@ -122,12 +126,15 @@ export function createNameFileRoutes(
       url: '/v1/names/{name}/files',
       summary: 'Makes several changes to the files of a name, all or none',
       access: 'write',
+      forOneName: byNameParam,
       params: z.object({ name: nameField }),
       query: query.extend({ confirmPublic: z.stringbool().default(false) }),
       body: z.strictObject({ changes: askedChanges }),
       headers: { 'If-Match': 'The version in quotes that the name must have' },
       answers: { ...answers, 404: { description: 'Nothing is at a path that a change needs' } },
       handle: async ({ params: { name }, query, body }, exchange) => {
+        const caller = callerOf(exchange.request);
+        if (caller.only !== null && body.changes.some(hasSource)) throw beyondName(caller);
         const expected = expectedVersionOf(exchange.request, query.expectedVersion);
         const how = { ...query, name, expectedVersion: expected, signal: whenGone(exchange.reply) };
         return written(name, await names.edit(how, body.changes.map(changeOf)), exchange);

@@ -20,6 +20,9 @@ const byName = [
   'GET /v1/files/{cid}',
   'GET /v1/files/{cid}/{*path}',
   'GET /v1/names/{name}',
+  'DELETE /v1/names/{name}/files/{*path}',
+  'POST /v1/names/{name}/files',
+  'PUT /v1/names/{name}/files/{*path}',
 ];
 const ports = [
   { port: 'the HTTP port', dialect: undefined, byName, confined: [] },
