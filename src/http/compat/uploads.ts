@@ -94,12 +94,17 @@ export interface AddedRoot extends Tree {
 
 const topOf = (path: string): string => path.split('/', 1).join();
 
+type Store = (entries: AsyncIterable<AddEntry>) => Promise<Tree>;
+/** Stores a top-level entry in its own way. `pin` is the usual one. */
+export type Placing = (name: string, entries: AsyncIterable<AddEntry>, pin: Store) => Promise<Tree>;
+
 /** Each top-level entry becomes a pin, unless the options wrap them in one folder. */
 export function addFiles(
   agent: Deps,
   exchange: Exchange,
   options: Options,
   fields: PinFields | null,
+  place: Placing = (_name, entries, pin) => pin(entries),
 ): Promise<AddedRoot[]> {
   const profile = shapeOf(options);
   async function store(entries: AsyncIterable<AddEntry>): Promise<Tree> {
@@ -146,7 +151,7 @@ export function addFiles(
         throw new AgentError('too-large', `over ${rootsMax} top-level entries; wrap them`);
       const folders = new Set(wraps ? [''] : []);
       const positions = new Map<string, number>();
-      const tree = await treeFrom(entriesOf(name, folders, positions));
+      const tree = await place(name, entriesOf(name, folders, positions), treeFrom);
       roots.push({ ...tree, name, folders, positions });
     }
     return roots;

@@ -63,5 +63,5 @@ await step('pin.rm', () => ipfs.pin.rm(page));
 await step('fails: pin.rm again', () => ipfs.pin.rm(page));
 await step('swarm.peers', () => ipfs.swarm.peers());
 await step('stats.bw', async () => (await all(ipfs.stats.bw())).length);
-await step('differs files/stat', () => ipfs.files.stat('/'));
+await step('files.stat', async () => (await ipfs.files.stat('/')).type);
 await step('differs key/list', () => ipfs.key.list());

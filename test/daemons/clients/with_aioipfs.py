@@ -54,7 +54,7 @@ async def main():
         await step("repo stat", client.repo.stat(), lambda it: it["StorageMax"] > 0)
         await step("swarm peers", client.swarm.peers(), lambda it: it["Peers"] or [])
         await step("stats bw", client.stats.bw(), sorted)
-        await step("differs files/ls", client.files.ls("/"))
+        await step("files.mkdir", client.files.mkdir("/aioipfs"))
         await step("differs config/show", client.config.show())
         await step("differs token", stranger.cat(text))
 

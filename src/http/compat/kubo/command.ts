@@ -18,6 +18,8 @@ export interface Arity {
   readonly max: number;
 }
 export const one: Arity = { min: 1, max: 1 };
+export const optional: Arity = { min: 0, max: 1 };
+export const two: Arity = { min: 2, max: 2 };
 export const some: Arity = { min: 1, max: 10_000 };
 
 export interface Call extends Exchange {

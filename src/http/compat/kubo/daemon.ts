@@ -8,11 +8,12 @@ import { AgentError } from '../../../base/error.ts';
 import { withClient } from '../../../daemons/daemon-client.ts';
 import { rpc } from '../../../daemons/kubo/kubo-rpc.ts';
 import type { Agent } from '../../agent.ts';
+import { byHandler } from '../../server/name-tokens.ts';
 import { whenGone } from '../../server/request-body.ts';
 import { versionsOf } from '../command.ts';
 import { addressesOf, isUp, peersOf } from '../members.ts';
 import { type OptionRules, off, unsupported } from '../options.ts';
-import type { Call, RpcCommand } from './command.ts';
+import { type Call, optional, type RpcCommand } from './command.ts';
 
 type Deps = Pick<Agent, 'daemons' | 'mesh' | 'pinset' | 'status'>;
 
@@ -94,6 +95,7 @@ export function daemonCommands(agent: Deps, version: string): RpcCommand[] {
       // It names the RPC of this port. `ipfs` asks for it first, also while the kubo is down.
       name: 'version',
       kind: 'read',
+      forOneName: byHandler,
       options: [{ known: ['number', 'commit', 'repo', 'all'], short: { n: 'number' } }],
       run: () => ({
         Version: versionsOf(version).kubo,
@@ -105,7 +107,7 @@ export function daemonCommands(agent: Deps, version: string): RpcCommand[] {
     },
     {
       ...described(id),
-      args: { min: 0, max: 1 },
+      args: optional,
       run: async (call) => {
         const answer: { ID?: unknown } = await describe(agent, id, call);
         if (call.args.every((peer) => peer === answer.ID)) return answer;

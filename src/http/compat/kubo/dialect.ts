@@ -3,12 +3,15 @@ import { AgentError } from '../../../base/error.ts';
 import { ProblemError } from '../../../base/problem-error.ts';
 import type { Agent } from '../../agent.ts';
 import type { Dialect } from '../../server/dialect.ts';
+import { byHandler } from '../../server/name-tokens.ts';
 import type { Problem } from '../../server/problem.ts';
 import { rpcPrefix } from '../options.ts';
 import { blockCommands } from './blocks.ts';
 import { type RpcCommand, routesOf } from './command.ts';
 import { daemonCommands } from './daemon.ts';
 import { dagCommands } from './dags.ts';
+import { mfsChangeCommands } from './mfs-changes.ts';
+import { mfsReadCommands } from './mfs-reads.ts';
 import { pinListCommand } from './pin-list.ts';
 import { pinCommands } from './pins.ts';
 import { readCommands } from './reads.ts';
@@ -22,12 +25,21 @@ const kuboWords = new Set(
   ).split(' '),
 );
 
+/** They work on the token's own name if it has one. Every edit is flushed. */
+const filesCommands = (agent: Agent): RpcCommand[] =>
+  [...mfsReadCommands(agent), ...mfsChangeCommands(agent)].map((command) => ({
+    ...command,
+    options: [...(command.options ?? []), { known: ['flush'], short: { f: 'flush' } }],
+    forOneName: byHandler,
+  }));
+
 export const commandsOf = (agent: Agent, version: string): RpcCommand[] => [
   ...pinCommands(agent),
   pinListCommand(agent),
   ...readCommands(agent),
   ...blockCommands(agent),
   ...dagCommands(agent),
+  ...filesCommands(agent),
   ...daemonCommands(agent, version),
 ];
 

@@ -17,9 +17,9 @@ import {
   pinOne,
   unpinAll,
 } from '../users-pins.ts';
-import { type Call, type RpcCommand, some } from './command.ts';
-
-type Deps = Pick<Agent, 'block' | 'pinset'>;
+import { type Call, type RpcCommand, some, two } from './command.ts';
+import type { MfsDeps } from './mfs.ts';
+import { addsToFiles, placingOf } from './mfs-add.ts';
 
 const updateMsMax = 600_000;
 
@@ -31,6 +31,7 @@ const kuboAddRules: OptionRules = {
     'only-hash',
     'pin',
     'pin-name',
+    'to-files',
     'stdin-name',
     'ignore*',
     'dereference*',
@@ -67,18 +68,18 @@ const recursively: OptionRules = {
 };
 
 /** kubo's commands set nothing but a name, so an existing pin keeps its other fields. */
-async function* added(agent: Deps, call: Call): AsyncGenerator<object> {
+async function* added(agent: MfsDeps, call: Call): AsyncGenerator<object> {
   const { options } = call;
   const fields = options.flag('pin', true) ? { name: options.text('pin-name') } : null;
   // A silent kubo still lists the folders.
   const isSilent = options.flag('silent');
-  for (const root of await addFiles(agent, call, options, fields))
+  for (const root of await addFiles(agent, call, options, fields, placingOf(agent, call)))
     for await (const { name, cid, size } of addedIn(root))
       if (!isSilent || root.folders.has(name))
         yield { Name: name, Hash: `${cid}`, Size: `${size}` };
 }
 
-async function* imported(agent: Deps, call: Call) {
+async function* imported(agent: MfsDeps, call: Call) {
   const { options } = call;
   const pins = options.flag('pin-roots', true);
   const { roots } = await addCars(agent, call, pins ? {} : null);
@@ -130,11 +131,12 @@ async function pinUpdate({ pins }: Agent['pinset'], call: Call) {
   return sendPins(call, [old, next]);
 }
 
-export const pinCommands = (agent: Deps): RpcCommand[] => [
+export const pinCommands = (agent: MfsDeps): RpcCommand[] => [
   {
     name: 'add',
     kind: 'upload',
     options: [addRules, kuboAddRules],
+    forOneName: addsToFiles,
     run: (call) => sendLines(call.reply, added(agent, call)),
   },
   {
@@ -165,7 +167,7 @@ export const pinCommands = (agent: Deps): RpcCommand[] => [
   {
     name: 'pin/update',
     kind: 'write',
-    args: { min: 2, max: 2 },
+    args: two,
     options: [{ known: [...harmless, 'unpin'] }],
     run: (call) => pinUpdate(agent.pinset, call),
   },

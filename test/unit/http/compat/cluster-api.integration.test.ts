@@ -179,14 +179,14 @@ test.each([
   ['add?empty-dirs=false', 'empty-dirs=false is not supported'],
   ['dag/put?format=raw', 'format=raw is not supported'],
   ['add?replication-min=3', 'replication-min=3 is not supported'],
-  ['add?to-files=/a', 'to-files=/a is not supported'],
+  ['add?to-files=/a&only-hash', 'only-hash and to-files options are not compatible'],
   ['add?cid-version=2', 'cid-version takes 0 or 1'],
   ['add?pin=maybe', 'pin takes true or false'],
   ['dag/put', 'the float 1.0'],
   [`pin/add?arg=${hello}&recursive=false`, 'recursive=false is not supported'],
   ['pin/update?arg=a&arg=b&arg=c', 'takes 2 of the argument arg, and got 3'],
   ['stats/bw?poll', 'poll=true is not supported'],
-  ['files/ls', 'has no POST /api/v0/files/ls; it takes a POST of add, block/get'],
+  ['files/chcid', 'has no POST /api/v0/files/chcid; it takes a POST of add, block/get'],
 ])("%s is refused by name in kubo's format", async (path, why) => {
   const { rpc, agent } = await setUp();
   const { status, body } = await post(`${rpc}/api/v0/${path}`, { body: form() });

@@ -24,10 +24,14 @@ const byName = [
   'POST /v1/names/{name}/files',
   'PUT /v1/names/{name}/files/{*path}',
 ];
+const confinedRpc = ['ls', 'stat', 'read', 'write', 'mkdir', 'cp', 'mv', 'rm', 'flush']
+  .flatMap((verb) => [`files/${verb}`, `files/${verb}/{arg}`])
+  .concat('version')
+  .map((command) => `POST /api/v0/${command}`);
 const ports = [
   { port: 'the HTTP port', dialect: undefined, byName, confined: [] },
   { port: "ipfs-cluster's API", dialect: clusterDialect, byName: [], confined: [] },
-  { port: "kubo's RPC", dialect: kuboDialect, byName: [], confined: [] },
+  { port: "kubo's RPC", dialect: kuboDialect, byName: [], confined: confinedRpc },
 ];
 
 describe.each(ports)('$port', ({ dialect, byName, confined }) => {
