@@ -113,6 +113,7 @@ const own: Readonly<Record<string, string>> = {
   'content/formats/legacy/mended-dag.ts': 'nodes of a pin, which the agent has decoded before',
   'content/formats/dag-edges.ts': 'a verified block that linksOf has decoded before',
   'content/formats/hash-only.ts': 'blocks that it has encoded itself',
+  'content/formats/attributes.ts': 'blocks that an import has just encoded',
   'content/formats/dag-walk.ts': 'CIDs that it has encoded itself',
   'content/stores/embedded/row-salvage.ts': 'rows that this node wrote; a damaged one is skipped',
   'content/thread/embedded-engine.ts': 'listings from a thread of this process',
