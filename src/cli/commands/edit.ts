@@ -2,9 +2,10 @@
 import { basename, posix, resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import type { Command } from 'commander';
-import { ClientError, type InputOf, type NameWritten } from '../../client/index.ts';
+import { ClientError, type NameWritten } from '../../client/index.ts';
 import { readNames } from '../../content/formats/entry-path.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import type { AskedChange as Change } from '../../wire/edit-message.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { bytesOf, type Tree, type TreeFilter, tarOf, treeOf } from '../local-tree.ts';
@@ -17,15 +18,13 @@ import { warnOfRules } from '../site-options.ts';
 import { clean } from '../table.ts';
 import { currentOf, movedText } from './name.ts';
 
-type Change = InputOf<'editNameFiles'>['body']['changes'][number];
-
 interface Options extends Pick<TreeFilter, 'hidden' | 'exclude'> {
   readonly ifVersion?: number;
   readonly recursive?: true;
   readonly yes?: true;
 }
 
-/** A path in a name. With `isInto` it was written as a folder: with a last slash, or as the name. */
+/** A path in a name. With `isInto` it was written as a folder: it is empty or ends in a slash. */
 interface Place {
   readonly name: string;
   readonly path: string;

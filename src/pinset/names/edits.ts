@@ -148,7 +148,8 @@ export function createEdits(
       // An older release does not know the request. This node then says which members those are.
       if (code === 'not-built') return take(request);
       if (code === 'overloaded' || code === 'forbidden') throw cause;
-      const text = `the holder that applies the edits gave no answer (${message}); look before you repeat the edit`;
+      const advice = 'read the path before you repeat the edit';
+      const text = `the holder that applies the edits gave no answer (${message}); ${advice}`;
       throw new AgentError('outcome-unknown', text, { cause });
     });
   }
