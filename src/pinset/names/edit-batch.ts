@@ -7,7 +7,7 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import { carHeader, sectionHead } from '../../content/formats/car-file.ts';
-import { parseCid } from '../../content/formats/cid-text.ts';
+import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import { cidOfWalkKey } from '../../content/formats/dag-walk.ts';
 import { applyChanges } from '../../content/formats/tree-edit/changes.ts';
 import {
@@ -110,7 +110,9 @@ async function attempt(
     return refusals.map((refusal) => refusal ?? { cid, version, moved: false });
   }
   const home: Home = { name, pin: await currentPinOf(deps, old) };
-  const how = { ...addOptionsOf(deps, home), replaces: old?.versions[0].cid, staysHere: true };
+  // Without a base, the CAR could not leave out the content that has a pin of its own.
+  const replaces = old?.versions[0].cid ?? cidText(root.cid);
+  const how = { ...addOptionsOf(deps, home), replaces, staysHere: true };
   const car = carOf(root, applied, edits);
   const { result: pinned } = await deps.addCar(car, how, temporaryPlanOf(deps, home));
   try {

@@ -91,7 +91,8 @@ async function put(blocks: FolderBlocks, root: Draft, change: ChangeOf<'put'>): 
   if (change.parents === false) await checkParent(blocks, root, names);
   const old = await draftAt(blocks, root, names);
   await checkExpected(blocks, names, old, change.expectedCid);
-  const added = { cid: parseCid(change.cid, 'cid'), size: change.size };
+  const cid = parseCid(change.cid, 'cid');
+  const added = { cid: change.cid.startsWith('Qm') ? cid.toV0() : cid, size: change.size };
   const { root: entry, hasLoss } = await merged(blocks, names, old, added);
   return { root: await withEntry(blocks, root, names, entry), hasLoss };
 }

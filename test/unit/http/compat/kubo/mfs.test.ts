@@ -39,7 +39,6 @@ test('the commands edit the name mfs, which is an empty folder at first', async 
 test('a write overlays, extends or truncates the file, and writes to one file take turns', async () => {
   const { files } = (await setUp()).ipfs;
   const large = Buffer.from(bytesOf(1, 1_200_000));
-  await files.mkdir('/d');
   await files.write('/f', large, create);
   await files.write('/f', 'abc', { offset: 1_048_575, length: 2 });
   large.write('ab', 1_048_575);
@@ -75,11 +74,9 @@ test("a command that fails has kubo's words, and changes nothing", async () => {
 
 test('add --to-files and cp link content under its own CID', async () => {
   const { ipfs } = await setUp();
-  await ipfs.files.mkdir('/d');
   const { cid } = await ipfs.add({ path: 'a.txt', content: 'added' }, toFiles('/'));
   await ipfs.files.cp(`/ipfs/${cid}`, '/b.txt');
-  for (const path of ['/a.txt', '/b.txt'])
-    expect((await ipfs.files.stat(path)).cid.toV0()).toEqual(cid);
+  for (const path of ['/a.txt', '/b.txt']) expect((await ipfs.files.stat(path)).cid).toEqual(cid);
   const again = ipfs.add({ path: 'a.txt', content: 'other' }, toFiles('/'));
   await expect(again).rejects.toThrow('already has entry');
 });
