@@ -87,6 +87,8 @@ export interface NameSettings {
   /** null until it has a key. */
   readonly ipns: Ipns | null;
   readonly follow: Follow | null;
+  /** The last version whose record was asked for, and the path that named it. */
+  readonly published?: { readonly cid: CidText; readonly path: string };
 }
 
 export const settingsDefault: NameSettings = {
@@ -199,18 +201,23 @@ export function* allNames(db: DatabaseSync): Generator<NameRecord> {
   for (const { names } of allPages((after) => namesList(db, { after }))) yield* names;
 }
 
-/** The names that are public or follow another, each with only its current version. */
+/** Whether the current version gets an IPNS record. Release 0.3 heeds only `public`. */
+export const wantsRecord = ({ versions, settings }: NameRecord): boolean =>
+  settings.public || settings.published?.cid === versions[0].cid;
+
+/** The names that want a record or follow another, each with only its current version. */
 export const namesWithIpns = defineQuery(z.object({}), (db): NameRecord[] =>
   [...allNames(db)]
-    .filter(({ settings }) => settings.public || settings.follow !== null)
+    .filter((name) => wantsRecord(name) || name.settings.follow !== null)
     .map((name) => ({ ...name, versions: [name.versions[0]] })),
 );
 
-/** The record of a public name, if it is for the current version and lasts beyond `wallMs`. */
-export function currentRecordOf({ versions, settings }: NameRecord, wallMs: Ms) {
+/** The record that a name wants, if it is for the current version and lasts beyond `wallMs`. */
+export function currentRecordOf(name: NameRecord, wallMs: Ms) {
+  const { versions, settings } = name;
   const { id = '', record = null } = settings.ipns ?? {};
   const isCurrent = record?.cid === versions[0].cid && record.expiresAtMs > wallMs;
-  return settings.public && isCurrent ? { id, ...record } : null;
+  return wantsRecord(name) && isCurrent ? { id, ...record } : null;
 }
 
 /** Counts up to `namesMax`. */

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
-import { currentRecordOf } from '../catalog/names.ts';
+import { currentRecordOf, wantsRecord } from '../catalog/names.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { failureTolerance } from '../health/failure-tolerance.ts';
@@ -172,7 +172,7 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
     if (performance.now() - ipnsReadMs < ipnsReadEveryMs) return;
     ipnsReadMs = performance.now();
     ipnsEnds = (await query('names.withIpns', {})).value
-      .filter(({ settings }) => settings.public)
+      .filter(wantsRecord)
       .map((one) => ({ name: one.name, endMs: currentRecordOf(one, 0)?.expiresAtMs ?? null }));
   }
 

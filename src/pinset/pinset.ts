@@ -12,6 +12,7 @@ import { writeEntries } from './index-entries.ts';
 import { addVersion, moveName, type NameChange, removeName, unfollow } from './names/changes.ts';
 import type { Edits } from './names/edits.ts';
 import { diffOf, historyOf } from './names/history.ts';
+import type { Publication } from './names/ipns-publish.ts';
 import { createSources } from './names/ipns-sources.ts';
 import { createNameUpkeep } from './names/upkeep.ts';
 import { addContent } from './pins/adds.ts';
@@ -78,6 +79,7 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
     );
     return editing;
   }
+  const records = () => import('./names/ipns-publish.ts');
 
   const onFailure = (error: unknown): void => {
     const isBug = asAgentError(error).code === 'internal' && !stopped.signal.aborted;
@@ -140,6 +142,12 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
         (await keys()).importKey(deps, change, key),
       exportKey: async (name: string, timeoutMs: Ms) =>
         (await keys()).exportKey(deps, name, timeoutMs),
+      generateKey: async (change: NameChange) =>
+        (await records()).generateKey(deps, (await edits()).edit, change),
+      keys: async (timeoutMs: Ms) => (await records()).listKeys(deps, timeoutMs),
+      publish: async (wanted: Publication) => (await records()).publishRecord(deps, wanted),
+      publishedPath: async (name: string, timeoutMs: Ms) =>
+        (await records()).publishedPath(deps, name, timeoutMs),
     },
     references: bound(deps, { resolveCid, resolveName, resolveGraphNode }),
     requests: createPinningRequests(deps, hints),

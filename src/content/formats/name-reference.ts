@@ -5,7 +5,7 @@ import { cidOf } from './cid-reference.ts';
 
 /** A DNS label, so that a name can be a subdomain. */
 const namePattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
-const takesName = 'It takes 1 to 63 lower-case letters, digits and inner hyphens';
+export const takesName = 'It takes 1 to 63 lower-case letters, digits and inner hyphens';
 
 export const nameField = z.string().regex(namePattern, takesName);
 

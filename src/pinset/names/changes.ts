@@ -45,6 +45,8 @@ export interface Move extends NameChange {
   /** Set if the move comes from a followed name. Gives what is to be stored of that. */
   readonly follow?: (old: NameRecord | null) => Follow;
   readonly isRollback?: boolean;
+  /** May refuse the name as it is when the move is planned. */
+  readonly check?: (old: NameRecord | null) => void;
 }
 
 /** A CID or `@NAME[/path]`; or one of the name's versions, by default the previous one. */
@@ -130,6 +132,7 @@ async function planMove(
 ): Promise<Plan<Moved>> {
   const { name, keyed = null, isRollback } = move;
   const [{ cid }] = making;
+  move.check?.(old);
   const settings = await checkedSettings(deps, move, old);
   const hold = rules.holdCommands(name, await holdsOf(deps, cid, localRead), making);
   const isFollowing = move.follow !== undefined;

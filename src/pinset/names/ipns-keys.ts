@@ -1,8 +1,8 @@
-/** Gives public names their keys and signs their IPNS records. Only a master can read a key. */
+/** Gives names their keys and signs their IPNS records. Only a master can read a key. */
 
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { type Ipns, type NameRecord, writeName } from '../../catalog/names.ts';
+import { type Ipns, type NameRecord, wantsRecord, writeName } from '../../catalog/names.ts';
 import {
   generateNameKey,
   type NameKey,
@@ -27,10 +27,10 @@ const missingKey = (name: string): AgentError =>
  * records that were signed after its backup, and still gets above them.
  */
 async function signed(old: NameRecord, { id, secret }: NameKey, sealedKey: string): Promise<Ipns> {
-  const { public: isPublic, ipns } = old.settings;
+  const { ipns } = old.settings;
   const nowMs = Date.now();
   const sequence = Math.max(nowMs, (ipns?.sequence ?? 0) + 1);
-  if (!isPublic) return { id, sealedKey, sequence, record: null };
+  if (!wantsRecord(old)) return { id, sealedKey, sequence, record: null };
   const { cid } = old.versions[0];
   const expiresAtMs = nowMs + lifetimeMs;
   const fields = { value: `/ipfs/${cid}`, sequence: BigInt(sequence), expiresAtMs };

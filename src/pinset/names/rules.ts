@@ -36,7 +36,9 @@ export const versionsMax = { unverified: 100, verified: 200 };
 
 /** What is left out stays as it is. */
 export type WantedSettings = {
-  readonly [K in 'keep' | 'public' | 'listing' | 'previousFilesMs']?: NameSettings[K] | undefined;
+  readonly [K in 'keep' | 'public' | 'listing' | 'previousFilesMs' | 'published']?:
+    | NameSettings[K]
+    | undefined;
 } & {
   /** They replace all that the name has. The others redirect to the first. */
   readonly domain?: string | readonly string[] | null | undefined;

@@ -64,4 +64,4 @@ await step('fails: pin.rm again', () => ipfs.pin.rm(page));
 await step('swarm.peers', () => ipfs.swarm.peers());
 await step('stats.bw', async () => (await all(ipfs.stats.bw())).length);
 await step('files.stat', async () => (await ipfs.files.stat('/')).type);
-await step('differs key/list', () => ipfs.key.list());
+await step('key.list', async () => Array.isArray(await ipfs.key.list()));

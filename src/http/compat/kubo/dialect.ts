@@ -12,6 +12,7 @@ import { daemonCommands } from './daemon.ts';
 import { dagCommands } from './dags.ts';
 import { mfsChangeCommands } from './mfs-changes.ts';
 import { mfsReadCommands } from './mfs-reads.ts';
+import { nameCommands } from './names.ts';
 import { pinListCommand } from './pin-list.ts';
 import { pinCommands } from './pins.ts';
 import { readCommands } from './reads.ts';
@@ -40,6 +41,7 @@ export const commandsOf = (agent: Agent, version: string): RpcCommand[] => [
   ...blockCommands(agent),
   ...dagCommands(agent),
   ...filesCommands(agent),
+  ...nameCommands(agent),
   ...daemonCommands(agent, version),
 ];
 

@@ -1,0 +1,98 @@
+/** The commands of kubo's RPC for IPNS. A key is one of our names. */
+import { AgentError } from '../../../base/error.ts';
+import { timeoutMsDefault } from '../../../pinset/api.ts';
+import type { Agent } from '../../agent.ts';
+import { noteSubjects } from '../../server/audit-trail.ts';
+import { type OptionRules, unsupported } from '../options.ts';
+import { type Call, one, optional, type RpcCommand } from './command.ts';
+import { mfsName } from './mfs.ts';
+
+type Deps = Pick<Agent, 'pinset'>;
+
+/** The key that kubo always has. Here its first use makes it. */
+const ownKey = 'self';
+const timeoutMs = timeoutMsDefault;
+const inBase36: OptionRules = { fixed: { 'ipns-base': ['base36'] } };
+
+async function generate({ pinset }: Deps, { args: [name = ''] }: Call) {
+  // Each publication under the key `mfs` would replace all of its files.
+  if (name === ownKey || name === mfsName)
+    throw new AgentError('bad-request', `cannot create key with name '${name}'`);
+  const { id } = await pinset.names.generateKey({ name, timeoutMs });
+  return { Name: name, Id: id };
+}
+
+async function list({ pinset }: Deps) {
+  const keys = await pinset.names.keys(timeoutMs);
+  return { Keys: keys.map(({ name, id }) => ({ Name: name, Id: id })) };
+}
+
+async function publish({ pinset }: Deps, { args: [value = ''], options, request }: Call) {
+  if (value.startsWith('/ipns/')) throw unsupported('a path under /ipns/');
+  const key = options.text('key') ?? ownKey;
+  const { id, path } = await pinset.names.publish({
+    key,
+    creates: key === ownKey,
+    value,
+    timeoutMs,
+  });
+  noteSubjects(request, [path]);
+  return { Name: id, Value: path };
+}
+
+async function resolve({ pinset }: Deps, { args: [given = ownKey] }: Call) {
+  const [name = '', ...below] = given.replace(/^(\/ipns\/|ipns:\/\/)/, '').split('/');
+  const path = await pinset.names.publishedPath(name, timeoutMs);
+  if (path !== null) return { Path: [path, ...below].join('/') };
+  throw new AgentError('not-found', 'could not resolve name: this cluster has not published it');
+}
+
+export const nameCommands = (agent: Deps): RpcCommand[] => [
+  {
+    name: 'key/gen',
+    kind: 'write',
+    args: one,
+    options: [inBase36, { fixed: { type: ['ed25519'] }, short: { t: 'type', s: 'size' } }],
+    run: (call) => generate(agent, call),
+  },
+  ...['key/list', 'key/ls'].map(
+    (name): RpcCommand => ({
+      name,
+      kind: 'read',
+      options: [inBase36, { known: ['l'] }],
+      run: () => list(agent),
+    }),
+  ),
+  {
+    name: 'name/publish',
+    kind: 'write',
+    args: one,
+    options: [
+      inBase36,
+      {
+        // The cluster renews the record, with its own lifetime.
+        known: ['key', 'resolve', 'lifetime', 'ttl', 'quieter', 'v1compat', 'allow-*'],
+        short: { k: 'key', t: 'lifetime', Q: 'quieter' },
+      },
+    ],
+    run: (call) => publish(agent, call),
+  },
+  {
+    name: 'name/resolve',
+    kind: 'read',
+    args: optional,
+    options: [
+      {
+        known: ['recursive', 'nocache', 'dht-*', 'stream'],
+        short: {
+          r: 'recursive',
+          n: 'nocache',
+          dhtrc: 'dht-record-count',
+          dhtt: 'dht-timeout',
+          s: 'stream',
+        },
+      },
+    ],
+    run: (call) => resolve(agent, call),
+  },
+];
