@@ -17,7 +17,7 @@ export const benchmarks = {
   'status-load': { folder: 'consensus', smallest: '--seconds 1' },
   get: { folder: 'content', smallest: '' },
   gateway: { folder: 'content', smallest: '--seconds 1' },
-  sync: { folder: 'content', smallest: '--only link,large --count 100' },
+  sync: { folder: 'content', smallest: '--only link,large,edits --count 100' },
   search: { folder: 'search', smallest: '--corpus CORPUS' },
   'search-size': { folder: 'search', smallest: '--count 100' },
   ranking: { folder: 'search', smallest: '--corpus CORPUS --only embedded' },

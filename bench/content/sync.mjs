@@ -1,5 +1,7 @@
 // What a version with one changed file costs, and a read across a slow link.
-// Options: --only layouts,sizes,link,large. `large` runs only if it is named: it needs 45 GB of disk.
+// Options: --only layouts,sizes,link,large,edits. The last two run only if they are named.
+// `large` needs 45 GB of disk.
+import { measureEdits } from './sync-edits.mjs';
 import { measureLayouts } from './sync-layouts.mjs';
 import { measureSlowLink } from './sync-link.mjs';
 import { measureLarge, measureSizes } from './sync-sizes.mjs';
@@ -11,6 +13,7 @@ const parts = {
   sizes: measureSizes,
   link: measureSlowLink,
   large: measureLarge,
+  edits: measureEdits,
 };
 
 export async function run(options) {

@@ -50,7 +50,9 @@ export const askedChanges = z.array(askedChange).min(1).max(changesMax);
 const editSchema = z.object({
   changes: z.array(treeChange).max(changesMax),
   /** The blocks of its small files. Larger content is stored on the holders already. */
-  blocks: z.array(z.object({ cid, bytes: z.instanceof(Uint8Array) as z.ZodType<Uint8Array> })).max(changesMax),
+  blocks: z
+    .array(z.object({ cid, bytes: z.instanceof(Uint8Array) as z.ZodType<Uint8Array> }))
+    .max(changesMax),
   expectedVersion: z.int().min(0).nullable(),
   /** It links content from outside the name, and nobody has agreed to make that public. */
   mustStayPrivate: z.boolean(),

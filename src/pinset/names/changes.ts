@@ -261,7 +261,8 @@ export function moveByEdit(
     const hold = isUsersPin(showGiven(holds.pin))
       ? rules.holdCommands(name, holds, [put])
       : holdTemporary(holds, put, name);
-    const older = old === null ? [] : beforeEdit(old.versions, { hasLoss, wallMs: Date.now() });
+    const older =
+      old === null ? [] : beforeEdit(old.versions, { hasLoss, wallMs: deps.clusterWallMs() });
     const wantsIndex = await isIndexed(deps, old);
     // Within a run, the leader asks for one state at a time.
     const awaitsIndexing = wantsIndex && older[0]?.edit === 'passed';

@@ -27,6 +27,7 @@ import { decodeChange, decodeConfiguration } from '../../../src/wire/configurati
 import { decodeMessage } from '../../../src/wire/consensus-message.ts';
 import { daemonRequestSchema } from '../../../src/wire/daemon-message.ts';
 import { fromCbor } from '../../../src/wire/decode-checked.ts';
+import { editAnswerSchema, editRequestSchema } from '../../../src/wire/edit-message.ts';
 import * as enrolments from '../../../src/wire/enrolment.ts';
 import * as federationMessages from '../../../src/wire/federation-message.ts';
 import { createFrameDecoder, decodeCall } from '../../../src/wire/frame.ts';
@@ -66,6 +67,8 @@ const schemas = Object.entries<unknown>({
   upkeepRequestSchema,
   leftoversSchema,
   daemonRequestSchema,
+  editRequestSchema,
+  editAnswerSchema,
   daemonListSchema: DaemonList,
   daemonLogsSchema: DaemonLogs,
   daemonViewSchema: Daemon,

@@ -6,6 +6,7 @@ import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { AgentError } from '../../../base/error.ts';
+import { type Attributes, attributeFields, attributesOfEntry } from '../attributes.ts';
 import type { BlockLoader } from '../car-file.ts';
 import { dagPbCode, rawCode } from '../cid-text.ts';
 import { type WalkKey, walkKey } from '../dag-walk.ts';
@@ -24,16 +25,13 @@ export interface Link extends Linked {
   readonly name: string;
 }
 
-/** A folder's mode and time, if it has them. */
-export type Attributes = Pick<UnixFS, 'mode' | 'mtime'>;
-
 export interface FolderBlock {
   readonly isShard: boolean;
   readonly links: readonly Link[];
   readonly attributes: Attributes;
 }
 
-export const fanout = 256;
+const fanout = 256;
 const murmurCode = 0x22n;
 
 /** Decoded blocks, which the next edit of a large folder will want again. About 15 MB. */
@@ -63,11 +61,14 @@ function bucketBits(links: readonly Link[]): Uint8Array {
   return bits.subarray(bits.findIndex((byte) => byte !== 0));
 }
 
-function dataOf({ isShard, links, attributes: { mode, mtime } }: FolderBlock): Uint8Array {
-  const kept = { ...(mode !== undefined && { mode }), ...(mtime && { mtime }) };
-  if (!isShard) return new UnixFS({ type: 'directory', ...kept }).marshal();
-  const shard = { data: bucketBits(links), fanout: BigInt(fanout), hashType: murmurCode };
-  return new UnixFS({ type: 'hamt-sharded-directory', ...shard, ...kept }).marshal();
+function dataOf({ isShard, links, attributes }: FolderBlock): Uint8Array {
+  const shard = {
+    type: 'hamt-sharded-directory',
+    fanout: BigInt(fanout),
+    hashType: murmurCode,
+  } as const;
+  const node = new UnixFS(isShard ? { ...shard, data: bucketBits(links) } : { type: 'directory' });
+  return Buffer.concat([node.marshal(), attributeFields(attributes)]);
 }
 
 /** A protobuf field with a one-byte tag and a length. */
@@ -87,7 +88,7 @@ async function decode(cid: CID, load: BlockLoader): Promise<FolderBlock | null> 
   const entry = await loadEntry(cid, load);
   if (entry.type !== 'directory') return null;
   const { unixfs, node } = entry;
-  const attributes = { mode: unixfs.mode, mtime: unixfs.mtime } as Attributes;
+  const attributes = attributesOfEntry(entry) ?? {};
   const isShard = unixfs.fanout === BigInt(fanout) && unixfs.type === 'hamt-sharded-directory';
   const links: Link[] = [];
   if (isShard)

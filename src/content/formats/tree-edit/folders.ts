@@ -6,7 +6,6 @@
 import { murmur364 } from '@multiformats/murmur3';
 import { AgentError } from '../../../base/error.ts';
 import {
-  type Attributes,
   emptyBytes,
   type FolderBlock,
   type FolderBlocks,
@@ -20,7 +19,7 @@ const flatBytesMax = 256 * 1024;
 /** A shard has at least two entries, and no link is shorter than ten bytes. */
 const shardBytesMin = 20;
 
-export const emptyFolder: FolderBlock = { isShard: false, links: [], attributes: {} as Attributes };
+export const emptyFolder: FolderBlock = { isShard: false, links: [], attributes: {} };
 
 /** New entries by name. null removes one. */
 export type Replacements = ReadonlyMap<string, Linked | null>;

@@ -22,6 +22,9 @@ async function setUp() {
   const { home, write, run } = scratchHome();
   useEngine(agent, engine);
   agent.verifiedCopiesOf = () => 2;
+  // No time passes between two edits.
+  agent.clusterWallMs = () =>
+    queries['names.get'](bench.db, { name: 'home' })?.versions[0].atMs ?? 0;
   agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
   agent.search = ((search) => () => ({ ...search, isEnabled: false }))(agent.search());
   const url = `http://127.0.0.1:${(await port.listen()).port}`;

@@ -99,11 +99,11 @@ test('a folder becomes sharded and flat again at the byte at which an import doe
   const edit = createTree();
   const prng = createPrng(7);
   const nameOf = (n: number): string => `${n}`.padEnd(250, '-');
-  // 879 links of 298 bytes and the folder's data leave 198 bytes of the limit.
-  const paths = new Set(Array.from({ length: 879 }, (_, n) => nameOf(n)));
+  // 885 links of 296 bytes and the folder's data leave 180 bytes of the limit.
+  const paths = new Set(Array.from({ length: 885 }, (_, n) => nameOf(n)));
   await edit(...[...paths].map((path) => put(path)));
   const counts = new Set<boolean>();
-  for (let length = 148; length < 153; length++) {
+  for (let length = 133; length < 137; length++) {
     const path = 'x'.repeat(length);
     const added = await edit(put(path));
     expect(added.cid).toBe(await importedCid([...paths, path]));

@@ -1,0 +1,55 @@
+// Writes of 1 kB into one folder of 100,000 files, beside plain adds on the same three agents.
+import { randomBytes } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { Pool } from 'undici';
+import { writeTar } from '../../src/content/formats/tar-folder.ts';
+import { startCluster, tokenOf } from '../harness/cluster.mjs';
+import { median, row } from '../harness/figures.mjs';
+import { allReporting, config, inLanes } from '../pins/pins-load.mjs';
+
+const clients = 64;
+const fileBytes = 1000;
+
+export async function measureEdits({ count = 100_000, rounds, say }) {
+  const { cluster, node, end } = await startCluster(say, config);
+  const pool = new Pool(node.statusUrl, { headersTimeout: 0 });
+  const writes = Math.min(2000, Number(count));
+
+  async function send(method, path, body, type = 'application/octet-stream') {
+    const headers = { authorization: `Bearer ${tokenOf(node)}`, 'content-type': type };
+    const answer = await pool.request({ method, path, headers, body });
+    const text = await answer.body.text();
+    if (answer.statusCode >= 300) throw new Error(`${path}: ${text}`);
+  }
+
+  async function rateOf(method, pathOf) {
+    const begunMs = performance.now();
+    await inLanes(writes, clients, (n) => send(method, pathOf(n), randomBytes(fileBytes)));
+    return (1000 * writes) / (performance.now() - begunMs);
+  }
+
+  try {
+    await allReporting(cluster);
+    const file = (_, n) => ({ path: `${n}.bin`, type: 'file', bytes: fileBytes });
+    const items = Array.from({ length: Number(count) }, file);
+    const tar = writeTar(items, () => Readable.from([randomBytes(fileBytes)]));
+    await send('PUT', '/v1/names/large/files/all', tar, 'application/x-tar');
+    const rates = { edits: [], adds: [] };
+    for (let round = 1; round <= rounds; round++) {
+      rates.edits.push(await rateOf('PUT', (n) => `/v1/names/large/files/all/${round}-${n}.bin`));
+      rates.adds.push(await rateOf('POST', () => '/v1/content?name=file&wait=true'));
+      say(`round ${round}: ${rates.edits.at(-1)} edits and ${rates.adds.at(-1)} adds a second`);
+    }
+    const ours = median(rates.edits);
+    const peer = median(rates.adds);
+    const what = `1 kB writes into a folder of ${count} files`;
+    return {
+      ok: ours >= peer / 2,
+      limits: 'half the rate of adds',
+      rows: [row({ what, unit: '1/s', ours, peer, peerName: 'plain adds', digits: 0 })],
+    };
+  } finally {
+    await pool.destroy();
+    await end();
+  }
+}
