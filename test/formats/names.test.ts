@@ -11,7 +11,7 @@ import type { AuthorityPair } from '../../src/wire/enrolment.ts';
 import { useNodes } from '../unit/pinset/names/cluster.ts';
 import { asMaster } from '../unit/pinset/names/masters.ts';
 import { readJson } from './readers.ts';
-import { recordedCids } from './recorded-names.ts';
+import { editedCids, recordedCids } from './recorded-names.ts';
 
 const nodeOf = useNodes();
 const folder = join(import.meta.dirname, '../fixtures/formats');
@@ -67,4 +67,20 @@ test('names-3 knows the request and the idempotency key of a move', () => {
   const found = present(namesFind(bench.db, { id: 'site' }), 'the name');
   expect(versionMadeBy(found, { request: 'request', key: 'key' })?.cid).toBe(recordedCids.second);
   expect(() => versionMadeBy(found, { request: 'other', key: 'key' })).toThrow('another request');
+});
+
+test('names-4 has a run of edits with its step, and what was published', async () => {
+  const { bench, history, verified, pinnedOf } = nodeOf();
+  for (const file of ['names.json', 'edits.json']) {
+    const { commands } = readJson(join(folder, 'names-4', file)) as { commands: Command[] };
+    expect(commands.filter((command) => !bench.run(command).ok)).toEqual([]);
+  }
+  const [first, step, afterLoss, , last] = editedCids;
+  const found = present(namesFind(bench.db, { id: 'draft' }), 'the name');
+  expect(found.settings.published).toEqual({ cid: last, path: `/ipfs/${last}` });
+  expect(found.versions[0]).toMatchObject({ cid: last, edit: 'last', awaitsIndexing: true });
+  expect(await history('draft')).toMatchObject([{ cid: last }, { cid: step }]);
+  verified.add(last);
+  // Search still waits for the first state, and for the one after the loss.
+  expect(await pinnedOf(...editedCids)).toEqual([first, step, afterLoss, last]);
 });

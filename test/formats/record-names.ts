@@ -1,6 +1,6 @@
 /**
- * Records the catalog commands of names, their holds and keys, and a public pin, as this checkout
- * writes them: `node test/formats/record-names.ts test/fixtures/formats/names-N`.
+ * Records the catalog commands of names, their holds, keys and edits, and a public pin, as this
+ * checkout writes them: `node test/formats/record-names.ts test/fixtures/formats/names-N`.
  */
 
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -12,11 +12,12 @@ import { queries } from '../../src/catalog/queries.ts';
 import { createVault, vaultRow } from '../../src/node/trust/ca/vault.ts';
 import { generateAuthority } from '../../src/node/trust/signatures.ts';
 import type { PinsetDeps } from '../../src/pinset/api.ts';
-import { type Move, moveName } from '../../src/pinset/names/changes.ts';
+import { type Move, moveByEdit, moveName, readName } from '../../src/pinset/names/changes.ts';
 import { renewRecord } from '../../src/pinset/names/ipns-keys.ts';
+import { temporaryName } from '../../src/pinset/pins/listing.ts';
 import type { Command } from '../../src/wire/command.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
-import { recordedCids } from './recorded-names.ts';
+import { editedCids, recordedCids } from './recorded-names.ts';
 
 const target = present(process.argv[2], 'the folder of the recording');
 mkdirSync(target); // a recording is never replaced
@@ -40,6 +41,7 @@ const query: PinsetDeps['query'] = async (name, args) => ({
   appliedIndex: bench.log.index(),
   staleMs: 0,
 });
+const search = { isEnabled: false };
 const agent = {
   query,
   propose,
@@ -47,7 +49,8 @@ const agent = {
   freshness: () => ({ appliedIndex: bench.log.index() }),
   status: async () => ({ members: [] }),
   mayWriteNewFormats: async () => true,
-  search: () => ({ isEnabled: false }),
+  search: () => search,
+  clusterWallMs: () => 0,
   identity: () => ({ vault }),
 } as unknown as PinsetDeps;
 
@@ -66,4 +69,19 @@ await renewRecord(agent, changeOf('site'));
 await move('theirs', own, {
   follow: () => ({ source: '/ipns/example.net', seen: [], error: null }),
 });
-writeFileSync(join(target, 'names.json'), `${JSON.stringify({ authority, commands }, null, 1)}\n`);
+const write = (file: string, value: object): void =>
+  writeFileSync(join(target, file), `${JSON.stringify(value, null, 1)}\n`);
+write('names.json', { authority, commands: commands.splice(0) });
+
+// One run of edits, which follows those commands. The third edit removes something.
+search.isEnabled = true;
+const draft = changeOf('draft');
+const policy = { min: 2, max: 3 };
+for (const [at, cid] of editedCids.entries()) {
+  await propose(pinPut(cid, { ...policy, name: temporaryName, expiresAtMs: 86_400_000 }));
+  const base = await readName(agent, draft);
+  await moveByEdit(agent, draft, { cid, base, policy, hasLoss: at === 2 });
+}
+const newest = present(editedCids.at(-1), 'the last edit');
+await move('draft', newest, { settings: { published: { cid: newest, path: `/ipfs/${newest}` } } });
+write('edits.json', { commands });
