@@ -5,7 +5,7 @@
  */
 import type { LogIndex } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
-import { keptCount, type NameRecord } from '../catalog/names.ts';
+import { keptCount, type NameRecord, type NameVersion } from '../catalog/names.ts';
 import { commit } from '../node/replica/commit.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
@@ -13,7 +13,7 @@ import type { Row } from '../wire/row.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite } from './api.ts';
 import { planTrim } from './names/changes.ts';
 import { versionsNeeded } from './names/rules.ts';
-import { planFold } from './names/runs.ts';
+import { type Held, planFold, versionsInUse } from './names/runs.ts';
 import { proposerOf } from './pins/changes.ts';
 import { pinNow, type ShownPin } from './pins/listing.ts';
 import { supersedes } from './pins/rules.ts';
@@ -56,16 +56,22 @@ async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | nu
   });
 }
 
+async function heldOf(deps: PinsetDeps, { cid, version }: NameVersion): Promise<Held> {
+  const copies = (await pinNow(deps, cid))?.copies ?? [];
+  return { version, copies: copies.filter(({ status }) => status !== null) };
+}
+
 /** Releases the states that edits have passed. They are no versions, so the guard counts none. */
 async function fold(deps: PinsetDeps, record: NameRecord): Promise<void> {
   const verifiedUpTo = record.versions[0].version;
+  const inUse = versionsInUse(await Promise.all(record.versions.map((one) => heldOf(deps, one))));
   await changeVersions(deps, record, async (now) => {
     const cids = now.versions.map(({ cid }) => cid);
     const { value: states } = await deps.query('names.indexing', { cids }, localRead);
     const plan = planFold(now.versions, (cid) => states[cids.indexOf(cid)] ?? 'none');
     const [newest, ...older] = now.versions;
     const left = older.filter(
-      ({ version }) => version >= verifiedUpTo || !plan.released.has(version),
+      ({ version }) => version >= verifiedUpTo || inUse.has(version) || !plan.released.has(version),
     );
     if (left.length === older.length && !plan.indexesNewest) return [];
     const { awaitsIndexing: _, ...indexed } = newest;

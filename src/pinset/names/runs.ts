@@ -4,7 +4,7 @@
  * run of edits leaves one entry. A few states before a loss stay as steps, to undo it. Neither kind
  * counts towards `keep`, so a busy program pushes nothing out.
  */
-import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { type Indexing, type NameVersion, stepsMax } from '../../catalog/names.ts';
 
 /** A longer pause ends a run. */
@@ -24,6 +24,31 @@ export function beforeEdit(
   const hasStep = older.find(({ edit }) => edit !== 'passed')?.edit === 'step';
   const isStep = hasLoss && (pauseMs >= stepPauseMs || !hasStep);
   return [{ ...newest, edit: isStep ? 'step' : 'passed' }, ...older];
+}
+
+/** A version with its copies on the holders that answer. */
+export interface Held {
+  readonly version: LogIndex;
+  readonly copies: readonly { readonly peerId: PeerId; readonly verified: boolean | null }[];
+}
+
+/**
+ * The versions that slow holders need, of these, which come newest first. Each needs the newest one
+ * that it has, and the next one. Otherwise every state would go before it had fetched it, and it
+ * would walk the whole tree again for the next.
+ */
+export function versionsInUse(held: readonly Held[]): Set<LogIndex> {
+  const slow = held[0]?.copies.filter(({ verified }) => !verified) ?? [];
+  const inUse = slow.flatMap(({ peerId }) => {
+    const own = held.flatMap(({ version, copies }) =>
+      copies
+        .filter((copy) => copy.peerId === peerId)
+        .map(({ verified }) => ({ version, verified })),
+    );
+    const at = own.findIndex(({ verified }) => verified);
+    return at < 0 ? own.slice(-1) : own.slice(at - 1, at + 1);
+  });
+  return new Set(inUse.map(({ version }) => version));
 }
 
 export interface Fold {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type Indexing, keptCount, settingsDefault } from '../../../../src/catalog/names.ts';
-import { beforeEdit, planFold } from '../../../../src/pinset/names/runs.ts';
+import { beforeEdit, planFold, versionsInUse } from '../../../../src/pinset/names/runs.ts';
 
 const kinds = { v: undefined, l: 'last', s: 'step', p: 'passed' } as const;
 
@@ -53,4 +53,17 @@ test.each([
     released: new Set(released),
     indexesNewest,
   });
+});
+
+test.each([
+  ['has the newest state needs no other', 'yyn', []],
+  ['is behind keeps its newest state and the next', 'nnnyy', [2, 3]],
+  ['has nothing keeps the oldest state that it was given', 'nnn-', [2]],
+  ['is not given the newest state needs nothing', '-ny', []],
+])('a holder that %s', (_, letters, inUse) => {
+  const held = [...letters].map((letter, version) => ({
+    version,
+    copies: letter === '-' ? [] : [{ peerId: 'slow', verified: letter === 'y' }],
+  }));
+  expect(versionsInUse(held)).toEqual(new Set(inUse));
 });
