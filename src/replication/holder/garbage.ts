@@ -14,6 +14,8 @@ import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { Collected, HolderContext } from './api.ts';
 
 const collectAfterMs: Ms = 30_000;
+/** Each collection walks the spared copies, so the next waits this many times as long as it took. */
+const pauseFactor = 20;
 const collectEveryMs: Ms = 86_400_000;
 const failureText = 'garbage was not collected';
 
@@ -74,14 +76,17 @@ export function createGarbage(context: HolderContext): Garbage {
   function* round(): Procedure<Ms | null> {
     const askers = waiting.splice(0);
     if (context.paused() && askers.length === 0) return collectAfterMs;
-    const outcome = yield* attempt(collect(runtime.nowMs() - (askers.length ? 0 : collectAfterMs)));
+    const begunMs = runtime.nowMs();
+    const outcome = yield* attempt(collect(begunMs - (askers.length ? 0 : collectAfterMs)));
     for (const tell of askers) tell(outcome);
     if (!outcome.ok) {
       runtime.failure(failureText, outcome.error);
       return collectAfterMs;
     }
     const [oldestMs] = recent.values();
-    return oldestMs === undefined ? null : oldestMs + collectAfterMs - runtime.nowMs();
+    if (oldestMs === undefined) return null;
+    const pauseMs = Math.min(collectAfterMs, pauseFactor * (runtime.nowMs() - begunMs));
+    return Math.max(pauseMs, oldestMs + collectAfterMs - runtime.nowMs());
   }
 
   function* loop(): Procedure {

@@ -222,6 +222,20 @@ describe('blocks of no pin', () => {
     expect(holder.seen.spared).toHaveLength(2);
   });
 
+  test('are not collected again at once after a long collection', () => {
+    const holder = holding(['me']);
+    holder.pass(5000);
+    holder.catalog.remove('a');
+    holder.applied();
+    holder.hold('store.collect');
+    holder.pass(31_000);
+    holder.release();
+    holder.pass(10_000);
+    expect(holder.seen.spared).toEqual([['a']]);
+    holder.pass(21_000);
+    expect(holder.seen.spared).toEqual([['a'], []]);
+  });
+
   test('stay if they are a pin whose other copies nobody has proved yet', () => {
     const holder = startHolder({ pins: [pinRecord('part', ['b']), pinRecord('proved', ['b'])] });
     holder.catalog.allocate('proved', { reliesOn: ['b'] });
