@@ -19,9 +19,10 @@ import type { PinRunner } from './pins/pin-runner.ts';
 import { type PinRow, type PinTable, statusOf } from './pins/pin-table.ts';
 import type { SmallPins } from './pins/small-pins.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
-import type { BlockLinks, NodeId } from './stores/block-links.ts';
+import type { BlockLinks } from './stores/block-links.ts';
 import type { BlockStore } from './stores/block-store.ts';
 import type { StoreWatch } from './stores/embedded/store-watch.ts';
+import type { NodeId } from './stores/node-id.ts';
 import type { ContentHost } from './transfer/content-host.ts';
 import { smallFileAdd } from './transfer/transport.ts';
 
@@ -154,17 +155,25 @@ export function createAdds(deps: AddsDeps): Adds {
   /** Makes sure that a block of `base` is here and intact. Its holders need no push. */
   function supplierOf({ gcLease, skipped }: Required<Stored>, base: CID): Supply {
     const load = deps.loaderOf(base);
-    return async (cid) => {
-      const key = blockKey(cid);
-      store.hold(gcLease, key);
-      const node = links.find(cid, key);
-      if (node !== null && links.isWhole(node)) {
-        skipped.add(node.id);
-        return 'whole';
-      }
-      if ((await verifiedBlocks.read(key)) === null)
-        await verifiedBlocks.put(gcLease, key, await load(cid));
-      return 'stored';
+    return {
+      block: async (cid) => {
+        const key = blockKey(cid);
+        store.hold(gcLease, key);
+        const node = links.find(cid, key);
+        if (node !== null && links.isWhole(node)) {
+          skipped.add(node.id);
+          return 'whole';
+        }
+        if ((await verifiedBlocks.read(key)) === null)
+          await verifiedBlocks.put(gcLease, key, await load(cid));
+        return 'stored';
+      },
+      withoutWhole: (below) => {
+        const whole = links.findWhole(below);
+        store.holdNodes(gcLease, whole.values());
+        for (const { id } of whole.values()) skipped.add(id);
+        return below.filter((link) => !whole.has(link));
+      },
     };
   }
 

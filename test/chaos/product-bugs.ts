@@ -124,6 +124,11 @@ export const productBugs: readonly ProductBug[] = [
         find: ' AND NOT EXISTS (SELECT 1 FROM links WHERE child = ?1)',
         replace: '',
       },
+      {
+        file: 'content/stores/block-links.ts',
+        find: 'AND NOT EXISTS (SELECT 1 FROM links WHERE child = l.child AND parent <> ?1)',
+        replace: '',
+      },
     ],
     faults: [],
     at: 'leader',

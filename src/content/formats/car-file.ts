@@ -180,8 +180,12 @@ export function createCarScan(keep: KeepBlock, rules: CarRules) {
   return { read, takeInline, received, bytes: () => bytes };
 }
 
-/** Stores a block that a CAR lacks, or throws. With `whole`, all blocks below it are stored too. */
-export type Supply = (cid: CID) => Promise<'stored' | 'whole'>;
+export interface Supply {
+  /** Stores a block that a CAR lacks, or throws. With `whole`, all blocks below it are stored too. */
+  block(cid: CID): Promise<'stored' | 'whole'>;
+  /** Leaves out links whose DAGs are stored. */
+  withoutWhole(links: readonly DagLink[]): readonly DagLink[];
+}
 
 /**
  * Returns a block below `root` that was not received, or null. It skips and extends `whole`.
@@ -200,12 +204,12 @@ export async function missingBelow(
     const leafCode = received.get(key);
     if (leafCode === undefined) {
       if (supply === undefined) return key;
-      if ((await supply(cid)) === 'whole') continue;
+      if ((await supply.block(cid)) === 'whole') continue;
     }
     if (cid.code === rawCode || cid.code === leafCode || whole.has(walkKey(cid))) continue;
     const links = await linksIn(cid);
     if (links === null) return key;
-    walk.descend(links);
+    walk.descend(supply?.withoutWhole(links) ?? links);
   }
   for (const key of walk.visited) if (whole.size < sentMax) whole.add(key);
   return null;

@@ -74,4 +74,6 @@ export function writtenLinksOf(cid: CID, bytes: Uint8Array): DagLink[] {
 
 /** The same, with every CID as version 1. */
 export const linksOf = (cid: CID, bytes: Uint8Array): DagLink[] =>
-  writtenLinksOf(cid, bytes).map((link) => ({ ...link, cid: link.cid.toV1() }));
+  writtenLinksOf(cid, bytes).map((link) =>
+    link.cid.version === 1 ? link : { ...link, cid: link.cid.toV1() },
+  );

@@ -5,13 +5,14 @@
 
 import type { BlockCount } from '../api.ts';
 import { createPace } from '../formats/pace.ts';
-import { type BlockLinks, blockOf, type NodeId, type StoredNode } from '../stores/block-links.ts';
+import type { BlockLinks, StoredNode } from '../stores/block-links.ts';
+import { blockOf, type NodeId } from '../stores/node-id.ts';
 
 /** The search for the copies above a node climbs at most this far. */
 const depthMax = 256;
 const climbedMax = 2000;
 /** A difference is given up after this share of the steps that a plain count takes. */
-const stepsShare = 1 / 4;
+const stepsShare = 1 / 2;
 
 /** A complete copy, as a parent in the table of links. */
 export interface CountedCopy extends BlockCount {
@@ -29,46 +30,91 @@ export function pinsAbove(links: BlockLinks, node: NodeId): NodeId[] {
   return [...met].filter((id) => id < 0).sort((a, b) => a - b);
 }
 
-async function countOf(
-  nodes: AsyncIterable<StoredNode>,
-  counts: (node: StoredNode) => boolean = () => true,
-): Promise<BlockCount> {
+async function countOf(nodes: AsyncIterable<StoredNode>): Promise<BlockCount> {
   const blocks = new Set<number>();
   let bytes = 0;
   for await (const node of nodes) {
-    if (blocks.has(blockOf(node.id)) || !counts(node)) continue;
+    if (blocks.has(blockOf(node.id))) continue;
     blocks.add(blockOf(node.id));
     bytes += node.bytes;
   }
   return { blocks: blocks.size, bytes };
 }
 
-/** Counts the blocks below `parent` that `other` lacks. Returns null if that takes too long. */
-async function countBeyond(
+/** One of two copies that are compared. */
+interface Side {
+  /** Whether nodes lie below this copy, as far as that was asked. */
+  readonly has: Map<NodeId, boolean>;
+  /** The nodes that its walk has reached. */
+  readonly met: Set<NodeId>;
+  /** The nodes of the present level of its walk. */
+  level: NodeId[];
+  /** The blocks that the other copy lacks, with their sizes. */
+  readonly own: Map<number, number>;
+}
+
+/**
+ * Counts how much more lies below `parent` than below `other`. Returns null if that takes too long.
+ * Both are walked level by level, so the many links that two versions of a block share cancel out
+ * without a query.
+ */
+async function countDifference(
   links: BlockLinks,
   { parent, other }: { readonly parent: NodeId; readonly other: NodeId },
   stepsMax: number,
 ): Promise<BlockCount | null> {
-  const known = new Map<NodeId, boolean>([[other, true]]);
+  const pace = createPace();
+  const sideOf = (top: NodeId): Side => ({
+    has: new Map([[top, true]]),
+    met: new Set(),
+    level: [top],
+    own: new Map(),
+  });
+  const sides = [sideOf(parent), sideOf(other)] as const;
   let steps = 0;
 
-  function isInOther(node: NodeId, depth = 0): boolean {
-    let isIn = known.get(node);
-    if (isIn !== undefined || node <= 0) return isIn ?? false;
+  function isIn(side: Side, node: NodeId, depth = 0): boolean {
+    let isBelow = side.met.has(node) || side.has.get(node);
+    if (isBelow !== undefined || node <= 0) return isBelow ?? false;
     steps += depth < depthMax ? 1 : Infinity;
     if (steps > stepsMax) return true; // this ends the walk
-    isIn = links.parentsOf(node).some((above) => isInOther(above, depth + 1));
-    known.set(node, isIn);
-    return isIn;
+    isBelow = links.parentsOf(node).some((above) => isIn(side, above, depth + 1));
+    side.has.set(node, isBelow);
+    return isBelow;
   }
 
-  const isNewBlock = ({ id }: StoredNode): boolean =>
-    ![0, 1, 2, 3].some((kind) => isInOther(blockOf(id) * 4 + kind));
-  const count = await countOf(
-    links.below(parent, ({ id }) => isInOther(id)),
-    isNewBlock,
-  );
-  return steps > stepsMax ? null : count;
+  async function descend(side: Side): Promise<void> {
+    for (const node of side.level.splice(0)) {
+      await pace();
+      for (const child of links.childIdsOf(node)) {
+        if (!side.met.has(child)) side.level.push(child);
+        side.met.add(child);
+      }
+    }
+  }
+
+  async function keepOwn(side: Side, rival: Side): Promise<void> {
+    for (const node of side.level.splice(0).filter((one) => !rival.met.has(one))) {
+      await pace();
+      if (isIn(rival, node)) continue;
+      side.level.push(node);
+      const block = blockOf(node);
+      const kinds = links.nodesOfBlock(block) === 1 ? [] : [0, 1, 2, 3];
+      const isShared = kinds.some((kind) => isIn(rival, block * 4 + kind));
+      if (!isShared) side.own.set(block, links.blockAt(node)?.bytes ?? 0);
+    }
+  }
+
+  const [mine, theirs] = sides;
+  while (sides.some(({ level }) => level.length > 0)) {
+    for (const side of sides) await descend(side);
+    await keepOwn(mine, theirs);
+    await keepOwn(theirs, mine);
+    if (steps > stepsMax) return null;
+  }
+  const bytesOf = ({ own }: Side): number =>
+    [...own.values()].reduce((sum, bytes) => sum + bytes, 0);
+  return { blocks: mine.own.size - theirs.own.size, bytes: bytesOf(mine) - bytesOf(theirs) };
 }
 
 /** Counts the blocks below `parent`. */
@@ -80,14 +126,9 @@ export async function countCopy(
   if (base !== null) {
     const weight = [...links.childrenOf(parent)].reduce((sum, node) => sum + node.weight, 0);
     const stepsMax = Math.min(weight, base.blocks) * stepsShare;
-    const added = await countBeyond(links, { parent, other: base.parent }, stepsMax);
-    const removed =
-      added && (await countBeyond(links, { parent: base.parent, other: parent }, stepsMax));
-    if (added && removed && base.isUnchanged())
-      return {
-        blocks: base.blocks + added.blocks - removed.blocks,
-        bytes: base.bytes + added.bytes - removed.bytes,
-      };
+    const more = await countDifference(links, { parent, other: base.parent }, stepsMax);
+    if (more !== null && base.isUnchanged())
+      return { blocks: base.blocks + more.blocks, bytes: base.bytes + more.bytes };
   }
   return countOf(links.below(parent));
 }

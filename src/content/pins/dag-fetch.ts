@@ -10,9 +10,10 @@ import { type BlockKey, blockKey, cidText, rawCode } from '../formats/cid-text.t
 import { linksOf } from '../formats/dag.ts';
 import { createDagWalk, type DagLink } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
-import type { BlockLinks, NodeId, StoredNode } from '../stores/block-links.ts';
+import type { BlockLinks } from '../stores/block-links.ts';
 import { isInStore } from '../stores/block-source.ts';
 import type { BlockStore } from '../stores/block-store.ts';
+import type { NodeFigures, NodeId } from '../stores/node-id.ts';
 import { type BlockExchange, blockBytesGuess } from '../transfer/block-exchange.ts';
 import type { FetchSession } from '../transfer/lookups.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
@@ -87,9 +88,11 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   const active = new Set<Promise<void>>();
   /** The blocks that were fetched for the estimate, until the walk reaches them. */
   const early = new Map<BlockKey, Uint8Array>();
+  /** These two leave out the whole nodes. */
   let bytesDone = 0;
   let blocks = 0;
   let skippedBytes = 0;
+  let skippedBlocks = 0;
   let sharedBytes = 0;
   let inHand = 0;
   let bytesTotal: number | null = null;
@@ -125,31 +128,41 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
     // Blocks that a user put into the store's kubo need no space.
     if (unchecked !== null && !isInStore(bytes)) {
       // Pushed blocks may lie below a block that is missing.
-      store.ensureSpace(unchecked - (bytesDone - skippedBytes) - pushed.bytes());
+      store.ensureSpace(unchecked - bytesDone - pushed.bytes());
       unchecked = null;
     }
-    walk.descend(linksOf(cid, bytes));
+    const below = linksOf(cid, bytes);
+    const whole = links.findWhole(below);
+    skip(whole);
+    walk.descend(below.filter((link) => !whole.has(link)));
   }
 
   function count(bytes: number, more = 1): void {
     blocks += more;
     bytesDone += bytes;
     guard.moved();
-    options.onProgress({ bytesDone, bytesTotal, blocks });
+    const done = { bytesDone: bytesDone + skippedBytes, blocks: blocks + skippedBlocks };
+    options.onProgress({ ...done, bytesTotal });
   }
 
-  function skip(link: DagLink, node: StoredNode): void {
-    store.hold(options.gcLease, node.key);
-    pushed.adopt(node.key);
-    options.skipped.add(node.id);
-    skippedBytes += link.bytes ?? node.bytes;
-    count(link.bytes ?? node.bytes, node.weight);
+  function skip(whole: ReadonlyMap<DagLink, NodeFigures>): void {
+    store.holdNodes(options.gcLease, whole.values());
+    for (const [link, node] of whole) {
+      if (options.skipped.has(node.id)) continue;
+      options.skipped.add(node.id);
+      skippedBytes += link.bytes ?? node.bytes;
+      skippedBlocks += node.weight;
+    }
   }
 
   async function visit(link: DagLink, key: BlockKey): Promise<void> {
     const { cid } = link;
     const node = links.find(cid, key);
-    if (node !== null && links.isWhole(node)) return skip(link, node);
+    if (node !== null && links.isWhole(node)) {
+      pushed.adopt(key);
+      skip(new Map([[link, node]]));
+      return count(0, 0);
+    }
     // The table may have lost a block that the disk has. It is hashed below, like any other.
     store.adopt(options.gcLease, key);
     const size = store.bytesOf(key);

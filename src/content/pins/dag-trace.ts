@@ -9,14 +9,9 @@ import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
 import { blocksMax, type DagLink } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
-import {
-  type BlockLinks,
-  blockOf,
-  kindOf,
-  type NodeId,
-  type StoredNode,
-} from '../stores/block-links.ts';
+import type { BlockLinks } from '../stores/block-links.ts';
 import type { BlockStore } from '../stores/block-store.ts';
+import { blockOf, kindOf, type NodeFigures, type NodeId } from '../stores/node-id.ts';
 
 export interface NewNode {
   readonly id: NodeId;
@@ -32,14 +27,14 @@ export interface DagTrace {
   /** The stamp that the new nodes get. The others have at least this one. */
   readonly stamp: number;
   /** The whole nodes at which the trace stopped. */
-  readonly whole: readonly StoredNode[];
+  readonly whole: readonly NodeFigures[];
   /** The DAG's distinct blocks; null if some lie below those nodes. */
   readonly count: BlockCount | null;
 }
 
 export interface TraceDeps {
   readonly links: BlockLinks;
-  readonly store: Pick<BlockStore, 'hold'> & { isLeaf?(key: BlockKey): boolean };
+  readonly store: Pick<BlockStore, 'hold' | 'holdNodes'> & { isLeaf?(key: BlockKey): boolean };
   readonly verifiedBlocks: { read(key: BlockKey): Promise<Uint8Array | null> };
 }
 
@@ -59,9 +54,12 @@ export interface TraceOptions {
 
 /** A node whose children are being visited. */
 interface Frame {
-  readonly node: StoredNode;
+  readonly id: NodeId;
+  readonly key: BlockKey;
   /** The next is the last. */
   readonly waiting: DagLink[];
+  /** Some of those that are whole. They are held. */
+  readonly whole: ReadonlyMap<DagLink, NodeFigures>;
   readonly children: Set<NodeId>;
   readonly mustHash: boolean;
 }
@@ -83,7 +81,7 @@ export async function traceDag(
   const path: Frame[] = [];
   /** The kinds under which each block was met, as bits. */
   const met = new Map<number, number>();
-  const whole: StoredNode[] = [];
+  const whole: NodeFigures[] = [];
   let bytes = 0;
 
   const notHere = (cid: CID): AgentError =>
@@ -91,8 +89,8 @@ export async function traceDag(
 
   async function visit(link: DagLink, parent: Frame | null): Promise<NodeId> {
     const { cid } = link;
-    const key = blockKey(cid);
-    const node = links.find(cid, key);
+    const held = parent?.whole.get(link);
+    const node = held ?? links.find(cid, blockKey(cid));
     if (node === null || node.bytes < 0) throw notHere(cid);
     const kinds = met.get(blockOf(node.id)) ?? 0;
     const kind = 1 << kindOf(cid);
@@ -100,15 +98,16 @@ export async function traceDag(
     if (met.size >= blocksMax) throw tooManyBlocks(root);
     met.set(blockOf(node.id), kinds | kind);
     if (kinds === 0) bytes += node.bytes;
-    const isWhole = node.stamp >= stamp;
-    const mustHash = parent?.mustHash === true || skipped?.has(node.id) === true;
-    // The number of a deleted block is given to another one, and the caller holds all others.
-    if (isWhole || mustHash) store.hold(gcLease, key);
-    if (isWhole) {
+    if (node.stamp >= stamp) {
+      // The number of a deleted block is given to another one, and the caller holds the new blocks.
+      if (held === undefined) store.holdNodes(gcLease, [node]);
       skipped?.add(node.id);
       whole.push(node);
       return node.id;
     }
+    const key = blockKey(cid);
+    const mustHash = parent?.mustHash === true || skipped?.has(node.id) === true;
+    if (mustHash) store.hold(gcLease, key);
     const isLeaf =
       kindOf(cid) === 0 || store.isLeaf?.(key) || (trustsSizes && link.bytes === node.bytes);
     if (isLeaf && !mustHash) {
@@ -117,7 +116,10 @@ export async function traceDag(
     }
     const block = await verifiedBlocks.read(key);
     if (block === null) throw notHere(cid);
-    path.push({ node, waiting: linksOf(cid, block).reverse(), children: new Set(), mustHash });
+    const waiting = linksOf(cid, block).reverse();
+    const found = links.findWhole(waiting);
+    store.holdNodes(gcLease, found.values());
+    path.push({ id: node.id, key, waiting, whole: found, children: new Set(), mustHash });
     return node.id;
   }
 
@@ -130,7 +132,7 @@ export async function traceDag(
       continue;
     }
     path.pop();
-    nodes.push({ id: frame.node.id, key: frame.node.key, children: [...frame.children] });
+    nodes.push({ id: frame.id, key: frame.key, children: [...frame.children] });
   }
   const count = whole.some(({ weight }) => weight > 1) ? null : { blocks: met.size, bytes };
   return { root, rootId, nodes, stamp, whole, count };

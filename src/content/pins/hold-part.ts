@@ -18,7 +18,7 @@ const isDeadEnd = (thrown: unknown): boolean =>
 
 export interface HoldPartDeps {
   readonly store: Pick<BlockStore, 'has' | 'get' | 'hold'>;
-  readonly links: Pick<BlockLinks, 'find' | 'isWhole'>;
+  readonly links: Pick<BlockLinks, 'find' | 'findWhole' | 'isWhole'>;
 }
 
 /** Stops at whole nodes, since a pin needs those. */
@@ -36,7 +36,9 @@ export async function holdPart(
     if (node !== null && links.isWhole(node)) continue;
     store.hold(gcLease, key);
     try {
-      if (cid.code !== rawCode) walk.descend(linksOf(cid, await store.get(key)));
+      const below = cid.code === rawCode ? [] : linksOf(cid, await store.get(key));
+      const whole = links.findWhole(below);
+      walk.descend(below.filter((link) => !whole.has(link)));
     } catch (thrown) {
       // After any other error the blocks below are still needed, and would not be held.
       if (!isDeadEnd(thrown)) throw thrown;

@@ -14,7 +14,7 @@ import { type AgentError, asAgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { PinState, PinStatus } from '../api.ts';
 import { blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
-import type { NodeId } from '../stores/block-links.ts';
+import type { NodeId } from '../stores/node-id.ts';
 import { storeError } from '../stores/store-error.ts';
 import { completePin } from './complete-pin.ts';
 import type { DagFetchDeps } from './dag-fetch.ts';

@@ -16,15 +16,11 @@ import type { BlockCount, PinState, PinStatus } from '../api.ts';
 import { pinPageMax } from '../api.ts';
 import { type BlockKey, cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import { blocksMax } from '../formats/dag-walk.ts';
-import {
-  type BlockLinks,
-  parentOfPin,
-  rowsAtOnce,
-  type StoredNode,
-} from '../stores/block-links.ts';
+import { type BlockLinks, rowsAtOnce, type StoredNode } from '../stores/block-links.ts';
 import type { ContentDb, Statement } from '../stores/content-db.ts';
 import { belowParent, isLinked, linkedMark } from '../stores/content-schema.ts';
 import { createPinLists, type PinLists } from '../stores/legacy/pin-lists.ts';
+import { parentOfPin } from '../stores/node-id.ts';
 import { type CountedCopy, countCopy, ownBytesOf, pinsAbove } from './copy-sizes.ts';
 import { type DagTrace, type NewNode, tooManyBlocks } from './dag-trace.ts';
 

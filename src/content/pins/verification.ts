@@ -8,8 +8,9 @@ import type { BlockCount, PlainOperations, ScrubPass } from '../api.ts';
 import { blockKey, cidText, parseCid } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
 import { createDagWalk, type DagLink } from '../formats/dag-walk.ts';
-import { type BlockLinks, kindOf, type NodeId } from '../stores/block-links.ts';
+import type { BlockLinks } from '../stores/block-links.ts';
 import type { ContentDb } from '../stores/content-db.ts';
+import { kindOf, type NodeId } from '../stores/node-id.ts';
 import { type PinRow, pinnedRow, statusOf } from './pin-table.ts';
 import type { VerifiedBlocks, VerifiedBlocksDeps } from './verified-blocks.ts';
 

@@ -13,44 +13,36 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
 import type { ScrubPass } from '../api.ts';
-import { type BlockKey, dagCborCode, dagJsonCode, dagPbCode } from '../formats/cid-text.ts';
+import type { BlockKey } from '../formats/cid-text.ts';
+import type { DagLink } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
 import type { ContentDb } from './content-db.ts';
 import { aboveBlock, belowParent, isLinked, weightMax } from './content-schema.ts';
-
-/** Four times the block's row number, plus its kind. A pin is a parent under its negated id. */
-export type NodeId = number;
-
-/** Kind 0 is a block that is read as bytes. */
-const codecsWithLinks = [dagPbCode, dagCborCode, dagJsonCode];
-export const kindOf = (cid: Pick<CID, 'code'>): number => codecsWithLinks.indexOf(cid.code) + 1;
-export const blockOf = (node: NodeId): number => Math.floor(node / 4);
-export const parentOfPin = (id: number): NodeId => -id;
+import { blockOf, kindOf, type NodeFigures, type NodeId } from './node-id.ts';
+import { createWholeNodes } from './whole-nodes.ts';
 
 /** Holds the nodes that a large removal has yet to release. */
 const pendingParent = 0;
 /** The most rows that one transaction or query handles, so that other work goes on in between. */
 export const rowsAtOnce = 5000;
 
-export interface StoredNode {
-  readonly id: NodeId;
+export interface StoredNode extends NodeFigures {
   readonly key: BlockKey;
-  /** Negative if the block is lost. */
-  readonly bytes: number;
-  /** 0 if nothing is known, and negative if a block below is damaged. */
-  readonly stamp: number;
-  /** The number of nodes in its tree, with repeats; 0 if no pin needs the node. */
-  readonly weight: number;
 }
 
 export interface BlockLinks {
   /** Returns null if the table has no row for the block. */
   find(cid: Pick<CID, 'code'>, key: BlockKey): StoredNode | null;
   isWhole(node: StoredNode): boolean;
+  /** Finds whole nodes among the links of a block at once, and may miss some. */
+  findWhole(below: readonly DagLink[]): Map<DagLink, NodeFigures>;
   /** The lowest stamp of a whole node. */
   floor(): number;
   childrenOf(parent: NodeId): Iterable<StoredNode>;
+  childIdsOf(parent: NodeId): NodeId[];
   parentsOf(node: NodeId): NodeId[];
+  /** The block of a node that a pin needs, or that is held. */
+  blockAt(node: NodeId): Pick<StoredNode, 'key' | 'bytes'> | undefined;
   /** The number of codecs under which pins need the block. */
   nodesOfBlock(block: number): number;
   /** Yields each node below `parent` once, apart from those that `isSkipped` and their children. */
@@ -95,16 +87,23 @@ function prepareAll({ sql }: ContentDb) {
        ifnull(weight, 0) AS weight
        FROM blocks b LEFT JOIN nodes n ON n.id = b.id * 4 + ?2 WHERE key = ?1`,
     ),
+    childIds: sql.prepare('SELECT json_group_array(child) AS json FROM links WHERE parent = ?'),
+    onlyChildren: sql.prepare(
+      `SELECT json_group_array(child) AS json FROM links l WHERE parent = ?1
+       AND NOT EXISTS (SELECT 1 FROM links WHERE child = l.child AND parent <> ?1)`,
+    ),
+    block: sql.prepare('SELECT key, bytes FROM blocks WHERE id = ? >> 2'),
     children: sql.prepare(
       `SELECT seq, child AS id, key, bytes, stamp, weight FROM links
        CROSS JOIN nodes n ON n.id = child CROSS JOIN blocks b ON b.id = child >> 2
        WHERE parent = ? AND seq > ? ORDER BY seq LIMIT ${rowsAtOnce}`,
     ),
-    parents: sql.prepare('SELECT parent FROM links WHERE child = ?'),
+    parents: sql.prepare('SELECT json_group_array(parent) AS json FROM links WHERE child = ?'),
     addLinks: sql.prepare('INSERT OR IGNORE INTO links SELECT ?, key, value FROM json_each(?)'),
     wholeChildren: sql.prepare(
       `SELECT count(*) AS count, total(weight) AS weight FROM links CROSS JOIN nodes ON id = child
-       WHERE parent = ? AND stamp >= ?`,
+       WHERE parent = ? AND stamp >= ?
+       AND child >> 2 NOT IN (SELECT id FROM blocks WHERE bytes < 0)`,
     ),
     addNode: sql.prepare(
       `INSERT INTO nodes SELECT ?1, ?2, ?3, ?4 FROM blocks WHERE id = ?1 >> 2 AND bytes >= 0
@@ -120,6 +119,7 @@ function prepareAll({ sql }: ContentDb) {
     ),
     hasChild: sql.prepare('SELECT 1 FROM links WHERE parent = ? LIMIT 1'),
     unlink: sql.prepare('DELETE FROM links WHERE parent = ? RETURNING child'),
+    dropLinks: sql.prepare('DELETE FROM links WHERE parent = ?'),
     takePending: sql.prepare(
       `DELETE FROM links WHERE parent = ${pendingParent} AND seq IN (SELECT seq FROM links
        WHERE parent = ${pendingParent} ORDER BY seq DESC LIMIT ${rowsAtOnce}) RETURNING child`,
@@ -144,14 +144,19 @@ function prepareAll({ sql }: ContentDb) {
   };
 }
 
-const changed = (): AgentError =>
-  new AgentError('conflict', 'a block was lost or doubted while its pin was recorded');
+const parsed = <T>(row: Record<string, unknown> | undefined): T[] => JSON.parse(`${row?.json}`);
 
 export function createBlockLinks(db: ContentDb): BlockLinks {
   const q = prepareAll(db);
   let stamps = (q.stamps.get() as Stamps | undefined) ?? { floor: 1, pass: 1, passId: '' };
+  const wholeNodes = createWholeNodes(db);
   let collection = 0;
   let releasing: Promise<void> | null = null;
+
+  function changed(): AgentError {
+    wholeNodes.forget();
+    return new AgentError('conflict', 'a block was lost or doubted while its pin was recorded');
+  }
 
   function* childrenOf(parent: NodeId): Generator<StoredNode> {
     for (let after: number | undefined = -1; after !== undefined; ) {
@@ -203,9 +208,11 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       const node = nodes.pop() as NodeId;
       const dropped = q.dropNode.get(node);
       if (dropped === undefined) continue;
+      wholeNodes.dropped(node);
       q.loosen.run(blockOf(node), collection);
       if (dropped.links === 0) continue;
-      for (const child of childrenIn(q.unlink.all(node))) nodes.push(child);
+      for (const child of parsed<NodeId>(q.onlyChildren.get(node))) nodes.push(child);
+      work += Number(q.dropLinks.run(node).changes);
     }
     if (nodes.length === 0) return;
     q.attach.run(pendingParent, JSON.stringify(nodes));
@@ -240,9 +247,12 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
   return {
     find: (cid, key) => (q.find.get(key, kindOf(cid)) as StoredNode | undefined) ?? null,
     isWhole: ({ stamp, bytes }) => stamp >= stamps.floor && bytes >= 0,
+    findWhole: (below) => wholeNodes.find(below, stamps.floor),
     floor: () => stamps.floor,
     childrenOf,
-    parentsOf: (node) => q.parents.all(node).map(({ parent }) => parent as NodeId),
+    childIdsOf: (parent) => parsed(q.childIds.get(parent)),
+    blockAt: (node) => q.block.get(node) as ReturnType<BlockLinks['blockAt']>,
+    parentsOf: (node) => parsed(q.parents.get(node)),
     nodesOfBlock: (block) => Number(q.nodesOfBlock.get(block * 4)?.n),
     below,
     add,
@@ -260,11 +270,15 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       return collection;
     },
     breakAbove: (key) => {
+      wholeNodes.forget();
       const ids = q.above.all(key).map(({ id }) => id as NodeId);
       for (const id of ids) if (id > 0) q.breakNode.run(id);
       return ids.flatMap((id) => (id < 0 ? -id : []));
     },
-    doubtBelow: (parent) => void q.doubtBelow.run(parent),
+    doubtBelow: (parent) => {
+      wholeNodes.forget();
+      q.doubtBelow.run(parent);
+    },
     stampOf,
     restamp: async (nodes, stamp) => {
       for (let at = 0; at < nodes.length; at += rowsAtOnce) {

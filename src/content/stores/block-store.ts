@@ -14,6 +14,7 @@ import { isLinked } from './content-schema.ts';
 import { createDiskQuota, type DiskQuotaDeps, type DiskQuotaOptions } from './disk-quota.ts';
 import type { BlockFiles } from './embedded/block-files.ts';
 import type { Generation } from './generation.ts';
+import { blockOf, type NodeId } from './node-id.ts';
 
 const writingBytesMax = 8 * 1024 * 1024;
 const freshBlocksMax = 1024;
@@ -30,6 +31,8 @@ export interface BlockStore {
   put(gcLease: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
   /** Protects a stored block from garbage collection. */
   hold(gcLease: number, key: BlockKey): void;
+  /** Like `hold`, but in memory only. It is for nodes that a pin needs now. */
+  holdNodes(gcLease: number, nodes: Iterable<{ readonly id: NodeId }>): void;
   /** Indexes, with the next flush, a stored block that the table lacks. Returns false otherwise. */
   adopt(gcLease: number, key: BlockKey): boolean;
   flush(gcLease: number): Promise<void>;
@@ -70,7 +73,7 @@ export function createBlockStore(
   options: DiskQuotaOptions,
 ): BlockStore {
   const { sql } = deps.db;
-  const selectBlock = sql.prepare('SELECT bytes FROM blocks WHERE key = ?');
+  const selectBlock = sql.prepare('SELECT id, bytes FROM blocks WHERE key = ?');
   const insertBlock = sql.prepare(
     `INSERT INTO blocks (key, bytes) VALUES (?, ?)
      ON CONFLICT (key) DO UPDATE SET bytes = excluded.bytes`,
@@ -94,6 +97,8 @@ export function createBlockStore(
 
   const fresh = new Map<BlockKey, Fresh>();
   const freshHolds = new Map<number, Set<BlockKey>>();
+  /** The row numbers of the blocks that `holdNodes` holds. */
+  const heldRows = new Map<number, Set<number>>();
   const heldCount = new Map<BlockKey, number>();
   const failures = new Map<number, unknown>();
   const deleting = new Map<BlockKey, Promise<void>>();
@@ -133,6 +138,17 @@ export function createBlockStore(
     if (keys.has(key)) return;
     keys.add(key);
     heldCount.set(key, (heldCount.get(key) ?? 0) + 1);
+  }
+
+  function holdNodes(gcLease: number, nodes: Iterable<{ readonly id: NodeId }>): void {
+    const rows = heldRows.get(gcLease) ?? new Set();
+    for (const { id } of nodes) rows.add(blockOf(id));
+    if (rows.size > 0) heldRows.set(gcLease, rows);
+  }
+
+  function isRowHeld(key: BlockKey): boolean {
+    const row = heldRows.size === 0 ? undefined : selectBlock.get(key);
+    return row !== undefined && [...heldRows.values()].some((rows) => rows.has(Number(row.id)));
   }
 
   function uncountHold(key: BlockKey): void {
@@ -250,6 +266,7 @@ export function createBlockStore(
   function endGcLease(gcLease: number): void {
     for (const key of freshHolds.get(gcLease) ?? []) uncountHold(key);
     freshHolds.delete(gcLease);
+    heldRows.delete(gcLease);
     failures.delete(gcLease);
     deleteHolds.run(gcLease);
   }
@@ -296,13 +313,14 @@ export function createBlockStore(
     placeOf: (key) => deps.files.placeOf?.(key, bytesOf(key)) ?? `block ${key}`,
     put,
     hold,
+    holdNodes,
     adopt,
     flush,
     settle,
     endGcLease,
     forget,
     isWriting: (key) => fresh.has(key),
-    busy: (key) => fresh.has(key) || heldCount.has(key) || deleting.has(key),
+    busy: (key) => fresh.has(key) || heldCount.has(key) || deleting.has(key) || isRowHeld(key),
     checked: async () => {
       await Promise.all([deps.db.check.passed(), deps.files.check?.passed()]);
     },

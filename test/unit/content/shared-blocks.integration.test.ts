@@ -100,7 +100,7 @@ describe('a new version', () => {
   });
 
   test('hashes the shared blocks again once the node has doubted its whole store', async () => {
-    const { roots, shared } = versionsOf(2, 3);
+    const { roots, shared } = versionsOf(2, 10);
     const [first, second] = roots;
     const node = await place.openHere('a');
     await add(node, first);
@@ -116,7 +116,7 @@ describe('a new version', () => {
 });
 
 test('a damaged block that ten versions share doubts all ten, and is repaired once', async () => {
-  const { roots, shared } = versionsOf(10, 5);
+  const { roots, shared } = versionsOf(10, 10);
   const source = await place.openHere('a');
   const target = await place.open('b');
   for (const node of [source, target]) for (const root of roots) await add(node, root);
@@ -181,6 +181,22 @@ test('a collection spares a removed version whose base is removed while it runs'
   await node.engine.unpin(`${first.cid}`);
   await collecting;
   expect(nodesOf(second).filter((block) => !isStored(node.dir, block))).toEqual([]);
+});
+
+test('a remembered file is not mistaken for the block that has taken its number', async () => {
+  const [first, second] = versionsOf(2, 20).roots;
+  const node = await place.openHere('a');
+  await add(node, first);
+  await add(node, second, first);
+  for (const { cid } of [first, second]) await node.engine.unpin(`${cid}`);
+  await node.engine.collectGarbage();
+  const other = folder(Array.from({ length: 600 }, (_, i) => file(`other ${i}`)));
+  await add(node, other);
+  await add(node, second);
+  await node.engine.unpin(`${other.cid}`);
+  expect(await node.engine.collectGarbage()).toMatchObject({ blocks: blocksOf(other).size });
+  expect(nodesOf(second).filter((block) => !isStored(node.dir, block))).toEqual([]);
+  expect(defectOf(node)).toBeNull();
 });
 
 /** Each node links to some earlier ones, or is the bytes of an earlier one as a raw block. */

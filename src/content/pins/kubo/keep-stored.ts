@@ -20,7 +20,7 @@ const askedMax = 16;
 export interface KeepDeps {
   readonly kubo: KuboApi;
   readonly keeper: PinKeeper;
-  readonly links: Pick<BlockLinks, 'below'>;
+  readonly links: Pick<BlockLinks, 'below' | 'blockAt'>;
   /** kubo lacks this block. */
   readonly onAbsent: (key: BlockKey) => void;
 }
@@ -28,8 +28,11 @@ export interface KeepDeps {
 /** Yields the keys of the whole DAG in groups, the new ones first. */
 async function* keyGroupsOf({ links }: KeepDeps, trace: DagTrace): AsyncGenerator<BlockKey[]> {
   const keys: BlockKey[] = [];
-  for (const { key } of [...trace.nodes, ...trace.whole])
-    if (keys.push(key) === askedMax) yield keys.splice(0);
+  for (const { key } of trace.nodes) if (keys.push(key) === askedMax) yield keys.splice(0);
+  for (const { id } of trace.whole) {
+    const block = links.blockAt(id);
+    if (block !== undefined && keys.push(block.key) === askedMax) yield keys.splice(0);
+  }
   for (const { id } of trace.whole)
     for await (const { key } of links.below(id))
       if (keys.push(key) === askedMax) yield keys.splice(0);

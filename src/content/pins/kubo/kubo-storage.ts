@@ -12,7 +12,6 @@ import type { CidText } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { createMutex } from '../../../system/mutex.ts';
 import { type BlockKey, wantedCid } from '../../formats/cid-text.ts';
-import { parentOfPin } from '../../stores/block-links.ts';
 import { isInStore } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
@@ -27,6 +26,7 @@ import { createKuboSpace } from '../../stores/kubo/kubo-space.ts';
 import { createKuboSweeper } from '../../stores/kubo/kubo-sweeper.ts';
 import { createClusterKeeper, createPinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import { createTableQueries, type KeyPages, keyPagesOf } from '../../stores/kubo/table-queries.ts';
+import { parentOfPin } from '../../stores/node-id.ts';
 import type { EmbeddedOptions } from '../../stores/options.ts';
 import { openStorage, type StorageDeps } from '../content-storage.ts';
 import { ownNodes } from '../copy-sizes.ts';
@@ -161,6 +161,9 @@ export function openKuboStorage(
     },
     put,
     hold,
+    holdNodes: (gcLease, nodes) => {
+      if (!ended.has(gcLease)) inner.store.holdNodes(gcLease, nodes);
+    },
     ensureSpace: (bytes) => {
       kubo.assertUp();
       if (!space.isMeasured()) return;

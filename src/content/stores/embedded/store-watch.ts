@@ -6,8 +6,9 @@
  */
 import { AgentError } from '../../../base/error.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
-import { createBlockLinks, parentOfPin } from '../block-links.ts';
+import { createBlockLinks } from '../block-links.ts';
 import type { ContentDb } from '../content-db.ts';
+import { parentOfPin } from '../node-id.ts';
 import { blockFoldersOf } from './block-files.ts';
 import { rowBytesMax } from './block-rows.ts';
 import type { LocalBlocks } from './local-blocks.ts';

@@ -3,9 +3,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CidText } from '../../../base/brand.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
-import { type BlockLinks, parentOfPin, type StoredNode } from '../block-links.ts';
+import type { BlockLinks, StoredNode } from '../block-links.ts';
 import type { ContentDb, Statement } from '../content-db.ts';
 import { aboveBlock } from '../content-schema.ts';
+import { parentOfPin } from '../node-id.ts';
 
 /** A list of this many links stays below 1 MiB. */
 export const keysPerPage = 10_000;

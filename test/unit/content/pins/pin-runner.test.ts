@@ -110,6 +110,7 @@ test.each([
     has: () => false,
     adopt: () => false,
     bytesOf: () => null,
+    holdNodes: () => undefined,
     ensureSpace: () => undefined,
     flush: async () => undefined,
   };
