@@ -129,7 +129,10 @@ export function createFolderBlocks(loadStored: BlockLoader): FolderBlocks {
         Hash: cid,
         Tsize: size,
       }));
-      const bytes = encode(prepare({ Data: dataOf(block), Links }));
+      const node = { Data: dataOf(block), Links };
+      // The buckets of a shard differ, so their order needs no comparison of bytes, which is slow.
+      if (block.isShard) Links.sort((a, b) => (a.Name < b.Name ? -1 : 1));
+      const bytes = encode(block.isShard ? node : prepare(node));
       const cid = CID.createV1(dagPbCode, await sha256.digest(bytes));
       written.set(walkKey(cid), bytes);
       decoded.set(walkKey(cid), block);
