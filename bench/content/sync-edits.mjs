@@ -1,4 +1,5 @@
-// Writes of 1 kB into one folder of 100,000 files, beside plain adds on the same three agents.
+// Writes of 1 kB into one folder of 100,000 files, beside plain adds on the same three agents,
+// and the first page of that folder, sorted.
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { Pool } from 'undici';
@@ -9,6 +10,7 @@ import { allReporting, config, inLanes } from '../pins/pins-load.mjs';
 
 const clients = 64;
 const fileBytes = 1000;
+const byName = 'all?sort=name&limit=100';
 
 export async function measureEdits({ count = 100_000, rounds, say }) {
   const { cluster, node, end } = await startCluster(say, config);
@@ -28,15 +30,26 @@ export async function measureEdits({ count = 100_000, rounds, say }) {
     return (1000 * writes) / (performance.now() - begunMs);
   }
 
+  async function msOf(query) {
+    const begunMs = performance.now();
+    await send('GET', `/v1/files/@large/${query}`);
+    return performance.now() - begunMs;
+  }
+
   try {
     await allReporting(cluster);
     const file = (_, n) => ({ path: `${n}.bin`, type: 'file', bytes: fileBytes });
     const items = Array.from({ length: Number(count) }, file);
     const tar = writeTar(items, () => Readable.from([randomBytes(fileBytes)]));
     await send('PUT', '/v1/names/large/files/all', tar, 'application/x-tar');
+    const firstMs = await msOf(byName);
+    const times = { name: [], size: [], usage: [] };
     const rates = { edits: [], adds: [] };
     for (let round = 1; round <= rounds; round++) {
       rates.edits.push(await rateOf('PUT', (n) => `/v1/names/large/files/all/${round}-${n}.bin`));
+      times.name.push(await msOf(byName));
+      times.size.push(await msOf('all?sort=size&descending=true&limit=100'));
+      times.usage.push(await msOf('?sort=usage&descending=true&limit=20'));
       rates.adds.push(await rateOf('POST', () => '/v1/content?name=file&wait=true'));
       say(`round ${round}: ${rates.edits.at(-1)} edits and ${rates.adds.at(-1)} adds a second`);
     }
@@ -44,9 +57,17 @@ export async function measureEdits({ count = 100_000, rounds, say }) {
     const peer = median(rates.adds);
     const what = `1 kB writes into a folder of ${count} files`;
     return {
-      ok: ours >= peer / 2,
-      limits: 'half the rate of adds',
-      rows: [row({ what, unit: '1/s', ours, peer, peerName: 'plain adds', digits: 0 })],
+      ok: ours >= peer / 2 && Math.max(firstMs, median(times.name), median(times.size)) < 1000,
+      limits: 'half the rate of adds, and a second for a sorted page',
+      rows: [
+        row({ what, unit: '1/s', ours, peer, peerName: 'plain adds', digits: 0 }),
+        ...[
+          ['its first page by name, never listed before', firstMs],
+          [`its first page by name, right after ${writes} edits`, median(times.name)],
+          ['its first page by size', median(times.size)],
+          ['du of the name', median(times.usage)],
+        ].map(([page, ms]) => row({ what: page, unit: 'ms', ours: ms, digits: 0 })),
+      ],
     };
   } finally {
     await pool.destroy();

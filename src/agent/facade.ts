@@ -34,6 +34,8 @@ export function createFacade(context: Context, services: Services): Facade {
     block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),
     peek: async (cid, path) => content().peek(cid, path),
+    sortedPage: async (folder, order) => content().sortedPage(folder, order),
+    distinctBytes: async (cids) => content().distinctBytes(cids),
     catEach: (files) => content().catEach(files),
     ls: async (cid, path, signal) => content().ls(cid, path, signal),
     pin: async (cid) => {

@@ -11,7 +11,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, LogIndex } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { privatePrefixes, reservedPrefix } from '../wire/reserved-keys.ts';
+import { above, privatePrefixes, reservedPrefix } from '../wire/reserved-keys.ts';
 import { anyValue, defineRow } from '../wire/row.ts';
 import { type PinPut, pinPut } from './pin-request.ts';
 import { defineQuery, pageLimitMax } from './query.ts';
@@ -46,6 +46,11 @@ export interface Holds {
 
 export const namesHolding = (db: DatabaseSync, cid: CidText): string[] =>
   readRow(db, nameRows, cid)?.value.names ?? [];
+
+/** Whether a name holds the row of `pins`, in SQL. The keys are read once for each statement. */
+export const isHeldByNameSql = `cid IN (SELECT substr(key, ${nameRows.range.prefix.length + 1})
+  FROM index_rows WHERE type = '${nameRows.range.index}'
+    AND key > '${nameRows.range.prefix}' AND key < '${above(nameRows.range.prefix)}')`;
 
 export const isShared = (db: DatabaseSync, cid: CidText): boolean =>
   (readRow(db, countRows, cid)?.value.shares ?? 0) > 0;

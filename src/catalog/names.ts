@@ -247,21 +247,10 @@ export const namesIndexing = defineQuery(z.object({ cids: z.array(z.string()) })
 );
 
 /** While edits go on, search is always behind them, and shows the last state that it has. */
-function searchedOf(db: DatabaseSync, versions: NameRecord['versions']): NameVersion {
+export function searchedOf(db: DatabaseSync, versions: NameRecord['versions']): NameVersion {
   if (versions[0].edit === undefined) return versions[0];
   return versions.find(({ cid }) => indexingOf(db, cid) === 'done') ?? versions[0];
 }
-
-/** The CIDs that are an earlier version of some name, and the current version of none. */
-export const namesSuperseded = defineQuery(z.object({}), (db): CidText[] => {
-  const current = new Set<CidText>();
-  const all = new Set<CidText>();
-  for (const { versions } of allNames(db)) {
-    current.add(searchedOf(db, versions).cid);
-    for (const { cid } of versions) all.add(cid);
-  }
-  return [...all].filter((cid) => !current.has(cid));
-});
 
 /** The entries of the history. */
 export const shownVersions = <Version extends NewVersion>(

@@ -2,7 +2,7 @@
  * The named queries of the catalog, which run on any connection and validate their arguments. Lists
  * are paged: `after` is the last key of the previous page, and `next` is the value for the
  * following request, or null at the end. Every list has an index, so the cost of a page does not
- * depend on the table's size. The exception is `pins.sorted`.
+ * depend on the table's size. The exceptions are `pins.sorted` and `tree.sorted`.
  */
 
 import { clusterPinsGet, clusterPinsList } from './cluster-pins.ts';
@@ -14,7 +14,6 @@ import {
   namesGet,
   namesIndexing,
   namesList,
-  namesSuperseded,
   namesWithIpns,
   namesWithSurplus,
 } from './names.ts';
@@ -22,7 +21,7 @@ import { sizesMissing, sizesUnused } from './pin-sizes.ts';
 import { publicAmong, publicByCid, publicHas, publicList } from './public.ts';
 import type { Query } from './query.ts';
 import { federationGet } from './query-federation.ts';
-import { pinsSorted } from './query-files.ts';
+import { pinsSorted, treeSorted } from './query-files.ts';
 import { allocationsCounts, nodesTags, pinsByLabel, pinsPredecessors } from './query-fleet.ts';
 import {
   certificatesList,
@@ -66,6 +65,7 @@ import {
   placementsUnsettled,
 } from './query-placements.ts';
 import { ballotsGet, idempotencyHas, stats } from './query-records.ts';
+import { treeSearched } from './tree.ts';
 
 const table = {
   'nodes.tags': nodesTags,
@@ -112,7 +112,8 @@ const table = {
   'names.withIpns': namesWithIpns,
   'names.withSurplus': namesWithSurplus,
   'names.indexing': namesIndexing,
-  'names.superseded': namesSuperseded,
+  'tree.sorted': treeSorted,
+  'tree.searched': treeSearched,
   'public.has': publicHas,
   'public.byCid': publicByCid,
   'public.among': publicAmong,

@@ -1,76 +1,142 @@
 /**
- * Pins in the order of their names, sizes or dates. No index serves these orders, because one more
- * would slow every write of a pin. A page therefore scans all pins, on a reader thread. After a
- * cursor it sorts only one page of them, however deep that page is.
+ * Pins, or the top level of the one tree, in the order of names, sizes or dates. No index serves
+ * these orders, because one more would slow every write of a pin. A page therefore scans all pins,
+ * on a reader thread. After a cursor it sorts only one page of them, however deep that page is.
  */
+import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
+import { present } from '../base/assert.ts';
+import type { CidText, Ms } from '../base/brand.ts';
 import { givenLabel } from './given-cid.ts';
+import { allNames } from './names.ts';
 import { isPackPinSql } from './packs.ts';
 import { createdAtMsSql } from './pin-date.ts';
 import { pinSizeSql } from './pin-sizes.ts';
-import { defineQuery, pageArgs, statement } from './query.ts';
+import { defineQuery, pageArgs, rowsOf, statement } from './query.ts';
+import { isLooseSql, pinsOfShares } from './tree.ts';
 
 export const fileOrders = ['name', 'size', 'date'] as const;
-const columns = {
-  name: 'name COLLATE NOCASE',
-  size: `coalesce(${pinSizeSql}, -1)`,
-  date: createdAtMsSql,
-} as const;
 
 /** A deeper page would keep this many rows in the sorter. */
 export const offsetMax = 100_000;
 
-/** The last pin of a page as `CID/VALUE`, with its value in the order. It outlasts that pin. */
+/** Among this many of the tree's largest rows, shared bytes are counted once. */
+const comparedMax = 1000;
+
+/** The last row of a page as `ID/VALUE`, with its value in the order. It outlasts that row. */
 export const cursorSchema = z
   .string()
   .max(1024)
-  .regex(/^\w+\//, 'It takes the `next` of a page');
+  .regex(/^[\w@-]+\//, 'It takes the `next` of a page');
 
-export const pinsSorted = defineQuery(
-  z.object({
-    sort: z.enum(fileOrders).default('name'),
-    descending: z.boolean().default(false),
-    /** A part of the name. The case of ASCII letters is ignored. */
-    contains: z.string().default(''),
-    /** The whole name. */
-    name: z.string().nullable().default(null),
-    after: cursorSchema.nullable().default(null),
-    offset: z.int().min(0).max(offsetMax).default(0),
-    limit: pageArgs.limit,
-  }),
-  (db, { sort, descending, contains, name, after, offset, limit }) => {
-    const matching = `FROM pins WHERE (:contains = '' OR instr(lower(name), lower(:contains)) > 0)
-      AND (:name IS NULL OR name = :name) AND NOT (${isPackPinSql})`;
-    const filter = { contains, name };
-    const totals = statement(
-      db,
-      `SELECT count(*) AS pins, total(${pinSizeSql}) AS bytes ${matching}`,
-    );
-    const column = columns[sort];
-    const direction = descending ? 'DESC' : 'ASC';
-    const [afterCid = null, afterText = ''] = after?.split(/\/(.*)/s) ?? [];
-    const afterValue = sort === 'name' ? afterText : Number(afterText);
-    // The sorter holds only the keys, which matters with a large offset.
-    const rows = statement(
-      db,
-      `SELECT cid, value, name, ${pinSizeSql} AS bytes, ${createdAtMsSql} AS at_ms, labels FROM (
-         SELECT cid, ${column} AS value ${matching}
-           AND (:afterCid IS NULL OR ${column} ${descending ? '<' : '>'} :afterValue
-             OR (${column} = :afterValue AND cid > :afterCid))
-         ORDER BY ${column} ${direction}, cid LIMIT :limit + 1 OFFSET :offset
-       ) CROSS JOIN pins USING (cid) ORDER BY ${column} ${direction}, cid`,
-    ).all({ ...filter, afterCid, afterValue, limit, offset });
-    const { pins: total, bytes } = totals.get(filter) ?? {};
-    const page = rows.slice(0, limit);
-    const last = rows.length > limit ? page.at(-1) : undefined;
-    const pins = page.map((row) => ({
-      cid: String(row.cid),
-      given: String(JSON.parse(String(row.labels))[givenLabel] ?? row.cid),
-      name: String(row.name),
-      bytes: row.bytes === null ? null : Number(row.bytes),
-      createdAtMs: Number(row.at_ms),
-    }));
-    const next = last === undefined ? null : `${last.cid}/${last.value}`;
-    return { pins, next, total: Number(total), bytes: Number(bytes) };
-  },
-);
+const isMatchSql = `(:contains = '' OR instr(lower(name), lower(:contains)) > 0)
+  AND (:name IS NULL OR name = :name)`;
+
+/** A row's `id` is the CID of a pin, or `@NAME`. */
+const pinRowsSql = `SELECT cid AS id, cid, name, ${pinSizeSql} AS size, ${createdAtMsSql} AS at_ms
+  FROM pins WHERE ${isMatchSql} AND NOT (${isPackPinSql})`;
+const looseRowsSql = `${pinRowsSql} AND ${isLooseSql}`;
+const nameRowsSql = `SELECT '@' || name AS id, cid, name, size, at_ms FROM (
+  SELECT value ->> 'cid' AS cid, value ->> 'name' AS name, value ->> 'size' AS size,
+    value ->> 'atMs' AS at_ms FROM json_each(:names)) WHERE ${isMatchSql}`;
+const treeRowsSql = `${looseRowsSql} UNION ALL ${nameRowsSql}`;
+
+const columns = { name: 'name COLLATE NOCASE', size: 'coalesce(size, -1)', date: 'at_ms' } as const;
+
+interface Described {
+  readonly name: string;
+  readonly size: number | null;
+  readonly atMs: Ms;
+}
+
+type NameRow = Described & { readonly cid: CidText };
+
+const pinAt = (db: DatabaseSync, cid: CidText) =>
+  rowsOf<Described & { labels: string }>(
+    db,
+    `SELECT name, ${pinSizeSql} AS size, ${createdAtMsSql} AS atMs, labels FROM pins WHERE cid = ?`,
+    cid,
+  )[0];
+
+function describe(db: DatabaseSync, id: string, ofName?: NameRow) {
+  const cid = ofName?.cid ?? id;
+  const pin = pinAt(db, cid);
+  const { name, size, atMs } = ofName ?? present(pin, 'a listed pin');
+  const given = String(JSON.parse(pin?.labels ?? '{}')[givenLabel] ?? cid);
+  return { cid, given, name, bytes: size, createdAtMs: atMs, ...(ofName && { isName: true }) };
+}
+
+const argsSchema = z.object({
+  sort: z.enum(fileOrders).default('name'),
+  descending: z.boolean().default(false),
+  /** A part of the name. The case of ASCII letters is ignored. */
+  contains: z.string().default(''),
+  /** The whole name. */
+  name: z.string().nullable().default(null),
+  after: cursorSchema.nullable().default(null),
+  offset: z.int().min(0).max(offsetMax).default(0),
+  limit: pageArgs.limit,
+});
+
+type Bindings = Record<string, string | null>;
+
+function pageIn(
+  db: DatabaseSync,
+  rowsSql: string,
+  parameters: Bindings,
+  { sort, descending, after, offset, limit }: z.output<typeof argsSchema>,
+) {
+  const column = columns[sort];
+  const [afterId = null, afterText = ''] = after?.split(/\/(.*)/s) ?? [];
+  const afterValue = sort === 'name' ? afterText : Number(afterText);
+  // The sorter holds only the keys, which matters with a large offset.
+  const rows = statement(
+    db,
+    `SELECT id, ${column} AS value FROM (${rowsSql})
+     WHERE :afterId IS NULL OR ${column} ${descending ? '<' : '>'} :afterValue
+       OR (${column} = :afterValue AND id > :afterId)
+     ORDER BY ${column} ${descending ? 'DESC' : 'ASC'}, id LIMIT :limit + 1 OFFSET :offset`,
+  ).all({ ...parameters, afterId, afterValue, limit, offset });
+  const page = rows.slice(0, limit);
+  const last = rows.length > limit ? page.at(-1) : undefined;
+  const next = last === undefined ? null : `${last.id}/${last.value}`;
+  return { ids: page.map(({ id }) => String(id)), next };
+}
+
+function totalsOf(db: DatabaseSync, rowsSql: string, parameters: Bindings) {
+  const sql = `SELECT count(*) AS total, total(size) AS bytes FROM (${rowsSql})`;
+  const { total, bytes } = statement(db, sql).get(parameters) ?? {};
+  return { total: Number(total), bytes: Number(bytes) };
+}
+
+export const pinsSorted = defineQuery(argsSchema, (db, args) => {
+  const filter = { contains: args.contains, name: args.name };
+  const { ids, next } = pageIn(db, pinRowsSql, filter, args);
+  return { pins: ids.map((id) => describe(db, id)), next, ...totalsOf(db, pinRowsSql, filter) };
+});
+
+/** `bytes` is the plain sum of the rows, and `largest` has those that are worth comparing. */
+export const treeSorted = defineQuery(argsSchema, (db, args) => {
+  const names = Array.from(allNames(db), ({ name, versions: [{ cid, atMs }] }) => {
+    return { name, cid, atMs, size: pinAt(db, cid)?.size ?? null };
+  });
+  const parameters = {
+    contains: args.contains,
+    name: args.name,
+    names: JSON.stringify(names),
+    shared: JSON.stringify(pinsOfShares(db)),
+  };
+  const largest = statement(
+    db,
+    `SELECT cid, size FROM (${treeRowsSql}) WHERE size > 0
+     ORDER BY size DESC, id LIMIT ${comparedMax}`,
+  ).all(parameters);
+  const { ids, next } = pageIn(db, treeRowsSql, parameters, args);
+  const byId = new Map(names.map((row) => [`@${row.name}`, row]));
+  return {
+    pins: ids.map((id) => describe(db, id, byId.get(id))),
+    next,
+    ...totalsOf(db, treeRowsSql, parameters),
+    largest: largest.map(({ cid, size }) => ({ cid: String(cid), bytes: Number(size) })),
+  };
+});

@@ -1,9 +1,15 @@
 /** Lets a pin's name, optionally with a path, stand where a command takes a CID. */
 
-import { type Client, ClientError, type Download } from '../client/index.ts';
+import { type Client, ClientError, type Download, type FilePage } from '../client/index.ts';
 import { cidReferenceOf } from '../content/formats/cid-reference.ts';
-import { isNameReference } from '../content/formats/name-reference.ts';
+import { isName, isNameReference } from '../content/formats/name-reference.ts';
+import { nullIfMissing } from './client/failure.ts';
+import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
+import { clean } from './table.ts';
+
+type Asker = Pick<Context, 'client' | 'io'>;
+type Pin = FilePage['pins'][number];
 
 export interface Place {
   readonly cid: string;
@@ -31,38 +37,75 @@ export function cidPlaceOf(text: string): Place | null {
   }
 }
 
-/**
- * A pin's name may hold slashes, so the shortest start of the text that names a pin counts. Throws
- * `conflict` if several pins have that name.
- */
-export async function namedPlaceOf(client: Client, text: string): Promise<Place | null> {
+interface Named {
+  readonly name: string;
+  readonly path: string;
+  /** The first few pins of that name, newest first. */
+  readonly pins: readonly [Pin, ...Pin[]];
+  readonly total: number;
+}
+
+/** A pin's name may hold slashes, so the shortest start of the text that names a pin counts. */
+async function pinsNamed(client: Client, text: string): Promise<Named | null> {
   const parts = text.split('/');
   for (let count = 1; count <= parts.length; count++) {
     const name = parts.slice(0, count).join('/');
     // An empty word, as from an unset variable, must not select a pin that has no name.
     if (name === '') continue;
-    const { pins, total } = await client.listFiles({ name, limit: 5 });
-    const [only] = pins;
-    if (only === undefined) continue;
-    if (total === 1) return { cid: only.cid, path: parts.slice(count).filter(Boolean).join('/') };
-    const rows = pins.map(({ given, createdAt }) => `\n  ${given}  ${createdAt.slice(0, 10)}`);
-    throw new ExitError('conflict', `${total} pins are named ${name}; give a CID:${rows.join('')}`);
+    const page = await client.listFiles({ name, sort: 'date', descending: true, limit: 5 });
+    const [newest, ...older] = page.pins;
+    if (newest === undefined) continue;
+    const path = parts.slice(count).filter(Boolean).join('/');
+    return { name, path, pins: [newest, ...older], total: page.total };
   }
   return null;
+}
+
+/** Throws `conflict` if several pins have the name. */
+async function onlyPlaceOf(client: Client, text: string): Promise<Place | null> {
+  const named = await pinsNamed(client, text);
+  if (named === null) return null;
+  const { name, path, pins, total } = named;
+  if (total === 1) return { cid: pins[0].cid, path };
+  const rows = pins.map(({ given, createdAt }) => `\n  ${given}  ${createdAt.slice(0, 10)}`);
+  throw new ExitError('conflict', `${total} pins are named ${name}; give a CID:${rows.join('')}`);
+}
+
+/** Of several pins with the name, takes the newest and says so. */
+export async function newestPlaceOf({ client, io }: Asker, text: string): Promise<Place | null> {
+  const named = await pinsNamed(client, text);
+  if (named === null) return null;
+  const { name, path, total } = named;
+  const [newest] = named.pins;
+  if (total === 1) return { cid: newest.cid, path };
+  // The versions of a name are pins of that name. After a rollback, an older one is current.
+  const own = isName(name) ? await client.getName({ name }).catch(nullIfMissing) : null;
+  const isCurrent = own !== null && own.updatedAt >= newest.createdAt;
+  const taken = isCurrent ? `@${name}` : `${newest.given} of ${newest.createdAt.slice(0, 10)}`;
+  io.err(`bellwether: ${total} pins are named ${clean(name)}; taking the newest, ${taken}\n`);
+  return { cid: isCurrent ? own.cid : newest.cid, path };
 }
 
 /**
  * Replaces a pin's name by its CID. Any other text is returned as it is, also if the agent can't
  * look names up, so that the command refuses it as a wrong CID.
  */
-export async function withPinResolved(client: Client, text: string): Promise<string> {
+async function resolved(text: string, placeOf: () => Promise<Place | null>): Promise<string> {
   if (isNameReference(text) || cidPlaceOf(text) !== null) return text;
-  const place = await namedPlaceOf(client, text).catch((thrown: unknown) => {
+  const place = await placeOf().catch((thrown: unknown) => {
     if (thrown instanceof ExitError) throw thrown;
     return null;
   });
   return place === null ? text : [place.cid, place.path].filter(Boolean).join('/');
 }
+
+/** For a command that changes or removes the pin. It never guesses which one is meant. */
+export const withPinResolved = (client: Client, text: string): Promise<string> =>
+  resolved(text, () => onlyPlaceOf(client, text));
+
+/** For a command that only reads the pin. */
+export const withNewestPin = (asker: Asker, text: string): Promise<string> =>
+  resolved(text, () => newestPlaceOf(asker, text));
 
 /** Downloads what is at a place or, with `list`, the listing of all that is below it. */
 export function contentAt(client: Client, place: Place, list?: true): Promise<Download> {

@@ -73,6 +73,29 @@ export interface PeekedFile {
   readonly content: Uint8Array | null;
 }
 
+export interface FolderOrder {
+  /** `usage` is the size of the files at or below an entry. */
+  readonly sort: 'name' | 'size' | 'usage';
+  readonly descending: boolean;
+  readonly offset: number;
+  readonly limit: number;
+}
+
+export interface SortedPage {
+  /** `bytes` is what the folder claims for the entry's DAG, or its usage. */
+  readonly entries: readonly { name: string; cid: CidText; bytes: number | undefined }[];
+  /** The entries on all pages. */
+  readonly total: number;
+  /** The usage of them all, if that is the order. */
+  readonly bytes: number | null;
+}
+
+export interface DistinctBytes {
+  /** The copies that were counted. */
+  readonly cids: readonly CidText[];
+  readonly bytes: number;
+}
+
 export interface AddedItem {
   readonly cid: CidText;
   /** The `Qm…` spelling, if the root is a CIDv0. */
@@ -202,6 +225,11 @@ export interface PlainOperations {
   looseRoots(after: number): Promise<LooseRoots>;
   /** For each complete copy its bytes, and those that no other copy here has; otherwise null. */
   sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
+  /**
+   * The bytes of these copies together, each block once. It leaves out those that are not complete
+   * here, or would take too long.
+   */
+  distinctBytes(cids: readonly CidText[]): Promise<DistinctBytes>;
   /** Tries this failed copy again now, or all of them. Returns how many there were. */
   retry(cid: CidText | null): number;
   /**
@@ -278,6 +306,12 @@ export interface ContentEngine extends Remote<PlainOperations> {
   ): AsyncIterable<Uint8Array>;
   /** Describes a file, and reads a small one, in one call. Returns null for anything else. */
   peek(cid: CidText, path: string, options: { timeoutMs: Ms }): Promise<PeekedFile | null>;
+  /** One page of a folder's own entries. It fetches as `block` does. Throws `too-large`. */
+  sortedPage(
+    folder: BlockPlace,
+    order: FolderOrder,
+    options: { timeoutMs: Ms },
+  ): Promise<SortedPage>;
   /**
    * Yields each file whole, in order, at a fraction of the cost of a `cat` for each. A file that
    * has another size than the given one is refused with `bad-request`.

@@ -13,6 +13,7 @@ import { type BackendDeps, openBackend } from './backend.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
 import { createChallenges } from './pins/challenges.ts';
+import { createDistinctBytes } from './pins/distinct-bytes.ts';
 import { createCollector, discardGcLease } from './pins/gc.ts';
 import { createListConversion } from './pins/legacy/list-conversion.ts';
 import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
@@ -33,6 +34,7 @@ import {
   readCar,
   readEach,
   readFile,
+  readSortedPage,
 } from './reads.ts';
 import type { ContentService } from './service-api.ts';
 import { watchStore } from './stores/embedded/store-watch.ts';
@@ -305,6 +307,7 @@ export async function openContentService(
     catEach: (files, read) => readEach(reading, files, read),
     car: (cid, read) => readCar(reading, cid, read),
     ls: (where, read, onPage) => listTree(reading, where, read, onPage),
+    sortedPage: (folder, order, read) => readSortedPage({ ...reading, table }, folder, order, read),
     exportCar: exportPins,
     pin: (cids) => {
       const texts = cids.map((cid) => cidText(parseCid(cid, 'cid')));
@@ -328,6 +331,7 @@ export async function openContentService(
         return store.has(key) && !table.refers(key) && table.find(cid) === null;
       }),
     sizesOf: table.sizesOf,
+    distinctBytes: createDistinctBytes(links, table),
     retry: (cid) => {
       const copies = table.retry(cid);
       runner.kick();
@@ -346,6 +350,7 @@ export async function openContentService(
       clearInterval(addressTimer);
       clearInterval(storeTimer);
       stopping.abort(new AgentError('stopped', 'content is stopping'));
+      reading.sortedFolders.forget();
       exchange.stop();
       await backend.stop();
       await runner.stop();

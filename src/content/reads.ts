@@ -11,7 +11,7 @@ import { AgentError, asAgentError } from '../base/error.ts';
 import { withDeadline } from '../system/deadline.ts';
 import type { Allocate } from '../system/lent-buffers.ts';
 import { createSemaphore, type Semaphore } from '../system/semaphore.ts';
-import type { BlockPlace, ListedFile, PeekedFile, Span } from './api.ts';
+import type { BlockPlace, FolderOrder, ListedFile, PeekedFile, SortedPage, Span } from './api.ts';
 import { type BlockLoader, carOf } from './formats/car-file.ts';
 import {
   asBytes,
@@ -31,6 +31,7 @@ import { createPace } from './formats/pace.ts';
 import { readAhead } from './formats/read-ahead.ts';
 import { createReadMemory, type ReadMemory } from './formats/read-memory.ts';
 import { readError, resolvePath } from './formats/resolve-path.ts';
+import { createSortedFolders, type SortedFolders } from './formats/sorted-folders.ts';
 import type { PinTable } from './pins/pin-table.ts';
 import { createStallGuard } from './pins/stall-guard.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
@@ -45,6 +46,7 @@ const filesAheadMax = 128;
 const filesAheadBytesMax = 8 * 1024 * 1024;
 const listingMax = 1_000_000;
 const smallListingMax = 5000;
+const sortingMsMax: Ms = 120_000;
 const listingMsMax: Ms = 3_600_000;
 
 export interface FilePart {
@@ -60,12 +62,14 @@ interface SharedByReads {
   readonly waiting: Set<() => void>;
   readonly memory: ReadMemory;
   readonly largeListings: Semaphore;
+  readonly sortedFolders: SortedFolders;
 }
 
 export const createSharedByReads = (): SharedByReads => ({
   waiting: new Set(),
   memory: createReadMemory(),
   largeListings: createSemaphore(1),
+  sortedFolders: createSortedFolders(),
 });
 
 export interface ReadDeps extends SharedByReads {
@@ -145,6 +149,26 @@ export async function readBlock(
   const bytes = isInner ? await deps.verifiedBlocks.read(key, options.allocate) : null;
   if (bytes === null) throw new AgentError('not-found', `no pin here has block ${where.cid}`);
   return bytes;
+}
+
+/** See `ContentEngine.sortedPage`. */
+export function readSortedPage(
+  deps: Parameters<typeof readBlock>[0],
+  folder: BlockPlace,
+  order: FolderOrder,
+  options: ReadOptions,
+): Promise<SortedPage> {
+  const top = parseCid(folder.cid, 'cid');
+  const sort = (signal: AbortSignal): Promise<SortedPage> => {
+    const how = { ...options, signal };
+    const loadPinned: BlockLoader = async (cid) =>
+      inlineBytes(cid) ?? readBlock(deps, { cid: cidText(cid), root: null }, how);
+    const load = folder.root === null ? loadPinned : createLoader(deps, top, how);
+    return deps.sortedFolders.page(top, order, load, signal).catch((thrown: unknown) => {
+      throw readError(thrown, folder.cid);
+    });
+  };
+  return withDeadline(sortingMsMax, `sorting ${folder.cid}`, sort, options.signal);
 }
 
 /** The whole DAG as a CAR stream. */

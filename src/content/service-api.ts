@@ -6,7 +6,15 @@
 import type { CidText } from '../base/brand.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { Adds } from './adds.ts';
-import type { BlockPlace, ListedFile, PeekedFile, PlainOperations, Provider } from './api.ts';
+import type {
+  BlockPlace,
+  FolderOrder,
+  ListedFile,
+  PeekedFile,
+  PlainOperations,
+  Provider,
+  SortedPage,
+} from './api.ts';
 import type { OnPage } from './formats/list-tree.ts';
 import type { FilePart, ReadOptions } from './reads.ts';
 import type { KuboLink } from './stores/kubo/kubo-link.ts';
@@ -31,6 +39,7 @@ export interface ContentService extends PlainOperations, ByteStreams, Adds {
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   peek(where: { cid: CidText; path: string }, options: ReadOptions): Promise<PeekedFile | null>;
   ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;
+  sortedPage(folder: BlockPlace, order: FolderOrder, options: ReadOptions): Promise<SortedPage>;
   pin(cids: readonly CidText[]): void;
   unpin(cid: CidText): Promise<void>;
   stop(): Promise<void>;

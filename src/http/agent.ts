@@ -4,7 +4,14 @@
  */
 
 import type { CidText, PeerId } from '../base/brand.ts';
-import type { BlockPlace, ListedFile, PeekedFile, Span } from '../content/api.ts';
+import type {
+  BlockPlace,
+  FolderOrder,
+  ListedFile,
+  PeekedFile,
+  SortedPage,
+  Span,
+} from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Monitoring } from '../monitoring/api.ts';
@@ -48,6 +55,8 @@ export interface Agent extends CatalogReader, Pick<PinsetDeps, 'clusterWallMs' |
   catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
   /** See `ContentEngine.peek`. */
   peek(cid: CidText, path: string): Promise<PeekedFile | null>;
+  /** See `ContentEngine.sortedPage`. */
+  sortedPage(folder: BlockPlace, order: FolderOrder): Promise<SortedPage>;
   ls(
     cid: CidText,
     path: string,

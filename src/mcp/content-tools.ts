@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { AgentError, asAgentError } from '../base/error.ts';
-import type { Client } from '../client/index.ts';
+import type { Client, InputOf } from '../client/index.ts';
 
 /** JSON may need six characters for a byte. */
 export const readBytesMax = 16_384;
@@ -74,6 +74,16 @@ export async function getContent(client: Client, place: ContentPlace): Promise<o
     ...content,
     nextOffset: nextAfter(offset + (text ?? bytes).length, file.bytes),
   };
+}
+
+export async function listFiles(client: Client, query: InputOf<'listFiles'>): Promise<object> {
+  const descending = query.sort !== 'name';
+  const { pins, next, total, bytes } = await client.listFiles({ ...query, descending, tree: true });
+  const entries = pins.map(({ isName, given: _, ...pin }) => ({
+    ...pin,
+    name: isName ? `@${pin.name}` : pin.name,
+  }));
+  return { entries, next, total, bytes };
 }
 
 export interface NewContent {

@@ -11,7 +11,7 @@ import { directions } from '../search/api.ts';
 import { version } from '../system/version.ts';
 import { askedChanges } from '../wire/edit-message.ts';
 import { daemonTypes, searchModes } from '../wire/enums.ts';
-import { addContent, getContent, readBytesMax } from './content-tools.ts';
+import { addContent, getContent, listFiles, readBytesMax } from './content-tools.ts';
 import { lenientObject } from './lenient-input.ts';
 
 const reads: ToolAnnotations = { readOnlyHint: true };
@@ -177,9 +177,23 @@ export function createMcpServer(client: Client): McpServer {
     (content) => addContent(client, content),
   );
   tool(
+    'list_files',
+    reads,
+    'What is stored: each name as @NAME, and the pins that belong to no name. get_content reads ' +
+      'them. Pass next as after for the following page.',
+    {
+      contains: z.string().max(512).optional().describe('A part of the name'),
+      sort: z.enum(['name', 'size', 'date']).default('name').describe('Largest or newest first'),
+      after: z.string().max(1024).optional(),
+      limit: z.int().min(1).max(200).default(50),
+    },
+    (query) => listFiles(client, query),
+  );
+  tool(
     'list_pins',
     reads,
-    'A page of pins with their copies. Pass next as after for the following page.',
+    'A page of all pins, also those of earlier versions and shares, with their copies. ' +
+      'Pass next as after for the following page.',
     { after: z.string().max(1024).optional(), limit: z.int().min(1).max(50).default(20) },
     (query) => client.listPins(query),
   );

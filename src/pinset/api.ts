@@ -2,7 +2,7 @@
 import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Copies } from '../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
-import type { BlockPlace } from '../content/api.ts';
+import type { BlockPlace, DistinctBytes } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
@@ -74,6 +74,8 @@ export interface PinsetDeps extends CatalogReader, Adding {
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
   /** One verified block; see `ContentEngine.block`. */
   block(where: BlockPlace): Promise<Uint8Array>;
+  /** See `ContentEngine.distinctBytes`. */
+  distinctBytes(cids: readonly CidText[]): Promise<DistinctBytes>;
   /** A pin with its copies. Throws `not-found`. */
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;

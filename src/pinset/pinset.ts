@@ -33,6 +33,7 @@ import { createProviderHints } from './requests/provider-hints.ts';
 import { createPinningRequests } from './requests/requests.ts';
 import { releaseShares } from './shares/releases.ts';
 import { createShare, listShares, removeShare } from './shares/shares.ts';
+import { listTree } from './tree.ts';
 
 const releaseEveryMs: Ms = 2000;
 const signEveryMs: Ms = 500;
@@ -115,6 +116,7 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
         withCopies: pinNow,
         latest: latestPin,
         page: listPins,
+        tree: listTree,
         ofUsers: usersPins,
         catchUp,
         reindex,

@@ -4,6 +4,7 @@ import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import type {
   BlockPlace,
   ContentEngine,
+  FolderOrder,
   ListedFile,
   PeekedFile,
   Provider,
@@ -35,6 +36,8 @@ export interface Replication {
   catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
   /** See `ContentEngine.peek`. */
   peek(cid: CidText, path: string): Promise<PeekedFile | null>;
+  sortedPage(folder: BlockPlace, order: FolderOrder): ReturnType<ContentEngine['sortedPage']>;
+  readonly distinctBytes: ContentEngine['distinctBytes'];
   car(cid: CidText): AsyncIterable<Uint8Array>;
   ls(cid: CidText, path: string, signal?: AbortSignal): ReturnType<ContentEngine['ls']>;
   pin(cid: CidText): Promise<PinReport>;

@@ -297,6 +297,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),
     cat,
     peek: (cid, path) => started().then(() => engine.peek(cid, path, { timeoutMs: readTimeoutMs })),
+    sortedPage: (folder, order) =>
+      started().then(() => engine.sortedPage(folder, order, { timeoutMs: readTimeoutMs })),
+    distinctBytes: (cids) => started().then(() => engine.distinctBytes(cids)),
     async *catEach(files) {
       await started();
       yield* engine.catEach(files, { timeoutMs: readTimeoutMs });

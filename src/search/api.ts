@@ -37,8 +37,10 @@ export interface FileQuery extends FileFilter {
   readonly limit: number;
   /** `"a phrase"`, `-word` and `prefix*` filter. @default false */
   readonly operators?: boolean;
-  /** Also finds the earlier versions of names, as `within` does. @default false */
+  /** Also finds the pins that the one tree folds away, as `within` does. @default false */
   readonly allVersions?: boolean;
+  /** The name that a pin is searched as, by its CID. */
+  readonly names?: Readonly<Record<CidText, string>>;
 }
 
 export type TextQuery = Query<'text'>;

@@ -1,5 +1,7 @@
 /** Finds files by their words, their meaning or both, from the ranked lists of any engine. */
+import type { Ms } from '../base/brand.ts';
 import type { FileHits, FileQuery, Hit } from './api.ts';
+import { foldCopies, withoutRepeats } from './plan/copies.ts';
 import {
   feedbackCandidates,
   feedbackTerms,
@@ -24,6 +26,8 @@ export interface Meaning {
 export interface Found<Id> extends Omit<Hit, 'snippet' | 'marks'> {
   /** Identifies the section, name or vector that was found. */
   readonly id: Id;
+  /** When its pin was made. */
+  readonly pinAtMs: Ms;
 }
 
 type Awaitable<T> = T | Promise<T>;
@@ -103,11 +107,17 @@ export async function findFiles<Id>(
   }
 
   const holders = await Promise.all(mode === 'semantic' ? [] : parsed.literals.map(lists.holding));
-  const found = holdersFirst(await rank(), holders).slice(0, query.limit);
-  const texts = await lists.texts(idsOf(found));
-  const hits = found.map(({ id: _, ...hit }, at) => ({
-    ...hit,
-    ...snippetOf(texts[at] ?? '', parsed),
-  }));
-  return { mode, hits };
+  const ranked = foldCopies(holdersFirst(await rank(), holders), query);
+  let hits: Hit[] = [];
+  for (let from = 0; from < ranked.length && hits.length < query.limit; from += query.limit) {
+    const found = ranked.slice(from, from + query.limit);
+    const texts = await lists.texts(idsOf(found));
+    const more = found.map(({ id: _id, pinAtMs: _pinAtMs, ...hit }, at) => ({
+      ...hit,
+      ...snippetOf(texts[at] ?? '', parsed),
+    }));
+    hits.push(...more);
+    if (!query.allVersions) hits = withoutRepeats(hits);
+  }
+  return { mode, hits: hits.slice(0, query.limit) };
 }

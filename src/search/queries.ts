@@ -118,8 +118,8 @@ export function createQueries(deps: QueriesDeps): Queries {
       const meaning = query.mode === 'text' ? null : await meaningOf(prose, options.timeoutMs);
       const usable = typeof meaning === 'string' ? null : meaning;
       const hidesOld = !query.allVersions && query.within === undefined;
-      const without = hidesOld ? await reader.query('names.superseded', {}) : [];
-      const filtered = { ...query, without };
+      const { names, folded } = await reader.query('tree.searched', {});
+      const filtered = { ...query, names, without: hidesOld ? folded : [] };
       const answer = await ask(files, options, (index) => index.files(filtered, usable));
       const { hits, mode } = answer.value;
       const why =

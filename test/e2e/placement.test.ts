@@ -95,7 +95,9 @@ test('a pin made by CID gets its size and keeps its version, and the size goes w
   writeFileSync(join(folder, 'file'), bytes);
   await json('add', folder, '--wait');
   const cid = `${CID.createV1(0x55, await sha256.digest(bytes))}`;
-  const before = await json('du');
+  const files = `${cluster.node('master-1').url}/v1/files`;
+  const plainSum = async () => ((await getJson(files)) as { bytes: number }).bytes;
+  const before = await plainSum();
   const policy = ['--name', 'by-cid', '--label', 'made=by-cid', '--min', '2', '--max', '2'];
   const { version } = await json('pin', 'add', cid, ...policy);
 
@@ -104,7 +106,9 @@ test('a pin made by CID gets its size and keeps its version, and the size goes w
   const label = { key: 'made', value: 'by-cid', pins: 1, bytes: 200_000, bytesWithCopies: 400_000 };
   expect((await json('usage')).labels).toContainEqual(label);
   expect((await cli('ls')).out).toMatch(/by-cid.* 200\.0 kB|200\.0 kB.*by-cid/);
-  expect((await json('du')).bytes).toBe(before.bytes + 200_000);
+  expect(await plainSum()).toBe(before + 200_000);
+  const entry = { name: 'by-cid', bytes: 200_000, public: false };
+  expect((await json('du')).entries).toContainEqual(entry);
   const { copies } = await json('pin', 'status', cid);
   const lose = async () => (await json('what-if', 'lose', copies[0].node)).bytesToCopy;
   const withPin = await lose();

@@ -190,6 +190,9 @@ test.each([
     .toContainEqual(expect.objectContaining({ name: 'renamed' }));
   const { version } = await use('set_name', { name: 'note', cid: added.cid, expectedVersion: 0 });
   expect((await use('list_names')).names).toMatchObject([{ name: 'note', cid: added.cid }]);
+  expect((await use('list_files', { contains: 'note' })).entries).toContainEqual(
+    expect.objectContaining({ name: '@note', cid: added.cid }),
+  );
   expect((await use('name_history', { name: 'note' })).versions).toMatchObject([{ version }]);
   expect((await use('name_diff', { name: 'note', from: version })).changes).toEqual([]);
   expect((await use('remove_name', { name: 'note' })).unpinned).toEqual([]);

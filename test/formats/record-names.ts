@@ -14,8 +14,8 @@ import { generateAuthority } from '../../src/node/trust/signatures.ts';
 import type { PinsetDeps } from '../../src/pinset/api.ts';
 import { type Move, moveByEdit, moveName, readName } from '../../src/pinset/names/changes.ts';
 import { renewRecord } from '../../src/pinset/names/ipns-keys.ts';
-import { temporaryName } from '../../src/pinset/pins/listing.ts';
 import type { Command } from '../../src/wire/command.ts';
+import { temporaryName } from '../../src/wire/reserved-keys.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
 import { editedCids, recordedCids } from './recorded-names.ts';
 

@@ -1,6 +1,7 @@
 /** Queries, filters and answers, which are the same with every engine. */
 import { expect, test } from 'vitest';
 import { idOf, keyOf, removeRow } from '../../src/search/plan/rows.ts';
+import { temporaryName } from '../../src/wire/reserved-keys.ts';
 import { cidOf } from '../unit/catalog/log-writer.ts';
 import { chunk, file, named, type SetUp } from './fixture.ts';
 
@@ -59,6 +60,32 @@ export function testQueries(setUp: SetUp): void {
       expect(await at(c1, path)).toEqual(['walrus.md']);
     expect([await at(c1, 'se'), await at(c2, '')]).toEqual([[], ['report.pdf']]);
     expect(await found('walrus', { without: [c1] })).toEqual(['report.pdf']);
+  });
+
+  test('of a folder that was added twice, the newest copy of a file comes first or alone', async () => {
+    const { files, write } = setUp();
+    for (const [cid, notes] of [
+      [c1, 'Rent, rent and rent.'],
+      [c2, 'The rent is due on the first day of each month.'],
+    ] as const)
+      await write(
+        named(cid, 'family'),
+        ...file(cid, 0, 'notes.txt', 'text/plain', notes),
+        ...file(cid, 1, 'cake.txt', 'text/plain', 'Flour and eggs.'),
+      );
+    const pins = async (words: string, more = {}) =>
+      (await files(words, more)).hits.map(({ cid }) => cid);
+    const [first, second] = (await files('rent')).hits;
+    expect([first?.cid, second?.cid]).toEqual([c2, c1]);
+    expect(first?.score).toBeGreaterThan(second?.score ?? 0);
+    expect(await pins('rent', { limit: 1 })).toEqual([c2]);
+    expect(await pins('flour')).toEqual([c2]);
+    expect(await pins('flour', { allVersions: true })).toEqual([c2, c1]);
+    // The versions of two names are no copies of each other, whatever their pins are named.
+    const { hits } = await files('flour', { names: { [c1]: 'ours', [c2]: 'theirs' } });
+    expect(hits.map(({ inName }) => inName).sort()).toEqual(['ours', 'theirs']);
+    await write(named(c2, temporaryName));
+    expect(await pins('flour')).toEqual([c1]);
   });
 
   test('query text is never syntax', async () => {

@@ -27,7 +27,7 @@ import {
   writeFolderWhole,
 } from '../local-tree.ts';
 import { keyValue, repeated, wholeNumber } from '../option-values.ts';
-import { contentAt, withPinResolved } from '../pin-name.ts';
+import { contentAt, withNewestPin } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { createProgress } from '../progress.ts';
 import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
@@ -250,7 +250,7 @@ async function get({
   const named = nameReferenceOf(what);
   const source = named
     ? (await client.getName({ name: named.name })).cid + named.path
-    : await withPinResolved(client, what);
+    : await withNewestPin({ client, io }, what);
   const { cid, spelling, names } = cidReferenceOf(source);
   const isCar = options.car === true;
   // A script expects the file under the CID that it gave.

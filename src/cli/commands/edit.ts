@@ -10,7 +10,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { bytesOf, type Tree, type TreeFilter, tarOf, treeOf } from '../local-tree.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
-import { withPinResolved } from '../pin-name.ts';
+import { withNewestPin } from '../pin-name.ts';
 import { createProgress } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
 import { guardInput, guardStored, guardTree, withSecretOption } from '../publish-guard.ts';
@@ -164,7 +164,7 @@ function move(context: Context): Promise<void> {
 async function copyOf(context: Context, text: string, target: Place): Promise<Change> {
   const place = nameReferenceOf(text) === null ? null : placeOf(text);
   if (place?.name === target.name) return { type: 'copy', from: place.path, to: target.path };
-  const source = place === null ? await withPinResolved(context.client, text) : text;
+  const source = place === null ? await withNewestPin(context, text) : text;
   if ((await currentOf(context, target.name))?.public) await guardStored(context, source);
   const isInto = target.isInto || (await isFolderAt(context, target));
   const last = posix.basename(place === null ? text : `${place.name}/${place.path}`);

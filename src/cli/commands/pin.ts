@@ -10,7 +10,7 @@ import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, keyValue, repeated, wholeNumber } from '../option-values.ts';
-import { withPinResolved } from '../pin-name.ts';
+import { withNewestPin, withPinResolved } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { progressColumns } from '../progress.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
@@ -311,7 +311,7 @@ export function addPinCommands(program: Command, act: Act): void {
     .action(
       act(async (context) => {
         const { client, args, print } = context;
-        const cid = cidOrName(await withPinResolved(client, args[0] ?? ''));
+        const cid = cidOrName(await withNewestPin(context, args[0] ?? ''));
         const report = await client.getPin({ cid });
         warnIfStale(context, [report.staleMs]);
         print(report, () => pinText(report));

@@ -7,7 +7,7 @@ import { searchModes } from '../../wire/enums.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
-import { withPinResolved } from '../pin-name.ts';
+import { withNewestPin } from '../pin-name.ts';
 import { clean, filledTables, sizeOf } from '../table.ts';
 import { labelled } from '../terminal.ts';
 
@@ -17,7 +17,8 @@ const placeOf = ({ cid, path }: Pick<FileHit, 'cid' | 'path'>): string =>
 export function hitsText(hits: readonly FileHit[]): string {
   const lines = hits.map((hit, at) => {
     const type = hit.mediaType === null ? '' : `  (${hit.mediaType})`;
-    const pin = hit.path !== '' && hit.pinName ? `  in ${hit.pinName}` : '';
+    const home = hit.inName === undefined ? hit.path && hit.pinName : `@${hit.inName}`;
+    const pin = home === '' ? '' : `  in ${home}`;
     const title = `${at + 1}. ${hit.name || '(no name)'}${type}${pin}`;
     // Joiners are ordinary in Persian, Hindi and emoji, and would be printed as question marks.
     const snippet = hit.snippet.replace(/\p{Join_Control}/gu, '');
@@ -41,7 +42,7 @@ async function search({ client, io, args, options, print }: Context): Promise<vo
     limit,
     mediaType,
     label,
-    in: filters.in && (await withPinResolved(client, filters.in)),
+    in: filters.in && (await withNewestPin({ client, io }, filters.in)),
     allVersions,
     consistency,
   });

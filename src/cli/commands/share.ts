@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseDuration } from '../../base/units.ts';
 import { shareIdOf, shareSecret } from '../../wire/share.ts';
 import type { Act, Context } from '../command.ts';
-import { withPinResolved } from '../pin-name.ts';
+import { withNewestPin } from '../pin-name.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { clean, tableOf } from '../table.ts';
 
@@ -18,7 +18,7 @@ function lifetimeMs(text: string): number {
 
 async function create(context: Context): Promise<void> {
   const { client, io, args, options, print, json } = context;
-  const path = await withPinResolved(client, args[0] ?? '');
+  const path = await withNewestPin(context, args[0] ?? '');
   await guardStored(context, path, 'Share a file or folder without it');
   const made = await client.createShare({ body: { path, ttlSeconds: Number(options.for) / 1000 } });
   // Only the link goes to standard output, so that a script can capture it.

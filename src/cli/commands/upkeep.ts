@@ -10,7 +10,7 @@ import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
 import { wholeNumber } from '../option-values.ts';
-import { withPinResolved } from '../pin-name.ts';
+import { withNewestPin } from '../pin-name.ts';
 import { askLine } from '../prompt.ts';
 import { sizeOf, tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
@@ -125,7 +125,7 @@ async function verify(context: Context): Promise<void> {
     throw new ExitError('usage', "give a CID, or --node NAME for all of a node's copies");
   if (cid === undefined) return verifyNode(context, String(node));
   const answer = await context.client.verifyPin(
-    { cid: await withPinResolved(context.client, cid) },
+    { cid: await withNewestPin(context, cid) },
     patient,
   );
   if (answer.nodes.length === 0) throw new ExitError('not now', `${cid} has no copy to verify yet`);

@@ -940,11 +940,12 @@ export interface Operations {
     };
     download: ContentListing;
   };
-  /** Pins in the order of their names, sizes or dates */
+  /** Pins, or with `tree` names and loose pins, by name, size or date */
   listFiles: {
     input: {
       sort?: 'name' | 'size' | 'date';
       descending?: boolean;
+      tree?: boolean;
       contains?: string;
       name?: string;
       after?: string;
@@ -957,6 +958,8 @@ export interface Operations {
   getFile: {
     input: {
       cid: string;
+      sort?: 'name' | 'size' | 'usage';
+      descending?: boolean;
       offset?: number;
       limit?: number;
     };
@@ -967,6 +970,8 @@ export interface Operations {
     input: {
       cid: string;
       path: string;
+      sort?: 'name' | 'size' | 'usage';
+      descending?: boolean;
       offset?: number;
       limit?: number;
     };
@@ -2909,12 +2914,14 @@ export interface FilePage {
     createdAt: string;
     /** Whether it is a public pin, or a public name's current version */
     public: boolean;
+    /** With `tree`: the row is the name `name`, and describes its current version */
+    isName?: boolean;
   }[];
   /** Goes into `after`; null at the end */
   next: string | null;
   /** The pins that match, on all pages */
   total: number;
-  /** The size of one copy of them, as far as it is known */
+  /** The size of one copy of them, as far as it is known; with `tree`, shared bytes once */
   bytes: number;
   /** The last log entry that this node has applied */
   appliedIndex: number;
@@ -2925,10 +2932,12 @@ export interface FileEntry extends FolderEntry {
   path: string;
   pinName: string | null;
   mediaType: string | null;
-  /** A page of a folder's entries, in their stored order */
+  /** A page of a folder's entries; without `sort`, as stored */
   entries: FolderEntry[];
   /** The `offset` of the next page */
   next: number | null;
+  /** With `sort`: the folder's entries on all pages */
+  total?: number;
 }
 export interface FolderEntry {
   name: string;
@@ -3292,6 +3301,8 @@ export interface FileHit {
   path: string;
   name: string;
   pinName: string;
+  /** The name whose current version the pin is */
+  inName?: string;
   mediaType: string | null;
   score: number;
   snippet: string;

@@ -238,6 +238,8 @@ function handlersOf(service: ContentService): Operations & ThisType<CallContext>
     },
     reuse: spares.put,
     peek: (where, timeoutMs) => service.peek(where, { timeoutMs, signal: stopping.signal }),
+    sortedPage: (folder, order, timeoutMs) =>
+      service.sortedPage(folder, order, { timeoutMs, signal: stopping.signal }),
     cat: sendingBytes(service.cat),
     catEach: sendingBytes(service.catEach),
     car: sendingBytes(service.car),

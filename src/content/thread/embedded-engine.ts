@@ -48,6 +48,7 @@ const forwardedNames = [
   'abandoned',
   'looseRoots',
   'sizesOf',
+  'distinctBytes',
   'retry',
   'challenge',
   'prove',
@@ -409,6 +410,7 @@ export function createEmbeddedEngine(
     cat: (cid, path, { timeoutMs, span }) => received('cat', { cid, path, span }, { timeoutMs }),
     peek: (cid, path, { timeoutMs }) =>
       endOfTurn().then(() => call('peek', [{ cid, path }, timeoutMs])),
+    sortedPage: (folder, order, { timeoutMs }) => call('sortedPage', [folder, order, timeoutMs]),
     catEach: (files, { timeoutMs }) => received('catEach', files, { timeoutMs }),
     exportCar: (cids, { timeoutMs }) => received('exportCar', cids, { timeoutMs }),
     car: (cid, { timeoutMs }) => received('car', cid, { timeoutMs }),

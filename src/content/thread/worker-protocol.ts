@@ -12,9 +12,11 @@ import type {
   BlockPlace,
   CopyTo,
   Damage,
+  FolderOrder,
   PeekedFile,
   PinStatus,
   Provider,
+  SortedPage,
   StoredItem,
 } from '../api.ts';
 import type { ImportProfile } from '../formats/import-profile.ts';
@@ -48,6 +50,7 @@ export interface StreamOperations extends PortReads {
   /** Takes such a buffer back. */
   reuse(buffer: ArrayBuffer): void;
   peek(where: { cid: CidText; path: string }, timeoutMs: Ms): Promise<PeekedFile | null>;
+  sortedPage(folder: BlockPlace, order: FolderOrder, timeoutMs: Ms): Promise<SortedPage>;
 }
 
 /** The calls that the content thread serves. */

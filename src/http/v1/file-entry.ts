@@ -1,15 +1,23 @@
 /**
  * Describes what lies at a path of pinned content: a file's size and type, or one page of a
- * folder's own entries. It reads only the blocks of that page, however large the tree is.
+ * folder's own entries. It reads only the blocks of that page, however large the tree is. The
+ * content thread does the sorting.
  */
 
 import { buffer } from 'node:stream/consumers';
 import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
+import type { CidText } from '../../base/brand.ts';
+import type { FolderOrder } from '../../content/api.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidText, parseCid, rawCode } from '../../content/formats/cid-text.ts';
 import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
-import { childrenAfter, type Directory, sourceOf } from '../../content/formats/folder-entries.ts';
+import {
+  type Child,
+  childrenAfter,
+  type Directory,
+  sourceOf,
+} from '../../content/formats/folder-entries.ts';
 import {
   type Entry,
   loadEntry,
@@ -18,7 +26,7 @@ import {
 } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
 import { localRead } from '../../pinset/api.ts';
-import { type Blocks, createPinnedBlocks } from '../../pinset/pins/blocks.ts';
+import { type Blocks, createPinnedBlocks, type PinnedBlocks } from '../../pinset/pins/blocks.ts';
 import type { Agent } from '../agent.ts';
 import { fileTypeOf, headBytes } from '../gateway/file-type.ts';
 import { readersOf } from '../server/readers.ts';
@@ -42,10 +50,7 @@ function typeOf(entry: Entry): FolderEntry['type'] {
   return entry.type === 'file' && entry.unixfs.type === 'symlink' ? 'symlink' : 'file';
 }
 
-async function childEntry(
-  { name, cid, bytes }: { name: string; cid: CID; bytes: number | undefined },
-  blocks: Blocks,
-): Promise<FolderEntry> {
+async function childEntry({ name, cid, bytes }: Child, blocks: Blocks): Promise<FolderEntry> {
   // A raw block is a whole file, and its link has its size.
   if (cid.code === rawCode && bytes !== undefined)
     return { name, cid: cidText(cid), type: 'file', bytes };
@@ -59,13 +64,22 @@ async function childEntry(
   };
 }
 
+async function entriesOf(children: readonly Child[], blocks: Blocks): Promise<FolderEntry[]> {
+  const entries: FolderEntry[] = [];
+  for (let at = 0; at < children.length; at += loadsAtOnce) {
+    const group = children.slice(at, at + loadsAtOnce);
+    entries.push(...(await Promise.all(group.map((child) => childEntry(child, blocks)))));
+  }
+  return entries;
+}
+
 async function pageOf(
   folder: Directory,
   blocks: Blocks,
   { offset, limit }: Page,
   starts: number[],
 ) {
-  const children: Parameters<typeof childEntry>[0][] = [];
+  const children: Child[] = [];
   let next: number | null = null;
   for await (const child of childrenAfter(folder, sourceOf(blocks.load), offset, starts)) {
     if (children.length === limit) {
@@ -74,20 +88,42 @@ async function pageOf(
     }
     children.push(child);
   }
-  const entries: FolderEntry[] = [];
-  while (children.length > 0) {
-    const group = children.splice(0, loadsAtOnce);
-    entries.push(...(await Promise.all(group.map((child) => childEntry(child, blocks)))));
-  }
-  return { entries, next };
+  return { entries: await entriesOf(children, blocks), next };
 }
 
-export type DescribeEntry = (
-  asked: Page & { readonly cid: string; readonly path: string },
-  exchange: Exchange,
-) => Promise<Sent<'FileEntry'>>;
+async function sortedPageOf(
+  agent: EntryDeps,
+  cid: CidText,
+  blocks: PinnedBlocks,
+  order: FolderOrder,
+) {
+  const page = await agent.sortedPage({ cid, root: blocks.root }, order);
+  const children = page.entries.map((child) => ({
+    ...child,
+    cid: parseCid(child.cid, 'an entry'),
+  }));
+  const end = order.offset + order.limit;
+  const { total, bytes } = page;
+  return {
+    entries: await entriesOf(children, blocks),
+    next: end < total ? end : null,
+    total,
+    bytes,
+  };
+}
 
-export function createEntryReader(agent: Pick<Agent, 'block' | 'pinset' | 'query'>): DescribeEntry {
+interface Asked extends Page {
+  readonly cid: string;
+  readonly path: string;
+  readonly sort?: FolderOrder['sort'] | undefined;
+  readonly descending: boolean;
+}
+
+export type EntryDeps = Pick<Agent, 'block' | 'pinset' | 'query' | 'sortedPage'>;
+
+export type DescribeEntry = (asked: Asked, exchange: Exchange) => Promise<Sent<'FileEntry'>>;
+
+export function createEntryReader(agent: EntryDeps): DescribeEntry {
   const open = createPinnedBlocks(agent);
   const starts = new LRUCache<string, number[]>({ max: foldersMax, memoMethod: () => [] });
   return async (asked, exchange) => {
@@ -109,6 +145,11 @@ export function createEntryReader(agent: Pick<Agent, 'block' | 'pinset' | 'query
       const name = names.at(-1) ?? pinName ?? '';
       const plain = { bytes: null, mediaType: null, entries: [], next: null };
       const found = { name, cid: cidText(target), type, path, pinName, ...plain };
+      const { descending, offset, limit, sort = descending ? 'name' : undefined } = asked;
+      if (entry.type === 'directory' && sort !== undefined) {
+        const order = { sort, descending, offset, limit };
+        return { ...found, ...(await sortedPageOf(agent, found.cid, blocks, order)) };
+      }
       if (entry.type === 'directory')
         return { ...found, ...(await pageOf(entry, blocks, asked, starts.memo(found.cid))) };
       if (type !== 'file') return found;

@@ -4,20 +4,26 @@ import { z } from 'zod';
 import { cursorSchema, fileOrders, offsetMax } from '../../catalog/query-files.ts';
 import { localRead } from '../../pinset/api.ts';
 import { cidField } from '../../wire/pin-fields.ts';
-import type { Agent } from '../agent.ts';
 import { limit, wholeNumber, withFreshness } from '../server/fields.ts';
 import { byReference } from '../server/name-tokens.ts';
 import { type Route, route } from '../server/route.ts';
-import type { DescribeEntry } from './file-entry.ts';
+import type { DescribeEntry, EntryDeps } from './file-entry.ts';
 
 const name = z.string().max(512).optional();
-const entryQuery = z.strictObject({ offset: wholeNumber(0).default(0), limit });
+const descending = z.stringbool().default(false);
+const entryQuery = z.strictObject({
+  /** With `usage`, the `bytes` of a folder are those of all files below it. */
+  sort: z.enum(['name', 'size', 'usage']).optional(),
+  descending,
+  offset: wholeNumber(0).default(0),
+  limit,
+});
 const entryAnswers = {
   200: { description: "A file's size and type, or a page of a folder", schema: 'FileEntry' },
   404: { description: 'Not pinned, or nothing is there under this path' },
 } as const;
 
-export function createFileRoutes(agent: Pick<Agent, 'block' | 'pinset' | 'query'>): Route[] {
+export function createFileRoutes(agent: EntryDeps): Route[] {
   // The UnixFS libraries are loaded by the first request that needs them.
   let reader: Promise<DescribeEntry> | null = null;
   const describe: DescribeEntry = async (asked, exchange) => {
@@ -29,11 +35,13 @@ export function createFileRoutes(agent: Pick<Agent, 'block' | 'pinset' | 'query'
       operationId: 'listFiles',
       method: 'GET',
       url: '/v1/files',
-      summary: 'Pins in the order of their names, sizes or dates',
+      summary: 'Pins, or with `tree` names and loose pins, by name, size or date',
       access: 'read',
       query: z.strictObject({
         sort: z.enum(fileOrders).default('name'),
-        descending: z.stringbool().default(false),
+        descending,
+        /** Lists the names and the loose pins in place of all pins. */
+        tree: z.stringbool().default(false),
         contains: name,
         name,
         after: cursorSchema.optional(),
@@ -42,7 +50,9 @@ export function createFileRoutes(agent: Pick<Agent, 'block' | 'pinset' | 'query'
       }),
       answers: { 200: { description: 'A page, and the totals of all pages', schema: 'FilePage' } },
       handle: async ({ query }, { reply }) => {
-        const { value, ...fresh } = await agent.query('pins.sorted', query, localRead);
+        const { value, ...fresh } = await (query.tree
+          ? agent.pinset.pins.tree(query)
+          : agent.query('pins.sorted', query, localRead));
         const pins = value.pins.map(({ createdAtMs, ...pin }) => ({
           ...pin,
           createdAt: new Date(createdAtMs).toISOString(),

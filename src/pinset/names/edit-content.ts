@@ -19,9 +19,9 @@ import { commit, type Plan } from '../../node/replica/commit.ts';
 import type { AddOptions, PlanAdd, StoredRoot } from '../../replication/add.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import type { Edit } from '../../wire/edit-message.ts';
+import { temporaryName } from '../../wire/reserved-keys.ts';
 import { localRead, type PinsetDeps, plainWrite } from '../api.ts';
 import { holdsOf, proposerOf } from '../pins/changes.ts';
-import { temporaryName } from '../pins/listing.ts';
 import type { PlacedPin } from '../pins/placement.ts';
 import { blockLoader, resolveTarget } from '../references.ts';
 

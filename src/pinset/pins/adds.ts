@@ -9,9 +9,10 @@ import type { AddOptions, PlanAdd, StoredRoot } from '../../replication/add.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
+import { temporaryName } from '../../wire/reserved-keys.ts';
 import { type PinsetDeps, plainWrite } from '../api.ts';
 import { fleetOf, orThrow, type Planned, planChanges, repeatCommand } from './changes.ts';
-import { catchUp, temporaryName } from './listing.ts';
+import { catchUp } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
 import {
   type FieldPlace,

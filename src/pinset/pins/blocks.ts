@@ -26,7 +26,14 @@ export interface Blocks {
 /** Opens a CID, or throws `not-found`. `signal` ends its loads. */
 export type OpenBlocks = (start: CID, signal: AbortSignal) => Promise<Blocks>;
 
-export function createPinnedBlocks(deps: Pick<PinsetDeps, 'query' | 'block'>): OpenBlocks {
+export interface PinnedBlocks extends Blocks {
+  /** The pin that they belong to. Without one, only blocks of this node's copies are read. */
+  readonly root: CidText | null;
+}
+
+export function createPinnedBlocks(
+  deps: Pick<PinsetDeps, 'query' | 'block'>,
+): (...asked: Parameters<OpenBlocks>) => Promise<PinnedBlocks> {
   const pinOf = new LRUCache<BlockKey, CidText>({
     maxSize: rememberedMax,
     sizeCalculation: () => 1,
@@ -53,6 +60,7 @@ export function createPinnedBlocks(deps: Pick<PinsetDeps, 'query' | 'block'>): O
     const root = await rootOf(start);
     const pace = createPace(signal);
     return {
+      root,
       load: async (cid) => {
         await pace();
         return inlineBytes(cid) ?? deps.block({ cid: cidText(cid), root });

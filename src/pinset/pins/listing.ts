@@ -8,7 +8,7 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { PinReport } from '../../replication/pin-reports.ts';
 import { pagesOf } from '../../system/pages.ts';
 import { matches as isAllowed, type Tagged } from '../../wire/pin-rule.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { isPackPin, temporaryName } from '../../wire/reserved-keys.ts';
 import { latestRead, localRead, type PinsetDeps, type Reading } from '../api.ts';
 import { resolveCid, resolvePathCid } from '../references.ts';
 
@@ -16,9 +16,6 @@ import { resolveCid, resolvePathCid } from '../references.ts';
 export type ShownPin = PinReport & { readonly given: string };
 /** A pin as the catalog has it. */
 export type StoredPin = PinRecord & { readonly given: string };
-
-/** The name of the pin that keeps content which was uploaded unpinned. */
-export const temporaryName = 'unpinned upload';
 
 /** The first two compare the verified copies with the minimum. The others match any one copy. */
 const pinStates = [

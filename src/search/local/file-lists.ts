@@ -4,6 +4,7 @@
  * results before its derived rows are.
  */
 import type { DatabaseSync } from 'node:sqlite';
+import { createdAtMsSql } from '../../catalog/pin-date.ts';
 import { statement } from '../../catalog/query.ts';
 import type { FileQuery } from '../api.ts';
 import {
@@ -30,7 +31,8 @@ const tables = ['texts', 'names'] as const;
 /** A pin's own part has no media type. It takes that of the file at its root. */
 const mediaType = `coalesce(parts.media_type, (SELECT media_type FROM parts AS root
   WHERE root.cid = parts.cid AND root.path = '' AND root.media_type IS NOT NULL))`;
-const columns = `parts.id, pins.cid, parts.path, pins.name, ${mediaType} AS type`;
+const columns = `parts.id, pins.cid, parts.path, pins.name, ${mediaType} AS type,
+  ${createdAtMsSql} AS at_ms`;
 
 /** Each phrase is quoted, so nothing that a user types is syntax. */
 function matchOf(clauses: readonly Clause[]): string {
@@ -95,6 +97,7 @@ function foundIn(row: Record<string, unknown>, score: number): Found<number> {
     path,
     name: nameOf(path, pinName),
     pinName,
+    pinAtMs: Number(row.at_ms),
     mediaType: row.type as string | null,
     score,
   };

@@ -54,7 +54,8 @@ export function createFileLists(
       if (best === undefined || pin === null) return [];
       const { cid, path, mediaType } = best._source;
       const name = nameOf(path, pin.name);
-      return [{ id: best._id, cid, path, name, pinName: pin.name, mediaType, score: best._score }];
+      const ofPin = { pinName: pin.name, pinAtMs: pin.createdAtMs };
+      return [{ id: best._id, cid, path, name, ...ofPin, mediaType, score: best._score }];
     });
   }
 

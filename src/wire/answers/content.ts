@@ -49,11 +49,18 @@ export const FilePage = z.object({
       bytes: int.nullable(),
       createdAt: time,
       public: isPublic,
+      isName: flag
+        .optional()
+        .describe('With `tree`: the row is the name `name`, and describes its current version'),
     }),
   ),
   next,
   total: int.describe('The pins that match, on all pages'),
-  bytes: z.number().describe('The size of one copy of them, as far as it is known'),
+  bytes: z
+    .number()
+    .describe(
+      'The size of one copy of them, as far as it is known; with `tree`, shared bytes once',
+    ),
   ...freshness,
 });
 
@@ -68,8 +75,9 @@ export const FileEntry = FolderEntry.extend({
   path: text,
   pinName: text.nullable(),
   mediaType: text.nullable(),
-  entries: z.array(FolderEntry).describe("A page of a folder's entries, in their stored order"),
+  entries: z.array(FolderEntry).describe("A page of a folder's entries; without `sort`, as stored"),
   next: int.nullable().describe('The `offset` of the next page'),
+  total: int.optional().describe("With `sort`: the folder's entries on all pages"),
 });
 
 export const Copy = z.object({

@@ -28,6 +28,7 @@ export const FileHit = z.object({
   path: text,
   name: text,
   pinName: text,
+  inName: text.optional().describe('The name whose current version the pin is'),
   /** null for a pin whose content is not indexed. */
   mediaType: text.nullable(),
   score: number,

@@ -210,6 +210,7 @@ test('no page reads a whole table', () => {
     'public.byCid': [{ cid: cidOf(1) }],
     'public.among': [{ cids: [cidOf(1)] }],
     'names.get': [{ name: 'site' }],
+    'names.indexing': [{ cids: [cidOf(1)] }],
     'idempotency.has': [{ key: 'k' }],
     'ballots.get': [{ term: 1 }],
     'tokens.refusal': [{ id: 'a', hash: 'b', peer: 'p', atMs: 1 }],
@@ -218,6 +219,7 @@ test('no page reads a whole table', () => {
     'pins.changedCount': [{ above: 1 }],
     // It scans by design, as query-files.ts explains.
     'pins.sorted': [],
+    'tree.sorted': [],
     'pins.byLabel': [],
     // It sorts the eight newest pins of a name.
     'pins.predecessors': [],

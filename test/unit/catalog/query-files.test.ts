@@ -1,8 +1,12 @@
 /** Pins in the orders of the Files page. */
 import { expect, test } from 'vitest';
+import { type Holds, holdForName, holdsGet } from '../../../src/catalog/holds.ts';
+import { settingsDefault, writeName } from '../../../src/catalog/names.ts';
 import { dateLabel } from '../../../src/catalog/pin-date.ts';
+import { pinPut } from '../../../src/catalog/pin-request.ts';
 import type { QueryResult } from '../../../src/catalog/queries.ts';
-import { fileOrders } from '../../../src/catalog/query-files.ts';
+import { allPages } from '../../../src/catalog/query.ts';
+import { fileOrders, treeSorted } from '../../../src/catalog/query-files.ts';
 import { ask } from './ask.ts';
 import { cidOf, createBench, pin } from './log-writer.ts';
 
@@ -55,3 +59,28 @@ test('an adopted pin is listed and sorted by its own date', () => {
   expect(pins.map(({ name }) => name)).toEqual(['2', '1', '0', '3', '4', '5']);
   expect(pins.map(({ createdAtMs }) => createdAtMs)).toEqual([1000, 2000, 5000, 5003, 5004, 5005]);
 });
+
+test.each(fileOrders.flatMap((sort) => [false, true].map((descending) => ({ sort, descending }))))(
+  'a cursor leads through the tree once, also past names of one CID: %j',
+  (order) => {
+    const { db, run } = createBench();
+    for (const i of [0, 1, 2]) run({ ...pin(cidOf(i), 1, 1), name: 'same', bytes: 5 });
+    for (const name of ['same', 'a-1', '7']) {
+      const [holds] = holdsGet(db, { cids: [cidOf(0)] });
+      const value = { versions: [{ cid: cidOf(0) }], settings: settingsDefault };
+      const hold = holdForName(holds as Holds, pinPut(cidOf(0), {}), name);
+      for (const command of [...writeName(name, null, value), ...hold]) run(command);
+    }
+    const all = treeSorted(db, order);
+    expect(all).toMatchObject({ total: 5, bytes: 25 });
+    expect(all.pins.flatMap(({ name, isName }) => (isName ? name : [])).sort()).toEqual([
+      '7',
+      'a-1',
+      'same',
+    ]);
+    const pages = [...allPages((after) => treeSorted(db, { ...order, after, limit: 1 }))];
+    expect(pages.flatMap(({ pins }) => pins)).toEqual(all.pins);
+    expect(treeSorted(db, { ...order, offset: 3 }).pins).toEqual(all.pins.slice(3));
+    expect(treeSorted(db, { name: 'same' }).total).toBe(3);
+  },
+);

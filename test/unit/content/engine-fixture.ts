@@ -113,6 +113,9 @@ function engineOf(
     verify: service.verify,
     beginPass: async (pass) => service.beginPass(pass),
     sizesOf: service.sizesOf,
+    distinctBytes: service.distinctBytes,
+    sortedPage: (folder, order, { timeoutMs }) =>
+      service.sortedPage(folder, order, { timeoutMs, signal }),
     retry: async (cid) => service.retry(cid),
     collectGarbage: service.collectGarbage,
     reclaim: service.reclaim,

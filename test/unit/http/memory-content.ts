@@ -12,7 +12,15 @@ import type { ContentEngine } from '../../../src/content/api.ts';
 
 export type TestEngine = Pick<
   ContentEngine,
-  'add' | 'addCar' | 'unclaimAdded' | 'block' | 'cat' | 'catEach' | 'ls'
+  | 'add'
+  | 'addCar'
+  | 'unclaimAdded'
+  | 'block'
+  | 'cat'
+  | 'catEach'
+  | 'ls'
+  | 'sortedPage'
+  | 'distinctBytes'
 >;
 
 export interface Stored {
@@ -77,6 +85,8 @@ export function createMemoryContent(items: Map<string, Stored>): TestEngine {
     addCar: () => Promise.reject(new AgentError('not-built', 'no CARs here')),
     unclaimAdded: () => undefined,
     block: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
+    sortedPage: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
+    distinctBytes: async () => ({ cids: [], bytes: 0 }),
     async *cat(cid, path, { span }) {
       const { offset, length } = span ?? { offset: 0, length: Infinity };
       const { files, single } = stored(cid);

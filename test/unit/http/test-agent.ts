@@ -273,6 +273,8 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     // Through the agent's own reads, which a test may replace.
     peek: (cid, path) => peekWith(agent, cid, path),
     ls: (cid, path) => agent.engine.ls(cid, path, briefly),
+    sortedPage: (folder, order) => agent.engine.sortedPage(folder, order, briefly),
+    distinctBytes: (cids) => agent.engine.distinctBytes(cids),
     member: async (name) =>
       name === 'master-1' ? ({ name, peerId: 'peer-1' } as MemberDetail) : null,
     operations: createFakeOperations(() => agent.answer),

@@ -116,6 +116,8 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     pinPushed: async () => undefined,
     beginPass: async () => undefined,
     peek: async () => null,
+    sortedPage: async () => ({ entries: [], total: 0, bytes: null }),
+    distinctBytes: async () => ({ cids: [], bytes: 0 }),
     prove: (cid, blockIndex, nonce) => {
       asked.push(`prove ${cid}`);
       if (statuses.get(cid)?.state !== 'pinned')

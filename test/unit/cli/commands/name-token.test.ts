@@ -53,6 +53,8 @@ test('the tools of the MCP port have the limits of a token for one name', async 
     await call('get_content', { cid, path: 'docs/a.txt' }),
     await call('status'),
     await call('list_names'),
+    await call('list_files'),
+    await call('search', { query: 'first' }),
     await call('remove_name', { name: 'app' }),
   ];
   for (const text of refused) expect(text).toContain('reaches only the files of @app');

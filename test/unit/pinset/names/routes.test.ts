@@ -138,7 +138,7 @@ test('names are listed in pages, and their number is limited', async () => {
   await set('n1999', b);
   await set('n1000', c);
   await set('n1000', a);
-  expect(queries['names.superseded'](bench.db, {})).toEqual([c]);
+  expect(queries['tree.searched'](bench.db, {}).folded).toEqual([c]);
 });
 
 test('no name is made while a member may run an older release', async () => {

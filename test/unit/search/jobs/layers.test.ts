@@ -63,7 +63,7 @@ test('only what changed is read and embedded, and both versions answer in full',
   const current = { without: [name.old] };
   expect((await name.files('first7 first101', current)).hits).toEqual([]);
   expect((await name.files('first8', current)).hits).toMatchObject([{ cid, path: 'big/8' }]);
-  expect((await name.files('first8')).hits).toHaveLength(2);
+  expect((await name.files('first8', { allVersions: true })).hits).toHaveLength(2);
   expect((await name.files('notes', current)).hits).toMatchObject([{ cid, path: '' }]);
   await name.restart();
   await expectShown(name, cid, next);

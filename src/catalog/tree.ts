@@ -1,0 +1,50 @@
+/**
+ * The one tree that people see. Its top level has the names and the loose pins. A pin is folded
+ * away if it is a version of a name, if only shares want it, or if it is temporary.
+ */
+import type { DatabaseSync } from 'node:sqlite';
+import { z } from 'zod';
+import type { CidText } from '../base/brand.ts';
+import { temporaryName } from '../wire/reserved-keys.ts';
+import { shareRows } from '../wire/share.ts';
+import { belongsToHolders, holdsGet, isHeldByNameSql } from './holds.ts';
+import { allNames, searchedOf } from './names.ts';
+import { allPages, defineQuery } from './query.ts';
+import { indexList } from './query-index.ts';
+
+/** Whether a row of `pins` is loose. `:shared` is the result of `pinsOfShares` as JSON. */
+export const isLooseSql = `NOT (${isHeldByNameSql})
+  AND NOT (name = '${temporaryName}' AND expires_at_ms IS NOT NULL)
+  AND cid NOT IN (SELECT value FROM json_each(:shared))`;
+
+/** The pins that go with their last share. A pin that a user made and then shared is not one. */
+export function pinsOfShares(db: DatabaseSync): CidText[] {
+  const cids = new Set<CidText>();
+  for (const { entries } of allPages((after) => indexList(db, { ...shareRows.range, after })))
+    for (const entry of entries) {
+      const share = shareRows.read(entry)?.value;
+      for (const cid of [share?.cid, share?.sourceCid]) if (cid) cids.add(cid);
+    }
+  return [...cids].filter((cid) =>
+    holdsGet(db, { cids: [cid] }).every(
+      (holds) => holds.count === holds.shares && belongsToHolders(holds),
+    ),
+  );
+}
+
+export interface SearchedTree {
+  /** The name that a pin is searched as, by its CID. Of several names it is the first. */
+  readonly names: Record<CidText, string>;
+  /** The earlier versions that are the current one of no name, and the pins of shares. */
+  readonly folded: CidText[];
+}
+
+export const treeSearched = defineQuery(z.object({}), (db): SearchedTree => {
+  const names: SearchedTree['names'] = {};
+  const held = new Set(pinsOfShares(db));
+  for (const { name, versions } of allNames(db)) {
+    names[searchedOf(db, versions).cid] ??= name;
+    for (const { cid } of versions) held.add(cid);
+  }
+  return { names, folded: [...held].filter((cid) => names[cid] === undefined) };
+});
