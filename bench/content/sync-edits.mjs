@@ -33,7 +33,9 @@ export async function measureEdits({ count = 100_000, rounds, say }) {
   async function msOf(query) {
     const begunMs = performance.now();
     await send('GET', `/v1/files/@large/${query}`);
-    return performance.now() - begunMs;
+    const ms = performance.now() - begunMs;
+    say(`${query}: ${Math.round(ms)} ms`);
+    return ms;
   }
 
   try {

@@ -307,7 +307,8 @@ export async function openContentService(
     catEach: (files, read) => readEach(reading, files, read),
     car: (cid, read) => readCar(reading, cid, read),
     ls: (where, read, onPage) => listTree(reading, where, read, onPage),
-    sortedPage: (folder, order, read) => readSortedPage({ ...reading, table }, folder, order, read),
+    sortedPage: (folder, order, read) =>
+      readSortedPage({ ...reading, table, local }, folder, order, read),
     exportCar: exportPins,
     pin: (cids) => {
       const texts = cids.map((cid) => cidText(parseCid(cid, 'cid')));

@@ -26,6 +26,7 @@ import {
 import { readNames } from './formats/entry-path.ts';
 import { fileBytes, sizeOf } from './formats/file-bytes.ts';
 import { type Source, sourceOf } from './formats/folder-entries.ts';
+import type { NodeSource } from './formats/folder-nodes.ts';
 import { fileListing, listFolder, type OnPage } from './formats/list-tree.ts';
 import { createPace } from './formats/pace.ts';
 import { readAhead } from './formats/read-ahead.ts';
@@ -36,6 +37,8 @@ import type { PinTable } from './pins/pin-table.ts';
 import { createStallGuard } from './pins/stall-guard.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { BlockStore } from './stores/block-store.ts';
+import type { LocalBlocks } from './stores/embedded/local-blocks.ts';
+import { peekRows } from './stores/embedded/peek-rows.ts';
 import type { BlockExchange } from './transfer/block-exchange.ts';
 import type { FetchSession } from './transfer/lookups.ts';
 
@@ -153,7 +156,7 @@ export async function readBlock(
 
 /** See `ContentEngine.sortedPage`. */
 export function readSortedPage(
-  deps: Parameters<typeof readBlock>[0],
+  deps: Parameters<typeof readBlock>[0] & { readonly local: LocalBlocks | null },
   folder: BlockPlace,
   order: FolderOrder,
   options: ReadOptions,
@@ -163,8 +166,11 @@ export function readSortedPage(
     const how = { ...options, signal };
     const loadPinned: BlockLoader = async (cid) =>
       inlineBytes(cid) ?? readBlock(deps, { cid: cidText(cid), root: null }, how);
-    const load = folder.root === null ? loadPinned : createLoader(deps, top, how);
-    return deps.sortedFolders.page(top, order, load, signal).catch((thrown: unknown) => {
+    const source: NodeSource =
+      folder.root === null
+        ? { load: loadPinned }
+        : { load: createLoader(deps, top, how), peek: (keys) => peekRows(deps.local, keys) };
+    return deps.sortedFolders.page(top, order, source, signal).catch((thrown: unknown) => {
       throw readError(thrown, folder.cid);
     });
   };

@@ -43,9 +43,6 @@ function decodeLinks(cid: CID, bytes: Uint8Array): DagLink[] {
   }
 }
 
-/** Throws unless the block is valid dag-pb. */
-export const pbNodeOf = decodePb;
-
 /** A dag-cbor or dag-json block as dag-json. */
 export const dagJsonTextOf = (cid: CID, bytes: Uint8Array): string =>
   Buffer.from(cid.code === dagCborCode ? encodeJson(decodeCbor(bytes)) : bytes).toString();

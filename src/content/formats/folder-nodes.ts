@@ -2,18 +2,17 @@
  * Reads all entries of a folder in a compact form, and keeps its decoded blocks for a while. An
  * edit changes a few of a large folder's blocks, so only those are read for the next listing.
  */
-import { UnixFS } from 'ipfs-unixfs';
 import { LRUCache } from 'lru-cache';
 import { AgentError } from '../../base/error.ts';
 import { type Keyed, nameKeyOf } from '../../base/name-order.ts';
 import type { BlockLoader } from './car-file.ts';
 import { rawCode } from './cid-text.ts';
-import { pbNodeOf } from './dag.ts';
 import { cidOfWalkKey, type WalkKey, walkKey } from './dag-walk.ts';
 import { sizeOf } from './file-bytes.ts';
-import { type Child, childrenOf, sourceOf } from './folder-entries.ts';
+import { childrenOf, sourceOf } from './folder-entries.ts';
 import type { Pace } from './pace.ts';
 import { loadEntry } from './resolve-path.ts';
+import { type ShardLink, usualShardLinks } from './usual-shard.ts';
 
 /** An entry takes about 200 bytes. */
 export const folderEntriesMax = 250_000;
@@ -23,6 +22,7 @@ const keptLinksMax = 2 * folderEntriesMax;
 /** A long name counts as one more link for every so many characters. */
 const charactersPerLink = 64;
 const loadsAtOnce = 32;
+const peeksAtOnce = 256;
 
 export interface CompactEntry extends Keyed {
   readonly cid: WalkKey;
@@ -51,6 +51,12 @@ export const createKeptNodes = (): KeptNodes =>
       1 + entries.length + shards.length + Math.floor(characters / charactersPerLink),
   });
 
+export interface NodeSource {
+  readonly load: BlockLoader;
+  /** Gives those of the blocks that it has at hand, verified, for far less than loads cost. */
+  peek?(keys: readonly WalkKey[]): (Uint8Array | null)[];
+}
+
 export interface NodeReader {
   /** Yields the nodes in order, and loads several at a time. */
   nodesOf(keys: readonly WalkKey[]): AsyncGenerator<FolderNode[]>;
@@ -60,15 +66,19 @@ export interface NodeReader {
 
 const none: readonly never[] = [];
 
-const compact = ({ name, cid, bytes }: Child): CompactEntry => ({
+type Link = Omit<ShardLink, 'bytes'> & { readonly bytes: number | undefined };
+
+const rawHead = String.fromCharCode(1, rawCode);
+
+const compact = ({ name, cid, bytes }: Link): CompactEntry => ({
   name,
   key: nameKeyOf(name),
-  cid: walkKey(cid),
+  cid,
   linkBytes: bytes,
-  isSized: cid.code === rawCode && Boolean(bytes),
+  isSized: cid.startsWith(rawHead) && Boolean(bytes),
 });
 
-function folderOf(children: Child[], shards: WalkKey[] | null): FolderNode {
+function folderOf(children: Link[], shards: WalkKey[] | null): FolderNode {
   return {
     fileBytes: null,
     entries: children.map(compact),
@@ -84,41 +94,44 @@ const badShard = (key: WalkKey, why: string): AgentError =>
     `block ${cidOfWalkKey(key)} is not a valid shard of a folder: ${why}`,
   );
 
-function shardOf(links: ReturnType<typeof pbNodeOf>['Links'], fanout: bigint): FolderNode {
-  // A link to an inner shard is named by its bucket alone.
-  const { length } = (fanout - 1n).toString(16);
-  const children: Child[] = [];
+function shardOf(links: readonly Link[], bucketDigits: number): FolderNode {
+  const children: Link[] = [];
   const shards: WalkKey[] = [];
-  for (const { Name = '', Hash: cid, Tsize: bytes } of links)
-    if (Name.length > length) children.push({ name: Name.slice(length), cid, bytes });
-    else shards.push(walkKey(cid));
+  // A link to an inner shard is named by its bucket alone.
+  for (const { name, cid, bytes } of links)
+    if (name.length > bucketDigits) children.push({ name: name.slice(bucketDigits), cid, bytes });
+    else shards.push(cid);
   return folderOf(children, shards);
 }
 
-export function createNodeReader(kept: KeptNodes, load: BlockLoader, pace: Pace): NodeReader {
+function decodeUsualShard(block: Uint8Array | null | undefined): FolderNode | null {
+  const links = block && usualShardLinks(block);
+  return links ? shardOf(links, 2) : null;
+}
+
+export function createNodeReader(kept: KeptNodes, source: NodeSource, pace: Pace): NodeReader {
+  const { load, peek } = source;
+
   async function readAny(key: WalkKey): Promise<FolderNode> {
     const entry = await loadEntry(cidOfWalkKey(key), load);
     if (entry.type !== 'directory') return { ...folderOf([], null), fileBytes: sizeOf(entry) };
     const { type, fanout } = entry.unixfs;
-    if (type !== 'hamt-sharded-directory')
-      return folderOf(await Array.fromAsync(childrenOf(entry, sourceOf(load))), null);
+    if (type !== 'hamt-sharded-directory') {
+      const children = await Array.fromAsync(childrenOf(entry, sourceOf(load)));
+      return folderOf(
+        children.map((child) => ({ ...child, cid: walkKey(child.cid) })),
+        null,
+      );
+    }
     if (fanout === undefined) throw badShard(key, 'no fanout');
-    return shardOf(entry.node.Links, fanout);
+    const links = entry.node.Links.map(({ Name: name = '', Hash, Tsize: bytes }) => {
+      return { name, cid: walkKey(Hash), bytes };
+    });
+    return shardOf(links, (fanout - 1n).toString(16).length);
   }
 
-  /** There is one for every three entries, and the exporter would take several times as long. */
-  async function readShard(key: WalkKey): Promise<FolderNode> {
-    const cid = cidOfWalkKey(key);
-    const block = await load(cid);
-    try {
-      const { Data = new Uint8Array(), Links } = pbNodeOf(block);
-      const { type, fanout } = UnixFS.unmarshal(Data);
-      if (type === 'hamt-sharded-directory' && fanout !== undefined) return shardOf(Links, fanout);
-    } catch {
-      throw badShard(key, 'it is not UnixFS');
-    }
-    throw badShard(key, 'no fanout');
-  }
+  const readShard = async (key: WalkKey): Promise<FolderNode> =>
+    decodeUsualShard(await load(cidOfWalkKey(key))) ?? readAny(key);
 
   async function* nodesOf(keys: readonly WalkKey[], read = readAny): AsyncGenerator<FolderNode[]> {
     async function readAndKeep(key: WalkKey): Promise<FolderNode> {
@@ -133,6 +146,22 @@ export function createNodeReader(kept: KeptNodes, load: BlockLoader, pace: Pace)
     }
   }
 
+  async function* shardsOf(keys: readonly WalkKey[]): AsyncGenerator<FolderNode[]> {
+    for (let at = 0; at < keys.length; at += peeksAtOnce) {
+      const group = keys.slice(at, at + peeksAtOnce);
+      const missing = group.filter((key) => !kept.has(key));
+      const blocks = peek?.(missing) ?? [];
+      missing.forEach((key, i) => {
+        const shard = decodeUsualShard(blocks[i]);
+        if (shard !== null) kept.set(key, shard);
+      });
+      const nodes = group.map((key) => kept.get(key));
+      if (nodes.every((node) => node !== undefined)) yield nodes;
+      else yield* nodesOf(group, readShard);
+      await pace();
+    }
+  }
+
   async function entriesOf(folder: FolderNode): Promise<CompactEntry[]> {
     const entries = [...folder.entries];
     const seen = new Set<WalkKey>();
@@ -140,7 +169,7 @@ export function createNodeReader(kept: KeptNodes, load: BlockLoader, pace: Pace)
     while (level.length > 0) {
       const below: WalkKey[] = [];
       let at = 0;
-      for await (const nodes of nodesOf(level, readShard))
+      for await (const nodes of shardsOf(level))
         for (const node of nodes) {
           const key = level[at] as WalkKey;
           at += 1;

@@ -9,7 +9,6 @@ import { AgentError } from '../../base/error.ts';
 import { byNameKey } from '../../base/name-order.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { FolderOrder, SortedPage } from '../api.ts';
-import type { BlockLoader } from './car-file.ts';
 import { cidText } from './cid-text.ts';
 import { cidOfWalkKey, type WalkKey, walkKey } from './dag-walk.ts';
 import {
@@ -19,6 +18,7 @@ import {
   type FolderNode,
   folderEntriesMax,
   type NodeReader,
+  type NodeSource,
 } from './folder-nodes.ts';
 import { createPace } from './pace.ts';
 
@@ -32,7 +32,8 @@ const measuredEntriesMax = 1_000_000;
 const depthMax = 256;
 
 interface Sorted {
-  readonly entries: readonly CompactEntry[];
+  slice(start: number, end: number): CompactEntry[];
+  readonly total: number;
   /** The bytes of files at or below the entries that are not raw blocks, if they were read. */
   readonly sizes: ReadonlyMap<WalkKey, number>;
   readonly bytes: number;
@@ -93,28 +94,49 @@ async function sizesBelow(reader: NodeReader, top: readonly CompactEntry[]) {
   return new Map(unsizedOf(top).map((key) => [key, sizes.get(key) ?? 0]));
 }
 
-async function sort(reader: NodeReader, folder: FolderNode, order: FolderOrder): Promise<Sorted> {
-  const entries = await reader.entriesOf(folder);
-  if (order.sort === 'name')
-    return { entries: entries.sort(byNameKey), sizes: new Map(), bytes: 0 };
-  const sizes = await (order.sort === 'usage' ? sizesBelow : fileSizes)(reader, entries);
-  // Entries of one size are in the order of their names in both directions.
-  const sign = order.descending ? -1 : 1;
-  entries.sort((a, b) => sign * (sizeIn(sizes, a) - sizeIn(sizes, b)) || byNameKey(a, b));
-  return { entries, sizes, bytes: sumOf(sizes, entries) };
+/** A first page takes one pass over the items. All are sorted once a later page is asked for. */
+function slicesOf<T>(items: T[], compare: (a: T, b: T) => number) {
+  let isSorted = false;
+  return (start: number, end: number): T[] => {
+    if (start === 0 && !isSorted) return firstOf(items, end, compare);
+    if (!isSorted) items.sort(compare);
+    isSorted = true;
+    return items.slice(start, end);
+  };
 }
 
-function pageOf({ entries, sizes, bytes }: Sorted, order: FolderOrder): SortedPage {
-  const { offset, limit } = order;
-  const total = entries.length;
-  const end = Math.max(0, total - offset);
-  const page =
-    order.sort === 'name' && order.descending
-      ? entries.slice(Math.max(0, end - limit), end).reverse()
-      : entries.slice(offset, offset + limit);
+function firstOf<T>(items: readonly T[], count: number, compare: (a: T, b: T) => number): T[] {
+  const first: T[] = [];
+  let last: T | undefined;
+  for (const item of items) {
+    if (last !== undefined && compare(item, last) >= 0) continue;
+    if (first.push(item) < 2 * count) continue;
+    first.sort(compare).length = count;
+    last = first.at(-1);
+  }
+  return first.sort(compare).slice(0, count);
+}
+
+async function sort(reader: NodeReader, folder: FolderNode, order: FolderOrder): Promise<Sorted> {
+  const entries = await reader.entriesOf(folder);
+  const sign = order.descending ? -1 : 1;
+  if (order.sort === 'name') {
+    const slice = slicesOf(entries, (a, b) => sign * byNameKey(a, b));
+    return { slice, total: entries.length, sizes: new Map(), bytes: 0 };
+  }
+  const sizes = await (order.sort === 'usage' ? sizesBelow : fileSizes)(reader, entries);
+  // Entries of one size are in the order of their names in both directions.
+  const slice = slicesOf(
+    entries,
+    (a, b) => sign * (sizeIn(sizes, a) - sizeIn(sizes, b)) || byNameKey(a, b),
+  );
+  return { slice, total: entries.length, sizes, bytes: sumOf(sizes, entries) };
+}
+
+function pageOf({ slice, total, sizes, bytes }: Sorted, order: FolderOrder): SortedPage {
   const isUsage = order.sort === 'usage';
   return {
-    entries: page.map((entry) => ({
+    entries: slice(order.offset, order.offset + order.limit).map((entry) => ({
       name: entry.name,
       cid: cidText(cidOfWalkKey(entry.cid)),
       bytes: isUsage ? sizeIn(sizes, entry) : entry.linkBytes,
@@ -129,7 +151,7 @@ export interface SortedFolders {
   page(
     folder: CID,
     order: FolderOrder,
-    load: BlockLoader,
+    source: NodeSource,
     signal: AbortSignal,
   ): Promise<SortedPage>;
   forget(): void;
@@ -140,7 +162,7 @@ export function createSortedFolders(): SortedFolders {
   const lists = new LRUCache<string, Sorted>({
     max: 64,
     maxSize: folderEntriesMax + 1,
-    sizeCalculation: ({ entries }) => entries.length + 1,
+    sizeCalculation: ({ total }) => total + 1,
   });
   const turns = createSemaphore(shardedAtOnce);
   let idle: NodeJS.Timeout | undefined;
@@ -151,9 +173,9 @@ export function createSortedFolders(): SortedFolders {
     lists.clear();
   }
 
-  const page: SortedFolders['page'] = async (cid, order, load, signal) => {
-    const reader = createNodeReader(nodes, load, createPace(signal));
-    const key = `${order.sort} ${order.sort !== 'name' && order.descending} ${walkKey(cid)}`;
+  const page: SortedFolders['page'] = async (cid, order, source, signal) => {
+    const reader = createNodeReader(nodes, source, createPace(signal));
+    const key = `${order.sort} ${order.descending} ${walkKey(cid)}`;
 
     async function sortOnce(folder: FolderNode): Promise<Sorted> {
       const sorted = lists.get(key) ?? (await sort(reader, folder, order));

@@ -10,7 +10,7 @@ import { contradictions } from '../../../src/content/stores/content-schema.ts';
 import { findDefect } from '../../../src/system/sqlite-defect.ts';
 import { pinHere } from '../../conformance/content.ts';
 import { embeddedBlocks } from '../../e2e/stored-blocks.ts';
-import { type Block, carBytes, folderBlock, isStored, rawBlock } from './dag-blocks.ts';
+import { type Block, carBytes, folderBlock, isStored, rawBlock, shardBlock } from './dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, meet, type Open } from './engine-fixture.ts';
 
 let place: EngineFixture;
@@ -300,4 +300,17 @@ describe('the block lists of older releases', () => {
     expect(rowsOf(again, 'pin_blocks')).toBe(blocksOf(roots[0]).size);
     expect(again.damage).toEqual([]);
   });
+});
+
+test('a sorted listing finds a damaged shard, and serves none of its entries', async () => {
+  const node = await place.openHere('sorted');
+  const leaf = rawBlock('leaf');
+  const inner = shardBlock({ '00right': leaf });
+  const top = shardBlock({ '00': inner });
+  await node.engine.addCar(Readable.from([carBytes([top, inner, leaf])]), () => undefined);
+  embeddedBlocks(node.dir).overwrite(inner.cid, shardBlock({ '00wrong': leaf }).bytes);
+  const order = { sort: 'name', descending: false, offset: 0, limit: 10 } as const;
+  const where = { cid: `${top.cid}`, root: `${top.cid}` };
+  await expect(node.engine.sortedPage(where, order, { timeoutMs: 100 })).rejects.toThrow();
+  expect(node.damage).toMatchObject([{ detail: expect.stringContaining('match its hash') }]);
 });

@@ -61,6 +61,8 @@ export interface BlockRows {
   /** The same for many rows, at once. */
   writeNow(rows: readonly Row[]): void;
   read(key: BlockKey): Uint8Array | null;
+  /** The same for many keys, in their order. A damaged index may give the bytes of another row. */
+  readMany(keys: readonly BlockKey[]): (Uint8Array | null)[];
   sizeOf(key: BlockKey): number | null;
   remove(key: BlockKey): Promise<void>;
   /** Makes all committed rows durable. Calls must not overlap. */
@@ -104,6 +106,10 @@ function connect(path: string) {
       read: sql.prepare(
         `SELECT row.key, row.data FROM blocks AS entry
          LEFT JOIN blocks AS row NOT INDEXED ON row.id = entry.id WHERE entry.key = ?`,
+      ),
+      readMany: sql.prepare(
+        `SELECT (SELECT data FROM blocks WHERE blocks.key = wanted.value) AS data
+         FROM json_each(?) AS wanted`,
       ),
       size: sql.prepare('SELECT length(data) AS bytes FROM blocks WHERE key = ?'),
       page: sql.prepare(`SELECT key FROM blocks WHERE key > ? ORDER BY key LIMIT ${pageLimit}`),
@@ -227,6 +233,11 @@ export function openBlockRows(dir: string): BlockRows {
     throw damaged('its index leads to the wrong row');
   }
 
+  function readMany(keys: readonly BlockKey[]): (Uint8Array | null)[] {
+    const rows = ifPresent((open) => open.readMany.all(JSON.stringify(keys))) ?? [];
+    return rows.map(({ data }) => (data instanceof Uint8Array ? data : null));
+  }
+
   function commit(work: (open: Connection) => void): void {
     withFile((open) => {
       open.together(() => work(open));
@@ -334,6 +345,7 @@ export function openBlockRows(dir: string): BlockRows {
     write: (key, data) => write([key, data]),
     writeNow,
     read,
+    readMany,
     sizeOf: (key) => ifPresent((open) => open.size.get(key)?.bytes as number | undefined) ?? null,
     remove: (key) => check.passed().then(() => remove(key)),
     sync,

@@ -17,6 +17,7 @@ const diskLanesMax = Math.ceil(Math.min(16, Number(process.env.UV_THREADPOOL_SIZ
 const samples = 16;
 
 export interface LocalBlocks extends BlockFiles {
+  readonly readRows: BlockRows['readMany'];
   sizeOf(key: BlockKey): number | null;
   placeOf(key: BlockKey, bytes: number | null): string;
   /** Whether new small blocks become rows. Existing rows are read in any case. */
@@ -94,6 +95,7 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
     write: (key, bytes) =>
       writesRows && bytes.length <= rowBytesMax ? rows.write(key, bytes) : writeFile(key, bytes),
     read,
+    readRows: rows.readMany,
     remove,
     found: (key) => rows.sizeOf(key) ?? files.found(key),
     sync: async () => {

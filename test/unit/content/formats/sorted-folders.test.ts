@@ -34,7 +34,7 @@ function setUp() {
 
   function page(cid: CID, order: Partial<FolderOrder> = {}) {
     const all = { sort: 'name', descending: false, offset: 0, limit: 1000, ...order } as const;
-    return folders.page(cid, all, load, new AbortController().signal);
+    return folders.page(cid, all, { load }, new AbortController().signal);
   }
 
   const names = async (...asked: Parameters<typeof page>): Promise<string[]> =>
