@@ -1,5 +1,5 @@
-// Writes of 1 kB into one folder of 100,000 files, beside plain adds on the same three agents,
-// and the first page of that folder, sorted.
+// Writes of 1 kB into one folder of 100,000 files, and into a new folder of the same name, beside
+// plain adds on the same three agents. Also the first page of the large folder, sorted.
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { Pool } from 'undici';
@@ -46,12 +46,13 @@ export async function measureEdits({ count = 100_000, rounds, say }) {
     await send('PUT', '/v1/names/large/files/all', tar, 'application/x-tar');
     const firstMs = await msOf(byName);
     const times = { name: [], size: [], usage: [] };
-    const rates = { edits: [], adds: [] };
+    const rates = { edits: [], beside: [], adds: [] };
     for (let round = 1; round <= rounds; round++) {
       rates.edits.push(await rateOf('PUT', (n) => `/v1/names/large/files/all/${round}-${n}.bin`));
       times.name.push(await msOf(byName));
       times.size.push(await msOf('all?sort=size&descending=true&limit=100'));
       times.usage.push(await msOf('?sort=usage&descending=true&limit=20'));
+      rates.beside.push(await rateOf('PUT', (n) => `/v1/names/large/files/${round}/${n}.bin`));
       rates.adds.push(await rateOf('POST', () => '/v1/content?name=file&wait=true'));
       say(`round ${round}: ${rates.edits.at(-1)} edits and ${rates.adds.at(-1)} adds a second`);
     }
@@ -63,6 +64,14 @@ export async function measureEdits({ count = 100_000, rounds, say }) {
       limits: 'half the rate of adds, and a second for a sorted page',
       rows: [
         row({ what, unit: '1/s', ours, peer, peerName: 'plain adds', digits: 0 }),
+        row({
+          what: 'into a new folder of the same name',
+          unit: '1/s',
+          ours: median(rates.beside),
+          peer,
+          peerName: 'plain adds',
+          digits: 0,
+        }),
         ...[
           ['its first page by name, never listed before', firstMs],
           [`its first page by name, right after ${writes} edits`, median(times.name)],

@@ -80,7 +80,7 @@ test('names-4 has a run of edits with its step, and what was published', async (
   expect(found.settings.published).toEqual({ cid: last, path: `/ipfs/${last}` });
   expect(found.versions[0]).toMatchObject({ cid: last, edit: 'last', awaitsIndexing: true });
   expect(await history('draft')).toMatchObject([{ cid: last }, { cid: step }]);
-  verified.add(last);
+  verified.add(present(last, 'the last state'));
   // Search still waits for the first state, and for the one after the loss.
   expect(await pinnedOf(...editedCids)).toEqual([first, step, afterLoss, last]);
 });

@@ -181,7 +181,7 @@ export function createCarScan(keep: KeepBlock, rules: CarRules) {
 }
 
 export interface Supply {
-  /** Stores a block that a CAR lacks, or throws. With `whole`, all blocks below it are stored too. */
+  /** Stores a block that a CAR lacks, or throws. With `whole`, those below it are stored too. */
   block(cid: CID): Promise<'stored' | 'whole'>;
   /** Leaves out links whose DAGs are stored. */
   withoutWhole(links: readonly DagLink[]): readonly DagLink[];

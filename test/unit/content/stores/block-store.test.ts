@@ -236,12 +236,12 @@ describe('collection', () => {
 
 test('a held node outlives its pin until the lease ends', async () => {
   const { store, table, links } = openStore();
-  const [row] = table.ensure(['pin'], 0);
-  await store.put(row.id, key(1), block(1));
-  await store.flush(row.id);
-  await completeBlock({ links, table }, row.id, key(1));
-  store.holdNodes(-1, links.childrenOf(-row.id));
-  await table.remove(row.id);
+  const id = table.ensure(['pin'], 0)[0]?.id ?? 0;
+  await store.put(id, key(1), block(1));
+  await store.flush(id);
+  await completeBlock({ links, table }, id, key(1));
+  store.holdNodes(-1, links.childrenOf(-id));
+  await table.remove(id);
   expect(await collectGarbage({ store, table })).toMatchObject({ blocks: 0 });
   store.endGcLease(-1);
   expect(await collectGarbage({ store, table })).toMatchObject({ blocks: 1 });
