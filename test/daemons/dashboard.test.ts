@@ -83,12 +83,12 @@ test('the files are small, and come with a strict policy', async () => {
   expect(gzipSync(Buffer.concat(bodies)).length).toBeLessThan(250_000);
 });
 
-test('Content shows names as text, asks for the token, and uploads, changes, downloads and removes', async () => {
-  await open('Content');
-  await page.getByRole('link', { name: markup }).waitFor();
+test('Files shows names as text, asks for the token, and uploads, changes, downloads and removes', async () => {
+  await open('Files');
+  await page.getByRole('link', { name: markup, exact: true }).waitFor();
   expect(await page.locator('main img').count()).toBe(0);
   await page
-    .locator('input[type=file]')
+    .locator('input[type=file][multiple]')
     .setInputFiles({ name: 'a b.txt', mimeType: 'text/plain', buffer: Buffer.from('hello') });
   await page.getByLabel('Token', { exact: true }).fill('wrong');
   await confirm('Continue');
@@ -117,10 +117,15 @@ test('Content shows names as text, asks for the token, and uploads, changes, dow
       y: (box?.y ?? 0) + 20,
       data,
     });
+  await page.getByRole('dialog').getByLabel('Name').fill('');
+  await confirm('Upload 1 file');
+  await sees('Added dropped');
+  await page.getByRole('link', { name: 'Copies', exact: true }).click();
+  await page.getByLabel('Name or CID').waitFor();
   await page.getByRole('link', { name: 'dropped' }).waitFor();
   const [dropped] = JSON.parse((await cli('pin', 'ls', '--name', 'dropped', '--json')).out);
   expect((await cli('add', join(cluster.dir, 'dropped'))).out).toContain(dropped.cid);
-  await checkLooks(page, 'content');
+  await checkLooks(page, 'copies');
 
   await page.getByLabel('Name or CID').fill('a b');
   await press('Filter');
@@ -246,7 +251,7 @@ test('Overview follows a failover, and Alerts and Events tell of it', async () =
 });
 
 test('a lost connection shows the age of the data, offers a running node, and recovers', async () => {
-  await open('Content');
+  await open('Files');
   await open('Events');
   await cluster.signal(here, 'SIGTERM');
   await sees(/What you see is \d+ s old/);

@@ -86,7 +86,7 @@ test('previews show hostile files, which run nothing and request nothing', async
   await page.goto(`${url}/#/files`);
   await follow('size');
   await expect
-    .poll(() => page.locator('tbody a').allTextContents(), { timeout: 30_000 })
+    .poll(() => page.locator('tbody .file-name').allTextContents(), { timeout: 30_000 })
     .toEqual(['stuff', 'sound.wav']);
   await checkLooks(page, 'files');
   await follow('stuff');
@@ -139,7 +139,7 @@ test('a preview reads other charsets, or says why there is none', async () => {
   await page.getByText('Cafй').waitFor();
 });
 
-test('a large folder comes in pages, and selected pins are removed', async () => {
+test('a large folder comes in sorted pages, and selected pins are removed', async () => {
   const { page } = browser;
   await page.goto(`${url}/#/files`);
   await follow('stuff');
@@ -147,6 +147,11 @@ test('a large folder comes in pages, and selected pins are removed', async () =>
   await follow('Next page');
   await expect.poll(() => page.locator('tbody tr').count(), { timeout: 30_000 }).toBe(1);
   await page.getByText('Entries 501 to 501').waitFor();
+  const first = () => page.locator('tbody a').first().textContent();
+  expect(await first()).toBe('500.bin');
+  await follow('name ↑');
+  await page.getByText('Entries 1 to 500').waitFor();
+  expect(await first()).toBe('500.bin');
   await page.getByLabel('Open an entry').fill('none');
   await page.keyboard.press('Enter');
   await page.getByText('stuff/many/none does not exist').waitFor();
@@ -161,7 +166,7 @@ test('a large folder comes in pages, and selected pins are removed', async () =>
   await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click();
   await page.getByLabel('Token', { exact: true }).fill(cluster.token('master-1'));
   await page.keyboard.press('Enter');
-  await page.getByRole('heading', { name: /^1 pin,/ }).waitFor();
+  await page.getByRole('heading', { name: /^1 item,/ }).waitFor();
 });
 
 test('an upload of several files that breaks off says how far it got', async () => {
@@ -172,7 +177,7 @@ test('an upload of several files that breaks off says how far it got', async () 
     mimeType: 'text/plain',
     buffer: Buffer.from(name),
   }));
-  await page.locator('input[type=file]').setInputFiles(files);
+  await page.locator('input[type=file][multiple]').setInputFiles(files);
   await page.getByText('The first 1 of 3 are done').waitFor();
 });
 

@@ -50,9 +50,9 @@ test('a name shows its versions and their changes, is published, and rolls back'
     await cli('sync', site, 'site', '--wait', '--no-index');
   }
   await visit('files');
-  await main().getByRole('link', { name: '@site' }).waitFor();
+  await main().getByRole('link', { name: '@site', exact: true }).waitFor();
   await checkLooks(browser.page, 'names');
-  await follow('Versions of site');
+  await follow('History of @site');
   await follow('Show changes');
   await main().getByRole('row', { name: 'a b.txt changed' }).waitFor();
   await press('Make public');
@@ -62,7 +62,6 @@ test('a name shows its versions and their changes, is published, and rolls back'
   await follow('Open');
   await follow('a b.txt');
   await sees('the second edition');
-  await sees('current version');
   const link = await main()
     .getByRole('link', { name: /^http:.*a%20b/ })
     .getAttribute('href');
@@ -70,7 +69,7 @@ test('a name shows its versions and their changes, is published, and rolls back'
   expect(await served()).toBe('the second edition');
   await checkLooks(browser.page, 'public-file');
 
-  await follow('@site');
+  await follow('History and settings');
   await press(/^Roll back to/);
   await confirm('Roll back');
   await expect.poll(served, { timeout: 30_000 }).toBe('the first edition');
@@ -101,6 +100,8 @@ test('a pin is published and named, and a wrong name is asked for again', async 
   await confirm('Save');
   await sees('@note points to it');
   expect(await cli('cat', '@note')).toBe('a note');
+  await sees('Read-only: @note points to a file');
+  await follow('History and settings');
   await press('Remove');
   await confirm('Remove');
   await sees('@note is removed');

@@ -23,6 +23,8 @@ interface Refused {
 
 interface Asked extends Question {
   readonly refused: Refused | null;
+  /** It only informs, so there is nothing to cancel. */
+  readonly isNotice?: boolean;
   answer(fields: Fields | null): void;
 }
 
@@ -37,6 +39,13 @@ let show: { question(asked: Asked | null): void; toast(toast: Toast | null): voi
 /** Resolves with the form's fields, or with null if the user cancels. */
 const ask = (question: Question, refused: Refused | null = null): Promise<Fields | null> =>
   new Promise((answer) => show?.question({ ...question, refused, answer }));
+
+/** Resolves once the user has closed it. */
+export const inform = (title: string, body: ComponentChildren): Promise<void> =>
+  new Promise((closed) => {
+    const answer = (): void => closed();
+    show?.question({ title, body, confirm: 'Close', refused: null, isNotice: true, answer });
+  });
 
 export const tell = (text: string, failed = false): void => show?.toast({ text, failed });
 
@@ -114,6 +123,15 @@ export async function act(
   refresh();
 }
 
+/** Runs a change that must read something before it can `act`, and reports a failure of that. */
+export async function prepare(change: () => Promise<void>): Promise<void> {
+  try {
+    await change();
+  } catch (thrown) {
+    tell(`Nothing was changed: ${(thrown as Error).message}`, true);
+  }
+}
+
 function Dialog({ asked, close }: { asked: Asked; close(): void }): VNode {
   const dialog = useRef<HTMLDialogElement>(null);
   useEffect(() => {
@@ -133,9 +151,11 @@ function Dialog({ asked, close }: { asked: Asked; close(): void }): VNode {
         {asked.refused && <p class="notice bad">Refused: {asked.refused.reason}</p>}
         {asked.body}
         <div class="buttons">
-          <button type="button" onClick={() => end(null)}>
-            Cancel
-          </button>
+          {!asked.isNotice && (
+            <button type="button" onClick={() => end(null)}>
+              Cancel
+            </button>
+          )}
           <button type="submit" class={asked.harmful ? 'danger' : 'primary'}>
             {asked.confirm}
           </button>

@@ -7,7 +7,6 @@ import { send, storedToken, storeToken } from './api.ts';
 import { type Live, refresh, useLive, useNow } from './live.ts';
 import { AlertsPage } from './pages/alerts.tsx';
 import { Cluster } from './pages/cluster.tsx';
-import { Content } from './pages/content.tsx';
 import { Daemons } from './pages/daemons.tsx';
 import { Events } from './pages/events.tsx';
 import { Files } from './pages/files.tsx';
@@ -26,7 +25,6 @@ const pages: ReadonlyMap<string, FunctionComponent<PageProps>> = new Map(
     Overview,
     Nodes,
     Files,
-    Content,
     Search,
     Daemons,
     Alerts: AlertsPage,
@@ -126,8 +124,8 @@ function App(): VNode {
   const Page = pages.get(title) ?? Overview;
   const alarms = firing(alerts.data).length;
   const heading = useRef<HTMLHeadingElement>(null);
-  const { name, cid, path, after, offset } = params;
-  const place = [page, page === 'content' ? '' : name, cid, path, after, offset].join();
+  const { view, name, cid, pin, path, after, offset } = params;
+  const place = [page, view ?? name, cid, pin, path, after, offset].join();
   useEffect(() => {
     document.title = [alarms > 0 ? `(${alarms}) ${title}` : title, status?.node.name, 'Bellwether']
       .filter(Boolean)

@@ -10,6 +10,15 @@ export function goTo(page: string, params: Params = {}): void {
   location.hash = linkTo(page, params);
 }
 
+function placeOf(hash: string): { readonly page: string; readonly params: Params } {
+  const [page = '', search = ''] = hash.slice(2).split('?');
+  const params = Object.fromEntries(new URLSearchParams(search));
+  if (page !== 'content') return { page, params };
+  // Before release 0.4 the pins had a page of their own, and bookmarks still lead there.
+  const { cid: pin, ...filter } = params;
+  return { page: 'files', params: pin === undefined ? { ...filter, view: 'copies' } : { pin } };
+}
+
 export function useRoute(): { readonly page: string; readonly params: Params } {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
@@ -18,8 +27,7 @@ export function useRoute(): { readonly page: string; readonly params: Params } {
     follow();
     return () => removeEventListener('hashchange', follow);
   }, []);
-  const [page = '', search = ''] = hash.slice(2).split('?');
-  return { page, params: Object.fromEntries(new URLSearchParams(search)) };
+  return placeOf(hash);
 }
 
 /** Takes a form's fields instead of submitting it. */

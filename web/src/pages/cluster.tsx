@@ -173,7 +173,7 @@ function Tokens({ status }: Props): VNode {
             empty="There are no API tokens."
             columns={{
               Name: ({ name, id }) => name ?? id,
-              Scope: ({ scope }) => scope,
+              Scope: ({ scope, only }) => (only ? `${scope}, only @${only}` : scope),
               Created: ({ createdAt, createdBy }) => `${moment(createdAt)} by ${createdBy}`,
               Expires: ({ expiresAt }) => (expiresAt === null ? 'never' : moment(expiresAt)),
               Action: actionOf,

@@ -1,155 +1,80 @@
-/** One place inside a pin: a folder's entries or a file's preview, below its breadcrumbs. */
+/**
+ * One place in a name or a pin: a folder's entries or a file's preview, below its breadcrumbs.
+ * `cid=@NAME` is the current version, which can be edited. A CID with `name` is one of its versions.
+ */
 import type { VNode } from 'preact';
 import type {
   FileEntry,
+  Name,
   NameHistory,
   PublicList,
   PublicWritten,
 } from '../../../src/client/generated/types.ts';
 import { ApiError, send, urlOf } from '../api.ts';
-import { count, shortCid, size } from '../format.ts';
-import { useLive } from '../live.ts';
+import { shortCid, size } from '../format.ts';
+import { useLive, usePolled } from '../live.ts';
 import { Download } from '../parts/download.tsx';
-import { Blocked, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
-import { Preview, urlBelow } from '../parts/preview.tsx';
+import { FolderUpload, type Placed, remove, rename, restore } from '../parts/edits.tsx';
+import { FileVersions } from '../parts/file-versions.tsx';
+import { Blocked, Card, Loaded } from '../parts/layout.tsx';
+import { Preview } from '../parts/preview.tsx';
 import { PublicLink, PublishButton } from '../parts/publishing.tsx';
-import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
+import { ShareButton } from '../parts/sharing.tsx';
+import { goTo, linkTo, type Params } from '../route.ts';
+import { lastNameOf, linkToName, parentOf, pathIn, urlBelow } from '../tree.ts';
+import { Folder, loadEntry } from './folder.tsx';
 import { giveName } from './names.tsx';
 
-const pageSize = 500;
 /** Content never changes, so it is asked for again only in case the request failed. */
 const againMs = 30_000;
+const nameEveryMs = 5000;
 
-/** Links that choose the order. The chosen one reverses it. */
-export function Orders({ params, of }: { params: Params; of: readonly string[] }): VNode {
-  const { sort = 'name', descending } = params;
-  const linkOf = (order: string): string => {
-    const isDescending = order === sort ? !descending : order !== 'name';
-    return linkTo('files', {
-      ...params,
-      offset: undefined,
-      after: undefined,
-      sort: order,
-      descending: isDescending ? 'true' : undefined,
-    });
-  };
-  return (
-    <>
-      <span class="muted">Sort by</span>
-      {of.map((order) => (
-        <a key={order} href={linkOf(order)} class={`badge ${order === sort ? 'accent' : 'plain'}`}>
-          {order}
-          {order === sort && (descending ? ' ↓' : ' ↑')}
-        </a>
-      ))}
-    </>
-  );
+/** What the path starts at. */
+interface Root {
+  /** A CID or `@NAME`. */
+  readonly cid: string;
+  readonly title: string;
+  readonly isCurrent: boolean;
+  /** The name that it was reached through, without `@`. */
+  readonly through: string | undefined;
+  /** That name and its history, once they are loaded. */
+  readonly name: Name | null;
+  readonly history: NameHistory | null;
 }
 
-function Pages(props: { params: Params; size: number; hasNext: boolean }): VNode {
-  const offset = Number(props.params.offset) || 0;
-  const linkAt = (at: number): string => linkTo('files', { ...props.params, offset: String(at) });
-  return (
-    <nav class="buttons" aria-label="Pages of files">
-      {offset > 0 && <a href={linkAt(Math.max(0, offset - props.size))}>Previous page</a>}
-      {props.hasNext && <a href={linkAt(offset + props.size)}>Next page</a>}
-    </nav>
-  );
+function useRoot({ cid = '', name: given }: Params): Root {
+  const isCurrent = cid.startsWith('@');
+  const through = isCurrent ? cid.slice(1) : given;
+  const urlOfName = (...below: string[]): string | null =>
+    through === undefined ? null : urlOf(['v1', 'names', through, ...below]);
+  const name = useLive<Name>(urlOfName(), nameEveryMs).data;
+  const history = useLive<NameHistory>(urlOfName('history'), nameEveryMs).data;
+  const pinUrl = isCurrent ? null : urlBelow('files', cid, '', { limit: 1 });
+  const pinName = useLive<FileEntry>(pinUrl, againMs).data?.pinName;
+  const version = history?.versions.find((one) => one.cid === cid)?.version;
+  const fixedTitle = version === undefined ? pinName || shortCid(cid) : `version ${version}`;
+  return { cid, title: isCurrent ? cid : fixedTitle, isCurrent, through, name, history };
 }
 
-function Folder({ folder, params }: { folder: FileEntry; params: Params }): VNode {
-  const { cid, sort, descending } = params;
-  const offset = Number(params.offset) || 0;
-  const isWhole = folder.next === null && offset === 0;
-  type Row = FileEntry['entries'][number];
-  const compare = (a: Row, b: Row): number =>
-    sort === 'size'
-      ? (a.bytes ?? 0) - (b.bytes ?? 0)
-      : a.name.localeCompare(b.name, undefined, { numeric: true });
-  const isFile = ({ type }: Row): number => Number(type !== 'directory');
-  const rows = isWhole
-    ? folder.entries.toSorted(
-        (a, b) => isFile(a) - isFile(b) || compare(a, b) * (descending ? -1 : 1),
-      )
-    : folder.entries;
-  const pathOf = (name: string): string => (folder.path === '' ? name : `${folder.path}/${name}`);
-  const placeOf = (name: string): Params => ({ cid, name: params.name, path: pathOf(name) });
-  return (
-    <>
-      {isWhole && rows.length > 1 && (
-        <div class="buttons">
-          <Orders params={params} of={['name', 'size']} />
-        </div>
-      )}
-      {!isWhole && (
-        <>
-          <form
-            class="filters"
-            onSubmit={onSubmit(({ entry = '' }) => goTo('files', placeOf(entry)))}
-          >
-            <label class="wide">
-              Open an entry by its exact name <input name="entry" required />
-            </label>
-            <button type="submit">Open</button>
-          </form>
-          {rows.length > 0 && (
-            <Empty>
-              Entries {count(offset + 1)} to {count(offset + rows.length)}, in their stored order.
-            </Empty>
-          )}
-        </>
-      )}
-      <Table
-        isCompact
-        rows={rows}
-        keyOf={({ name }) => name}
-        empty={isWhole ? 'The folder is empty.' : 'The folder has no more entries.'}
-        columns={{
-          Name: ({ name, type }) => (
-            <a class="file-name" href={linkTo('files', placeOf(name))}>
-              {name}
-              {type === 'directory' && '/'}
-            </a>
-          ),
-          Type: ({ type }) => (type === 'directory' ? 'folder' : type),
-          Size: ({ bytes }) => size(bytes),
-        }}
-      />
-      <Pages params={params} size={pageSize} hasNext={folder.next !== null} />
-    </>
-  );
-}
-
-/** A pin that was reached through a name goes by its version. */
-function useRootTitle({ cid = '', name }: Params): string {
-  const pinName = useLive<FileEntry>(urlBelow('files', cid, '', { limit: 1 }), againMs).data
-    ?.pinName;
-  const url = name === undefined ? null : urlOf(['v1', 'names', name, 'history']);
-  const versions = useLive<NameHistory>(url, againMs).data?.versions ?? [];
-  const at = versions.findIndex((version) => version.cid === cid);
-  if (at < 0) return pinName || shortCid(cid);
-  return at === 0 ? 'current version' : `version ${versions[at]?.version}`;
-}
-
-function Breadcrumbs({ params, root }: { params: Params; root: string }): VNode {
-  const { cid, path = '' } = params;
+function Breadcrumbs({ root, path }: { root: Root; path: string }): VNode {
   const names = path.split('/').filter(Boolean);
+  const name = root.isCurrent ? undefined : root.through;
   return (
     <nav class="breadcrumbs" aria-label="Breadcrumbs">
       <a href={linkTo('files')}>Files</a>
-      {params.name !== undefined && (
+      {name !== undefined && (
         <span>
-          <a href={linkTo('files', { name: params.name })}>@{params.name}</a>
+          <a href={linkToName(name)}>@{name}</a>
         </span>
       )}
-      {[root, ...names].map((name, at) => (
+      {[root.title, ...names].map((title, at) => (
         <span key={names.slice(0, at).join('/')}>
           <a
-            href={linkTo('files', { cid, name: params.name, path: names.slice(0, at).join('/') })}
+            href={linkTo('files', { cid: root.cid, name, path: names.slice(0, at).join('/') })}
             class="file-name"
             aria-current={at === names.length ? 'page' : undefined}
           >
-            {name}
+            {title}
           </a>
         </span>
       ))}
@@ -158,39 +83,123 @@ function Breadcrumbs({ params, root }: { params: Params; root: string }): VNode 
 }
 
 /** The link to a path of a pin, if that is public itself or as a name's current version. */
-function publicLinkOf({ names, pins }: PublicList, cid: string, path: string) {
-  const found = [...names, ...pins].find((one) => one.cid === cid);
+function publicLinkOf({ names, pins }: PublicList, root: Root, path: string) {
+  const cid = root.isCurrent ? root.name?.cid : root.cid;
+  const own = names.find(({ name }) => root.isCurrent && name === root.through);
+  const found = own ?? [...names, ...pins].find((one) => one.cid === cid);
   if (!found?.url || path === '') return { public: found !== undefined, url: found?.url ?? null };
   return { public: true, url: `${found.url.replace(/\/$/, '')}/${urlOf(path.split('/'))}` };
 }
 
-export function FileView({ params, blocked }: { params: Params; blocked: string | null }): VNode {
-  const { cid = '', path = '', offset } = params;
-  const live = useLive<FileEntry>(
-    urlBelow('files', cid, path, { offset, limit: pageSize }),
-    againMs,
+/** Says why this can't be edited, if so. */
+function ReadOnly({ root, entry }: { root: Root; entry: FileEntry }): VNode | null {
+  const { name, isCurrent, through } = root;
+  const note = (text: string, link?: VNode): VNode => (
+    <p class="notice plain">
+      <span>
+        Read-only: {text} {link}
+      </span>
+    </p>
   );
-  const published = useLive<PublicList>('v1/public', againMs).data;
-  const root = useRootTitle(params);
+  if (through === undefined) {
+    const isFile = entry.path === '' && entry.type !== 'directory';
+    const advice = isFile
+      ? 'Upload a file into a name to replace it later'
+      : '“Give a name” makes a folder one that you can edit';
+    return note(`a pin is fixed by its CID. ${advice}.`);
+  }
+  if (name === null) return null;
+  if (name.follows !== null)
+    return note(
+      `@${through} follows ${name.follows}. “bellwether name unfollow ${through}” ends that.`,
+    );
+  if (!isCurrent)
+    return note(
+      `this is ${root.title} of @${through}.`,
+      <a href={linkToName(through)}>Open the current one</a>,
+    );
+  if (entry.path === '' && entry.type !== 'directory')
+    return note(`@${through} points to a file, and only a folder can be edited.`);
+  return null;
+}
+
+interface ActionProps {
+  readonly root: Root;
+  readonly entry: Placed;
+  readonly blocked: string | null;
+  /** Whether the page shows the entry itself, and so must move when the entry does. */
+  readonly isShown?: boolean;
+}
+
+function Actions({ root, entry, blocked, isShown }: ActionProps): VNode {
+  const { cid, name, isCurrent } = root;
+  const title = lastNameOf(entry.path) || root.title;
+  const button = (verb: string, onClick: () => unknown): VNode => (
+    <button
+      type="button"
+      aria-label={`${verb} ${title}`}
+      disabled={blocked !== null}
+      onClick={onClick}
+    >
+      {verb}
+    </button>
+  );
+  const open = (path: string): void => {
+    if (isShown) goTo('files', { cid, path });
+  };
+  const isEditable = name !== null && name.follows === null && entry.path !== '';
+  return (
+    <>
+      <ShareButton path={pathIn(cid, entry.path)} title={title} blocked={blocked} />
+      {isEditable && isCurrent && button('Rename', () => rename(name, entry, open))}
+      {isEditable &&
+        isCurrent &&
+        button('Delete', () => remove(name, entry, () => open(parentOf(entry.path))))}
+      {isEditable &&
+        !isCurrent &&
+        cid !== name.cid &&
+        button('Restore', () => restore(name, cid, entry))}
+    </>
+  );
+}
+
+export function FileView({ params, blocked }: { params: Params; blocked: string | null }): VNode {
+  const { path = '' } = params;
+  const root = useRoot(params);
+  const { cid, name, history, isCurrent, through } = root;
+  const everyMs = isCurrent ? nameEveryMs : againMs;
+  const live = usePolled(JSON.stringify(params), everyMs, () => loadEntry(params));
+  const published = useLive<PublicList>('v1/public', everyMs).data;
   // The agent names a path by its pin's CID.
   const error =
     live.error &&
     new ApiError(
       live.error.status,
       live.error.code,
-      live.error.message.replace(`${cid}/`, `${root}/`),
+      live.error.message.replace(/\bba[a-z2-7]{50,}\//, () => `${root.title}/`),
     );
-  const link = published && publicLinkOf(published, cid, path);
-  const buttons = ({ name, pinName, cid: target }: FileEntry): VNode => (
+  const link = published && publicLinkOf(published, root, path);
+  const editable = isCurrent && name?.follows === null ? name : null;
+  const titleOf = (entry: FileEntry): string =>
+    path === '' && through !== undefined ? root.title : entry.name || shortCid(entry.cid);
+  const buttons = (entry: FileEntry): VNode => (
     <>
-      {pinName !== null && <a href={linkTo('content', { cid })}>Copies and policy</a>}
-      <Download cid={cid} path={path} name={name} />
-      <button type="button" disabled={blocked !== null} onClick={() => giveName(target)}>
-        Give a name
-      </button>
-      {link && pinName !== null && path === '' && (
+      {through !== undefined && (
+        <a href={linkTo('files', { name: through })}>History and settings</a>
+      )}
+      {!isCurrent && entry.pinName !== null && (
+        <a href={linkTo('files', { pin: cid })}>Copies and policy</a>
+      )}
+      <Download cid={cid} path={path} name={path === '' ? (through ?? entry.name) : entry.name} />
+      <Actions root={root} entry={entry} blocked={blocked} isShown />
+      {!(isCurrent && path === '') && (
+        <button type="button" disabled={blocked !== null} onClick={() => giveName(entry.cid)}>
+          Give a name
+        </button>
+      )}
+      {link && !isCurrent && entry.pinName !== null && path === '' && (
         <PublishButton
-          title={pinName || shortCid(cid)}
+          title={entry.pinName || shortCid(cid)}
           isPublic={link.public}
           blocked={blocked}
           set={(isPublic) =>
@@ -202,28 +211,41 @@ export function FileView({ params, blocked }: { params: Params; blocked: string 
   );
   return (
     <>
-      <Breadcrumbs params={params} root={root} />
+      <Breadcrumbs root={root} path={path} />
       <Loaded live={{ ...live, error }}>
         {(entry) => (
-          <Card title={entry.name || shortCid(entry.cid)} aside={buttons(entry)}>
-            <p class="muted">
-              {entry.type === 'file' &&
-                `${size(entry.bytes)} · ${entry.mediaType?.split(';')[0]} · `}
-              <code>{entry.cid}</code>
-            </p>
-            {link?.public && (
-              <p>
-                <span class="muted">Public link: </span>
-                <PublicLink of={link} />
+          <>
+            {editable && entry.type === 'directory' && (
+              <FolderUpload name={editable} path={entry.path} blocked={blocked} />
+            )}
+            <Card title={titleOf(entry)} aside={buttons(entry)}>
+              <p class="muted">
+                {entry.type === 'file' &&
+                  `${size(entry.bytes)} · ${entry.mediaType?.split(';')[0]} · `}
+                <code>{entry.cid}</code>
               </p>
-            )}
-            <Blocked reason={blocked} />
-            {entry.type === 'directory' ? (
-              <Folder folder={entry} params={params} />
-            ) : (
-              <Preview cid={cid} file={entry} />
-            )}
-          </Card>
+              {link?.public && (
+                <p>
+                  <span class="muted">Public link: </span>
+                  <PublicLink of={link} />
+                </p>
+              )}
+              <Blocked reason={blocked} />
+              <ReadOnly root={root} entry={entry} />
+              {editable && history && entry.type !== 'directory' && entry.path !== '' && (
+                <FileVersions name={editable} history={history} file={entry} blocked={blocked} />
+              )}
+              {entry.type === 'directory' ? (
+                <Folder
+                  folder={entry}
+                  params={params}
+                  actionsOf={(one) => <Actions root={root} entry={one} blocked={blocked} />}
+                />
+              ) : (
+                <Preview key={entry.cid} cid={cid} file={entry} />
+              )}
+            </Card>
+          </>
         )}
       </Loaded>
     </>

@@ -1,26 +1,22 @@
-/** The names on the Files page, and one name with its versions. */
+/** The history and the settings of one name. */
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
 import type {
   FreshName,
   Name,
   NameDiff,
   NameHistory,
-  NamePage,
   NameRemoved,
   NameWritten,
 } from '../../../src/client/generated/types.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
-import { count, duration, moment, plural, shortCid, size } from '../format.ts';
+import { count, duration, moment, shortCid, size } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Badge, Blocked, Card, Empty, Facts, Loaded, Table } from '../parts/layout.tsx';
 import { PublicLink, PublicMark, PublishButton, warningsText } from '../parts/publishing.tsx';
 import { goTo, linkTo, type Params } from '../route.ts';
+import { linkToName } from '../tree.ts';
 
-/** A cluster has no more. */
-const namesMax = 1000;
-const namesShown = 10;
 const changesShown = 200;
 /** Two versions never change. */
 const diffEveryMs = 60_000;
@@ -50,45 +46,10 @@ export const giveName = (cid: string): Promise<void> =>
     },
     async ({ name = '' }) => {
       const done = await send<NameWritten>('PUT', urlOf(['v1', 'names', name]), { cid });
-      goTo('files', { name });
+      goTo('files', { cid: `@${name}` });
       return `@${name} points to it.${warningsText(done)}`;
     },
   );
-
-/** Follows the filter of the pins, and their order by date. It is hidden while there is no name. */
-export function Names({ params }: { params: Params }): VNode | null {
-  const { contains = '', sort, descending } = params;
-  const live = useLive<NamePage>(urlOf(['v1', 'names'], { limit: namesMax }), 5000);
-  const [showsAll, setShowsAll] = useState(false);
-  const names = live.data?.names.filter(({ name }) => name.includes(contains.toLowerCase())) ?? [];
-  if (names.length === 0) return null;
-  if (sort === 'date') names.sort((a, b) => a.version - b.version);
-  if (descending && sort !== 'size') names.reverse();
-  const more = names.length > namesShown && (
-    <button type="button" aria-pressed={showsAll} onClick={() => setShowsAll(!showsAll)}>
-      Show all
-    </button>
-  );
-  return (
-    <Card title={plural(names.length, 'name')} aside={more}>
-      <Table
-        isCompact
-        rows={showsAll ? names : names.slice(0, namesShown)}
-        keyOf={({ name }) => name}
-        columns={{
-          Name: ({ name, cid }) => <a href={linkTo('files', { cid, name })}>@{name}</a>,
-          Updated: ({ updatedAt }) => moment(updatedAt),
-          'Public link': (name) => <PublicLink of={name} />,
-          Versions: ({ name }) => (
-            <a href={linkTo('files', { name })} aria-label={`Versions of ${name}`}>
-              Versions
-            </a>
-          ),
-        }}
-      />
-    </Card>
-  );
-}
 
 const rollBack = (name: Name, { version, createdAt }: Version): Promise<void> =>
   act(
@@ -182,6 +143,7 @@ function Versions({ name, blocked }: Changing & { name: Name }): VNode {
   };
   return (
     <Card title="Versions" aside={<span class="muted">the last {name.keep} stay pinned</span>}>
+      <Empty>To get one file or folder back, open a version and restore it from there.</Empty>
       <Loaded live={live}>
         {({ versions, previous }) => (
           <Table
@@ -250,7 +212,7 @@ export function NameDetail({ params, blocked }: Changing & { params: Params }): 
   const live = useLive<FreshName>(urlOf(['v1', 'names', params.name ?? '']));
   const buttons = (name: Name): VNode => (
     <>
-      <a href={linkTo('files', { cid: name.cid, name: name.name })}>Open</a>
+      <a href={linkToName(name.name)}>Open</a>
       <PublishButton
         title={`@${name.name}`}
         isPublic={name.public}
@@ -290,7 +252,7 @@ export function NameDetail({ params, blocked }: Changing & { params: Params }): 
             <Facts
               of={{
                 Updated: moment(name.updatedAt),
-                Copies: <a href={linkTo('content', { cid: name.cid })}>Copies and policy</a>,
+                Copies: <a href={linkTo('files', { pin: name.cid })}>Copies and policy</a>,
                 ...(name.domains.length > 0 && { Domains: name.domains.join(', ') }),
                 ...(!name.listing && { Listings: 'off' }),
                 ...(name.previousFilesMs > 0 && {

@@ -179,7 +179,7 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
         title={name}
         aside={
           <>
-            <a href={linkTo('content', { node: name })}>Its pins</a>
+            <a href={linkTo('files', { view: 'copies', node: name })}>Its pins</a>
             {blocked !== null ? (
               <span class="muted">No actions: {blocked}.</span>
             ) : (

@@ -93,7 +93,9 @@ function Fleet({ status }: { status: StatusPage }): VNode {
           Pins: ({ name, peerId }) => {
             const usage = usages.get(peerId);
             if (usage === undefined) return unknown;
-            return <a href={linkTo('content', { node: name })}>{count(usage.pins)}</a>;
+            return (
+              <a href={linkTo('files', { view: 'copies', node: name })}>{count(usage.pins)}</a>
+            );
           },
           Stored: (member) => <Stored usage={currentOf(member)} />,
           Free: (member) => <Free usage={currentOf(member)} />,

@@ -2,12 +2,13 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { listOf } from '../../../src/base/words.ts';
+import type { PinWritten } from '../../../src/client/generated/types.ts';
 import type { ShownPin } from '../../../src/pinset/pins/listing.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 import { everywhereMax } from '../../../src/wire/pin-rule.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
-import { moment, size, unknown } from '../format.ts';
+import { moment, plural, size, unknown } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Download } from '../parts/download.tsx';
 import { Badge, Blocked, Card, Facts, Loaded, Meter, Table } from '../parts/layout.tsx';
@@ -105,6 +106,15 @@ const changePolicy = (pin: ShownPin): Promise<void> =>
     },
   );
 
+/** Why a pin stays after its removal, or null if it is gone. */
+export function whyKept({ keptFor = [], keptForShares = 0 }: PinWritten): string | null {
+  const reasons = [
+    ...(keptFor.length > 0 ? [`as a version of ${listOf(keptFor.map((name) => `@${name}`))}`] : []),
+    ...(keptForShares > 0 ? [`until the end of ${plural(keptForShares, 'share')}`] : []),
+  ];
+  return reasons.length === 0 ? null : reasons.join(', and ');
+}
+
 function CopyState({ copy, isLost }: { copy: Copy; isLost: boolean }): VNode {
   if (isLost) return <Badge tone="bad">node is down</Badge>;
   if (copy.verified) return <Badge tone="good">verified</Badge>;
@@ -124,9 +134,9 @@ export function PinDetail({ cid, status }: { cid: string; status: StatusPage }):
     const body = <p>Every node deletes its copy of “{pin.name || cid}”. This cannot be undone.</p>;
     setRemoving(true);
     await act({ title: 'Remove this pin?', body, confirm: 'Remove', harmful: true }, async () => {
-      const { keptFor = [] } = await send<{ keptFor?: string[] }>('DELETE', urlAt(pin));
-      if (keptFor.length > 0) return `It stays pinned as a version of ${listOf(keptFor)}.`;
-      goTo('content');
+      const kept = whyKept(await send<PinWritten>('DELETE', urlAt(pin)));
+      if (kept !== null) return `It stays pinned ${kept}.`;
+      goTo('files', { view: 'copies' });
       await new Promise((resolve) =>
         addEventListener('hashchange', () => setTimeout(resolve, 100), { once: true }),
       );

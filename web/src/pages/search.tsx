@@ -9,10 +9,10 @@ import { plural, shortCid } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Download } from '../parts/download.tsx';
 import { Graph } from '../parts/graph.tsx';
-import { Badge, Card, Empty, Loaded } from '../parts/layout.tsx';
-import { Preview, urlBelow } from '../parts/preview.tsx';
+import { Badge, Card, Choice, Empty, Loaded } from '../parts/layout.tsx';
+import { Preview } from '../parts/preview.tsx';
 import { goTo, linkTo, onSubmit } from '../route.ts';
-import { Choice } from './content.tsx';
+import { linkToName, urlBelow } from '../tree.ts';
 import type { PageProps } from './page.ts';
 
 const mediaTypes = [
@@ -105,9 +105,13 @@ export function Search({ status, params }: PageProps): VNode {
                         <p>{marked(hit)}</p>
                         <div class="buttons">
                           <Download cid={hit.cid} path={hit.path} name={hit.name} />
-                          <a href={linkTo('content', { cid: hit.cid })}>
-                            In pin {hit.pinName || shortCid(hit.cid)}
-                          </a>
+                          {hit.inName ? (
+                            <a href={linkToName(hit.inName, hit.path)}>In @{hit.inName}</a>
+                          ) : (
+                            <a href={linkTo('files', { pin: hit.cid })}>
+                              In pin {hit.pinName || shortCid(hit.cid)}
+                            </a>
+                          )}
                         </div>
                       </li>
                     ))}

@@ -1,4 +1,5 @@
-/** Packs a dropped folder as tar. The blob refers to the files, so they are not read into memory. */
+/** Packs a local folder as tar. The blob refers to the files, so they are not read into memory. */
+import type { LocalFolder } from './chosen-files.ts';
 
 const blockBytes = 512;
 const encoder = new TextEncoder();
@@ -44,22 +45,12 @@ function entry(path: string, file: File | null): BlobPart[] {
   return [...start, file ?? '', padding(size)];
 }
 
-export const fileOf = (found: FileSystemEntry): Promise<File> =>
-  new Promise((resolve, reject) => (found as FileSystemFileEntry).file(resolve, reject));
-
-async function* partsOf(folder: FileSystemEntry, above: string): AsyncGenerator<BlobPart> {
-  const reader = (folder as FileSystemDirectoryEntry).createReader();
-  const next = () =>
-    new Promise<FileSystemEntry[]>((resolve, reject) => reader.readEntries(resolve, reject));
-  for (let page = await next(); page.length > 0; page = await next())
-    for (const child of page) {
-      yield* entry(above + child.name, child.isFile ? await fileOf(child) : null);
-      if (child.isDirectory) yield* partsOf(child, `${above}${child.name}/`);
-    }
+function* partsOf(folder: LocalFolder, above: string): Generator<BlobPart> {
+  for (const [name, child] of folder) {
+    yield* entry(above + name, child instanceof File ? child : null);
+    if (child instanceof Map) yield* partsOf(child, `${above}${name}/`);
+  }
 }
 
-export async function archiveOf(folder: FileSystemEntry): Promise<Blob> {
-  const parts: BlobPart[] = [];
-  for await (const part of partsOf(folder, '')) parts.push(part);
-  return new Blob([...parts, new Uint8Array(2 * blockBytes)], { type: 'application/x-tar' });
-}
+export const archiveOf = (folder: LocalFolder): Blob =>
+  new Blob([...partsOf(folder, ''), new Uint8Array(2 * blockBytes)]);

@@ -9,7 +9,8 @@ export const severityTone = (severity: string): Tone =>
 
 /** The page with the details. */
 function linkOf({ code, nodes: [node, ...more] }: Incident): [href: string, label: string] | null {
-  if (code === 'under-replicated') return [linkTo('content', { state: code }), 'Show pins'];
+  if (code === 'under-replicated')
+    return [linkTo('files', { view: 'copies', state: code }), 'Show pins'];
   if (node === undefined) return null;
   if (code === 'daemon-down') return [linkTo('daemons', { node }), 'Show daemon'];
   return more.length > 0

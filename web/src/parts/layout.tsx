@@ -48,6 +48,26 @@ export const Facts = ({ of }: { of: Readonly<Record<string, ComponentChildren>> 
   </dl>
 );
 
+/** A filter that applies as soon as it is chosen. */
+export const Choice = (props: {
+  label: string;
+  name: string;
+  value?: string | undefined;
+  of: readonly string[];
+}): VNode => (
+  <label>
+    {props.label}
+    <select name={props.name} onChange={({ currentTarget }) => currentTarget.form?.requestSubmit()}>
+      <option value="">any</option>
+      {props.of.map((value) => (
+        <option key={value} selected={value === props.value}>
+          {value}
+        </option>
+      ))}
+    </select>
+  </label>
+);
+
 export function Meter(props: {
   percent: number | null | undefined;
   tone?: Tone;

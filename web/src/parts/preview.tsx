@@ -8,6 +8,7 @@ import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { ExtractedText, FileEntry } from '../../../src/client/generated/types.ts';
 import { get, request, urlOf } from '../api.ts';
 import { count, size } from '../format.ts';
+import { urlBelow } from '../tree.ts';
 import { charsetOf, decode, isText, legacyCharsets } from './charset.ts';
 import { Empty } from './layout.tsx';
 import { Markdown } from './markdown.tsx';
@@ -20,9 +21,6 @@ const blobBytesMax = 200e6;
  * requests, and keeps a click on a link from emptying the frame.
  */
 const noRequests = `<!doctype html><meta http-equiv="Content-Security-Policy" content="default-src 'none'"><base target="_blank">`;
-
-export const urlBelow = (route: string, cid: string, path: string, query = {}): string =>
-  urlOf(['v1', route, cid, ...path.split('/').filter(Boolean)], query);
 
 const dataUrlOf = (blob: Blob): Promise<string> =>
   new Promise((resolve, reject) => {

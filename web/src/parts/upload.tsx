@@ -1,60 +1,63 @@
-/** Adds files and folders by drag and drop or from a file dialog, each as its own pin. */
+/** Takes files and folders by drag and drop or from a file dialog, and shows their progress. */
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { AddedContent } from '../../../src/client/generated/types.ts';
-import { act, eachOf } from '../actions.tsx';
-import { authorization, errorOf, urlOf } from '../api.ts';
-import { plural } from '../format.ts';
-import { archiveOf, fileOf } from './folder-archive.ts';
+import { prepare } from '../actions.tsx';
+import { authorization, errorOf } from '../api.ts';
+import { type LocalEntry, type LocalFolder, treeOfChosen, treeOfDropped } from './chosen-files.ts';
+import { archiveOf } from './folder-archive.ts';
 import { Meter } from './layout.tsx';
 
+interface UploadRequest {
+  readonly method: 'POST' | 'PUT';
+  readonly url: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** A folder is sent as tar. */
+  readonly entry: LocalEntry;
+  /** Stands beside the progress. */
+  readonly title: string;
+}
+
+export type SendUpload = <Answer>(request: UploadRequest) => Promise<Answer>;
+
 /** `fetch` does not report the progress of an upload. */
-function post(
-  name: string,
-  body: Blob,
+function transmit<Answer>(
+  { method, url, headers, entry }: UploadRequest,
   onPercent: (percent: number) => void,
-): Promise<AddedContent> {
+): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const sent = new XMLHttpRequest();
-    sent.open('POST', urlOf(['v1', 'content'], { name }));
-    const type = body instanceof File ? 'application/octet-stream' : body.type;
-    for (const header of Object.entries({ ...authorization(), 'content-type': type }))
+    sent.open(method, url);
+    const type = entry instanceof File ? 'application/octet-stream' : 'application/x-tar';
+    for (const header of Object.entries({ ...authorization(), ...headers, 'content-type': type }))
       sent.setRequestHeader(...header);
     sent.upload.onprogress = ({ loaded, total }) => onPercent((100 * loaded) / total);
     sent.onloadend = () =>
-      sent.status === 201
+      sent.status === 200 || sent.status === 201
         ? resolve(JSON.parse(sent.responseText))
         : reject(errorOf(sent.status, sent.responseText));
-    sent.send(body);
+    sent.send(entry instanceof File ? entry : archiveOf(entry));
   });
 }
 
-/** `blocked` says why nothing can be added now. */
-export function Upload({ blocked }: { blocked: string | null }): VNode {
-  const input = useRef<HTMLInputElement>(null);
-  const [isOver, setOver] = useState(false);
-  const [progress, setProgress] = useState<{ name: string; percent: number } | null>(null);
+interface UploadProps {
+  readonly invitation: string;
+  /** Why nothing can be added now. */
+  readonly blocked: string | null;
+  store(chosen: LocalFolder, send: SendUpload): Promise<void>;
+  makeFolder(): void;
+}
 
-  const add = (items: readonly (File | FileSystemEntry)[]): Promise<void> =>
-    act(null, async () => {
-      let renames = '';
-      try {
-        await eachOf(items, async (item) => {
-          const { name } = item;
-          setProgress({ name, percent: 0 });
-          const body =
-            item instanceof File ? item : await (item.isFile ? fileOf(item) : archiveOf(item));
-          const { renamedFrom } = await post(name, body, (percent) =>
-            setProgress({ name, percent }),
-          );
-          if (renamedFrom)
-            renames += ` ${renamedFrom} has the same content, and is now named ${name}.`;
-        });
-        return `Added ${items.length === 1 ? items[0]?.name : plural(items.length, 'pin')}.${renames}`;
-      } finally {
-        setProgress(null);
-      }
-    });
+export function Upload({ invitation, blocked, store, makeFolder }: UploadProps): VNode {
+  const filesInput = useRef<HTMLInputElement>(null);
+  const folderInput = useRef<HTMLInputElement>(null);
+  const [isOver, setOver] = useState(false);
+  const [progress, setProgress] = useState<{ title: string; percent: number } | null>(null);
+
+  const send: SendUpload = <Answer,>(request: UploadRequest) => {
+    const show = (percent: number): void => setProgress({ title: request.title, percent });
+    show(0);
+    return transmit<Answer>(request, show).finally(() => setProgress(null));
+  };
 
   function onDrop(event: DragEvent): void {
     event.preventDefault();
@@ -62,15 +65,17 @@ export function Upload({ blocked }: { blocked: string | null }): VNode {
     const items = [...(event.dataTransfer?.items ?? [])].flatMap(
       (item) => item.webkitGetAsEntry() ?? item.getAsFile() ?? [],
     );
-    if (items.length > 0 && blocked === null) void add(items);
+    if (items.length > 0 && blocked === null)
+      void prepare(async () => store(await treeOfDropped(items), send));
   }
 
-  function onChosen(): void {
-    const files = [...(input.current?.files ?? [])];
-    if (input.current) input.current.value = '';
-    if (files.length > 0) void add(files);
+  function onChosen({ currentTarget: input }: { currentTarget: HTMLInputElement }): void {
+    const files = [...(input.files ?? [])];
+    input.value = '';
+    if (files.length > 0) void prepare(() => store(treeOfChosen(files), send));
   }
 
+  const disabled = blocked !== null;
   return (
     <section
       aria-label="Upload"
@@ -83,25 +88,36 @@ export function Upload({ blocked }: { blocked: string | null }): VNode {
       }}
     >
       {progress === null ? (
-        <span>
-          {blocked === null
-            ? 'Drop files or folders here to store and index them.'
-            : `Nothing can be added: ${blocked}.`}
-        </span>
+        <span>{blocked === null ? invitation : `Nothing can be added: ${blocked}.`}</span>
       ) : (
         <span>
-          {progress.name} <Meter percent={progress.percent} />
+          {progress.title} <Meter percent={progress.percent} />
         </span>
       )}
-      <button
-        type="button"
-        class="primary"
-        disabled={blocked !== null}
-        onClick={() => input.current?.click()}
-      >
-        Choose files
-      </button>
-      <input ref={input} type="file" multiple hidden onChange={onChosen} />
+      <span class="buttons">
+        <button
+          type="button"
+          class="primary"
+          disabled={disabled}
+          onClick={() => filesInput.current?.click()}
+        >
+          Choose files
+        </button>
+        <button type="button" disabled={disabled} onClick={() => folderInput.current?.click()}>
+          Choose a folder
+        </button>
+        <button type="button" disabled={disabled} onClick={makeFolder}>
+          New folder
+        </button>
+      </span>
+      <input ref={filesInput} type="file" multiple hidden onChange={onChosen} />
+      <input
+        ref={folderInput}
+        type="file"
+        hidden
+        onChange={onChosen}
+        {...{ webkitdirectory: true }}
+      />
     </section>
   );
 }

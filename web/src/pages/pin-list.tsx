@@ -1,15 +1,15 @@
-/** The pins, a page at a time, with filters and upload. */
+/** Every pin with its copies, a page at a time, filtered by name, label, state or node. */
 import type { VNode } from 'preact';
 import type { ShownPin } from '../../../src/pinset/pins/listing.ts';
 import { get, urlOf } from '../api.ts';
 import { count, shortCid, size } from '../format.ts';
 import { usePolled } from '../live.ts';
-import { Card, Loaded, Table } from '../parts/layout.tsx';
+import { Card, Choice, Loaded, Table } from '../parts/layout.tsx';
 import { PublicMark } from '../parts/publishing.tsx';
-import { Upload } from '../parts/upload.tsx';
 import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
-import { namesDown, type PageProps, whyNoChanges } from './page.ts';
-import { Copies, Labels, PinDetail } from './pin-detail.tsx';
+import { cidIn } from '../tree.ts';
+import { namesDown, type PageProps } from './page.ts';
+import { Copies, Labels } from './pin-detail.tsx';
 
 const pageSize = 50;
 /** A filter that matches little is followed for this many requests before the user is asked. */
@@ -28,40 +28,19 @@ async function loadPins(query: Params): Promise<PinPage> {
   return page;
 }
 
-export const Choice = (props: {
-  label: string;
-  name: string;
-  value?: string | undefined;
-  of: readonly string[];
-}): VNode => (
-  <label>
-    {props.label}
-    <select name={props.name} onChange={({ currentTarget }) => currentTarget.form?.requestSubmit()}>
-      <option value="">any</option>
-      {props.of.map((value) => (
-        <option key={value} selected={value === props.value}>
-          {value}
-        </option>
-      ))}
-    </select>
-  </label>
-);
-
-function Pins({ status, params }: PageProps): VNode {
+export function PinList({ status, params }: PageProps): VNode {
   const { name, label, state, node, after } = params;
   const down = namesDown(status);
   const filter = { name, label, state, node };
   const isFiltered = Object.values(filter).some(Boolean);
   const key = JSON.stringify([filter, after]);
   const live = usePolled(key, isFiltered ? 5000 : 2000, () => loadPins({ ...filter, after }));
+  const view = 'copies';
   // A CID in the name field opens that pin.
-  const apply = (fields: Params): void =>
-    goTo(
-      'content',
-      /^(Qm\w{44}|ba[a-z2-7]{50,})$/.test(fields.name?.trim() ?? '')
-        ? { cid: fields.name?.trim() }
-        : fields,
-    );
+  const apply = (fields: Params): void => {
+    const pin = cidIn(fields.name);
+    goTo('files', pin === undefined ? { view, ...fields } : { pin });
+  };
   return (
     <Card title={status.replication ? `Pins (${count(status.replication.pins)})` : 'Pins'}>
       <form key={JSON.stringify(filter)} class="filters" onSubmit={onSubmit(apply)}>
@@ -96,7 +75,7 @@ function Pins({ status, params }: PageProps): VNode {
               columns={{
                 Name: (pin) => (
                   <>
-                    <a href={linkTo('content', { cid: pin.cid })}>{pin.name || '(no name)'}</a>
+                    <a href={linkTo('files', { pin: pin.cid })}>{pin.name || '(no name)'}</a>
                     <PublicMark of={pin} />
                   </>
                 ),
@@ -111,25 +90,14 @@ function Pins({ status, params }: PageProps): VNode {
               }}
             />
             <nav class="buttons" aria-label="Pages of pins">
-              {after && <a href={linkTo('content', filter)}>First page</a>}
+              {after && <a href={linkTo('files', { view, ...filter })}>First page</a>}
               {next !== null && (
-                <a href={linkTo('content', { ...filter, after: next })}>Next page</a>
+                <a href={linkTo('files', { view, ...filter, after: next })}>Next page</a>
               )}
             </nav>
           </>
         )}
       </Loaded>
     </Card>
-  );
-}
-
-export function Content(props: PageProps): VNode {
-  const { status, params } = props;
-  if (params.cid !== undefined) return <PinDetail cid={params.cid} status={status} />;
-  return (
-    <>
-      <Upload blocked={whyNoChanges(status)} />
-      <Pins {...props} />
-    </>
   );
 }
