@@ -252,6 +252,12 @@ export function searchedOf(db: DatabaseSync, versions: NameRecord['versions']): 
   return versions.find(({ cid }) => indexingOf(db, cid) === 'done') ?? versions[0];
 }
 
+export const namesSearched = defineQuery(z.object({ name: z.string() }), (db, { name }) => {
+  const row = indexGet(db, nameRows.at(name));
+  const record = row && nameRecord(row);
+  return record && searchedOf(db, record.versions).cid;
+});
+
 /** The entries of the history. */
 export const shownVersions = <Version extends NewVersion>(
   versions: readonly Version[],

@@ -14,6 +14,7 @@ import {
   namesGet,
   namesIndexing,
   namesList,
+  namesSearched,
   namesWithIpns,
   namesWithSurplus,
 } from './names.ts';
@@ -112,6 +113,7 @@ const table = {
   'names.withIpns': namesWithIpns,
   'names.withSurplus': namesWithSurplus,
   'names.indexing': namesIndexing,
+  'names.searched': namesSearched,
   'tree.sorted': treeSorted,
   'tree.searched': treeSearched,
   'public.has': publicHas,

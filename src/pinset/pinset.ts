@@ -27,7 +27,13 @@ import {
   siteWarnings,
   withPublicMarks,
 } from './public/marks.ts';
-import { resolveCid, resolveGraphNode, resolveName } from './references.ts';
+import {
+  resolveCid,
+  resolveGraphNode,
+  resolveInVersion,
+  resolveName,
+  resolveSearched,
+} from './references.ts';
 import { releaseOldVersions, releaseReplacedPins } from './releases.ts';
 import { createProviderHints } from './requests/provider-hints.ts';
 import { createPinningRequests } from './requests/requests.ts';
@@ -151,7 +157,13 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       publishedPath: async (name: string, timeoutMs: Ms) =>
         (await records()).publishedPath(deps, name, timeoutMs),
     },
-    references: bound(deps, { resolveCid, resolveName, resolveGraphNode }),
+    references: bound(deps, {
+      resolveCid,
+      resolveName,
+      resolveSearched,
+      resolveInVersion,
+      resolveGraphNode,
+    }),
     requests: createPinningRequests(deps, hints),
     published: {
       ...bound(deps, {

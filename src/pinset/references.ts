@@ -1,7 +1,7 @@
 /** Finds what a user's text stands for: a CID in any spelling, or `@NAME`, each with a path. */
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../base/brand.ts';
-import { errorText } from '../base/error.ts';
+import { asAgentError, errorText } from '../base/error.ts';
 import { wrongField } from '../base/problem-error.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { cidOf, cidReferenceOf } from '../content/formats/cid-reference.ts';
@@ -35,6 +35,25 @@ export async function resolveName(
   return (await existingName(deps, reference.name, how)).versions[0].cid + reference.path;
 }
 
+/** Like `resolveName`, but with the version that search has, which may be behind a run of edits. */
+export async function resolveSearched(deps: Deps, text: string, how: Reading): Promise<string> {
+  const reference = nameReferenceOf(text);
+  if (reference === null) return text;
+  const { value: cid } = await deps.query('names.searched', { name: reference.name }, how);
+  if (cid === null) throw noName(reference.name);
+  return cid + reference.path;
+}
+
+/** The CID that the path had in a version of the name. null if the name does not keep that one. */
+export async function resolveInVersion(
+  deps: Deps,
+  { name, root, path }: { readonly name: string; readonly root: string; readonly path: string },
+): Promise<CidText | null> {
+  const { versions } = await existingName(deps, name, localRead);
+  const isKept = versions.some(({ cid }) => cid === root);
+  return isKept ? cidOf(await followPath(deps, `${root}/${path}`)) : null;
+}
+
 /** Loads blocks at and below `root`, from other nodes if need be. */
 export const blockLoader =
   (deps: Pick<Deps, 'block'>, root: CID) =>
@@ -43,12 +62,19 @@ export const blockLoader =
 
 /** Returns the CID at the path, or a text without a path as it is. The root need not be pinned. */
 async function followPath(deps: Deps, text: string): Promise<string> {
-  const { cid: root, names } = cidReferenceOf(text.trim());
+  const { cid: root, names } = cidReferenceOf(text);
   if (names.length === 0) return text;
   const { resolvePath } = await import('../content/formats/resolve-path.ts');
   const start = parseCid(root, 'cid');
   return String(await resolvePath(start, names, blockLoader(deps, start)));
 }
+
+/** White space at the end of a pasted path belongs to it only if such a file exists. */
+const followPasted = (deps: Deps, text: string): Promise<string> =>
+  followPath(deps, text).catch((thrown: unknown) => {
+    if (text === text.trimEnd() || asAgentError(thrown).code !== 'not-found') throw thrown;
+    return followPath(deps, text.trimEnd());
+  });
 
 /** Replaces `@NAME[/path]` with the CID that lies there. Other text passes unchanged. */
 export async function resolveToText(deps: Deps, text: string, how: Reading): Promise<string> {
@@ -62,7 +88,7 @@ export const resolveCid = async (deps: Deps, text: string, how = localRead): Pro
 
 /** Like `resolveCid`, but a CID may have a path too. */
 export const resolvePathCid = async (deps: Deps, text: string, how = localRead): Promise<CidText> =>
-  cidOf(await followPath(deps, await resolveName(deps, text, how)));
+  cidOf(await followPasted(deps, await resolveToText(deps, text, how)));
 
 /** The CID of a text without a path, if the nodes can hold its content. Throws `bad-request`. */
 export function targetOf(text: string): Target {
@@ -77,7 +103,7 @@ export function targetOf(text: string): Target {
 
 /** What is to be pinned for a CID or `@NAME`, with or without a path. */
 export const resolveTarget = async (deps: Deps, text: string, how: Reading): Promise<Target> =>
-  targetOf(await followPath(deps, await resolveToText(deps, text, how)));
+  targetOf(await followPasted(deps, await resolveToText(deps, text, how)));
 
 /** Users' own graph nodes may begin with `@` too, so only an existing name is replaced. */
 export async function resolveGraphNode(deps: Deps, node: string, how: Reading): Promise<string> {

@@ -74,7 +74,11 @@ async function edit(context: Context, places: readonly Place[], changes: Change[
   const send = (confirmPublic: boolean): Promise<NameWritten> =>
     context.client.editNameFiles({ name, expectedVersion, confirmPublic, body: { changes } });
   const done = await send(yes === true).catch(async (thrown: unknown) => {
-    if (!(thrown instanceof ClientError) || thrown.code !== 'needs-confirmation') throw thrown;
+    if (!(thrown instanceof ClientError)) throw thrown;
+    // If the name itself is missing, this says so.
+    if (thrown.code === 'not-found' && changes.every(({ type }) => type !== 'put'))
+      await context.client.getName({ name });
+    if (thrown.code !== 'needs-confirmation') throw thrown;
     const problem = `@${name} is public, so what is copied into it becomes public too`;
     if (await isConfirmed(context.io, problem)) return send(true);
     throw thrown;
@@ -95,13 +99,23 @@ async function uploadOf(context: Context, local: string, target: Place, isPublic
   const isInto = target.isInto || (!tree?.isFolder && (await isFolderAt(context, target)));
   if (tree === null && isInto)
     throw new ExitError('usage', `standard input needs a file name, such as @${target.name}/a.txt`);
-  const path = isInto ? posix.join(target.path, basename(resolve(local))) : target.path;
+  // As with `cp -r`, `FOLDER/.` stands for the entries of the folder.
+  const last = basename(local) === '.' ? '' : basename(resolve(local));
+  const path = [target.path, isInto ? last : ''].filter(Boolean).join('/');
   for (const each of tree?.skipped ?? [])
-    context.io.err(`bellwether: left out ${clean(each)}: neither a file nor a folder\n`);
+    context.io.err(`bellwether: left out ${clean(each)}: put stores no links or devices\n`);
   for (const each of tree?.hiddenLeftOut ?? [])
     context.io.err(`bellwether: left out ${clean(each)}: hidden; --hidden includes it\n`);
   if (isPublic && tree !== null) guardTree(context, local, tree, undefined, 'Put it elsewhere');
   return { local, tree, path };
+}
+
+/** Refuses two sources that would overwrite each other. */
+function checkDistinct(paths: readonly string[], { name, path: folder }: Place): void {
+  const seen = new Set<string>();
+  const twice = paths.find((path) => path !== folder && seen.size === seen.add(path).size);
+  if (twice !== undefined)
+    throw new ExitError('usage', `two of the sources would become @${name}/${clean(twice)}`);
 }
 
 async function put(context: Context): Promise<void> {
@@ -112,6 +126,10 @@ async function put(context: Context): Promise<void> {
   // List all paths first, so that a wrong one stops the command before anything is sent.
   const uploads: Upload[] = [];
   for (const local of sources) uploads.push(await uploadOf(context, local, target, isPublic));
+  checkDistinct(
+    uploads.map(({ path }) => path),
+    target,
+  );
   let expectedVersion = optionsOf(context).ifVersion;
   for (const [at, { local, tree, path }] of uploads.entries()) {
     const progress = createProgress(io, local, tree?.bytes ?? null);
@@ -157,6 +175,10 @@ function move(context: Context): Promise<void> {
   const places = sources.map(placeOf);
   if (places.some(({ name }) => name !== target.name))
     throw new ExitError('usage', "mv works within one name; between two, use 'cp' and then 'rm'");
+  checkDistinct(
+    places.map(({ path }) => posix.join(target.path, posix.basename(path))),
+    target,
+  );
   const moves = places.map(({ path }): Change => ({ type: 'move', from: path, to: target.path }));
   return edit(context, [target], [...folderFor(target), ...moves]);
 }
@@ -173,6 +195,10 @@ async function copyOf(context: Context, text: string, target: Place): Promise<Ch
 
 async function copy(context: Context): Promise<void> {
   const [sources, target] = withTarget(context);
+  checkDistinct(
+    sources.map((text) => posix.join(target.path, posix.basename(text))),
+    target,
+  );
   const changes = folderFor(target);
   for (const source of sources) changes.push(await copyOf(context, source, target));
   return edit(context, [target], changes);

@@ -4,8 +4,8 @@ import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
 import { AgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
-import type { Client, FilePage } from '../../client/index.ts';
-import { isName } from '../../content/formats/name-reference.ts';
+import { type Client, ClientError, type FilePage } from '../../client/index.ts';
+import { isName, isNameReference } from '../../content/formats/name-reference.ts';
 import { asMissing } from '../client/failure.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -38,8 +38,18 @@ async function placeOf(context: Context, text: string): Promise<Place> {
   const place =
     (await placeInName(context.client, text)) ??
     cidPlaceOf(text) ??
-    (await newestPlaceOf(context, text));
+    (await newestPlaceOf(context, text).catch((thrown: unknown) => {
+      // A token for one name may not list pins, and its name does not exist before the first write.
+      if (!isNameReference(text) || !(thrown instanceof ClientError) || thrown.code !== 'forbidden')
+        throw thrown;
+      return null;
+    }));
   if (place !== null) return place;
+  if (isNameReference(text))
+    throw new AgentError(
+      'not-found',
+      `no name ${text.slice(1).split('/')[0]}, and no pin has that name`,
+    );
   throw new AgentError('not-found', `${text.split('/')[0]} is no CID, and no pin has that name`);
 }
 

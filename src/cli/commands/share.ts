@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseDuration } from '../../base/units.ts';
+import { shareSecondsMax } from '../../pinset/shares/rules.ts';
 import { shareIdOf, shareSecret } from '../../wire/share.ts';
 import type { Act, Context } from '../command.ts';
 import { withNewestPin } from '../pin-name.ts';
@@ -9,11 +10,14 @@ import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { clean, tableOf } from '../table.ts';
 
 const weekMs = 7 * 86_400_000;
+const lifetimeMsMax = shareSecondsMax * 1000;
 
 function lifetimeMs(text: string): number {
   const ms = parseDuration(text);
-  if (ms) return ms;
-  throw new InvalidArgumentError('It takes a duration with its unit, such as 2h or 30d.');
+  if (ms && ms <= lifetimeMsMax) return ms;
+  throw new InvalidArgumentError(
+    'It takes a duration with its unit, such as 2h or 30d, of up to 366d.',
+  );
 }
 
 async function create(context: Context): Promise<void> {

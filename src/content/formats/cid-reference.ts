@@ -29,7 +29,7 @@ function decoded(text: string): CidText | null {
 }
 
 /** A `%` that starts no escape stands for itself, as in a browser. */
-function unescaped(part: string): string {
+export function unescaped(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {

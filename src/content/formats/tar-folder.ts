@@ -57,7 +57,7 @@ function mustBePlain(name: string, header: tar.Header): void {
   if (storedTypes.has(type)) return;
   const remedy =
     type === 'symlink'
-      ? '; --dereference packs its target instead, and preserve=true keeps it'
+      ? '; --dereference packs its target instead, and an add with preserve=true keeps it'
       : '';
   throw refusedEntry(name, `is a ${type}: only files and folders can be added${remedy}`);
 }

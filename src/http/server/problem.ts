@@ -92,6 +92,14 @@ export const typeRefusal = (): ProblemError =>
     { status: 415 },
   );
 
+/** A form is refused, because it would be stored with its boundaries and headers. */
+export const formRefusal = (): ProblemError =>
+  new ProblemError(
+    'bad-request',
+    'Content-Type: got a form. Send the bytes of the file as the body, as `curl -T FILE` does',
+    { status: 415 },
+  );
+
 /** A compressed body is refused, because it would be stored compressed. */
 export const encodingRefusal = (encoding: string): ProblemError =>
   new ProblemError(

@@ -80,6 +80,8 @@ interface RouteBase {
   readonly forOneName?: NameOpening;
   /** Content types of a body that the handler reads as a stream. */
   readonly streams?: readonly string[];
+  /** Reads a body of any other type, or of none, as the first of `streams`. A form is refused. */
+  readonly takesAnyFile?: true;
   /**
    * Request headers to document, with their descriptions. The client repeats a write only if
    * `Idempotency-Key` is among them.

@@ -18,7 +18,14 @@ import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './conne
 import { type Dialect, dialectScopeOf, sendError } from './dialect.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
-import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
+import {
+  encodingRefusal,
+  formRefusal,
+  problemOf,
+  refusePart,
+  sendProblem,
+  typeRefusal,
+} from './problem.ts';
 import { createReadGate } from './read-gate.ts';
 import { inRequestSpan, traceRequest } from './request-tracing.ts';
 import type { Route } from './route.ts';
@@ -75,7 +82,7 @@ function refuseByRole(agent: Agent, { fromLeecher }: Route): void {
  */
 function refuseByType(
   request: FastifyRequest,
-  { streams, body }: Route,
+  { streams, body, takesAnyFile }: Route,
   all: Set<string>,
   takesAny: boolean,
 ): void {
@@ -86,6 +93,11 @@ function refuseByType(
   const range = request.headers['content-range'];
   if (takesBody && range !== undefined) refusePart(range);
   const type = request.headers['content-type']?.split(';')[0]?.trim().toLowerCase();
+  if (takesAnyFile && !streams?.includes(type ?? '')) {
+    if (type?.startsWith('multipart/')) throw formRefusal();
+    request.headers['content-type'] = streams?.[0];
+    return;
+  }
   if (type === undefined || takesAny) return;
   if (streams ? !streams.includes(type) : body !== undefined && all.has(type)) throw typeRefusal();
 }

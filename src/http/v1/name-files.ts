@@ -4,6 +4,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { wrongField } from '../../base/problem-error.ts';
+import { unescaped } from '../../content/formats/cid-reference.ts';
 import { nameField } from '../../content/formats/name-reference.ts';
 import { readTar } from '../../content/formats/tar-folder.ts';
 import type { Moved } from '../../pinset/names/changes.ts';
@@ -24,7 +25,7 @@ const bodyTypes = ['application/octet-stream', tarType];
 const params = z.object({ name: nameField, '*': z.string().max(4096) });
 const query = z.strictObject({ timeoutMs, expectedVersion });
 const conditions = {
-  'If-Match': 'In quotes, the version that the name must have, or the CID that the file must have',
+  'If-Match': "In quotes, the name's version, the file's CID, or the ETag of a read of the file",
 };
 const answers = {
   200: { description: 'Committed, and `min` holders have it', schema: 'NameWritten' },
@@ -36,15 +37,36 @@ interface Conditions {
   readonly expectedCid?: string | null;
 }
 
+type References = Agent['pinset']['references'];
+
+/** The CID that `If-Match` expects of the file. It may give a read's ETag instead. */
+async function expectedCidOf(
+  references: References,
+  name: string,
+  match: string,
+): Promise<string | undefined> {
+  const [, cid, path] = /^"([A-Za-z]\w{7,200})(\/[^"]*)?"$/.exec(match) ?? [];
+  if (cid === undefined || path === undefined) return cid;
+  const found = await references.resolveInVersion({ name, root: cid, path: unescaped(path) });
+  if (found !== null) return found;
+  throw new AgentError('conflict', `@${name} has changed since that read; read the file again`);
+}
+
 /** A condition on one file lets other files change meanwhile. */
-function conditionsOf(request: FastifyRequest, fromQuery: number | undefined): Conditions {
+async function conditionsOf(
+  references: References,
+  request: FastifyRequest,
+  { name, fromQuery }: { readonly name: string; readonly fromQuery: number | undefined },
+): Promise<Conditions> {
   const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
-  const cid = /^"([A-Za-z]\w{7,200})"$/.exec(match ?? '')?.[1];
-  if (cid !== undefined && noneMatch === undefined)
-    return { expectedVersion: fromQuery ?? null, expectedCid: cid };
   if (noneMatch === '*' && match === undefined)
     return { expectedVersion: fromQuery ?? null, expectedCid: null };
-  return { expectedVersion: expectedVersionOf(request, fromQuery) };
+  if (match === undefined || noneMatch !== undefined || /^"\d+"$/.test(match))
+    return { expectedVersion: expectedVersionOf(request, fromQuery) };
+  const expectedCid = await expectedCidOf(references, name, match);
+  if (expectedCid !== undefined) return { expectedVersion: fromQuery ?? null, expectedCid };
+  const takes = "It takes the name's version, the file's CID or the ETag of a read, in quotes";
+  throw wrongField('If-Match', match, takes);
 }
 
 function changeOf(asked: AskedChange, at: number): FileChange {
@@ -63,7 +85,7 @@ const hasSource = (asked: AskedChange): boolean =>
 const withoutEndSlash = (path: string): string => path.replace(/\/$/, '');
 
 export function createNameFileRoutes(
-  { names }: Pick<Agent['pinset'], 'names'>,
+  { names, references }: Pick<Agent['pinset'], 'names' | 'references'>,
   written: (name: string, done: Moved, exchange: Exchange) => Promise<Sent<'NameWritten'>>,
 ): Route[] {
   return [
@@ -77,11 +99,15 @@ export function createNameFileRoutes(
       params,
       query,
       streams: bodyTypes,
+      takesAnyFile: true,
       headers: { ...conditions, 'If-None-Match': '* : nothing may be at the path yet' },
       answers,
       handle: async ({ params: { name, '*': path }, query }, exchange) => {
         const { request, reply } = exchange;
-        const { expectedVersion, ...expected } = conditionsOf(request, query.expectedVersion);
+        const { expectedVersion, ...expected } = await conditionsOf(references, request, {
+          name,
+          fromQuery: query.expectedVersion,
+        });
         const isTar = request.headers['content-type']?.toLowerCase().startsWith(tarType) === true;
         const source = request.body ?? Readable.from([]);
         if (!(source instanceof Readable))
@@ -109,10 +135,10 @@ export function createNameFileRoutes(
       headers: conditions,
       answers: { ...answers, 404: { description: 'Nothing is at the path' } },
       handle: async ({ params: { name, '*': path }, query }, exchange) => {
-        const { expectedVersion, ...expected } = conditionsOf(
-          exchange.request,
-          query.expectedVersion,
-        );
+        const { expectedVersion, ...expected } = await conditionsOf(references, exchange.request, {
+          name,
+          fromQuery: query.expectedVersion,
+        });
         const { recursive, timeoutMs } = query;
         const done = await names.edit({ name, expectedVersion, timeoutMs }, [
           { type: 'remove', path: withoutEndSlash(path), recursive, ...expected },

@@ -68,7 +68,7 @@ const replyWith = <T extends object>(reply: FastifyReply, answer: Answer<unknown
   withFreshness(reply, answer, { ...body, notice: answer.notice });
 
 async function placeOf(agent: Deps, text: string, how: Reading): Promise<Place> {
-  const { cid, names } = cidReferenceOf(await agent.pinset.references.resolveName(text, how));
+  const { cid, names } = cidReferenceOf(await agent.pinset.references.resolveSearched(text, how));
   return { cid, path: names.join('/') };
 }
 

@@ -141,7 +141,7 @@ export function checkEdit(
   throw new AgentError(
     'needs-confirmation',
     `name ${name} is public, so what is copied into it becomes public too. ` +
-      'Confirm that with --yes, or with ?confirmPublic=true',
+      "Confirm that with 'bellwether cp --yes', or with ?confirmPublic=true",
   );
 }
 

@@ -210,6 +210,7 @@ test('no page reads a whole table', () => {
     'public.byCid': [{ cid: cidOf(1) }],
     'public.among': [{ cids: [cidOf(1)] }],
     'names.get': [{ name: 'site' }],
+    'names.searched': [{ name: 'site' }],
     'names.indexing': [{ cids: [cidOf(1)] }],
     'idempotency.has': [{ key: 'k' }],
     'ballots.get': [{ term: 1 }],

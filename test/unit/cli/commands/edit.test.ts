@@ -1,10 +1,11 @@
 /** The commands and routes that edit a name, on a real catalog and a real content engine. */
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
 import { releaseOldVersions } from '../../../../src/pinset/releases.ts';
+import { putRow } from '../../../../src/search/plan/rows.ts';
 import { bytesOf } from '../../../conformance/content.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
 import { token, useEngine } from '../../http/test-agent.ts';
@@ -171,4 +172,65 @@ test('nothing private gets into a public name unasked', async () => {
   expect(current()).toBe(cid);
   await json('cp', '@home/index.html', '@home/404.html');
   await json('cp', '@other/diary.txt', '@home/', '--yes');
+});
+
+test('a space at the end of a copied path belongs to the name of the file', async () => {
+  const { write, local, json, read } = await setUp();
+  write('n', 'plain');
+  write('n ', 'spaced');
+  const { cid } = await json('put', local('n'), local('n '), '@other/');
+  await json('cp', '@other/n ', '@home/by-name');
+  await json('cp', `${cid}/n `, '@home/by-cid');
+  await json('cp', `${cid}/n\n`, '@home/pasted');
+  const texts = await Promise.all(['by-name', 'by-cid', 'pasted'].map(read));
+  expect(texts).toEqual(['spaced', 'spaced', 'plain']);
+});
+
+test('FOLDER/. puts the entries of the folder, and two sources never overwrite each other', async () => {
+  const { write, local, cli, json, read } = await setUp();
+  write('u/n', 'u');
+  write('v/n', 'v');
+  expect((await cli('rm', '@home/n')).err).toContain('no name home');
+  await json('put', `${local('u')}/.`, '@home');
+  await json('put', local('u'), local('v'), '@home');
+  for (const words of [
+    ['put', local('u/n'), local('v/n')],
+    ['cp', '@home/u/n', '@home/v/n'],
+    ['mv', '@home/u/n', '@home/v/n'],
+  ])
+    expect((await cli(...words, '@home/')).err).toContain('would become @home/n');
+  expect([await read('n'), await read('v/n')]).toEqual(['u', 'v']);
+});
+
+test('a body of any type is stored as a file, except a form', async () => {
+  const { putFile, read } = await setUp();
+  for (const type of ['text/plain', 'application/json', 'application/x-www-form-urlencoded']) {
+    expect((await putFile('a', `{ ${type}`, { 'content-type': type })).status).toBe(200);
+    expect(await read('a')).toBe(`{ ${type}`);
+  }
+  const form = { 'content-type': 'multipart/form-data; boundary=b' };
+  expect((await putFile('a', '--b--', form)).status).toBe(415);
+});
+
+test("a read's ETag is a condition on that file alone, and on no other content", async () => {
+  const { putFile, port, write, local, json } = await setUp();
+  await putFile('a b', 'one');
+  const { etag } = (await port.server.inject('/v1/content/@home/a%20b')).headers;
+  await putFile('other', 'x');
+  expect((await putFile('a b', 'two', { 'if-match': etag })).status).toBe(200);
+  expect((await putFile('a b', 'three', { 'if-match': etag })).status).toBe(409);
+  write('two', 'two');
+  const { cid } = await json('put', local('two'), '@other/');
+  expect((await putFile('a b', 'three', { 'if-match': `"${cid}/two"` })).status).toBe(409);
+});
+
+test('during a run of edits, a search in the name asks for the newest indexed state', async () => {
+  const { agent, bench, putFile, call } = await setUp();
+  const indexed = await putFile('a', 'one');
+  bench.run(putRow('pin', indexed.cid, { hasText: true, indexer: 1, model: null }));
+  await putFile('b', 'two');
+  const files = vi.fn(async () => ({ value: { hits: [] }, appliedIndex: 0, staleMs: 0 }));
+  agent.search = () => ({ files }) as never;
+  await call('GET', '/v1/search?q=one&in=@home/a');
+  expect(files.mock.lastCall).toMatchObject([{ within: { cid: indexed.cid, path: 'a' } }, {}]);
 });
