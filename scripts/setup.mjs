@@ -33,16 +33,45 @@ const ownInstall = {
   npm_config_global: 'false',
   npm_config_location: 'project',
   npm_config_dry_run: 'false',
+  npm_config_progress: 'false',
   // npm refuses this setting in a project, whose package.json has its own list.
   npm_config_allow_scripts: '',
   // Read by prepare.mjs.
   BELLWETHER_SETTING_UP: realpathSync(root),
 };
 
+/** Shows a step: as one redrawn line on a terminal, or else once. Returns what erases that line. */
+function showStep(step, detail = () => '') {
+  if (!process.stderr.isTTY) {
+    console.error(`${step} ...`);
+    return () => undefined;
+  }
+  const startedMs = performance.now();
+  // The cursor returns to the start, so that an error of npm overwrites the line.
+  const draw = () => {
+    const seconds = Math.floor((performance.now() - startedMs) / 1000);
+    process.stderr.write(`\x1b[K${step}${detail()} (${seconds} s)\r`);
+  };
+  draw();
+  const drawing = setInterval(draw, 500).unref();
+  return () => {
+    clearInterval(drawing);
+    process.stderr.write('\x1b[K');
+  };
+}
+
+/** How many of the packages that every platform needs are unpacked. */
+function packagesText() {
+  const { packages = {} } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'));
+  const needed = Object.keys(packages).filter((folder) => folder && !packages[folder].optional);
+  const there = needed.filter((folder) => existsSync(join(root, folder, 'package.json')));
+  return `: ${there.length} of ${needed.length}`;
+}
+
 const stopSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 /**
- * Runs a command in the checkout with its output shown, and ends with its code if it fails. Whoever
+ * Runs a command in the checkout with its errors shown, and ends with its code if it fails. Whoever
  * stops this process meanwhile doesn't stop it before the command has ended: after a Ctrl-C npm goes
  * on for half a minute and then takes away what it has installed, the work of a next npm with it.
  */
@@ -59,7 +88,7 @@ async function run(command, args, { mayFail = false } = {}) {
   for (const signal of stopSignals) process.on(signal, outlive);
   const child = spawn(command, args, {
     cwd: root,
-    stdio: ['ignore', 2, 2],
+    stdio: ['ignore', 'ignore', 2],
     env: { ...process.env, ...ownInstall, PATH: path },
   });
   const code = await once(child, 'exit').then(
@@ -84,7 +113,7 @@ const isInstalled = () =>
   existsSync(node24) && existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted;
 
 async function install() {
-  console.error('installing packages ...');
+  const erase = showStep('installing packages', packagesText);
   rmSync(stamp, { force: true });
   // Not `npm ci`: it refuses a lock file that lacks the packages of other platforms, and which of
   // those a lock file has depends on the registry it was made with. This one installs what the lock
@@ -100,6 +129,7 @@ async function install() {
   ]);
   const quiet = ['--no-save', '--no-audit', '--no-fund', '--loglevel=error'];
   await run('npm', ['install', '--prefix', 'native', '--ignore-scripts', ...quiet]);
+  erase();
   if (!existsSync(node24)) {
     // What npm's configuration says of all packages: this one is nothing without its script.
     console.error("Node 24 is missing: running the install script of the package 'node' ...");
@@ -152,5 +182,9 @@ if (!isInstalled() || (wantsBundle && !isBuilt())) {
   process.on('exit', release);
   // Another one may have done it meanwhile.
   if (!isInstalled()) await install();
-  if (wantsBundle && !isBuilt()) await run(node24, ['scripts/build.mjs']);
+  if (wantsBundle && !isBuilt()) {
+    const erase = showStep('building');
+    await run(node24, ['scripts/build.mjs']);
+    erase();
+  }
 }

@@ -1,4 +1,4 @@
-/** A one-line progress bar, drawn only on a terminal and at most ten times a second. */
+/** Progress in one line: a bar for bytes, or the step that a command is waiting for. */
 import type { Io } from './io.ts';
 import { clean, sizeOf } from './table.ts';
 import { columns, shortened } from './terminal.ts';
@@ -27,6 +27,35 @@ export function progressLine(
   return shortened(`${shown} ${bar}${figures}`, width);
 }
 
+export interface StatusLine {
+  /** `detail` changes often, so only a terminal shows it. */
+  show(step: string, detail?: string): void;
+  /** Erases the line, so that other output can follow. */
+  end(): void;
+}
+
+/** One redrawn line on a terminal. Anywhere else, each step is printed once. */
+export function createStatusLine(io: Io): StatusLine {
+  const startedMs = performance.now();
+  let lastStep = '';
+  let drawn = '';
+  function draw(text: string): void {
+    if (text !== drawn) io.err(`\r\x1b[K${text}`);
+    drawn = text;
+  }
+  return {
+    show(step, detail) {
+      const seconds = Math.floor((performance.now() - startedMs) / 1000);
+      const text = `${step}${detail ? `: ${detail}` : ''} (${seconds} s)`;
+      if (io.watched) draw(shortened(clean(text), progressColumns()));
+      else if (step !== lastStep) io.err(`${clean(step)} ...\n`);
+      lastStep = step;
+    },
+    end: () => draw(''),
+  };
+}
+
+/** A bar that is drawn only on a terminal, and at most ten times a second. */
 export function createProgress(io: Io, name: string, bytesTotal: number | null): Progress {
   if (!io.watched) return { add: () => undefined, end: () => undefined };
   const startedMs = performance.now();

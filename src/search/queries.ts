@@ -1,6 +1,7 @@
 /** Answers searches from the right engine, with their freshness and what may be missing. */
 import type { CidText, Ms } from '../base/brand.ts';
-import { AgentError, errorText } from '../base/error.ts';
+import { AgentError, asAgentError, errorText } from '../base/error.ts';
+import { plural } from '../base/words.ts';
 import type { Replica } from '../node/replica/replica.ts';
 import { withDeadline, within } from '../system/deadline.ts';
 import { type IndexingKind, isReserved } from '../wire/reserved-keys.ts';
@@ -28,6 +29,13 @@ export interface QueriesDeps {
 type Queries = Pick<SearchApi, 'files' | 'text' | 'vectors' | 'neighbors' | 'path' | 'totals'>;
 
 const totalsWaitMs: Ms = 5000;
+const jobsReadMax = 1000;
+
+/** Why a query has no embedding. `isLate`: the model is loading or busy, and may answer later. */
+interface NoMeaning {
+  readonly why: string;
+  readonly isLate?: boolean;
+}
 
 export function createQueries(deps: QueriesDeps): Queries {
   const { replica, reader, local, remote, embedder, whyOff } = deps;
@@ -43,29 +51,38 @@ export function createQueries(deps: QueriesDeps): Queries {
     engine: Engine<Asked>,
     { consistency, timeoutMs }: ReadOptions,
     query: (queries: Asked) => Promise<T>,
-  ): Promise<Answer<T>> {
+  ): Promise<{ answer: Answer<T>; isBehind: boolean }> {
     const isLocal = consistency === 'local';
     const staleMs = isLocal ? replica.staleMs() : 0;
     // A local read prefers an incomplete answer to none.
     const waitMs = isLocal ? timeoutMs / 2 : timeoutMs;
-    const { behindMs, missing, ...answer } = await withDeadline(timeoutMs, engine.name, (signal) =>
+    const { behindMs, missing, ...found } = await withDeadline(timeoutMs, engine.name, (signal) =>
       engine.ask({ waitMs, signal }, query),
     );
     const lag = `${engine.name} is still catching up`;
     if (behindMs !== 0 && !isLocal) throw new AgentError('timeout', lag);
     const notices = [behindMs !== 0 && `${lag}, so results may be missing`, missing];
-    return {
-      ...answer,
+    const answer = {
+      ...found,
       staleMs: staleMs === null || behindMs === null ? null : staleMs + behindMs,
       notice: notices.filter(Boolean).join('. ') || null,
     };
+    return { answer, isBehind: behindMs !== 0 };
+  }
+
+  /** How many pins lack their text or, if the search would use them, their embeddings. */
+  async function pendingPins(byMeaning: boolean): Promise<number> {
+    const { queue, embed, job } = await reader.counts();
+    const jobs = job === 0 ? [] : (await reader.list('job', { limit: jobsReadMax })).entries;
+    const running = (stage: string) => jobs.filter(({ value }) => value.stage === stage).length;
+    return queue + running('text') + (byMeaning ? embed + running('vectors') : 0);
   }
 
   /** The query's embedding, or why there is none. */
-  async function meaningOf(words: string, timeoutMs: Ms): Promise<Meaning | string> {
+  async function meaningOf(words: string, timeoutMs: Ms): Promise<Meaning | NoMeaning> {
     const { model, similarityMin } = embedder;
-    if (model === null || !embedder.isUsable()) return embedder.status().detail ?? '';
-    if ((await reader.counts()).vector === 0) return 'no content has embeddings yet';
+    if (model === null || !embedder.isUsable()) return { why: embedder.status().detail ?? '' };
+    if ((await reader.counts()).vector === 0) return { why: 'no content has embeddings yet' };
     try {
       const [vector] = await within(
         timeoutMs,
@@ -74,7 +91,7 @@ export function createQueries(deps: QueriesDeps): Queries {
       );
       return { model, similarityMin, vector: vector as Float32Array };
     } catch (thrown) {
-      return errorText(thrown);
+      return { why: errorText(thrown), isLate: asAgentError(thrown).code === 'timeout' };
     }
   }
 
@@ -93,7 +110,7 @@ export function createQueries(deps: QueriesDeps): Queries {
     query: (queries: Asked) => Promise<T>,
   ): Promise<Answer<T>> {
     await prepare(options);
-    return ask(engine, options, query);
+    return (await ask(engine, options, query)).answer;
   }
 
   async function totals(): Promise<IndexTotals> {
@@ -115,23 +132,33 @@ export function createQueries(deps: QueriesDeps): Queries {
       const prose = query.operators
         ? parseQuery(query.words, true).prose || query.words
         : query.words;
+      // Counted first, so that a pin which is finished meanwhile is either searched or reported.
+      const hasModel = embedder.model !== null && embedder.isUsable();
+      const pending = await pendingPins(query.mode !== 'text' && hasModel);
       const meaning = query.mode === 'text' ? null : await meaningOf(prose, options.timeoutMs);
-      const usable = typeof meaning === 'string' ? null : meaning;
+      const lack = meaning !== null && 'why' in meaning ? meaning : null;
+      const usable = meaning !== null && 'vector' in meaning ? meaning : null;
       const hidesOld = !query.allVersions && query.within === undefined;
       const { names, folded } = await reader.query('tree.searched', {});
       const filtered = { ...query, names, without: hidesOld ? folded : [] };
-      const answer = await ask(files, options, (index) => index.files(filtered, usable));
+      const { answer, isBehind } = await ask(files, options, (index) =>
+        index.files(filtered, usable),
+      );
       const { hits, mode } = answer.value;
       const why =
         usable === null
-          ? meaning
+          ? lack?.why
           : `the embeddings are not from ${usable.model}; run 'bellwether index rebuild'`;
+      const inside = hits.length === 0 && query.within && (await whyUnsearchable(query.within.cid));
+      const pins = `${plural(pending, 'pin is', 'pins are')} still being indexed`;
       const notices = [
-        hits.length === 0 && query.within && (await whyUnsearchable(query.within.cid)),
+        inside || (pending > 0 && `${pins}, so results may be missing`),
         mode !== query.mode && `searched by text only: ${why}`,
         answer.notice,
       ];
-      return { ...answer, notice: notices.filter(Boolean).join('. ') || null };
+      const incomplete = pending > 0 || isBehind || lack?.isLate === true;
+      const value = { ...answer.value, ...(incomplete && { incomplete }) };
+      return { ...answer, value, notice: notices.filter(Boolean).join('. ') || null };
     },
     text: async (query, options) => {
       const answer = await read(files, options, (index) => index.text(query));

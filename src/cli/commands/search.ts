@@ -2,14 +2,25 @@
 
 import { type Command, Option } from 'commander';
 import { plural } from '../../base/words.ts';
-import type { FileHit, IndexingProblem, IndexingReport, InputOf } from '../../client/index.ts';
+import type {
+  FileHit,
+  FileHits,
+  IndexingProblem,
+  IndexingReport,
+  InputOf,
+} from '../../client/index.ts';
 import { searchModes } from '../../wire/enums.ts';
 import { apiPages } from '../client/pages.ts';
+import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
+import { exitCodes } from '../exit-code.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
+import { createStatusLine } from '../progress.ts';
 import { clean, filledTables, sizeOf } from '../table.ts';
-import { labelled } from '../terminal.ts';
+import { labelled, wrapped } from '../terminal.ts';
+
+const waitMsMax = 3_600_000;
 
 const placeOf = ({ cid, path }: Pick<FileHit, 'cid' | 'path'>): string =>
   path === '' ? cid : `${cid}/${path}`;
@@ -29,13 +40,32 @@ export function hitsText(hits: readonly FileHit[]): string {
   return lines.join('\n') || 'no hits\n';
 }
 
-async function search({ client, io, args, options, print }: Context): Promise<void> {
+/** Repeats a search until its answer is complete, or for an hour. */
+async function completed(
+  { client, io }: Context,
+  first: FileHits,
+  ask: () => Promise<FileHits>,
+): Promise<FileHits> {
+  const line = createStatusLine(io);
+  async function askAgain(): Promise<FileHits> {
+    const { pending, waiting, retrying } = await client.getIndexing({ limit: 1 });
+    const obstacle = waiting ?? retrying[0]?.error;
+    const step = `waiting for the index${obstacle ? ` (${obstacle})` : ''}`;
+    line.show(step, `${plural(pending, 'pin')} to go`);
+    return ask();
+  }
+  const done = ({ incomplete }: FileHits): boolean => incomplete !== true;
+  return askUntil(first, { ask: askAgain, done, limitMs: waitMsMax }).finally(line.end);
+}
+
+async function search(context: Context): Promise<void> {
+  const { client, io, args, options, print, exit } = context;
   const filters = options as Partial<InputOf<'searchFiles'>>;
   const { mode, limit, mediaType, label, allVersions } = filters;
   const consistency = options.linearizable === true ? 'linearizable' : undefined;
   const q = args.join(' ');
   const operators = options.operators === true || undefined;
-  const answer = await client.searchFiles({
+  const query: InputOf<'searchFiles'> = {
     q,
     operators,
     mode,
@@ -45,9 +75,15 @@ async function search({ client, io, args, options, print }: Context): Promise<vo
     in: filters.in && (await withNewestPin({ client, io }, filters.in)),
     allVersions,
     consistency,
-  });
-  if (answer.notice !== null) io.err(`bellwether: ${clean(answer.notice)}\n`);
+  };
+  const ask = () => client.searchFiles(query);
+  const waits = options.wait === true;
+  const first = await ask();
+  const answer = waits ? await completed(context, first, ask) : first;
+  const advice = answer.incomplete && !waits ? '. With --wait, search waits for the index' : '';
+  if (answer.notice !== null) io.err(wrapped(`bellwether: ${clean(answer.notice)}${advice}\n`));
   print(answer, () => hitsText(answer.hits));
+  if (answer.incomplete && waits) exit(exitCodes['not now']);
 }
 
 function statusText({ embedder, totals, ...report }: IndexingReport): string {
@@ -114,6 +150,7 @@ export function addSearchCommand(program: Command, act: Act): void {
     .option('--in <cid>', "only files below this CID, @NAME or pin's name, optionally with a path")
     .option('--all-versions', 'also search the earlier versions of names')
     .option('--operators', 'filter by "a phrase", -word and prefix*; quote the whole query')
+    .option('--wait', 'first wait until stored files are indexed and embedded, for at most 1h')
     .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
     .action(act(search));
 }

@@ -63,7 +63,7 @@ export async function addParts(
 }
 
 /** Whether every copy that the leader allocated is verified. */
-const settled = (pin: Pin): boolean =>
+export const settled = (pin: Pin): boolean =>
   hasCopies(pin) && (pin.verified ?? 0) >= Math.min(pin.max, pin.allocations.length);
 
 /** Waits until `enough` holds for each pin (default: all allocated copies are verified). */

@@ -32,12 +32,14 @@ async function daemonOf(node: LocalNode, type: DaemonType): Promise<Daemon | nul
 const works = ({ state, finding }: Daemon): boolean =>
   state === 'running' && finding?.ready === true;
 
-/** Waits until every daemon of the node works, and returns them. */
+/** The node's daemons if all of them work, or else null. */
+export async function workingDaemons(node: LocalNode): Promise<Daemon[] | null> {
+  const daemons = await daemonsOf(node);
+  return daemons !== null && daemons.length > 0 && daemons.every(works) ? daemons : null;
+}
+
 export const allWork = (node: LocalNode): Promise<Daemon[]> =>
-  until(`every daemon of ${node.name} works`, healthyMsMax, async () => {
-    const daemons = await daemonsOf(node);
-    return daemons !== null && daemons.length > 0 && daemons.every(works) ? daemons : null;
-  });
+  until(`every daemon of ${node.name} works`, healthyMsMax, () => workingDaemons(node));
 
 /** Waits until the daemon is as `isIt` wants it, and returns it. */
 function untilDaemon(

@@ -6,17 +6,30 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { EngineName } from '../../wire/enums.ts';
+import { passes } from '../client/poll.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
+import type { StatusLine } from '../progress.ts';
 import { clean } from '../table.ts';
 import { createLocalCluster, type LocalCluster, type LocalNode } from './local-cluster.ts';
-import { actingLeader, allThere, type Leader, leaderOf, settleVoters, until } from './wait.ts';
+import { actingLeader, allThere, type Leader, leaderOf, until, votersSettled } from './wait.ts';
 import { prepareWorkspace, type WorkspaceOptions } from './workspace.ts';
 
-/** Long enough for a slow machine; on a usual one a leader is there in less than 3 s. */
-const leaderMsMax = 30_000;
-const membersMsMax = 30_000;
+/** Nobody watches a script, so each step of its start has an end. It usually takes 3 s. */
+const scriptStepMsMax = 300_000;
+const reviveMsMax = 30_000;
 const founderPollMs = 20;
+const progressEveryMs = 250;
+const starting = 'starting five agents';
+
+/**
+ * Repeats `ask` until it returns something else than null, also after a transient error. It throws
+ * once an agent has exited. `detail` says what is awaited.
+ */
+type WaitFor = <T>(
+  step: { readonly name: string; readonly detail: () => string; readonly everyMs?: number },
+  ask: () => Promise<T | null>,
+) => Promise<T>;
 
 export interface DemoOptions {
   readonly files: string;
@@ -34,6 +47,7 @@ export interface Stage {
   /** From the start of the first process to the first leader that acts. */
   readonly electionMs: number;
   readonly leader: Leader;
+  readonly waitFor: WaitFor;
   /** Waits for a stop signal, which from here on is not a failure. */
   readonly untilInterrupted: () => Promise<string>;
 }
@@ -41,6 +55,8 @@ export interface Stage {
 export interface StageOptions extends WorkspaceOptions {
   readonly engine: EngineName;
   readonly say: (text: string) => void;
+  /** Shows each wait to a person, who can end it. Then the waits have no deadline. */
+  readonly progress?: StatusLine;
 }
 
 type NodeRow = Pick<LocalNode, 'name' | 'role' | 'statusUrl'> & { readonly pid: number };
@@ -65,44 +81,62 @@ function watchSignals(): { interrupted: Promise<string>; unwatch: () => void } {
   };
 }
 
-/** Starts an agent, and waits until it answers or has exited. */
-function startOne(
-  cluster: LocalCluster,
-  name: string,
-  lost: ReadonlyMap<string, string>,
-  everyMs?: number,
-): Promise<true> {
-  cluster.start(name);
-  const listens = async () =>
-    lost.has(name) || (await leaderOf(cluster.node(name))) !== null || null;
-  return until(`an answer of ${name}`, leaderMsMax, listens, everyMs);
+interface Course {
+  /** The agents that have exited, each with its signal or exit code. */
+  readonly lost: Map<string, string>;
+  isOver: boolean;
+}
+
+function createWaitFor(cluster: LocalCluster, course: Course, progress?: StatusLine): WaitFor {
+  const deadlineMs = progress ? Number.POSITIVE_INFINITY : scriptStepMsMax;
+  function checkRunning(): void {
+    if (course.isOver) throw new ExitError('failure', 'the demo has ended');
+    for (const [name, how] of course.lost) {
+      const last = clean(cluster.node(name).lastLogLine());
+      throw new ExitError('failure', `${name} ended (${how}): ${last}`);
+    }
+  }
+  return async ({ name, detail, everyMs }, ask) => {
+    const show = (): void => void (course.isOver || progress?.show(name, detail()));
+    const attempt = async () => {
+      checkRunning();
+      return ask().catch((thrown: unknown) => (passes(thrown) ? null : Promise.reject(thrown)));
+    };
+    show();
+    const drawing = setInterval(show, progressEveryMs);
+    return until(detail(), deadlineMs, attempt, everyMs).finally(() => clearInterval(drawing));
+  };
 }
 
 /**
- * Starts all agents. In a new cluster the founder starts first, since the others cannot join before
- * it listens and would only compete for CPU.
+ * Starts all agents, and waits for the first leader. In a new cluster the founder starts first,
+ * since the others cannot join before it listens and would only compete for CPU.
  */
 async function startAll(
   cluster: LocalCluster,
   founder: string | null,
-  lost: ReadonlyMap<string, string>,
-): Promise<void> {
-  if (founder !== null) await startOne(cluster, founder, lost, founderPollMs);
+  waitFor: WaitFor,
+): Promise<Leader> {
+  if (founder !== null) {
+    cluster.start(founder);
+    const detail = () => `waiting for ${founder}`;
+    const step = { name: starting, detail, everyMs: founderPollMs };
+    await waitFor(step, () => leaderOf(cluster.node(founder)));
+  }
   for (const { name } of cluster.nodes) if (name !== founder) cluster.start(name);
+  return waitFor({ name: starting, detail: () => 'electing a leader' }, () =>
+    actingLeader(cluster),
+  );
 }
 
-/** Waits for the first leader. If an agent exits meanwhile, throws with its last log line. */
-async function started(cluster: LocalCluster, lost: ReadonlyMap<string, string>): Promise<Leader> {
-  return until('a leader', leaderMsMax, async () => {
-    const [gone] = lost;
-    if (gone)
-      throw new ExitError(
-        'failure',
-        `${gone[0]} ended (${gone[1]}): ${clean(cluster.node(gone[0]).lastLogLine())}`,
-      );
-    return actingLeader(cluster);
+/** Waits until a leader sees all members, and one voter may be lost. Returns that leader. */
+const formed = (cluster: LocalCluster, waitFor: WaitFor): Promise<Leader> =>
+  waitFor({ name: starting, detail: () => 'forming the cluster' }, async () => {
+    const leader = await actingLeader(cluster);
+    if (leader === null) return null;
+    const node = cluster.node(leader.name);
+    return (await allThere(cluster, node)) && (await votersSettled(cluster, node)) && leader;
   });
-}
 
 /** The daemons of a killed agent keep running. A new one adopts them, and stops them. */
 async function revive(cluster: LocalCluster, lost: Map<string, string>, say: StageOptions['say']) {
@@ -111,7 +145,9 @@ async function revive(cluster: LocalCluster, lost: Map<string, string>, say: Sta
   );
   const start = async (node: LocalNode): Promise<void> => {
     lost.delete(node.name);
-    await startOne(cluster, node.name, lost).catch(() =>
+    cluster.start(node.name);
+    const listens = async () => lost.has(node.name) || (await leaderOf(node)) !== null || null;
+    await until(`an answer of ${node.name}`, reviveMsMax, listens).catch(() =>
       say(`the daemons of ${node.name} may still be running`),
     );
   };
@@ -124,7 +160,7 @@ export async function onStage<T>(
   io: Io,
   work: (stage: Stage) => Promise<T>,
 ): Promise<T> {
-  const { say } = options;
+  const { say, progress } = options;
   const { interrupted, unwatch } = watchSignals();
   const place = await prepareWorkspace(options);
   const lost = new Map<string, string>();
@@ -136,22 +172,21 @@ export async function onStage<T>(
       say(`${name} ended: ${how}`);
     },
   });
+  const course: Course = { lost, isOver: false };
+  const waitFor = createWaitFor(cluster, course, progress);
   let whole = false;
   let staysUp = false;
   const performed = async (): Promise<T> => {
     const startedMs = performance.now();
-    await startAll(cluster, place.founder, lost);
-    const leader = await started(cluster, lost);
+    const first = await startAll(cluster, place.founder, waitFor);
     const electionMs = performance.now() - startedMs;
-    say(`${leader.name} leads after ${Math.round(electionMs)} ms`);
-    const allSeen = () => allThere(cluster, cluster.node(leader.name));
-    await until('all five agents in the cluster', membersMsMax, allSeen);
-    await settleVoters(cluster, cluster.node(leader.name));
+    if (!progress) say(`${first.name} leads after ${Math.round(electionMs)} ms`);
+    const leader = await formed(cluster, waitFor);
     const untilInterrupted = (): Promise<string> => {
       staysUp = true;
       return interrupted;
     };
-    return work({ cluster, folder: place.folder, electionMs, leader, untilInterrupted });
+    return work({ cluster, folder: place.folder, electionMs, leader, waitFor, untilInterrupted });
   };
   const performing = performed();
   try {
@@ -164,6 +199,8 @@ export async function onStage<T>(
     whole = true;
     return result;
   } finally {
+    course.isOver = true;
+    progress?.end();
     if (options.daemons || options.engine !== 'embedded') await revive(cluster, lost, say);
     await cluster.stop();
     if (whole) place.leave();

@@ -1,6 +1,6 @@
 /**
- * The conditions that the demo waits for. Each wait has a deadline and names its condition when it
- * fails. Agents are queried only through the public HTTP API.
+ * The conditions that the demo waits for. The waits of its scripts have deadlines, and name their
+ * condition when they fail. Agents are queried only through the public HTTP API.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
@@ -84,25 +84,35 @@ async function changing(node: LocalNode): Promise<boolean | null> {
   return isJoint;
 }
 
-/** Waits until one node may be lost: three voters, all of them running. */
-export async function settleVoters(cluster: LocalCluster, leader: LocalNode): Promise<void> {
-  await until('three voters, all of them running', votersMsMax, async () => {
-    const voters = await votersOf(leader);
-    const living = new Set(cluster.living().map(({ name }) => name));
-    if (voters === null || voters.length < votersWanted) return null;
-    if (!voters.every((name) => living.has(name))) return null;
-    return (await changing(leader)) === false ? true : null;
-  });
+/** Whether one node may be lost: there are three voters, all of them running. */
+export async function votersSettled(
+  cluster: LocalCluster,
+  leader: LocalNode,
+): Promise<true | null> {
+  const voters = await votersOf(leader);
+  const living = new Set(cluster.living().map(({ name }) => name));
+  if (voters === null || voters.length < votersWanted) return null;
+  if (!voters.every((name) => living.has(name))) return null;
+  return (await changing(leader)) === false ? true : null;
 }
 
-/** Waits until every running master votes; a late one replaces a worker by rank. */
-export async function mastersVote(cluster: LocalCluster, leader: LocalNode): Promise<void> {
-  await until('every running master among the voters', votersMsMax, async () => {
-    const voters = await votersOf(leader);
-    const masters = cluster.living().filter(({ role }) => role === 'master');
-    return masters.every(({ name }) => voters?.includes(name)) ? true : null;
-  });
+export const settleVoters = (cluster: LocalCluster, leader: LocalNode): Promise<true> =>
+  until('three voters, all of them running', votersMsMax, () => votersSettled(cluster, leader));
+
+/** Whether every running master votes; a late one replaces a worker by rank. */
+export async function allMastersVote(
+  cluster: LocalCluster,
+  leader: LocalNode,
+): Promise<true | null> {
+  const voters = await votersOf(leader);
+  const masters = cluster.living().filter(({ role }) => role === 'master');
+  return masters.every(({ name }) => voters?.includes(name)) ? true : null;
 }
+
+export const mastersVote = (cluster: LocalCluster, leader: LocalNode): Promise<true> =>
+  until('every running master among the voters', votersMsMax, () =>
+    allMastersVote(cluster, leader),
+  );
 
 /** Whether the leader sees every running node as alive. */
 export async function allThere(cluster: LocalCluster, leader: LocalNode): Promise<true | null> {

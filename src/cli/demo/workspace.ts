@@ -26,10 +26,10 @@ const members: readonly (readonly [string, Role])[] = [
 ];
 
 /** The demo waits less than a real cluster would; everything else is as usual. */
-export const demoTiming = { holdMs: 3000, voterGraceMs: 3000, repairGraceMs: 5000 };
+const demoTiming = { holdMs: 3000, voterGraceMs: 3000, repairGraceMs: 5000 };
 
-/** The walk-through kills the leader, so the dashboard and the site are those of a worker. */
-export const viewerName = 'worker-1';
+/** The walk-through kills the leader, so the public gateway is on a worker. */
+export const gatewayName = 'worker-1';
 
 const httpPortFirst = 9099;
 const meshPortFirst = 4101;
@@ -157,7 +157,7 @@ export async function prepareWorkspace(options: WorkspaceOptions): Promise<Works
       const takePort = () => portFor(null, taken);
       const more = {
         content: { engine },
-        ...(name === viewerName && usualPorts
+        ...(name === gatewayName && usualPorts
           ? { gateway: { port: await takePort(), host: '127.0.0.1', domain: 'localhost' } }
           : {}),
         ...(daemons ? { workersMayLead: false } : {}),

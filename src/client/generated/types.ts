@@ -3290,6 +3290,8 @@ export interface IndexWritten {
 export interface FileHits {
   mode: 'hybrid' | 'text' | 'semantic';
   hits: FileHit[];
+  /** Set while indexing or loading that may add hits is under way; `notice` says which */
+  incomplete?: boolean;
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */

@@ -38,7 +38,14 @@ export const FileHit = z.object({
     .describe('The matches in the snippet, in UTF-16 code units'),
 });
 /** `mode` is the one that was used: `text` when the one that was asked for is not possible. */
-export const FileHits = z.object({ mode: z.enum(searchModes), hits: z.array(FileHit), ...noted });
+export const FileHits = z.object({
+  mode: z.enum(searchModes),
+  hits: z.array(FileHit),
+  incomplete: flag
+    .optional()
+    .describe('Set while indexing or loading that may add hits is under way; `notice` says which'),
+  ...noted,
+});
 export const ExtractedText = z.object({
   mediaType: text,
   isPlain: flag.describe('The file itself is UTF-8 text'),
