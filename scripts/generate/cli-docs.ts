@@ -3,6 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { Command, type Option } from 'commander';
 import { withConnection } from '../../src/cli/connection.ts';
 import { type ExitName, exitCodes } from '../../src/cli/exit-code.ts';
+import { commandsIn, fullNameOf as nameOf } from '../../src/cli/help.ts';
+import { examples, lookAlikesOf, topics } from '../../src/cli/help-texts.ts';
 import { processIo } from '../../src/cli/io.ts';
 import { createProgram, watchFlags } from '../../src/cli/program.ts';
 
@@ -34,10 +36,7 @@ const optionRow = (option: Option): Row => [
 ];
 const connectionOptions = withConnection(new Command()).options;
 
-const nameOf = (command: Command): string =>
-  command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
-
-/** The commands that `--help` lists, without its own. */
+/** The commands that the help lists. */
 const shownIn = (command: Command): Command[] =>
   command.commands.filter((one) => help.visibleCommands(command).includes(one));
 
@@ -63,33 +62,49 @@ function rowsOf(command: Command): Row[] {
 
 const item = ([term, meaning]: Row): string => `- ${term}: ${meaning}`;
 
-/** An option that an earlier command has explained in the same words is only named. */
-function entry(command: Command, explained: Set<string>): string {
-  const rows = rowsOf(command);
-  const repeated = rows.filter((row) => explained.has(item(row)));
-  const items = rows.filter((row) => !repeated.includes(row)).map(item);
-  for (const one of items) explained.add(one);
-  const flags = repeated.flatMap(([term]) => term.match(/--[\w-]+/) ?? []);
-  if (flags.length > 0) items.push(`- as above: ${flags.map((flag) => `\`${flag}\``).join(', ')}`);
-  const usage = `${nameOf(command)} ${command.usage().replace('[options]', '').trim()}`.trim();
-  const text = command.description().replace(/^./, (first) => first.toUpperCase());
-  const alias = command.alias() ? ` Also \`${command.alias()}\`.` : '';
-  return [`### \`${usage}\``, `${text}.${alias}`, items.join('\n')].join('\n\n').trim();
+/** A group's notes, such as those of `token`, go with its first command. */
+function notedName(command: Command): string {
+  const { parent } = command;
+  return parent?.parent && parent.commands[0] === command && lookAlikesOf(nameOf(parent)).length > 0
+    ? nameOf(parent)
+    : nameOf(command);
 }
 
-/** The commands under the headings of `--help`. */
-function groupsOf(program: Command): string[] {
-  const explained = new Set<string>();
-  const groups = Map.groupBy(shownIn(program), (command) => command.helpGroup());
-  return [...groups].flatMap(([heading, commands]) => [
-    `## ${heading.replace(':', '')}`,
-    ...commands.flatMap(leavesOf).map((command) => entry(command, explained)),
-  ]);
+function entry(command: Command): string {
+  const name = nameOf(command);
+  const usage = `${name} ${command.usage().replace('[options]', '').trim()}`.trim();
+  const text = command.description().replace(/^./, (first) => first.toUpperCase());
+  const alias = command.alias() ? ` Also \`${command.alias()}\`.` : '';
+  const shown = (examples[name.split(' ')[0] ?? ''] ?? [])
+    .filter((example) => example.startsWith(`${name} `))
+    .map((example) => `bellwether ${example}`);
+  const others = lookAlikesOf(notedName(command)).map(([other, does]) => `\`${other}\` ${does}.`);
+  return [
+    `### \`${usage}\``,
+    `${text}.${alias}`,
+    shown.length > 0 && ['```sh', ...shown, '```'].join('\n'),
+    rowsOf(command).map(item).join('\n'),
+    others.length > 0 && `See also: ${others.join(' ')}`,
+  ]
+    .filter(Boolean)
+    .join('\n\n');
 }
+
+/** The commands under the headings of `help --all`. */
+const groupsOf = (program: Command): string[] =>
+  topics.flatMap((topic) => [
+    `## ${topic.heading}`,
+    ...commandsIn(program, topic).flatMap(leavesOf).map(entry),
+  ]);
+
+const topicRows = topics.map(({ name, heading, summary }) => [
+  `[${name}](#${heading.toLowerCase().replaceAll(' ', '-')})`,
+  summary,
+]);
 
 export function cliDocs(): string {
   const program = createProgram(processIo, () => undefined);
-  const commands = leavesOf(program);
+  const commands = topics.flatMap((topic) => commandsIn(program, topic)).flatMap(leavesOf);
   const offline = commands.filter((one) => !connects(one)).map((one) => `\`${nameOf(one)}\``);
   const exits = Object.entries(exitMeanings).map(([name, meaning]) => [
     String(exitCodes[name as ExitName]),
@@ -98,7 +113,10 @@ export function cliDocs(): string {
   ]);
   const parts = [
     '# Command line',
-    'This page is generated from the commands by `npm run docs`.',
+    'This page lists every command by topic. `npm run docs` generates it from the commands.',
+    '`bellwether --help` shows the everyday commands. `bellwether help TOPIC` lists the commands of one topic, ' +
+      '`bellwether help --all` lists all of them, and `bellwether help pin add` explains one.',
+    table(['topic', 'what its commands are for'], topicRows),
     'Results go to standard output; progress, notices and errors go to standard error. With `--json`, ' +
       'a failure prints `{"ok": false, "code", "detail", "exit"}`.',
     '## Terminals',

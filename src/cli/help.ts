@@ -1,66 +1,119 @@
-/** Groups the commands by task in `--help`, and adds examples. */
-import type { Command, HelpConfiguration } from 'commander';
+/** The short `--help`, the `help` command with its topics, and what follows a command's help. */
+import { type Command, Help, type HelpConfiguration } from 'commander';
+import { exitCodes } from './exit-code.ts';
+import { everyday, examples, lookAlikesOf, type Topic, topics } from './help-texts.ts';
+import type { Io } from './io.ts';
+import { columns, linesWithin } from './terminal.ts';
 
-/** In the order shown. A command that is not named here comes last. */
-const groups: Readonly<Record<string, string>> = {
-  'Get started:': 'demo init token join agent ui doctor completion',
-  'Watch the cluster:': 'status top members usage leader health alerts events why why-not what-if',
-  'Store and find content:': 'add sync get ls cat du pin name public share search graph index mcp',
-  'Edit a name:': 'put rm mv cp mkdir',
-  'Operate:':
-    'daemon config gc switchover drain undrain pause resume safe-to-stop update leave forget',
-  'Control access:': 'api-token audit role revoke authority network-key',
-  'Back up and recover:': 'backup restore repair recover rejoin support-bundle',
-};
+const columnsDefault = 80;
+export const helpColumns = (): number => columns() ?? columnsDefault;
 
-const examples: Readonly<Record<string, readonly string[]>> = {
-  '': [
-    'demo',
-    'add ~/reports --wait',
-    'search cooling costs',
-    'top --url http://a:9099,http://b:9099',
-  ],
-  add: ['add report.pdf photos/ --min 3 --wait', 'add --car site.car --name site'],
-  sync: ['sync dist site --public --wait', 'sync ~/notes notes --watch'],
-  put: ['put beach.jpg @family/photos/', 'put ~/scans @family/papers'],
-  cp: ['cp @family/photos/beach.jpg @site/images/', 'cp OLD_CID/notes.txt @family/'],
-  get: ['get CID/notes/todo.txt -o -'],
-  ls: ['ls --sort size', 'ls photos/2019'],
-  cat: ['cat notes/todo.txt'],
-  share: ['share @family/2019 --for 7d', 'share rm ID'],
-  search: ['search how to restore a backup', 'search invoice --media-type application/pdf'],
-  pin: ['pin add CID --name site --wait', 'pin ls --state under-replicated --watch'],
-  name: ['name set site CID', 'name rollback site', 'get @site/index.html'],
-  index: ['index status', 'index import embeddings vectors.jsonl'],
-  graph: ['graph neighbors CID/readme.md --direction both'],
-  events: ['events -f --type member'],
-  'what-if': ['what-if lose worker-1 worker-2', 'what-if --zone rack-a', 'what-if add --bytes 4TB'],
-  daemon: ['daemon ls --watch', 'daemon restart ipfs'],
-  drain: ['drain worker-2 --reason "new disk"'],
-  completion: [
-    'completion bash >> ~/.bash_completion',
-    'completion zsh > ~/.zfunc/_bellwether',
-    'completion fish > ~/.config/fish/completions/bellwether.fish',
-  ],
-};
+type Item = readonly [term: string, text: string];
 
 /** Commander leaves descriptions unbroken beside a wide first column, so that is kept narrow. */
-export const narrowHelp: HelpConfiguration = {
+const narrow = {
   minWidthToWrap: 16,
-  subcommandTerm: (command) => [command.name(), ...command.aliases()].join('|'),
+  subcommandTerm: (command: Command) => [command.name(), ...command.aliases()].join('|'),
 };
 
-export function arrangeHelp(program: Command): void {
-  const order = Object.values(groups).join(' ').split(' ');
-  const placeOf = (command: Command): number => order.indexOf(command.name()) >>> 0;
-  (program.commands as Command[]).sort((a, b) => placeOf(a) - placeOf(b));
-  program.commandsGroup('More:').helpCommand(true);
-  for (const command of [program, ...program.commands]) {
-    const name = command === program ? '' : command.name();
-    const [heading = 'More:'] =
-      Object.entries(groups).find(([, names]) => names.split(' ').includes(name)) ?? [];
-    command.helpGroup(heading);
-    const lines = examples[name]?.map((example) => `  bellwether ${example}`);
-    if (lines !== undefined) command.addHelpText('after', `\nExamples:\n${lines.join('\n')}`);
+/** Such as `pin rm`. */
+export const fullNameOf = (command: Command): string =>
+  command.parent?.parent ? `${fullNameOf(command.parent)} ${command.name()}` : command.name();
+
+export const commandsIn = (program: Command, topic: Topic): Command[] =>
+  topic.commands
+    .split(' ')
+    .flatMap((name) => program.commands.filter((one) => one.name() === name));
+
+const paragraph = (text: string): string => `${linesWithin(text, helpColumns()).join('\n')}\n`;
+
+function section(heading: string, items: readonly Item[]): string {
+  const helper = Object.assign(new Help(), narrow, { helpWidth: helpColumns() });
+  const width = Math.max(...items.map(([term]) => term.length));
+  const lines = items.map(([term, text]) => helper.formatItem(term, width, text, helper));
+  return `${heading}:\n${lines.join('\n')}\n`;
+}
+
+const headOf = (program: Command): string =>
+  `Usage: bellwether COMMAND [options]\n\n${paragraph(program.description())}`;
+
+const shortText = (program: Command): string =>
+  [
+    headOf(program),
+    section('Everyday commands', Object.entries(everyday)),
+    section(
+      'Topics',
+      topics.map(({ name, summary }) => [name, summary]),
+    ),
+    paragraph("'bellwether help TOPIC' lists a topic's commands, and 'help --all' lists all.") +
+      paragraph("'bellwether help COMMAND' shows a command's options."),
+  ].join('\n');
+
+const topicText = (program: Command, topic: Topic): string =>
+  section(
+    topic.heading,
+    commandsIn(program, topic).map((one) => [narrow.subcommandTerm(one), one.description()]),
+  );
+
+function allText(program: Command): string {
+  const options = new Help().visibleOptions(program);
+  const exits = Object.entries(exitCodes).map(([name, code]) => `${code} ${name}`);
+  return [
+    headOf(program),
+    section(
+      'Options',
+      options.map(({ flags, description }) => [flags, description]),
+    ),
+    ...topics.map((topic) => topicText(program, topic)),
+    paragraph(`Exit codes: ${exits.join(', ')}`),
+  ].join('\n');
+}
+
+/** The help of a command, given by its words, or of a topic. */
+function showHelp(program: Command, words: readonly string[], io: Io): void {
+  const topic = topics.find(({ name }) => name === words.join(' '));
+  if (topic !== undefined) {
+    io.out(topicText(program, topic));
+    return;
   }
+  let command = program;
+  for (const word of words) {
+    const below = command.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
+    if (below !== undefined) command = below;
+    else if (command === program) {
+      const names = topics.map(({ name }) => name).join(', ');
+      const text = `error: no command or topic is named '${word}'. The topics are ${names}`;
+      program.error(paragraph(text).trimEnd());
+    } else break;
+  }
+  command.outputHelp();
+}
+
+export function addHelpCommand(program: Command, io: Io): void {
+  program
+    .helpCommand(false)
+    .command('help')
+    .description("show a command's options, or the commands of a topic")
+    .argument('[words...]', 'a command, such as pin add, or a topic')
+    .option('--all', 'list every command, and the exit codes')
+    .action((words: string[], { all }: { all?: true }) =>
+      all && words.length === 0 ? io.out(allText(program)) : showHelp(program, words, io),
+    );
+}
+
+function afterText(name: string): string {
+  const lines = examples[name]?.map((example) => `  bellwether ${example}\n`);
+  const others = lookAlikesOf(name);
+  return [
+    lines === undefined ? '' : `\nExamples:\n${lines.join('')}`,
+    others.length === 0 ? '' : `\n${section('See also', others)}`,
+  ]
+    .join('')
+    .trimEnd();
+}
+
+export function configureHelp(command: Command): void {
+  const own: HelpConfiguration = command.parent === null ? { formatHelp: shortText } : {};
+  command.configureHelp({ ...narrow, ...own });
+  command.addHelpText('after', () => afterText(fullNameOf(command)));
 }

@@ -50,13 +50,13 @@ import {
 import { addDemoCommand } from './demo/command.ts';
 import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
-import { arrangeHelp, narrowHelp } from './help.ts';
+import { addHelpCommand, configureHelp, helpColumns } from './help.ts';
 import { degradedText } from './incident-text.ts';
 import type { Io } from './io.ts';
 import { addKubernetesCommands } from './kubernetes/command.ts';
 import { durationMs, repeated, waitMs } from './option-values.ts';
 import { clean } from './table.ts';
-import { columns, linesWithin, useTerminalOf, wrapped } from './terminal.ts';
+import { useTerminalOf, wrapped } from './terminal.ts';
 import type { UpdateOptions } from './update/run-update.ts';
 import { watch, watchMsDefault } from './watch.ts';
 
@@ -116,12 +116,6 @@ function expandPaths(command: Command, { env }: Io): void {
 /** The commands that only read, and so can be repeated. */
 const listings = /^(ls|status|members|leader|health|top|alerts)$/;
 export const watchFlags = '-w, --watch [interval]';
-
-const helpColumnsDefault = 80;
-
-const exitHelp = Object.entries(exitCodes)
-  .map(([name, code]) => `${code} ${name}`)
-  .join(', ');
 
 /** The `mcp` command, which serves an agent's MCP tools on standard input and output. */
 function addMcpCommand(program: Command, act: Act): void {
@@ -248,23 +242,18 @@ export function createProgram(io: Io, exit: Run): Command {
     .command('version')
     .description('print the version of this program')
     .action(() => io.out(`${version}\n`));
+  addHelpCommand(program, io);
   addCompletionCommand(program, io);
-  arrangeHelp(program);
-  program.addHelpText('after', () => {
-    const lines = linesWithin(`Exit codes: ${exitHelp}`, columns() ?? helpColumnsDefault);
-    return `\n${lines.join('\n')}`;
-  });
   const settle = (command: Command): void => {
     expandPaths(command, io);
     command.exitOverride();
-    const width = (): number => columns() ?? helpColumnsDefault;
     command.configureOutput({
       writeOut: io.out,
       writeErr: io.err,
-      getOutHelpWidth: width,
-      getErrHelpWidth: width,
+      getOutHelpWidth: helpColumns,
+      getErrHelpWidth: helpColumns,
     });
-    command.configureHelp(narrowHelp);
+    configureHelp(command);
     command.showHelpAfterError('(use --help for usage)');
     command.commands.forEach(settle);
   };

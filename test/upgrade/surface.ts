@@ -43,12 +43,16 @@ export async function commandsOf(
   run: (words: string[]) => Promise<Ended>,
   path: readonly string[] = [],
 ): Promise<string[]> {
-  const { exit, out, err } = await run([...path, '--help']);
+  const short = await run([...path, '--help']);
+  // From release 0.4.0 on, `--help` lists only the everyday commands.
+  const { exit, out, err } = short.out.includes('help --all')
+    ? await run(['help', '--all'])
+    : short;
   if (exit !== 0) throw new Error(`${path.join(' ')} --help exited with code ${exit}: ${err}`);
   const flags = termsOf(out, 'Options').flatMap((term) => term.match(/(?<!\S)--?[\w-]+/g) ?? []);
   const found = flags.map((flag) => [...path, flag].join(' '));
   // Commands may be grouped under several headings.
-  const headings = [...out.matchAll(/^(?!Options|Arguments|Examples)(\w[\w ]*):$/gm)];
+  const headings = [...out.matchAll(/^(?!Options|Arguments|Examples|See also)(\w[\w ]*):$/gm)];
   for (const term of headings.flatMap(([, heading = '']) => termsOf(out, heading))) {
     const [name = ''] = term.split(/[ |]/);
     if (name === 'help') continue;

@@ -1,0 +1,142 @@
+/** What the help says beyond each command's own description: topics, examples and look-alikes. */
+
+export interface Topic {
+  /** The word after `help`. No command has this name. */
+  readonly name: string;
+  readonly heading: string;
+  readonly summary: string;
+  readonly commands: string;
+}
+
+/** In the order shown. */
+export const topics: readonly Topic[] = [
+  {
+    name: 'start',
+    heading: 'Get started',
+    summary: 'create a cluster, add machines and check the set-up',
+    commands: 'demo init token join agent ui doctor completion',
+  },
+  {
+    name: 'watch',
+    heading: 'Watch the cluster',
+    summary: 'members, health, alerts, events and why a node leads',
+    commands: 'status top members usage leader health alerts events why why-not what-if',
+  },
+  {
+    name: 'content',
+    heading: 'Store and find content',
+    summary: 'pins, names, public sites, secret links and search',
+    commands: 'add sync get ls cat du pin name public share search graph index mcp',
+  },
+  {
+    name: 'edit',
+    heading: 'Edit a name',
+    summary: 'change single files in a name, a folder with versions',
+    commands: 'put rm mv cp mkdir',
+  },
+  {
+    name: 'operate',
+    heading: 'Operate',
+    summary: 'daemons, settings, maintenance, updates and removing nodes',
+    commands:
+      'daemon config gc switchover drain undrain pause resume safe-to-stop update leave forget',
+  },
+  {
+    name: 'access',
+    heading: 'Control access',
+    summary: 'tokens for applications, roles, keys and the audit log',
+    commands: 'api-token audit role revoke authority network-key',
+  },
+  {
+    name: 'backups',
+    heading: 'Back up and recover',
+    summary: 'back up, restore, and recover a node or the quorum',
+    commands: 'backup restore repair recover rejoin support-bundle',
+  },
+  {
+    name: 'more',
+    heading: 'More',
+    summary: 'take over an ipfs-cluster, Kubernetes and the simulator',
+    commands: 'adopt kubernetes sim version help',
+  },
+];
+
+/** The commands of `--help`, each with a summary that fits one line. */
+export const everyday: Readonly<Record<string, string>> = {
+  demo: 'try a cluster of five agents on this machine',
+  init: 'create a cluster',
+  agent: "run this machine's agent",
+  join: "add this machine, with a token from 'token create'",
+  status: 'show the leader, the members and what needs attention',
+  ui: 'sign in to the dashboard',
+  add: 'store files or folders',
+  sync: 'store a folder as the next version of a name',
+  ls: 'list what is stored',
+  get: 'download a file or folder',
+  search: 'find files by their words and their meaning',
+  share: 'make a secret link to a file or folder',
+};
+
+/** Commands that are easy to confuse, and what each is for. Each one's help names the others. */
+export const lookAlikes: readonly Readonly<Record<string, string>>[] = [
+  {
+    token: 'lets one machine join the cluster',
+    'api-token': 'lets an application or a person use the HTTP API',
+  },
+  {
+    leave: 'removes the running node that you ask, after moving its copies',
+    forget: 'removes a member whose machine is gone for good',
+    revoke: 'removes a member that is not trusted, and refuses its key',
+  },
+  {
+    repair: 'mends the damaged data folder of one stopped node',
+    recover: 'continues from a surviving node after the quorum is lost for good',
+    rejoin: 'brings a stopped node into the cluster that recover has continued',
+    restore: 'makes a new cluster from a backup file',
+  },
+  {
+    rm: 'removes files from a name, and makes a new version of it',
+    'pin rm': 'unpins a CID, so that its copies are deleted',
+    'name rm': 'removes a whole name with all its versions',
+  },
+  {
+    add: 'stores a file or folder once, as a pin',
+    sync: 'makes a name equal to a local folder, as a new version',
+    put: 'uploads files into a name, and keeps its other files',
+  },
+  {
+    share: 'makes a secret link that expires',
+    public: 'lists what --public has opened to everyone',
+  },
+];
+
+/** The commands that this one, such as `pin rm`, may be mistaken for. */
+export function lookAlikesOf(name: string): [name: string, purpose: string][] {
+  const group = lookAlikes.find((one) => Object.hasOwn(one, name)) ?? {};
+  return Object.entries(group).filter(([other]) => other !== name);
+}
+
+export const examples: Readonly<Record<string, readonly string[]>> = {
+  add: ['add report.pdf photos/ --min 3 --wait', 'add --car site.car --name site'],
+  sync: ['sync dist site --public --wait', 'sync ~/notes notes --watch'],
+  put: ['put beach.jpg @family/photos/', 'put ~/scans @family/papers'],
+  cp: ['cp @family/photos/beach.jpg @site/images/', 'cp OLD_CID/notes.txt @family/'],
+  get: ['get CID/notes/todo.txt -o -'],
+  ls: ['ls --sort size', 'ls photos/2019'],
+  cat: ['cat notes/todo.txt'],
+  share: ['share @family/2019 --for 7d', 'share rm ID'],
+  search: ['search how to restore a backup', 'search invoice --media-type application/pdf'],
+  pin: ['pin add CID --name site --wait', 'pin ls --state under-replicated --watch'],
+  name: ['name set site CID', 'name rollback site', 'get @site/index.html'],
+  index: ['index status', 'index import embeddings vectors.jsonl'],
+  graph: ['graph neighbors CID/readme.md --direction both'],
+  events: ['events -f --type member'],
+  'what-if': ['what-if lose worker-1 worker-2', 'what-if --zone rack-a', 'what-if add --bytes 4TB'],
+  daemon: ['daemon ls --watch', 'daemon restart ipfs'],
+  drain: ['drain worker-2 --reason "new disk"'],
+  completion: [
+    'completion bash >> ~/.bash_completion',
+    'completion zsh > ~/.zfunc/_bellwether',
+    'completion fish > ~/.config/fish/completions/bellwether.fish',
+  ],
+};
