@@ -52,7 +52,7 @@ function backupText(facts: BackupInfo): string {
   const blocks =
     facts.blocks === null
       ? 'without blocks'
-      : `${facts.blocks} blocks of ${facts.blockBytes} bytes, of ${facts.pinsWithBlocks} pins`;
+      : `${facts.blocks} blocks of ${facts.blockBytes} bytes, of ${plural(facts.pinsWithBlocks, 'pin')}`;
   return (
     `cluster ${clusterId}, epoch ${epochNumber} (${epoch}), made ${createdAt} by ${facts.node}\n` +
     `log entry ${index}, ${plural(members, 'member')}, ${plural(pins, 'pin')}, ` +

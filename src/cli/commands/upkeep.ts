@@ -13,11 +13,13 @@ import { wholeNumber } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { askLine } from '../prompt.ts';
 import { sizeOf, tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { shortened, wrapped } from '../terminal.ts';
 
 /** A little more than the agent waits for a node. */
 const patient = { timeoutMs: 660_000 };
 const labelsShown = 20;
+/** `--json` has the whole label. */
+const labelColumnsMax = 48;
 
 interface NodeResult {
   readonly node: string;
@@ -67,7 +69,7 @@ function usageText({ nodes, labels }: Usage, { members, replication }: Status): 
     tableOf(headings, byName.map(rowOf)) + (moving ? wrapped(`\nRebalancing: ${moving}\n`) : '');
   if (labels.length === 0) return table;
   const rows = labels.map(({ key, value, pins, bytes, bytesWithCopies }) => [
-    `${key}=${value}`,
+    shortened(`${key}=${value}`, labelColumnsMax),
     String(pins),
     sizeOf(bytes),
     sizeOf(bytesWithCopies),

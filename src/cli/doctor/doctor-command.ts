@@ -15,7 +15,7 @@ import { clean, tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
 import { findInstalls, type Install, proposalOf } from './adopt.ts';
 import { checkCluster, isToldBy } from './cluster.ts';
-import { engineFinding, engineFor } from './engine-advice.ts';
+import { engineFinding } from './engine-advice.ts';
 import { checkMachine, type Finding } from './machine.ts';
 import { checkNativeLibraries } from './native-libraries.ts';
 
@@ -94,7 +94,7 @@ export function addDoctorCommand(program: Command, act: Act): void {
         let folder = dataFolder;
         while (!existsSync(folder)) folder = dirname(folder);
         const { checkEncoding } = await import('../legacy/malformed-pins.ts');
-        const [machine, cluster, encoding, page] = await Promise.all([
+        const [machine, cluster, encoding, page, listed] = await Promise.all([
           checkMachine({
             env: io.env,
             folder,
@@ -103,8 +103,11 @@ export function addDoctorCommand(program: Command, act: Act): void {
           checkCluster(client),
           checkEncoding(client),
           client.getStatus().catch(() => null),
+          client.listDaemons().catch(() => null),
         ]);
-        const engine = engineFinding(engineFor(installs), page?.content?.engine ?? null);
+        const daemons = listed?.daemons.filter(({ mode }) => mode !== 'off') ?? [];
+        const used = page?.content?.engine;
+        const engine = engineFinding(installs, used ? { engine: used, daemons } : null);
         const libraries = await checkNativeLibraries(dataFolder);
         const findings = [...machine, ...libraries, engine, ...cluster, ...encoding];
         const problems = findings.filter(({ state }) => state === 'problem').length;

@@ -4,7 +4,7 @@ import type { DaemonType, EngineName } from '../../wire/enums.ts';
 import type { Finding } from './machine.ts';
 import { fine } from './machine.ts';
 
-export interface EngineAdvice {
+interface EngineAdvice {
   readonly engine: EngineName;
   readonly why: string;
 }
@@ -18,9 +18,20 @@ export function engineFor(installs: readonly { readonly type: DaemonType }[]): E
     : { engine: 'kubo', why: `copies are stored in this machine's kubo; ${open}` };
 }
 
-/** `used` is the running agent's engine, or null if no agent answers. */
-export function engineFinding({ engine, why }: EngineAdvice, used: string | null): Finding {
+/** A running agent's engine, and the daemons that it is configured to use. */
+interface EngineUse {
+  readonly engine: string;
+  readonly daemons: readonly { readonly type: DaemonType }[];
+}
+
+/**
+ * For a running agent, only its own daemons count: others on the machine may be anybody's. `agent`
+ * is null if none answers.
+ */
+export function engineFinding(installs: EngineUse['daemons'], agent: EngineUse | null): Finding {
   const what = 'storage engine';
+  const used = agent?.engine ?? null;
+  const { engine, why } = engineFor(agent?.daemons ?? installs);
   if (engine === 'embedded' || (used !== null && used !== 'embedded'))
     return fine(what, used ?? `embedded fits: ${why}`);
   return fine(

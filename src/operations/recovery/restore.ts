@@ -83,7 +83,8 @@ function backupInfoOf(
     pins: catalog.pins.length,
     blocks: car?.blocks ?? null,
     blockBytes: car?.bytes ?? 0,
-    pinsWithBlocks: car?.roots.length ?? 0,
+    // The CAR's roots also include the packs of search results, which are no user's pins.
+    pinsWithBlocks: missing === null ? 0 : catalog.pins.length - missing.length,
     pinsMissing: missing && { count: missing.length, first: missing.slice(0, missingShownMax) },
     ipnsKeys: keyReportOf(catalog.names, Object.keys(keys?.sealed ?? {})),
   };

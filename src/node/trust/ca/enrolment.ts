@@ -87,14 +87,19 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
           'it every few seconds',
       );
     // List names: most HTTP APIs listen on loopback only, all at the same URL.
-    const hosts = masters().map(({ name, peerId }) => {
+    const linked = masters().filter(({ peerId }) => deps.linked().includes(peerId));
+    const hosts = (linked.length > 0 ? linked : masters()).map(({ name, peerId }) => {
       const { statusUrl } = directory.infoOf(peerId);
       return statusUrl === null ? name : `${name} (${statusUrl} there)`;
     });
+    const silent =
+      linked.length > 0
+        ? ''
+        : '. No master is connected to this node, so check first that one runs';
     throw new AgentError(
       'role-not-certified',
       `this node is a ${trust.own().member.role}: only masters hold the CA key; run it ` +
-        `on ${hosts.join(' or ') || 'a master'}`,
+        `on ${hosts.join(' or ') || 'a master'}${silent}`,
     );
   }
 

@@ -134,7 +134,9 @@ test('a former master gets no secret of the authority by its old token', async (
 test('who is no master names those that are: their ports have the same address everywhere', async () => {
   const statusUrl = 'http://127.0.0.1:9099';
   const members = ['m1', 'm2'].map((name) => ({ name, peerId: name, role: 'master' }));
+  let linked = ['m1', 'm2'];
   const face = createEnrolment({
+    linked: () => linked,
     trust: await trustOf('w1'),
     keyStore: { secret: () => null } as unknown as CaKeyStore,
     catchUp: async () => undefined,
@@ -144,8 +146,12 @@ test('who is no master names those that are: their ports have the same address e
       infoOf: (peer: string) => ({ statusUrl: peer === 'm1' ? statusUrl : null }),
     } as unknown as Directory,
   } as Partial<EnrolmentDeps> as EnrolmentDeps);
-  const asked = face.createToken({ role: 'worker', name: null, zone: null, ttlMs: 1000 });
-  await expect(asked).rejects.toThrow(`run it on m1 (${statusUrl} there) or m2`);
+  const ask = () => face.createToken({ role: 'worker', name: null, zone: null, ttlMs: 1000 });
+  await expect(ask()).rejects.toThrow(`run it on m1 (${statusUrl} there) or m2`);
+  linked = ['m2', 'w2'];
+  await expect(ask()).rejects.toThrow(/run it on m2$/);
+  linked = ['w2'];
+  await expect(ask()).rejects.toThrow('or m2. No master is connected');
 });
 
 test('the name in a token counts, also where the machine is called as somebody else is', async () => {
