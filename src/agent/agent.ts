@@ -12,6 +12,7 @@ import { startTracing } from '../node/telemetry/start-tracing.ts';
 import { createStateVersionRaise } from '../operations/update/legacy/state-version.ts';
 import { serveEdits } from '../pinset/names/edit-relay.ts';
 import { createPinset } from '../pinset/pinset.ts';
+import { bestGatewayOf, type PublicAddress } from '../pinset/public/address.ts';
 import { openEventStore } from '../store/event-store.ts';
 import { version } from '../system/version.ts';
 import type { AgentControls, AgentOptions, RunningAgent } from './api.ts';
@@ -22,6 +23,17 @@ import { createPorts } from './ports/ports.ts';
 import { createServices, type Services } from './services.ts';
 
 const transferTimeoutMs: Ms = 1500;
+
+function gatewayOfMembers({ node, health }: Services): PublicAddress | null {
+  const watch = health.current();
+  const members = node.current()?.directory.configuration().members ?? [];
+  const gateways = members.flatMap(({ name, peerId }) => {
+    const seen = watch?.of(peerId);
+    const address = seen?.record?.gateway;
+    return address ? [{ name, address, isUp: seen.state === 'alive' }] : [];
+  });
+  return bestGatewayOf(gateways);
+}
 
 function partsOf(context: Context, services: Services, agent: RunningAgent, loops: Part): Part[] {
   const { config, options, onFailure } = context;
@@ -192,6 +204,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Running
       recordAgentUrl(context.folder.path, url);
       services.announcer.now();
     },
+    publicAddress: () => state.gateway ?? gatewayOfMembers(services),
     setMcp: (mcp) => {
       state.mcp = mcp;
     },

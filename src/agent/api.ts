@@ -6,6 +6,7 @@ import type { DiskRecovery } from '../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../operations/recovery/recovery.ts';
 import type { UpdateHooks } from '../operations/update/api.ts';
 import type { PinsetDeps } from '../pinset/api.ts';
+import type { PublicAddress } from '../pinset/public/address.ts';
 import type { StatusPage } from '../status/status-document.ts';
 
 export interface AgentControls {
@@ -15,6 +16,8 @@ export interface AgentControls {
   stop(reason: string): Promise<void>;
   /** Records the URL of the HTTP API, and announces it, or `named`, to the other members. */
   setStatusUrl(url: string, named?: string): void;
+  /** The gateway that public links lead to: this node's, or else that of another member. */
+  publicAddress(): PublicAddress | null;
   /** Sets what the status page says about the MCP port. */
   setMcp(state: StatusPage['mcp']): void;
 }

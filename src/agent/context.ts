@@ -9,6 +9,7 @@ import { createEventLog, type EventLog } from '../node/telemetry/event-log.ts';
 import { createFailureLog } from '../node/telemetry/failure-log.ts';
 import { createAgentLog } from '../node/telemetry/logger.ts';
 import { type AgentMetrics, createMetrics } from '../node/telemetry/metrics.ts';
+import type { PublicAddress } from '../pinset/public/address.ts';
 import { createFileFindings, type FileFindings } from '../status/file-findings.ts';
 import type { StatusPage } from '../status/status-document.ts';
 import { createSystemClock } from '../system/system-clock.ts';
@@ -18,6 +19,8 @@ import type { AgentOptions } from './api.ts';
 export interface AgentState {
   /** The URL of the HTTP API that other members are told. */
   statusUrl: string | null;
+  /** This node's public gateway, once it listens. */
+  gateway: PublicAddress | null;
   mcp: StatusPage['mcp'];
   /** Why this machine's kubo can't be used, or null. */
   kuboDown: string | null;
@@ -64,6 +67,7 @@ export function createContext(own: Config, options: AgentOptions, stopping: Abor
   const files = createFileFindings(folder.path, () => clock.wallMs());
   const state: AgentState = {
     statusUrl: null,
+    gateway: null,
     mcp: null,
     kuboDown: null,
     isFatal: false,

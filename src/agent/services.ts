@@ -188,6 +188,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
       events: events.newest(),
       wallMs: clock.wallMs(),
     })),
+    gateway: () => context.state.gateway,
     bootstrapPeers: config.peers.length,
     dialOutOnly: config.dialOutOnly,
   });

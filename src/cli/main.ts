@@ -55,13 +55,34 @@ function hideJoinToken(): void {
   process.title = ['bellwether', ...shown].join(' ');
 }
 
+/** Holds the pid of the launcher, and then also that of the process which it started. */
+const launcherVariable = 'BELLWETHER_LAUNCHER';
+const launcherCheckMs = 500;
+
+/**
+ * Stops this process when its launcher is gone, even by kill -9. A pipe would not survive a restart
+ * in place, so the parent's pid is polled. Children inherit the variable, and ignore it.
+ */
+function endWithLauncher(): void {
+  const own = String(process.pid);
+  const [launcher, launched = own] = process.env[launcherVariable]?.split(' ') ?? [];
+  if (!launcher || launched !== own) return;
+  process.env[launcherVariable] = `${launcher} ${own}`;
+  const timer = setInterval(() => {
+    if (String(process.ppid) === launcher) return;
+    clearInterval(timer);
+    process.kill(process.pid, 'SIGTERM');
+  }, launcherCheckMs).unref();
+}
+
 /** Runs the same command line with another Node, and exits with its code. */
 async function runBy(node: string): Promise<void> {
   const args = process.argv.slice(1);
   // Replace this process where possible, so that a signal to its pid reaches the agent.
   process.execve?.(node, [node, ...args], process.env);
   const { spawn } = await import('node:child_process');
-  const child = spawn(node, args, { stdio: 'inherit' });
+  const env = { ...process.env, [launcherVariable]: String(process.pid) };
+  const child = spawn(node, args, { stdio: 'inherit', env });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(signal, () => {
       // Ctrl-C reaches both processes; a second signal would make the child exit at once.
@@ -101,6 +122,7 @@ if (refusal !== null) {
   process.stderr.write(`bellwether: ${refusal}\n`);
   process.exitCode = 1;
 } else if (fits) {
+  endWithLauncher();
   startAnew();
   hideJoinToken();
   await run();

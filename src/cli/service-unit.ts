@@ -35,7 +35,7 @@ export const isStartedAgain = (exit: number): boolean => !finalExits.includes(ex
 
 /** Variables that the agent does not read, or that are already among the options. */
 const notPassedOn = new Set(
-  ['URL', 'TOKEN', 'CA_FILE', 'DATA', 'NODE_ID'].map((name) => `BELLWETHER_${name}`),
+  ['URL', 'TOKEN', 'CA_FILE', 'DATA', 'NODE_ID', 'LAUNCHER'].map((name) => `BELLWETHER_${name}`),
 );
 /** Other programs' variables that the agent reads. They may hold passwords. */
 const foreignVariable = /^((https?|no)_proxy|NODE_EXTRA_CA_CERTS|HF_ENDPOINT|OTEL_\w+)$/i;

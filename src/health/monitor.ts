@@ -63,7 +63,7 @@ export interface HealthWatchDeps {
   readonly bootstrapPeers: number;
   readonly extraFields: () => Pick<
     HealthGossip,
-    'dialable' | 'notDialledBy' | 'networkKeys' | 'figures'
+    'dialable' | 'notDialledBy' | 'networkKeys' | 'figures' | 'gateway'
   >;
   readonly daemons: () => readonly DaemonHealth[];
   readonly event: EmitEvent;

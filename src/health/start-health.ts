@@ -18,6 +18,7 @@ export interface StartHealthDeps
   readonly dialOutOnly: boolean;
   readonly daemons: () => readonly DaemonView[];
   readonly figures: () => HealthGossip['figures'];
+  readonly gateway: () => HealthGossip['gateway'] | null;
 }
 
 const fileCharactersMax = 256;
@@ -28,6 +29,8 @@ function networkKeysReport({
   const { accepts, sends, file } = networkKeys.report();
   return { accepts: [...accepts], sends, file: file?.slice(0, fileCharactersMax) ?? null };
 }
+
+const gatewayField = (gateway: HealthGossip['gateway'] | null) => (gateway ? { gateway } : {});
 
 const stateValues: Record<string, number> = { alive: 0, suspect: 1, failed: 2, left: 3 };
 
@@ -88,6 +91,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
       ...dialableOf(dialBack.found()),
       networkKeys: networkKeysReport(node),
       figures: deps.figures(),
+      ...gatewayField(deps.gateway()),
     }),
     resources: createResources(deps.dataFolder),
     daemons: () => judge.judge(deps.daemons(), node.certificate().role, clock.now().monoMs),

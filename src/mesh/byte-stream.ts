@@ -84,7 +84,7 @@ async function* inChunks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
 }
 
 function stalled(): AgentError {
-  return new AgentError('timeout', `the peer took no byte for ${stallMs} ms`);
+  return new AgentError('timeout', `the peer took no byte for ${Math.round(stallMs)} ms`);
 }
 
 async function write(stream: Stream, frame: Uint8Array): Promise<void> {
@@ -242,7 +242,7 @@ function createFrameSource(stream: Stream, limit: FrameLimit): FrameSource {
     async next() {
       while (frames.length === 0 && !over && failure === null) {
         const stalled = setTimeout(() => {
-          failure = new AgentError('timeout', `no byte for ${stallMs} ms`);
+          failure = new AgentError('timeout', `no byte for ${Math.round(stallMs)} ms`);
           stir();
         }, stallMs);
         await new Promise<void>((resolve) => {

@@ -64,7 +64,7 @@ export function createAsker(channel: () => Channel): Asker {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         waiting.delete(id);
-        reject(new AgentError('timeout', `no answer within ${timeoutMs} ms`));
+        reject(new AgentError('timeout', `no answer within ${Math.round(timeoutMs)} ms`));
       }, timeoutMs);
       waiting.set(id, { resolve, reject, timer });
       if (channel().send(frame)) return;

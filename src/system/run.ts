@@ -50,7 +50,7 @@ export async function tryRun(
   clearTimeout(timer);
   const { stdout = '', stderr = '' } = result;
   const why = result.timedOut
-    ? `not done within ${timeoutMs} ms`
+    ? `not done within ${Math.round(timeoutMs)} ms`
     : stderr.trim().split('\n').at(-1) || result.originalMessage || result.shortMessage;
   return {
     status: result.exitCode ?? null,

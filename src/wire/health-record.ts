@@ -95,6 +95,14 @@ export const healthGossipSchema = z.looseObject({
     .optional(),
   /** Numbers for the alert rules and the history, by name. Release 0.1.0 leaves them out. */
   figures: z.record(short, z.number()).optional(),
+  /** Its public gateway, if it runs one. Releases before 0.4.0 leave it out. */
+  gateway: z
+    .object({
+      url: z.url({ protocol: /^https?$/ }).max(300),
+      domain: z.string().max(253).nullable(),
+    })
+    .optional()
+    .catch(undefined),
   /** Set in the last record of a node that stops on purpose. */
   leaving: z.boolean().default(false),
   /** The members that it cannot reach, each with the newest of their records that this covers. */

@@ -17,6 +17,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
+import type { Status } from '../../src/client/index.ts';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
 const program = join(root, 'dist/bellwether.mjs');
@@ -163,6 +164,26 @@ test('five agents come up; a second demo says so; SIGTERM leaves nothing behind'
   for (const { statusUrl } of up.nodes) expect(await answers(statusUrl)).toBe(false);
   expect(readdirSync(folder)).toEqual(['files']);
 });
+
+test('for a person it prints one screen, finds what it says, and signs in on a master', async () => {
+  const child = launch(['demo']);
+  const result = ended(child);
+  let shown = '';
+  child.stdout?.on('data', (chunk) => {
+    shown += chunk;
+  });
+  await expect.poll(() => shown, { timeout: 280_000, interval: 200 }).toContain('Ctrl-C');
+  const [, url] = /^Dashboard: (http:[^#]+)\/#/m.exec(shown) ?? [];
+  const { node } = (await (await fetch(`${url}/status`)).json()) as Status;
+  expect(node.role).toBe('master');
+  expect(shown).not.toContain(`${node.name} leads`);
+  expect(shown).toMatch(new RegExp(`^ {2}export BELLWETHER_URL=${url} .* LEADER_PID=\\d+$`, 'm'));
+  expect(shown).toMatch(/finds:\n {2}consensus\.md: /);
+  child.kill('SIGINT');
+  const { code, out, err } = await result;
+  expect(code).toBe(0);
+  expect(`${err}${out}`.split('\n').length).toBeLessThanOrEqual(24);
+}, 300_000);
 
 test('when the demo itself is killed its agents end too', async () => {
   const up = await start();

@@ -27,7 +27,7 @@ const close = (open: Pick<OpenPort, 'close'> | null): unknown => open?.close();
 
 export function createPorts(
   agent: RunningAgent,
-  { config, metrics }: Pick<Context, 'config' | 'metrics'>,
+  { config, metrics, state }: Pick<Context, 'config' | 'metrics' | 'state'>,
   tls: TlsCredentials | null,
   { print, onListening }: PortOptions,
 ): Part[] {
@@ -35,10 +35,11 @@ export function createPorts(
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
     print(`http: ${request}: ${text}`);
   };
-  const gateway = createService(
-    () => serveGateway(agent, config.gateway, { metrics, print, onBug }),
-    close,
-  );
+  const gateway = createService(async () => {
+    const served = await serveGateway(agent, config.gateway, { metrics, print, onBug });
+    state.gateway = served && { url: served.address.url, domain: served.address.domain };
+    return served;
+  }, close);
 
   /** Throws `port-in-use`. */
   async function listen(port: number, dialect?: LoadDialect): Promise<OpenPort> {
@@ -51,6 +52,7 @@ export function createPorts(
       openProbes: dialect === undefined && config.openProbes,
       version,
       gateway: gateway.current()?.address,
+      publicAddress: agent.publicAddress,
       onBug,
     };
     const server = createHttpServer(agent, options, dialectOf?.(agent, version));

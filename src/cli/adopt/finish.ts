@@ -6,10 +6,10 @@ import type { Adoption, Client, Pin } from '../../client/index.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Context } from '../command.ts';
 import { copiesText } from '../commands/pin.ts';
+import { hasCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import { clean, tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
-import { hasCopies } from '../upload.ts';
 import { adoptedCids, listText, removeAll } from './adopt.ts';
 import { leftoversOf, leftoversText } from './leftovers.ts';
 

@@ -251,9 +251,18 @@ export function withAgentOptions(command: Command): Command {
     .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
     .option('--http-host <address>', 'listen address of the HTTP API (default: 127.0.0.1)')
     .option('--http-port <port>', 'port of the HTTP API (default: the last one given, or 9099)')
-    .option('--mcp-port <port>', 'port of the MCP server (default: 9998, or the next free one)')
-    .option('--gateway-port <port>', 'port of the public gateway (default: there is none)')
-    .option('--gateway-domain <domain>', 'domain whose subdomains are the public sites')
+    .option(
+      '--mcp-port <port>',
+      'port of the MCP server (default: the last one given, or a free one from 9998)',
+    )
+    .option(
+      '--gateway-port <port>',
+      'port of the public gateway, or none (default: the last one given, or none)',
+    )
+    .option(
+      '--gateway-domain <domain>',
+      'domain whose subdomains are the public sites; it is remembered',
+    )
     .option('--open-probes', 'serve /livez, /readyz, /leader and /metrics without a token')
     .option('--mesh-host <address>', 'listen address of the mesh (default: 0.0.0.0)')
     .option('--mesh-port <port>', 'port of the mesh (default: the last one given, or 4101)')

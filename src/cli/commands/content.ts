@@ -16,6 +16,7 @@ import { symlinkTarget } from '../../content/formats/tar-folder.ts';
 import { writeAtomically } from '../atomic-output.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
+import { pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copies.ts';
 import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import {
@@ -35,16 +36,7 @@ import { attributesInHeaders, restoreMtime } from '../restore-attributes.ts';
 import { watchHead } from '../secrets.ts';
 import { clean, firstOf, sizeOf } from '../table.ts';
 import { columns, widthOf, wrapped } from '../terminal.ts';
-import {
-  pinSince,
-  type UploadOptions,
-  upload,
-  uploadCars,
-  uploadStream,
-  waitForCopies,
-  waitLimitMs,
-  warnOfTooFewNodes,
-} from '../upload.ts';
+import { type UploadOptions, upload, uploadCars, uploadStream } from '../upload.ts';
 import { wantedText } from './pin.ts';
 import { markAsAsked } from './public.ts';
 
@@ -159,10 +151,10 @@ async function store(
   if (options.public && car) for (const root of roots) await guardStored(context, root);
   let marked = '';
   for (const root of roots) marked += await markAsAsked(context, root);
-  if (min !== undefined || limitMs > 0) await warnOfTooFewNodes(context, added.min);
+  if (min !== undefined && limitMs === 0) await warnOfTooFewNodes(context, added.min);
   const waiting = limitMs > 0 ? roots : [];
   const [pin] = await Promise.all(
-    waiting.map((root) => waitForCopies(client, { ...added, cid: root }, limitMs)),
+    waiting.map((root) => waitForCopies(context, { ...added, cid: root })),
   );
   print({ ...added, verified: pin?.verified ?? null, hidden: tree?.hidden ?? [] }, () => {
     if (options.quiet === true) return [given, ...roots.slice(1), ''].join('\n');

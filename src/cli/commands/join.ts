@@ -23,6 +23,8 @@ import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
 import { checkServiceFlags, installService, type ServiceFlags } from '../service-unit.ts';
 import { giveFolder } from '../service-user.ts';
+import { clean } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 import { runAgent, withAgentOptions } from './agent.ts';
 
 interface FolderOptions {
@@ -160,8 +162,11 @@ async function joinBy(token: string, config: Config, json: boolean, io: Io): Pro
   let keepsKey = folder.node() !== null;
   try {
     const wish = { name: nodeId, zone, rank };
-    const joined = await joinCluster(folder, token, wish, createSystemClock(), () => {
-      keepsKey = true;
+    const joined = await joinCluster(folder, token, wish, createSystemClock(), {
+      onMaybeUsed: () => {
+        keepsKey = true;
+      },
+      onRetry: (why) => io.err(wrapped(`bellwether: ${clean(why)}; trying again\n`)),
     });
     const { name, role, zone: certified, clusterId } = joined;
     if (json) io.out(`${JSON.stringify({ ok: true, ...joined, data })}\n`);

@@ -9,6 +9,7 @@ import { everywhereMax } from '../../wire/pin-rule.ts';
 import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
+import { obstacleOf, pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copies.ts';
 import { durationMsOrNever, keyValue, repeated, wholeNumber } from '../option-values.ts';
 import { withNewestPin, withPinResolved } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
@@ -17,7 +18,6 @@ import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { warnIfStale } from '../staleness.ts';
 import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
 import { shortened, wrapped } from '../terminal.ts';
-import { obstacleOf, pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../upload.ts';
 import { markAsAsked } from './public.ts';
 import { addUpkeepCommands } from './upkeep.ts';
 
@@ -175,11 +175,8 @@ function progressText(pin: Pin): string {
 }
 
 /** Waits for the pin's copies. Progress is one line on a terminal, else a line for each change. */
-async function watchCopies(
-  { client, io }: Context,
-  written: PinWritten,
-  limitMs: number,
-): Promise<Pin> {
+async function watchCopies(context: Context, written: PinWritten): Promise<Pin> {
+  const { io } = context;
   const erase = io.watched ? '\r\x1b[K' : '';
   const told = { text: '', atMs: -Infinity, obstacle: '' };
   const tell = (pin: Pin): void => {
@@ -194,7 +191,7 @@ async function watchCopies(
       Object.assign(told, { text, atMs });
     }
   };
-  return waitForCopies(client, written, limitMs, tell).finally(() => io.err(erase));
+  return waitForCopies(context, written, tell).finally(() => io.err(erase));
 }
 
 function unpinnedText({ cid, keptFor, keptForShares }: PinWritten): string {
@@ -259,10 +256,8 @@ export function addPinCommands(program: Command, act: Act): void {
         const done = await client.putPin({ cid: given, confirmMany, index, body });
         const marked = await markAsAsked(context, done.cid);
         const limitMs = waitLimitMs(options);
-        if (typeof min === 'number') await warnOfTooFewNodes(context, min);
-        const now = await (limitMs > 0
-          ? watchCopies(context, done, limitMs)
-          : pinAsWritten(client, done));
+        if (typeof min === 'number' && limitMs === 0) await warnOfTooFewNodes(context, min);
+        const now = await (limitMs > 0 ? watchCopies(context, done) : pinAsWritten(client, done));
         print({ ...done, expiresAt: now?.expiresAt, verified: now?.verified }, () => {
           const copies =
             limitMs > 0 ? `, ${plural(now?.verified ?? 0, 'copy', 'copies')} verified` : '';

@@ -4,10 +4,10 @@ import type { Act, Context } from '../command.ts';
 import { warnOfRules } from '../site-options.ts';
 import { tableOf } from '../table.ts';
 
-/** `url` is null if the node that answered has no public gateway. */
+/** `url` is null if the node that answered knows no public gateway. */
 export const publicText = (url: string | null): string =>
   url === null
-    ? 'public on every node that sets gateway.port; this one does not\n'
+    ? 'public, but no gateway is known; start an agent with --gateway-port 8080\n'
     : `public at ${url}\n`;
 
 /** Applies `--public` or `--no-public` to a pin, and returns the line that says so. */

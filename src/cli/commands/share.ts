@@ -30,7 +30,9 @@ async function create(context: Context): Promise<void> {
   if (json) return;
   io.err(`Share ${made.id} ends at ${made.expiresAt}. Its link is shown once.\n`);
   if (made.url === null)
-    io.err('This node has no public gateway. Open that path on a node that sets gateway.port.\n');
+    io.err(
+      'No public gateway is known. Start an agent with --gateway-port, and open that path there.\n',
+    );
 }
 
 async function list({ client, print }: Context): Promise<void> {

@@ -9,11 +9,12 @@ import { basename, join, resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import type { Client, Pin } from '../../client/index.ts';
 import { readTar } from '../../content/formats/tar-folder.ts';
+import { hasCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { bytesOf, type Tree, treeOf } from '../local-tree.ts';
 import { clean } from '../table.ts';
-import { hasCopies, upload } from '../upload.ts';
+import { upload } from '../upload.ts';
 import type { LocalNode } from './local-cluster.ts';
 import { pinOf, until } from './wait.ts';
 

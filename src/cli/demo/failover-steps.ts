@@ -6,8 +6,8 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Pin } from '../../client/index.ts';
+import { hasCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
-import { hasCopies } from '../upload.ts';
 import { type PinnedPart, waitForPins } from './content.ts';
 import type { Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';

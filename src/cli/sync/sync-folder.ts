@@ -5,13 +5,13 @@ import { ClientError, type Name, type NameWritten } from '../../client/index.ts'
 import { asMissing } from '../client/failure.ts';
 import type { Context } from '../command.ts';
 import { currentOf, movedText } from '../commands/name.ts';
+import { waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import { createProgress } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
 import { guardTree } from '../publish-guard.ts';
 import { type SiteSettings, siteSettingsOf, warnOfRules } from '../site-options.ts';
 import { clean, sizeOf } from '../table.ts';
-import { waitForCopies, waitLimitMs } from '../upload.ts';
 import { type Comparison, compare, deltaCar } from './delta.ts';
 import { confirmDiscard } from './edit-guard.ts';
 import { cacheFileOf, readCache, writeCache } from './file-cache.ts';
@@ -187,10 +187,10 @@ async function report(
   const { files, bytes } = tree;
   await warnIfCopiesStay(context, sent);
   const limitMs = waitLimitMs(context.options);
+  const { min } = optionsOf(context);
+  if (min !== undefined && limitMs === 0) await warnOfTooFewNodes(context, min);
   const pin =
-    limitMs > 0
-      ? await waitForCopies(context.client, { cid: sent.cid, index: sent.version }, limitMs)
-      : null;
+    limitMs > 0 ? await waitForCopies(context, { cid: sent.cid, index: sent.version }) : null;
   const verified = pin?.verified ?? null;
   context.print({ ...sent, files, bytes, filesRead: dag.filesRead, verified }, () => {
     const copies = verified === null ? '' : `, ${plural(verified, 'copy', 'copies')} verified`;

@@ -14,7 +14,9 @@ export function createStallGuard(what: string, stallMs: Ms, outer: AbortSignal):
   const controller = new AbortController();
   const onOuter = (): void => controller.abort(outer.reason);
   const expire = (): void => {
-    controller.abort(new AgentError('timeout', `nothing of ${what} arrived for ${stallMs} ms`));
+    controller.abort(
+      new AgentError('timeout', `nothing of ${what} arrived for ${Math.round(stallMs)} ms`),
+    );
   };
   const timer = setTimeout(expire, stallMs);
   if (outer.aborted) onOuter();

@@ -1,5 +1,5 @@
 /** The routes of the HTTP port: our API, the private gateway, and the APIs that share its port. */
-import type { PublicGateway } from '../../pinset/public/address.ts';
+import type { PublicAddress, PublicGateway } from '../../pinset/public/address.ts';
 import type { Agent } from '../agent.ts';
 import { createCompatRoutes } from '../compat/dashboard/routes.ts';
 import { createPinningRoutes } from '../compat/pinning/routes.ts';
@@ -43,6 +43,7 @@ export function routesOf(
   metrics: ReturnType<typeof createHttpMetrics>,
   version: string,
   gateway: PublicGateway | null,
+  publicAddress: () => PublicAddress | null,
 ): Route[] {
   const { pinset } = agent;
   const routes: Route[] = [
@@ -54,10 +55,10 @@ export function routesOf(
     ...createFileRoutes(agent),
     createKuboPinsRoute(agent),
     ...createPinRoutes(agent),
-    ...createNameRoutes(agent, gateway),
+    ...createNameRoutes(agent, gateway, publicAddress),
     ...createIpnsRoutes(pinset),
-    ...createPublicRoutes(pinset, gateway),
-    ...createShareRoutes(pinset, gateway),
+    ...createPublicRoutes(pinset, publicAddress),
+    ...createShareRoutes(pinset, publicAddress),
     ...createGatewayRoutes(agent),
     ...createPinningRoutes(pinset),
     ...createIndexRoutes(agent),

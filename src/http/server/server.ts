@@ -10,7 +10,7 @@ import Fastify from 'fastify';
 import { z } from 'zod';
 import { AgentError, systemCode } from '../../base/error.ts';
 import { validatorOf } from '../../base/validation.ts';
-import type { PublicGateway } from '../../pinset/public/address.ts';
+import type { PublicAddress, PublicGateway } from '../../pinset/public/address.ts';
 import type { Agent } from '../agent.ts';
 import { createAccess } from './access.ts';
 import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
@@ -51,6 +51,8 @@ export interface HttpServerOptions {
   readonly version: string;
   /** Where this node's public gateway is, if it has one. */
   readonly gateway?: PublicGateway | null | undefined;
+  /** The gateway that public links lead to. @default this node's */
+  readonly publicAddress?: () => PublicAddress | null;
   /** Called for every internal error; the client gets a neutral text. */
   readonly onBug: (error: unknown, request: string) => void;
 }
@@ -148,7 +150,8 @@ export function createHttpServer(
     refusesWrongTokens: dialect !== undefined,
   });
   const gate = createReadGate();
-  const routes = dialect?.routes ?? routesOf(agent, metrics, version, gateway);
+  const { publicAddress = () => gateway } = options;
+  const routes = dialect?.routes ?? routesOf(agent, metrics, version, gateway, publicAddress);
   const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
     const problem = problemOf(thrown);
     if (problem.code === 'internal') onBug(thrown, `${request.method} ${pathOf(request)}`);

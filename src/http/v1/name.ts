@@ -12,7 +12,11 @@ import { nameField } from '../../content/formats/name-reference.ts';
 import type { Reading } from '../../pinset/api.ts';
 import type { Destination, Move, Moved } from '../../pinset/names/changes.ts';
 import { domainsMax, keepMax, noName } from '../../pinset/names/rules.ts';
-import { type PublicGateway, publicUrlOf } from '../../pinset/public/address.ts';
+import {
+  type PublicAddress,
+  type PublicGateway,
+  publicUrlOf,
+} from '../../pinset/public/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { asciiDomain, isSiteDomain, takesDomain } from '../../wire/domain.ts';
 import { cidField } from '../../wire/pin-fields.ts';
@@ -56,13 +60,14 @@ const shortHash = (text: string): string => hash('sha256', text, 'base64url').sl
 export function createNameRoutes(
   agent: Pick<Agent, 'pinset' | 'query'>,
   address: PublicGateway | null,
+  publicAddress: () => PublicAddress | null,
 ): Route[] {
   const { names, published } = agent.pinset;
   const gatewayDomain = address?.domain ?? null;
 
   function shownSettings(name: string, cid: string, settings: NameSettings) {
     const { ipns, public: isPublic, domain, listing, previousFilesMs, keep } = settings;
-    const url = isPublic ? publicUrlOf(address, { name, cid, domain }) : null;
+    const url = isPublic ? publicUrlOf(publicAddress(), { name, cid, domain }) : null;
     const key = { ipns: ipns?.id ?? null, ipnsKeyMissing: ipns?.isKeyMissing === true };
     const site = { domain, domains: domainsOf(settings), listing, previousFilesMs, url };
     return { ...key, public: isPublic, ...site, keep };

@@ -21,12 +21,12 @@ export function shownLending(last: Lending | null): { cid: string; until: string
 
 export function createPublicRoutes(
   { published }: Pick<Pinset, 'published'>,
-  address: PublicAddress | null,
+  publicAddress: () => PublicAddress | null,
 ): Route[] {
   async function set(text: string, isPublic: boolean, { timeoutMs }: z.infer<typeof query>) {
     const state = await published.set(text, { isPublic, timeoutMs });
     const warnings = isPublic ? await published.check(state.cid) : [];
-    return { ...state, url: state.public ? publicUrlOf(address, state) : null, warnings };
+    return { ...state, url: state.public ? publicUrlOf(publicAddress(), state) : null, warnings };
   }
 
   return [
@@ -37,17 +37,23 @@ export function createPublicRoutes(
       summary: 'The names and pins that the public gateway serves',
       access: 'read',
       answers: {
-        200: { description: "With their URLs at this node's gateway", schema: 'PublicList' },
+        200: {
+          description: "With their URLs at this node's gateway, or else at another member's",
+          schema: 'PublicList',
+        },
       },
       handle: async () => {
         const { names, pins } = await published.roots();
         return {
           names: names.map(({ lending, ...one }) => ({
             ...one,
-            url: publicUrlOf(address, one),
+            url: publicUrlOf(publicAddress(), one),
             previous: shownLending(lending),
           })),
-          pins: pins.map((pin) => ({ ...pin, url: publicUrlOf(address, { cid: pin.cid }) })),
+          pins: pins.map((pin) => ({
+            ...pin,
+            url: publicUrlOf(publicAddress(), { cid: pin.cid }),
+          })),
         };
       },
     }),

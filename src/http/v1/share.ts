@@ -31,7 +31,7 @@ function urlPathOf({ isFolder, name }: ShareRow, secret: string): string {
 
 export function createShareRoutes(
   { shares }: Pick<Pinset, 'shares'>,
-  address: PublicAddress | null,
+  publicAddress: () => PublicAddress | null,
 ): Route[] {
   return [
     route({
@@ -55,7 +55,7 @@ export function createShareRoutes(
         const { share, secret } = await shares.create(asked);
         const urlPath = urlPathOf(share, secret);
         reply.code(201).header('cache-control', 'no-store');
-        return { ...shown(share), url: shareUrlOf(address, urlPath), urlPath };
+        return { ...shown(share), url: shareUrlOf(publicAddress(), urlPath), urlPath };
       },
     }),
     route({

@@ -28,7 +28,7 @@ import {
 import { withEngine } from './engine.ts';
 import { masked } from './masked.ts';
 import { collectorIn } from './otel-variables.ts';
-import { rememberedPorts, rememberedTags } from './remembered-flags.ts';
+import { rememberedDomain, rememberedPorts, rememberedTags } from './remembered-flags.ts';
 import {
   type Config,
   completeConfig,
@@ -281,7 +281,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   takeTags(listOf(String(tag ?? '')), fromFlags);
   take({ value: named, source: {} }, fromFlags);
   takeIn('mcp', 'port', mcpPort, fromFlags);
-  takeIn('gateway', 'port', gatewayPort, fromFlags);
+  takeIn('gateway', 'port', gatewayPort === 'none' ? null : gatewayPort, fromFlags);
   takeIn('gateway', 'domain', gatewayDomain, fromFlags);
   if (startDaemon !== undefined) {
     const types = listOf(startDaemon === true ? 'ipfs' : String(startDaemon));
@@ -295,10 +295,18 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   const { data } = values;
   try {
     Object.assign(values, withEngine(values, data, engine));
-    const { mcpPort: lastMcpPort, ...lastPorts } = rememberedPorts(data);
+    const {
+      mcpPort: lastMcpPort,
+      gatewayPort: lastGatewayPort,
+      ...lastPorts
+    } = rememberedPorts(data);
     const unset = Object.entries(lastPorts).filter(([field]) => !origin.has(field));
     take({ value: Object.fromEntries(unset), source: {} }, fromFlags);
     if (origins['mcp.port'] === undefined) takeIn('mcp', 'port', lastMcpPort, fromFlags);
+    if (origins['gateway.port'] === undefined)
+      takeIn('gateway', 'port', lastGatewayPort, fromFlags);
+    if (origins['gateway.domain'] === undefined && gatewayDomain === undefined)
+      takeIn('gateway', 'domain', rememberedDomain(data), fromFlags);
     const hasTags = tag !== undefined || Object.keys(values.tags ?? {}).length > 0;
     if (!hasTags) takeTags(rememberedTags(data), fromFlags);
     const granted = certified?.(data) ?? null;

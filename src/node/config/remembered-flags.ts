@@ -1,5 +1,5 @@
 /**
- * The ports and tags that a command line gave, kept in the data folder, so that a start without
+ * The ports, tags and gateway domain that a command line gave, kept in the data folder, so that a start without
  * those flags moves neither the node nor its copies. Any other source takes precedence.
  */
 import { join } from 'node:path';
@@ -9,13 +9,14 @@ import { readStored } from '../../system/stored-file.ts';
 import { isTag, ruleSchema } from '../../wire/pin-rule.ts';
 import { listOf } from './as-typed.ts';
 
-const flags = ['httpPort', 'meshPort', 'mcpPort'] as const;
+const flags = ['httpPort', 'meshPort', 'mcpPort', 'gatewayPort'] as const;
 type Ports = Partial<Record<(typeof flags)[number], number>>;
 
 const portsFileIn = (data: string): string => join(data, 'ports');
+const domainFileIn = (data: string): string => join(data, 'gateway-domain');
 const tagsFileIn = (data: string): string => join(data, 'tags');
 
-/** Port 0 asks for any free port, so it is not one to keep. */
+/** Port 0 asks for any free port, and `none` for no port, so neither is kept. */
 function portsOf(given: Readonly<Record<string, unknown>>): Ports {
   const numbers = flags.map((flag) => [flag, Number(given[flag])] as const);
   const isPort = (port: number): boolean => Number.isInteger(port) && port > 0 && port < 65_536;
@@ -46,10 +47,17 @@ export function rememberedTags(data: string): string[] {
   throw new AgentError('damaged', `${tagsFileIn(data)} holds no tags`);
 }
 
+/** Empty if there is none. */
+export const rememberedDomain = (data: string): string =>
+  readStored(domainFileIn(data))?.trim() ?? '';
+
+function rememberText(path: string, text: string): void {
+  if (text !== (readStored(path)?.trim() ?? '')) writeDurablySync(path, `${text}\n`);
+}
+
 export function rememberFlags(data: string, options: Readonly<Record<string, unknown>>): void {
+  const { tag, gatewayDomain } = options;
   rememberPorts(data, options);
-  if (options.tag === undefined) return;
-  const tags = listOf(String(options.tag)).join();
-  const path = tagsFileIn(data);
-  if (tags !== (readStored(path)?.trim() ?? '')) writeDurablySync(path, `${tags}\n`);
+  if (tag !== undefined) rememberText(tagsFileIn(data), listOf(String(tag)).join());
+  if (gatewayDomain !== undefined) rememberText(domainFileIn(data), String(gatewayDomain));
 }

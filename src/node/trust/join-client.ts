@@ -6,6 +6,8 @@
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { backoffMs } from '../../base/backoff.ts';
 import type { ClusterId, Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
@@ -29,12 +31,17 @@ import {
 import type { DataFolder } from '../datadir/data-folder.ts';
 import { makeIdentity } from './bootstrap.ts';
 import { keysOf, writeCredentials } from './credentials.ts';
+import { adviceFor, failuresText, isPassing, type JoinFailure } from './join-failure.ts';
 import { networkKeyFile } from './network-key-ring.ts';
 import { createVerifier, kidOf, type Verifier } from './signatures.ts';
 import { followOffer } from './succession.ts';
 
 const dialTimeoutMs: Ms = 15_000;
 const askTimeoutMs: Ms = 15_000;
+const retries = { firstMs: 1000, maxMs: 4000 };
+const roundsMax = 5;
+/** No further round begins after this time. */
+const retryMsMax: Ms = 60_000;
 
 export interface Joined {
   readonly name: string;
@@ -48,6 +55,13 @@ export interface JoinOptions {
   readonly name: string;
   readonly zone: string | null;
   readonly rank: number;
+}
+
+export interface JoinHooks {
+  /** Called once a master may have bound the token to the folder's key. */
+  readonly onMaybeUsed?: () => void;
+  /** Told why a round over the token's addresses has failed. Without it there is only one round. */
+  readonly onRetry?: (why: string) => void;
 }
 
 /** The mesh handlers during a join. They answer only `hello`, without a certificate. */
@@ -91,7 +105,9 @@ interface JoinSession {
   /** Accepts the token's CA key and its proven successors. */
   verifier: Verifier;
   readonly wallMs: () => Ms;
-  readonly onMaybeUsed: () => void;
+  readonly hooks: JoinHooks;
+  /** The names of the masters that have answered, by address. */
+  readonly names: Map<string, string>;
 }
 
 async function claimsIn(session: JoinSession, peer: PeerId, text: string): Promise<Claims> {
@@ -126,6 +142,7 @@ async function dialMaster(session: JoinSession, address: string): Promise<PeerId
   if (certificate === null)
     throw new AgentError('certificate-missing', `${address} shows no certificate`);
   const { role, name } = await claimsIn(session, peer, certificate);
+  session.names.set(address, name);
   if (role === 'master') return peer;
   throw new AgentError('role-not-certified', `${name} at ${address} is a ${role}, not a master`);
 }
@@ -136,18 +153,20 @@ const beforeUse: readonly string[] = ['token-wrong', 'token-used', 'token-expire
 async function presentToken(session: JoinSession, master: PeerId, body: Uint8Array) {
   try {
     const answer = await session.mesh.request(master, 'enrol', body, { timeoutMs: askTimeoutMs });
-    session.onMaybeUsed();
+    session.hooks.onMaybeUsed?.();
     return answer;
   } catch (thrown) {
-    if (!beforeUse.includes(asAgentError(thrown).code)) session.onMaybeUsed();
+    if (!beforeUse.includes(asAgentError(thrown).code)) session.hooks.onMaybeUsed?.();
     throw thrown;
   }
 }
 
-async function enrol(session: JoinSession, options: JoinOptions): Promise<Enrolled> {
-  const { id, secret } = session.token;
-  const body = encodeEnrolment({ id, secret, ...options });
-  const failures: AgentError[] = [];
+/** Asks each address of the token once. Throws a refusal that another master would repeat. */
+async function askMasters(
+  session: JoinSession,
+  body: Uint8Array,
+): Promise<Enrolled | JoinFailure[]> {
+  const failures: JoinFailure[] = [];
   for (const address of session.token.addresses)
     try {
       const master = await dialMaster(session, address);
@@ -155,25 +174,41 @@ async function enrol(session: JoinSession, options: JoinOptions): Promise<Enroll
       return decodeNodeMessage('enrolled', enrolledSchema, answer);
     } catch (thrown) {
       const error = asAgentError(thrown);
-      const passing = ['unavailable', 'timeout', 'not-leader', 'no-quorum', 'outcome-unknown'];
-      if (!passing.includes(error.code) && error.code !== 'network-key-mismatch') throw error;
-      failures.push(error);
+      if (!isPassing(error) && error.code !== 'network-key-mismatch') throw error;
+      failures.push({ address, name: session.names.get(address) ?? null, error });
     }
-  // Prefer an error that the user can act on to an unreachable address.
-  const failure = failures.find(({ code }) => code !== 'unavailable') ?? failures[0];
-  throw failure ?? new AgentError('unavailable', 'the join token names no address');
+  return failures;
 }
 
-/**
- * Makes the folder a certified member of the token's cluster. `onMaybeUsed` is called once a master
- * may have bound the token to the folder's key.
- */
+async function enrol(session: JoinSession, options: JoinOptions, data: string): Promise<Enrolled> {
+  const { token, hooks } = session;
+  const body = encodeEnrolment({ id: token.id, secret: token.secret, ...options });
+  const endMs = performance.now() + retryMsMax;
+  for (let round = 1; ; round++) {
+    const failures = await askMasters(session, body);
+    if (!Array.isArray(failures)) return failures;
+    // Prefer an error that the user can act on to an unreachable address.
+    const first = failures.find(({ error }) => error.code !== 'unavailable') ?? failures[0];
+    if (first === undefined) throw new AgentError('unavailable', 'the join token names no address');
+    const { error } = first;
+    if (!isPassing(error)) throw error;
+    const why = failuresText(failures);
+    if (hooks.onRetry === undefined || round >= roundsMax || performance.now() >= endMs) {
+      const text = `no master admitted this node: ${why}. ${adviceFor(failures, data)}`;
+      throw new AgentError(error.code, text, { cause: error });
+    }
+    hooks.onRetry(why);
+    await wait(backoffMs(retries, round));
+  }
+}
+
+/** Makes the folder a certified member of the token's cluster. */
 export async function joinCluster(
   folder: DataFolder,
   text: string,
   options: JoinOptions,
   clock: Clock,
-  onMaybeUsed: () => void = () => undefined,
+  hooks: JoinHooks = {},
 ): Promise<Joined> {
   const token = decodeJoinToken(text);
   const begun = { version: 1, state: 'joining', name: options.name, zone: options.zone } as const;
@@ -191,8 +226,8 @@ export async function joinCluster(
   try {
     const verifier = await createVerifier([token.authority]);
     const wallMs = (): Ms => clock.wallMs();
-    const session: JoinSession = { mesh, token, verifier, wallMs, onMaybeUsed };
-    const enrolled = await enrol(session, options);
+    const session: JoinSession = { mesh, token, verifier, wallMs, hooks, names: new Map() };
+    const enrolled = await enrol(session, options, folder.path);
     const { certificate, authority, peers } = enrolled;
     const { name, role, zone } = await claimsIn(session, peerId, certificate);
     const { clusterId } = token;

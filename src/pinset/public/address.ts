@@ -1,4 +1,5 @@
-/** The URLs of public content at this node's gateway. */
+/** The URLs of public content at a gateway. */
+import { isLoopbackUrl } from '../../system/loopback.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface PublicAddress {
@@ -10,6 +11,20 @@ export interface PublicAddress {
 /** What the HTTP API knows of this node's public gateway. */
 export interface PublicGateway extends PublicAddress {
   readonly traffic: Traffic;
+}
+
+interface MemberGateway {
+  readonly name: string;
+  readonly address: PublicAddress;
+  readonly isUp: boolean;
+}
+
+/** Prefers a member that is up, then an address that other machines can reach, then by name. */
+export function bestGatewayOf(gateways: readonly MemberGateway[]): PublicAddress | null {
+  const rankOf = ({ isUp, address }: MemberGateway): number =>
+    (isUp ? 0 : 2) + Number(isLoopbackUrl(address.url));
+  const [best] = gateways.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
+  return best?.address ?? null;
 }
 
 /** What has a name is reached by it. */
@@ -38,7 +53,7 @@ export function subdomainOf(host: string, domain: string | null): Subdomain | nu
 export const inlinedDomainOf = (label: string): string =>
   label.replace(/--?/g, (hyphens) => (hyphens === '-' ? '.' : '-'));
 
-/** null if this node has no public gateway. */
+/** null if no member has a public gateway. */
 export function publicUrlOf(address: PublicAddress | null, what: Published): string | null {
   if (address === null) return null;
   const { cid, name, domain } = what;
@@ -50,7 +65,7 @@ export function publicUrlOf(address: PublicAddress | null, what: Published): str
   return url.href;
 }
 
-/** A share is served at the gateway's own domain or address. null if this node has no gateway. */
+/** A share is served at the gateway's own domain or address. null if there is no gateway. */
 export function shareUrlOf(address: PublicAddress | null, urlPath: string): string | null {
   if (address === null) return null;
   const url = new URL(urlPath, address.url);

@@ -106,7 +106,8 @@ export function createClient(config: OpenSearchConfig): Client {
       .catch((thrown: unknown) => {
         if (stop.aborted)
           throw new AgentError('stopped', 'the request to OpenSearch was cancelled');
-        if (timeout.aborted) throw new Oversize(failure(`no answer within ${timeoutMs} ms`), false);
+        if (timeout.aborted)
+          throw new Oversize(failure(`no answer within ${Math.round(timeoutMs)} ms`), false);
         // A name with several addresses fails with one error for each.
         const cause: unknown = thrown instanceof AggregateError ? thrown.errors[0] : thrown;
         throw new Oversize(failure(errorText(cause)), false);

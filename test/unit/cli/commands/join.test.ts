@@ -21,6 +21,8 @@ vi.mock('../../../../src/mesh/mesh.ts', () => ({
   createMesh: async () => ({ ...master, start: vi.fn(), stop: vi.fn() }),
 }));
 
+vi.mock('node:timers/promises', () => ({ setTimeout: async () => undefined }));
+
 const token = encodeJoinToken({
   clusterId,
   networkKey: 'ab'.repeat(32),
@@ -36,21 +38,23 @@ let data: string;
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'bellwether-join-'));
   data = join(root, 'new/w1');
+  io.err.mockClear();
   master.dial.mockReset().mockResolvedValue('p1');
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
+const io = { ...processIo, err: vi.fn() };
 const joining = (options: object = {}, env = {}) =>
-  joinAndStart(token, { start: false, name: 'w1', data, ...options }, { ...processIo, env });
+  joinAndStart(token, { start: false, name: 'w1', data, ...options }, { ...io, env });
 
-async function failWith(code: AgentError['code']): Promise<void> {
+async function failWith(code: AgentError['code'], message: unknown = 'no'): Promise<void> {
   const exp = Math.floor(Date.now() / 1000) + 3600;
   const certificate = await certify('p1', { name: 'm1', role: 'master', change: { exp } });
   master.request.mockImplementation(async (_, name, body) => {
     if (name === 'enrol') throw new AgentError(code, 'no');
     return encodeNodeMessage({ ...decodeNodeMessage('hello', helloSchema, body), certificate });
   });
-  await expect(joining()).rejects.toMatchObject({ code, message: 'no' });
+  await expect(joining()).rejects.toMatchObject({ code, message });
 }
 
 test.each(['token-wrong', 'token-used', 'token-expired', 'conflict'] as const)(
@@ -63,18 +67,29 @@ test.each(['token-wrong', 'token-used', 'token-expired', 'conflict'] as const)(
 
 test('nor does a master that is not reached', async () => {
   master.dial.mockRejectedValue(new AgentError('unavailable', 'no'));
-  await expect(joining()).rejects.toMatchObject({ code: 'unavailable' });
+  const message = expect.stringMatching(/127\.0\.0\.1:9 was not reached .*token was not used$/);
+  await expect(joining()).rejects.toMatchObject({ code: 'unavailable', message });
+  expect([master.dial.mock.calls.length, io.err.mock.calls.length]).toEqual([5, 4]);
   expect(readdirSync(root)).toEqual([]);
 });
 
 test.each(['timeout', 'outcome-unknown', 'unavailable'] as const)(
   'after %s the token may be used, so the key stays, also through a later refusal',
   async (code) => {
-    await failWith(code);
+    const advice = /m1 at 127\.0\.0\.1:9 .*the token still works for the key in .*new\/w1/;
+    await failWith(code, expect.stringMatching(advice));
     await failWith('conflict');
     expect(readdirSync(data)).toContain('identity.key');
   },
 );
+
+test('a master that did not answer is asked again', async () => {
+  master.dial.mockRejectedValueOnce(new AgentError('timeout', 'no answer within 15000 ms'));
+  await failWith('token-expired');
+  expect(io.err.mock.calls).toEqual([
+    ['bellwether: 127.0.0.1:9 did not answer in time; trying again\n'],
+  ]);
+});
 
 test('a folder that was there stays', async () => {
   mkdirSync(data, { recursive: true });

@@ -8,7 +8,7 @@ test('a share is made, listed, and removed by its link', async () => {
   const { cli } = await setUp();
   const made = await cli('share', '@app/docs', '--for', '2h');
   expect(made.out).toMatch(/^\/share\/bwsh_[0-9a-f]{40}\/\n$/);
-  expect(made.err).toContain('This node has no public gateway');
+  expect(made.err).toContain('No public gateway is known');
   const [listed] = JSON.parse((await cli('share', 'ls', '--json')).out).shares;
   expect(Date.parse(listed.expiresAt) - Date.parse(listed.createdAt)).toBe(7_200_000);
   expect((await cli('share', 'ls')).out).toMatch(new RegExp(`${listed.id} +@app/docs`));

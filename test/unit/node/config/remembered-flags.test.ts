@@ -32,3 +32,19 @@ test('ports come after flags and variables, and port 0 forgets one', () => {
   rememberFlags(data, { httpPort: '0' });
   expect(ports()).toEqual([9099, 4200, 9000]);
 });
+
+test("the gateway's port and domain are remembered until they are turned off", () => {
+  const { home: data } = scratchHome();
+  const gatewayOf = (flags = {}, env = {}) => {
+    const { port, domain } = checkConfig({ file: null, env, flags: { data, ...flags } }).gateway;
+    return [port, domain];
+  };
+  rememberFlags(data, { gatewayPort: '8080', gatewayDomain: 'example.org' });
+  rememberFlags(data, { httpPort: '9100' });
+  expect(gatewayOf()).toEqual([8080, 'example.org']);
+  expect(gatewayOf({}, { BELLWETHER_GATEWAY_PORT: '81' })).toEqual([81, 'example.org']);
+  const off = { gatewayPort: 'none', gatewayDomain: '' };
+  expect(gatewayOf(off)).toEqual([null, null]);
+  rememberFlags(data, off);
+  expect(gatewayOf()).toEqual([null, null]);
+});
