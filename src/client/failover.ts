@@ -62,8 +62,7 @@ function limitCall(
     const isTimeout = cause instanceof Error && cause.name === 'TimeoutError';
     abort(isTimeout ? 'timeout' : 'stopped', `the call was aborted: ${errorText(cause)}`, cause);
   };
-  const onTimeout = (): void =>
-    abort('timeout', `the call took more than ${Math.round(timeoutMs)} ms`);
+  const onTimeout = (): void => abort('timeout', `the call took more than ${timeoutMs} ms`);
   const timer = timeoutMs === undefined ? undefined : setTimeout(onTimeout, timeoutMs).unref();
   const signals = given ? [closed, given] : [closed];
   for (const signal of signals) signal.addEventListener('abort', onAbort);

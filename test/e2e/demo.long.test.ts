@@ -178,7 +178,7 @@ test('for a person it prints one screen, finds what it says, and signs in on a m
   expect(node.role).toBe('master');
   expect(shown).not.toContain(`${node.name} leads`);
   expect(shown).toMatch(new RegExp(`^ {2}export BELLWETHER_URL=${url} .* LEADER_PID=\\d+$`, 'm'));
-  expect(shown).toMatch(/finds:\n {2}consensus\.md: /);
+  expect(shown).toMatch(/finds:\n {2}recovery\.md: /);
   child.kill('SIGINT');
   const { code, out, err } = await result;
   expect(code).toBe(0);

@@ -2,11 +2,11 @@
 import { plural } from '../../base/words.ts';
 import type { FileHits } from '../../client/index.ts';
 import { clean } from '../table.ts';
-import { shortened, wrapped } from '../terminal.ts';
+import { linesWithin, shortened, wrapped } from '../terminal.ts';
 import type { Part } from './content.ts';
 import type { Stage } from './harness.ts';
 
-export const manualQuestion = 'how is a new leader elected';
+export const manualQuestion = 'how to restore a backup';
 const hitsShown = 2;
 const lineColumns = 79;
 const nameColumnsMax = 48;
@@ -50,8 +50,10 @@ export function searchWhenReady(
 export function foundText(words: string, { hits, notice }: FileHits): string {
   const lines = hits.map(({ name, path, snippet }) => {
     const file = shortened(clean(path || name), nameColumnsMax);
-    const line = `  ${file}: ${clean(snippet.replace(/\s+/g, ' '))}`;
-    return `${shortened(line, lineColumns)}\n`;
+    const line = `${file}: ${clean(snippet.replace(/\s+/g, ' '))}`;
+    // Whole words are dropped from the end, since a cut in the middle garbles a sentence.
+    const [head = '', ...rest] = linesWithin(line, lineColumns - 3);
+    return `  ${shortened(head, lineColumns - 3)}${rest.length > 0 ? '…' : ''}\n`;
   });
   const note = notice === null ? '' : wrapped(`  (${clean(notice)})\n`);
   return `A search for "${clean(words)}" finds:\n${lines.join('') || '  nothing\n'}${note}`;
