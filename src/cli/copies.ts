@@ -51,7 +51,8 @@ async function shortageOf(client: Client, min: number): Promise<Shortage | null>
   if (holders >= min) return null;
   const names = clean(listOf(down.map(({ name }) => name)));
   const absent = down.length === 0 ? '' : ` (down: ${names})`;
-  const need = `${plural(min, 'copy needs', 'copies need')} ${plural(min, 'master or worker', 'masters or workers')}`;
+  const nodes = plural(min, 'master or worker', 'masters or workers');
+  const need = `${plural(min, 'copy needs', 'copies need')} ${nodes}`;
   return { holders, text: `${need}, and the cluster has ${holders} in service${absent}` };
 }
 
@@ -76,7 +77,7 @@ function tooFewNodes({ holders }: Shortage, { cid, min }: Pin): ExitError {
 
 /**
  * Returns the check of a pin that lacks copies. Too few nodes are reported at once, and end a wait
- * that was given no time. Other obstacles, such as full disks, are reported as the leader sees them.
+ * that was given no time. Other obstacles, such as full disks, are told in the leader's words.
  */
 function createShortageCheck({ client, io, options }: Context): (pin: Pin) => Promise<void> {
   const startedMs = performance.now();

@@ -24,7 +24,7 @@ export const withRuleOptions = (command: Command): Command =>
 export const waitOption = (): Option =>
   new Option(
     '--wait [duration]',
-    'wait until the minimum of copies is verified (default: at most 1h, and not with too few nodes)',
+    'wait until the minimum of copies is verified (default: at most 1h, if nodes suffice)',
   ).argParser(waitMs);
 
 export const keepOption = (): Option =>

@@ -114,7 +114,8 @@ export function createLoader(
     } catch (thrown) {
       session = null;
       if (!signal.aborted || options.signal.aborted) throw thrown;
-      const late = `block ${text} did not arrive, nor any other, for ${Math.round(options.timeoutMs)} ms`;
+      const waitedMs = Math.round(options.timeoutMs);
+      const late = `block ${text} did not arrive, nor any other, for ${waitedMs} ms`;
       throw new AgentError('unavailable', late, { cause: thrown });
     } finally {
       waiting.delete(moved);

@@ -78,7 +78,8 @@ export function createCopyWaits(
     else if (waitedMs < wait.timeoutMs) return false;
     else {
       const seen = pin === undefined ? 'the leader has not told how many' : verifiedOf(pin);
-      const count = `after ${Math.round(wait.timeoutMs)} ms, ${seen} of its ${wait.min} copies are verified`;
+      const limitMs = Math.round(wait.timeoutMs);
+      const count = `after ${limitMs} ms, ${seen} of its ${wait.min} copies are verified`;
       const why = [count, ...(pin ? causesOf(pin, wait.min, isPaused()) : [])].join('; ');
       wait.ended.reject(new AgentError('timeout', `${wait.cid} is stored and pinned, but ${why}`));
     }

@@ -49,10 +49,11 @@ function backupText(facts: BackupInfo): string {
   const whole = facts.linearizable
     ? ''
     : 'No leader could be asked: writes acknowledged elsewhere may be missing.\n';
+  const complete = plural(facts.pinsWithBlocks, 'pin');
   const blocks =
     facts.blocks === null
       ? 'without blocks'
-      : `${facts.blocks} blocks of ${facts.blockBytes} bytes, of ${plural(facts.pinsWithBlocks, 'pin')}`;
+      : `${facts.blocks} blocks of ${facts.blockBytes} bytes, of ${complete}`;
   return (
     `cluster ${clusterId}, epoch ${epochNumber} (${epoch}), made ${createdAt} by ${facts.node}\n` +
     `log entry ${index}, ${plural(members, 'member')}, ${plural(pins, 'pin')}, ` +

@@ -52,10 +52,11 @@ type Seen = Pick<LocalNode, 'statusUrl' | 'data' | 'pid'>;
 /** After its `export` line, commands ask the master that outlives the leader. */
 export function tryText({ viewer, leader }: Readonly<Record<'viewer' | 'leader', Seen>>): string {
   const data = `'${viewer.data.replaceAll("'", "'\\''")}'`;
+  const agent = `BELLWETHER_URL=${viewer.statusUrl} BELLWETHER_DATA=${data}`;
   const program = programText();
   return [
     'Try this in another terminal:',
-    `  export BELLWETHER_URL=${viewer.statusUrl} BELLWETHER_DATA=${data} LEADER_PID=${leader.pid()}`,
+    `  export ${agent} LEADER_PID=${leader.pid()}`,
     `  ${program} status`,
     '  kill -9 $LEADER_PID',
     `  ${program} leader`,

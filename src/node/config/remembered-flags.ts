@@ -1,6 +1,6 @@
 /**
- * The ports, tags and gateway domain that a command line gave, kept in the data folder, so that a start without
- * those flags moves neither the node nor its copies. Any other source takes precedence.
+ * The ports, tags and gateway domain that a command line gave, kept in the data folder, so that a
+ * start without those flags moves neither the node nor its copies. Any other source goes first.
  */
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';

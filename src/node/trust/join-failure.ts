@@ -29,7 +29,8 @@ function hostAndPortOf(address: string): string {
 function failureText({ address, name, error }: JoinFailure): string {
   const place = hostAndPortOf(address);
   const who = name === null ? place : `${name} at ${place}`;
-  if (error.code === 'timeout') return `${who} did not answer in time`;
+  const isSilent = error.code === 'timeout' || error.message.endsWith('aborted due to timeout');
+  if (isSilent) return `${who} did not answer in time`;
   if (name !== null || !isPassing(error)) return `${who} could not admit it (${error.message})`;
   if (error.message.includes('ECONNREFUSED')) return `nothing listens at ${place}`;
   return `${who} was not reached (${error.message})`;
