@@ -109,7 +109,9 @@ beforeAll(async () => {
   // An edit needs to know the release of every member.
   const isKnown = async () => {
     const members = (await cluster.status(here))?.members ?? [];
-    return members.filter(({ version }) => version).length === 2 ? true : null;
+    return members.filter((member) => 'version' in member && member.version).length === 2
+      ? true
+      : null;
   };
   await until('the release of both members', isKnown, { deadlineMs: 60_000 });
 });

@@ -5,7 +5,7 @@ import { Badge } from './layout.tsx';
 
 interface Published {
   readonly public: boolean;
-  /** null if this node has no public gateway. */
+  /** null if no member has a public gateway. */
   readonly url: string | null;
   /** Of a name: whether its content is public as a pin, or by any name. */
   readonly cidPublic?: boolean;
@@ -41,7 +41,7 @@ export function PublicLink({ of }: { of: Published }): VNode {
     return (
       <span class="badges">
         <Badge tone="warn">public</Badge>
-        <span class="muted">no link, because this node has no gateway.port</span>
+        <span class="muted">no link, because no member runs a public gateway</span>
       </span>
     );
   return (

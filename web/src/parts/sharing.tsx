@@ -42,11 +42,11 @@ function Copyable({ text }: { text: string }): VNode {
 
 const NoGateway = (): VNode => (
   <>
-    <p class="notice warn">This node runs no public gateway, so this is only the link's path.</p>
+    <p class="notice warn">No member runs a public gateway, so this is only the link's path.</p>
     <p>
-      If another node runs one, put that gateway's address before the path. Otherwise restart an
-      agent with <code class="whole">--gateway-port 8080</code>, or set <code>gateway.port</code> in
-      its configuration. The link is then <code class="whole">http://HOST:8080</code> and the path.
+      Restart an agent with <code class="whole">--gateway-port 8080</code>, or set{' '}
+      <code>gateway.port</code> in its configuration. The link is then{' '}
+      <code class="whole">http://HOST:8080</code> and the path.
     </p>
   </>
 );
