@@ -18,6 +18,9 @@ export interface Keyed {
   readonly key: string;
 }
 
+export const byName = (a: string, b: string): number =>
+  byNameKey({ name: a, key: nameKeyOf(a) }, { name: b, key: nameKeyOf(b) });
+
 export function byNameKey(a: Keyed, b: Keyed): number {
   if (a.key !== b.key) return a.key < b.key ? -1 : 1;
   return a.name < b.name ? -1 : Number(a.name > b.name);

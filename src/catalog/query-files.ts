@@ -3,10 +3,12 @@
  * these orders, because one more would slow every write of a pin. A page therefore scans all pins,
  * on a reader thread. After a cursor it sorts only one page of them, however deep that page is.
  */
+
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import { present } from '../base/assert.ts';
 import type { CidText, Ms } from '../base/brand.ts';
+import { nameKeyOf } from '../base/name-order.ts';
 import { givenLabel } from './given-cid.ts';
 import { allNames } from './names.ts';
 import { isPackPinSql } from './packs.ts';
@@ -41,7 +43,20 @@ const nameRowsSql = `SELECT '@' || name AS id, cid, name, size, at_ms FROM (
     value ->> 'atMs' AS at_ms FROM json_each(:names)) WHERE ${isMatchSql}`;
 const treeRowsSql = `${looseRowsSql} UNION ALL ${nameRowsSql}`;
 
-const columns = { name: 'name COLLATE NOCASE', size: 'coalesce(size, -1)', date: 'at_ms' } as const;
+const columns = { name: 'name_key(name)', size: 'coalesce(size, -1)', date: 'at_ms' } as const;
+
+const keyedDatabases = new WeakSet<DatabaseSync>();
+
+/** Gives SQL the order of names that folders have. A query asks for each row's key repeatedly. */
+function defineNameKey(db: DatabaseSync): void {
+  if (keyedDatabases.has(db)) return;
+  let last = { name: '', key: '' };
+  db.function('name_key', { deterministic: true }, (name) => {
+    if (name !== last.name) last = { name: String(name), key: nameKeyOf(String(name)) };
+    return last.key;
+  });
+  keyedDatabases.add(db);
+}
 
 interface Described {
   readonly name: string;
@@ -86,13 +101,16 @@ function pageIn(
   parameters: Bindings,
   { sort, descending, after, offset, limit }: z.output<typeof argsSchema>,
 ) {
+  defineNameKey(db);
   const column = columns[sort];
+  // A cursor holds the name, because its key can be much longer.
+  const value = sort === 'name' ? 'name' : column;
   const [afterId = null, afterText = ''] = after?.split(/\/(.*)/s) ?? [];
-  const afterValue = sort === 'name' ? afterText : Number(afterText);
+  const afterValue = sort === 'name' ? nameKeyOf(afterText) : Number(afterText);
   // The sorter holds only the keys, which matters with a large offset.
   const rows = statement(
     db,
-    `SELECT id, ${column} AS value FROM (${rowsSql})
+    `SELECT id, ${value} AS value FROM (${rowsSql})
      WHERE :afterId IS NULL OR ${column} ${descending ? '<' : '>'} :afterValue
        OR (${column} = :afterValue AND id > :afterId)
      ORDER BY ${column} ${descending ? 'DESC' : 'ASC'}, id LIMIT :limit + 1 OFFSET :offset`,

@@ -5,6 +5,7 @@
  */
 
 import type { Ms, PeerId } from '../base/brand.ts';
+import { byName } from '../base/name-order.ts';
 import type { Pause } from '../catalog/query-operations.ts';
 import type { Status } from '../consensus/api.ts';
 import { isVoteless } from '../consensus/voter-liveness.ts';
@@ -259,7 +260,7 @@ function pausedPart(pause: Pause | null) {
 export function statusPage(input: StatusInput): Mode & Omit<StatusPage, 'incidents'> {
   const { consensus, certificate, member, directory } = input;
   const members = [...directory.configuration().members].sort(
-    (a, b) => b.rank - a.rank || (a.name < b.name ? -1 : 1),
+    (a, b) => b.rank - a.rank || byName(a.name, b.name),
   );
   const own = input.healthOf(certificate.peerId);
   const healthy = members.filter(({ peerId }) => input.healthOf(peerId).health === 'healthy');

@@ -4,6 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
+import { byName } from '../../base/name-order.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import type { Client, InputOf, Name, NameHistory, NameWritten } from '../../client/index.ts';
 import { asMissing } from '../client/failure.ts';
@@ -109,7 +110,8 @@ const publicCell = ({ public: isPublic, cidPublic }: Name): string =>
 async function list(context: Context): Promise<void> {
   const { names, ages } = await namesIn(context.client);
   warnIfStale(context, ages);
-  const rows = names.map((one) => [
+  const sorted = names.toSorted((a, b) => byName(a.name, b.name));
+  const rows = sorted.map((one) => [
     ...[one.name, one.cid, one.version, one.updatedAt, one.keep],
     ...[publicCell(one), one.follows === null ? one.ipns : `follows ${one.follows}`],
   ]);

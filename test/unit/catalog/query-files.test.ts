@@ -45,6 +45,16 @@ test.each(fileOrders.flatMap((sort) => [false, true].map((descending) => ({ sort
   },
 );
 
+test('names sort as in folders, with IMG_2 before IMG_10, also across pages', () => {
+  const { db, run } = createBench();
+  const sorted = ['Äpfel', 'beta', 'IMG_2', 'img_9', 'IMG_10', 'IMG_100'];
+  for (const [i, name] of sorted.toReversed().entries()) run({ ...pin(cidOf(i), 1, 1), name });
+  const page = (args: object) => ask(db, 'pins.sorted', args) as QueryResult<'pins.sorted'>;
+  const first = page({ limit: 4 });
+  const pins = [...first.pins, ...page({ after: first.next }).pins];
+  expect(pins.map(({ name }) => name)).toEqual(sorted);
+});
+
 test('an adopted pin is listed and sorted by its own date', () => {
   const { db, run } = createBench();
   const dates = [null, '2000', '1000', '9000', '12x', ''];

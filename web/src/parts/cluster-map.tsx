@@ -1,5 +1,7 @@
 /** The cluster as a picture: the leader in the middle, and the other members around it by zone. */
+
 import type { VNode } from 'preact';
+import { byName } from '../../../src/base/name-order.ts';
 import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
 import { linkTo } from '../route.ts';
 import { stateOf, toneOf } from './member-state.tsx';
@@ -70,7 +72,7 @@ export function ClusterMap({ status }: { status: StatusPage }): VNode {
     .sort((a, b) => urgency(b) - urgency(a));
   const ring = others
     .slice(0, ringMax)
-    .sort((a, b) => a.zone.localeCompare(b.zone) || a.name.localeCompare(b.name))
+    .sort((a, b) => byName(a.zone, b.zone) || byName(a.name, b.name))
     .map((member, at, { length }): Placed => {
       const angle = ((2 * at + 1) * Math.PI) / length - Math.PI / 2;
       return { member, x: 170 * Math.cos(angle), y: 138 * Math.sin(angle) };
