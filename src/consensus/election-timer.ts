@@ -2,7 +2,9 @@
  * Decides when a node campaigns: at its election timeout, immediately (staggered by rank) when its
  * link to the leader is gone, and again as soon as a refusal allows a retry.
  */
+
 import type { Ms } from '../base/brand.ts';
+import type { StateReason } from '../wire/election-text.ts';
 import { rankTimeoutOf, vetoWakeMs } from './ballot.ts';
 import { setState, startPreVote, tally } from './election.ts';
 import { onLeaderLost } from './forward.ts';
@@ -61,7 +63,7 @@ export function tickElection(core: RaftState): void {
   if (campaign && campaign.vetoes.size > 0) tally(core);
 }
 
-function loseLeader(core: RaftState, reason: string): void {
+function loseLeader(core: RaftState, reason: StateReason): void {
   onLeaderLost(core);
   const state = isVoter(core.log.configuration, core.id) ? 'follower' : 'learner';
   setState(core, state, null, reason);

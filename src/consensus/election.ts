@@ -9,6 +9,7 @@
 import { assert } from '../base/assert.ts';
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '../wire/consensus-message.ts';
+import type { StateReason } from '../wire/election-text.ts';
 import {
   castAdvanceVote,
   countAdvanceVotes,
@@ -50,7 +51,7 @@ export function setState(
   core: RaftState,
   state: NodeState,
   leader: PeerId | null,
-  reason: string,
+  reason: StateReason,
 ): void {
   if (core.state === state && core.leader === leader) return;
   if (core.leader && !leader) {
@@ -71,7 +72,7 @@ export function becomeFollower(
   core: RaftState,
   term: Term,
   leader: PeerId | null,
-  reason: string,
+  reason: StateReason,
 ): void {
   assert(term >= core.hard.term, 'a node never follows an earlier term');
   const newTerm = term > core.hard.term;
@@ -148,7 +149,7 @@ function grantSelf(core: RaftState, campaign: Campaign): void {
 /** Starts a pre-vote. With `consent`, this node stays a follower of the consenting leader. */
 export function startPreVote(
   core: RaftState,
-  reason: string,
+  reason: StateReason,
   consent: Release | null = null,
 ): void {
   core.election.retryAtMs = never;

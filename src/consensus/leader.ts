@@ -3,10 +3,12 @@
  * stepping down. A leader counts replicas only for entries of its own term, and counts itself only
  * for durable entries. It steps down when no majority answers for an election timeout.
  */
+
 import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { encode as encodeCbor } from '../wire/cbor.ts';
 import type { AppendReply, HeartbeatReply } from '../wire/consensus-message.ts';
+import type { StateReason } from '../wire/election-text.ts';
 import type { Campaign } from './ballot.ts';
 import { driveChanges, onOwnCommit } from './conf-change.ts';
 import { becomeFollower, setState } from './election.ts';
@@ -313,7 +315,7 @@ export function tickLeader(core: RaftState): void {
 }
 
 /** Steps down without a successor. The lease is dropped before anything else happens. */
-export function stepDown(core: RaftState, reason: string): void {
+export function stepDown(core: RaftState, reason: StateReason): void {
   if (core.lead) core.lead.leaseDropped = true;
   becomeFollower(core, core.hard.term, null, reason);
 }

@@ -6,8 +6,10 @@
  * A leader acts only if its lease is valid, all promises to earlier leaders have expired, and it
  * has applied all entries of earlier terms.
  */
+
 import type { Ms } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
+import type { ActingReason } from '../wire/election-text.ts';
 import type { LeaderState } from './leader-state.ts';
 import { reached } from './quorum.ts';
 import type { RaftState } from './state.ts';
@@ -47,7 +49,7 @@ export function whyNotActing(
   core: RaftState,
   now: Now,
   untilMs: Ms = leaseUntilMs(core, now),
-): string | null {
+): ActingReason | null {
   const { lead } = core;
   if (!lead) return 'not-leader';
   if (core.broken) return core.broken;

@@ -5,9 +5,11 @@
  * Invariants: `commit` never decreases; `applied <= applying <= commit`; `hard.term` never
  * decreases.
  */
+
 import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
 import { type Message, type PreVote, protocolVersion } from '../wire/consensus-message.ts';
+import type { Obstacle } from '../wire/election-text.ts';
 import type { Certificate } from '../wire/member.ts';
 import { type AdvanceVote, recall } from './advance-vote.ts';
 import type { ConsensusOptions, HardState, LocalConditions, NodeState } from './api.ts';
@@ -256,7 +258,7 @@ function isPaused({ now, election, options }: RaftState): boolean {
 }
 
 /** Why this node cannot lead now under any circumstances, or null. */
-export function cannotLead(core: RaftState): string | null {
+export function cannotLead(core: RaftState): Obstacle | null {
   const { certificate } = core;
   if (core.broken) return core.broken;
   if (core.log.understood < core.log.lastIndex) return 'version';

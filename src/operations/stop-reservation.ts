@@ -65,8 +65,8 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
       });
       return [];
     } catch (thrown) {
-      const { code, message } = asAgentError(thrown);
-      const detail = `an earlier stop reservation has not been released yet: ${code}: ${message}`;
+      const { message } = asAgentError(thrown);
+      const detail = `an earlier stop reservation has not been released yet: ${message}`;
       return [{ code: 'leader-unreachable', detail }];
     }
   }

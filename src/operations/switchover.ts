@@ -2,10 +2,12 @@
  * Transfers leadership on request. Every candidate is asked at that moment whether it can lead, and
  * if not, why. The transfer counts as done only when the new leader itself confirms it.
  */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { Node } from '../node/node.ts';
+import { obstacleText } from '../wire/election-text.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { type Electable, electableSchema } from '../wire/operation-message.ts';
 import type { Candidate, SwitchoverAnswer } from './api.ts';
@@ -46,14 +48,13 @@ export function createSwitchover(
       return ['not-a-voter', 'it is a standby and has no vote now'];
     try {
       const { reason, leader: follows, behind } = await askElectable(peer);
-      if (reason !== null) return [reason, `it reports: ${reason}`];
+      if (reason !== null) return [reason, obstacleText(reason)];
       if (follows !== leader)
         return ['another-leader', `it follows ${follows ? directory.nameOf(follows) : 'nobody'}`];
       if (behind > behindMax) return ['behind', `${behind} entries are not applied there yet`];
       return null;
     } catch (thrown) {
-      const { code, message } = asAgentError(thrown);
-      return ['unreachable', `${code}: ${message}`];
+      return ['unreachable', `it could not be asked: ${named(asAgentError(thrown).message)}`];
     }
   }
 
@@ -87,17 +88,15 @@ export function createSwitchover(
 
   /** Why the target can't become leader, as one sentence; null if it can. */
   function refusalOf(to: string | null, leader: PeerId, all: readonly Candidate[]): string | null {
-    const summary = all.map(({ name, reason }) => `${name}: ${reason ?? 'electable'}`).join(', ');
+    const summary = all.map(({ name, detail }) => `${name}: ${detail}`).join('; ');
     if (to === null)
       return all.some((one) => one.electable) ? null : `nobody else can lead now (${summary})`;
     const member = directory.byName(to);
     if (member === null) throw new AgentError('not-found', `no member is called ${to}`);
     if (member.peerId === leader) return `${to} leads already`;
-    if (!member.leads) return `${to} can't become leader: role (a ${member.role} never leads)`;
+    if (!member.leads) return `${to} can't become leader: a ${member.role} never leads`;
     const found = all.find((one) => one.name === to);
-    return found?.electable
-      ? null
-      : `${to} can't become leader: ${found?.reason} (${found?.detail})`;
+    return found?.electable ? null : `${to} can't become leader: ${found?.detail}`;
   }
 
   /** Replaces the peer ids in a message of the consensus core with member names. */

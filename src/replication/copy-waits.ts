@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { createBatcher } from '../system/batcher.ts';
+import { unknownCopyText } from '../wire/copy-text.ts';
 import type { CopiesAnswer } from '../wire/node-message.ts';
 
 /** How long the holders may delay their answer to the first question. */
@@ -55,7 +56,9 @@ const verifiedOf = ({ copies }: Described): number =>
 function causesOf({ states }: Described, min: number, isPaused: boolean): string[] {
   const causes = (states ?? [])
     .filter(({ state }) => state !== 'vouched' && state !== 'proved')
-    .map(({ state, cause }) => `one is ${state}${cause === null ? '' : ` (${cause})`}`);
+    .map(({ state, cause }) =>
+      cause === null ? `one is ${state}` : `one holder ${unknownCopyText(cause)}`,
+    );
   if (states === undefined || states.length >= min) return causes;
   return [...causes, isPaused ? 'the cluster is paused' : 'no further node takes a copy'];
 }

@@ -9,6 +9,8 @@ import type { Configuration } from '../consensus/api.ts';
 import { spareVoters } from '../health/failure-tolerance.ts';
 import type { MemberState } from '../health/rules/watched-member.ts';
 import type { Answer } from '../wire/answers/answer.ts';
+import type { degradedReasonText } from '../wire/health-text.ts';
+import type { CodeOf } from '../wire/phrases.ts';
 
 /**
  * - `store-failed`: the disk refuses writes, or the data folder is gone.
@@ -21,16 +23,7 @@ import type { Answer } from '../wire/answers/answer.ts';
  * - `leader-unheard`: the known leader has been silent for longer than an election takes.
  * - `unknown`: the mode could not be determined.
  */
-export type DegradedReason =
-  | 'store-failed'
-  | 'corrupt'
-  | 'identity-clash'
-  | 'version'
-  | 'not-joined'
-  | 'no-quorum'
-  | 'no-leader'
-  | 'leader-unheard'
-  | 'unknown';
+export type DegradedReason = CodeOf<typeof degradedReasonText>;
 
 export type Mode =
   | { readonly mode: 'normal'; readonly degradedReason: null }

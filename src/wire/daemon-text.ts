@@ -1,4 +1,6 @@
 /** The names and states of daemons in words. Both may come from a newer member. */
+import type { DaemonState } from './enums.ts';
+import { type CodeOf, phrasesOf, spaced } from './phrases.ts';
 
 export const daemonTitles = {
   ipfs: 'kubo',
@@ -29,3 +31,58 @@ export const daemonsText = (daemons: Readonly<Record<string, string>>): string =
   Object.entries(daemons)
     .map(([type, state]) => `${daemonTitle(type)} ${daemonStateText(state)}`)
     .join(', ');
+
+/** A daemon's state as a label in a table or badge. */
+export const daemonStateLabel = phrasesOf<DaemonState>(
+  {
+    stopped: 'stopped',
+    starting: 'starting',
+    running: 'running',
+    unresponsive: 'not answering',
+    'cooling-down': 'waiting to restart',
+    'crash-loop': 'keeps crashing',
+    stopping: 'stopping',
+  },
+  spaced,
+);
+
+/** Why a daemon failed. */
+export const daemonCauseText = phrasesOf({
+  killed: 'it was killed',
+  exited: 'it exited',
+  'not-ready': 'it did not become ready in time',
+  unresponsive: 'it stopped answering',
+  'dependency-down': 'a daemon that it needs is down',
+  failed: 'it could not be started',
+  'port-in-use': 'its port is in use',
+  'bad-config': 'its configuration is wrong',
+  'out-of-memory': 'it ran out of memory',
+  'disk-full': 'its disk is full',
+  'file-limit': 'it has too many open files',
+  'binary-missing': 'its program was not found',
+  'repo-locked': 'another process has locked its repository',
+  'wrong-version': 'its version does not fit',
+});
+export type DaemonCause = CodeOf<typeof daemonCauseText>;
+
+export const daemonStartText = phrasesOf({
+  wanted: 'it is set to run',
+  asked: 'an operator asked for it',
+  heal: 'it had failed',
+  probe: 'this is another try after repeated failures',
+});
+
+export const daemonStopText = phrasesOf({
+  asked: 'an operator asked for it',
+  restart: 'it is being restarted',
+  unresponsive: 'it had stopped answering',
+  'not-ready': 'it did not become ready in time',
+  shutdown: 'the agent is stopping',
+});
+
+/** Why a failed daemon is not started again. */
+export const daemonHeldText = phrasesOf({
+  'auto-heal-off': 'automatic restarts are off',
+  paused: 'the cluster is paused',
+  draining: 'the node is draining',
+});

@@ -131,8 +131,8 @@ assert.match(await run('m1', 'daemon ls --node old', 10), /old runs a release be
 assert.match(await run('m1', 'daemon ls --node w9', 3), /no member is named w9/);
 
 assert.match(await run('m1', `${stop} --token ${admin}`), /state +stopped/);
-assert.match(await run('w1', 'audit'), /\(ann\) +m1 +200 +POST \/v1\/daemons\/ipfs\/stop\n/);
-assert.match(await run('m1', 'audit'), /\(ann\) +127\.0\.0\.1 +200 +POST \S+stop\?node=w1/);
+assert.match(await run('w1', 'audit'), /\(ann\) +m1 +done +Stop kubo\n/);
+assert.match(await run('m1', 'audit'), /\(ann\) +127\.0\.0\.1 +done +Stop kubo on w1/);
 
 const browser = await chromium.launch({ executablePath });
 const page = await browser.newPage();

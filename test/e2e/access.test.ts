@@ -104,9 +104,9 @@ test('a token from one node works on the others until it is revoked, and leaves 
     /ci +write +revoked .* node:worker-1 +never/,
   );
   // The late request is recorded if it arrived before worker-2 had applied the revocation.
-  const refused = `(.* 401 +PUT /v1/pins/${cid}\n)?`;
+  const refused = `(.* refused \\(401\\) +Set the policy of the pin ${cid}\n)?`;
   expect((await local('worker-2', 'audit', '--by', 'ci')).out).toMatch(
-    new RegExp(`\\(ci\\) +127.0.0.1 +201 +POST /v1/content\\S* ${cid}\n${refused}$`),
+    new RegExp(`\\(ci\\) +127.0.0.1 +done +Add content.* as ${cid}\n${refused}$`),
   );
 });
 
@@ -201,7 +201,7 @@ test('a renewed certificate is served, local commands trust it under any name, a
   copyFileSync(renewed.certFile, served.certFile);
   const says = (text: string, ...words: string[]) =>
     until(text, async () => (await local('worker-1', ...words)).out.includes(text) || null);
-  await says('New TLS certificate', 'events');
+  await says('has a new TLS certificate', 'events');
   expect((await remote('worker-1', 'x', 'leader')).err).toContain('is not accepted');
 
   writeFileSync(served.keyFile, '');

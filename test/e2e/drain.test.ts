@@ -21,7 +21,10 @@ test('drain, switchover, why', async () => {
   const others = (on: readonly string[]) => on.filter((name) => name !== holder);
   await copiesWhere(it, cid, `two beside ${holder}`, (on) => others(on).length === 2);
   const refused = await command(it, 'worker-1', 'switchover', '--to', holder);
-  expect([refused.exit, refused.err]).toEqual([4, expect.stringMatching(/draining|not-a-voter/)]);
+  expect([refused.exit, refused.err]).toEqual([
+    4,
+    expect.stringMatching(/it is draining|has no vote/),
+  ]);
 
   const self = await command(it, 'master-1', 'drain', '--wait', '2m');
   expect(self.exit, self.err).toBe(0);

@@ -123,7 +123,7 @@ test('a voter that was copied votes on neither machine, and the others go on', a
     await command('leecher-1', 'doctor', '--json'),
   );
   expect(doctor.findings.map(({ what }) => what)).toContain('identity of worker-2');
-  expect((await command('master-1', 'members')).out).toMatch(/worker-2 .*identity-clash/);
+  expect((await command('master-1', 'members')).out).toMatch(/worker-2 .*key in use twice/);
 
   const page = await pageOf(cluster.node('master-1').url);
   expect(page?.election.leader?.name).not.toBe('worker-2');

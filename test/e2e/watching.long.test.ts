@@ -39,7 +39,7 @@ test('--watch and events -f show changes, also across a restart of the agent', a
     start('events', '-f'),
   ];
   await poll(rows).toContain('KEY');
-  await poll(events).toMatch(/master-1 leads in term \d+ \(elected\)/);
+  await poll(events).toMatch(/master-1 leads in term \d+ \(it won the election\)/);
   await cluster.signal('master-1', 'SIGTERM');
   await poll(rows).toContain('no agent answers');
   cluster.start('master-1');

@@ -1,9 +1,11 @@
 /** The `api-token` and `audit` commands. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { firstAnswering } from '../../client/connect.ts';
 import { isName } from '../../content/formats/name-reference.ts';
 import type { AuditEntry } from '../../node/access/api.ts';
 import { idInToken, type Scope, scopes } from '../../wire/api-token.ts';
+import { changeText, outcomeText } from '../../wire/audit-text.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, wholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';
@@ -65,13 +67,12 @@ async function revoke({ client, args: [id = ''], print }: Context): Promise<void
 }
 
 function auditTable(entries: readonly AuditEntry[]): string {
-  const rows = entries.map(({ at, token, address, via, status, method, path, subjects }) => {
-    const more = subjects.length > 3 ? [`and ${subjects.length - 3} more`] : [];
-    const request = [method, path, ...subjects.slice(0, 3), ...more].join(' ');
+  const rows = entries.map((entry) => {
+    const { at, token, address, via, status } = entry;
     const by = token.name === null ? token.id : `${token.id} (${token.name})`;
-    return [at, by, via ?? address, status, request];
+    return [at, by, via ?? address, outcomeText(status), changeText(entry)];
   });
-  return tableOf(['TIME', 'TOKEN', 'FROM', 'STATUS', 'REQUEST'], rows);
+  return tableOf(['TIME', 'TOKEN', 'FROM', 'OUTCOME', 'CHANGE'], rows);
 }
 
 async function audit({ client: several, options, print }: Context): Promise<void> {

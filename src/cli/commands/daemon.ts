@@ -8,7 +8,13 @@ import { stripVTControlCharacters } from 'node:util';
 import type { Command } from 'commander';
 import type { Daemon, DaemonLogs } from '../../client/index.ts';
 import { waitingOf } from '../../daemons/api.ts';
-import { daemonTitle } from '../../wire/daemon-text.ts';
+import {
+  daemonCauseText,
+  daemonHeldText,
+  daemonStateLabel,
+  daemonStateText,
+  daemonTitle,
+} from '../../wire/daemon-text.ts';
 import { daemonTypes } from '../../wire/enums.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -38,9 +44,12 @@ const portsOf = ({ ports }: Daemon): string =>
     .map(([name, port]) => `${name} ${port}`)
     .join(', ');
 
+const failureText = ({ cause, detail }: NonNullable<Daemon['lastFailure']>): string =>
+  `${daemonCauseText(cause)}: ${detail}`;
+
 function waitsOf(view: Daemon): string {
   const { cooldownMsRemaining, held } = view;
-  if (held !== null) return waitingOf(view) ?? `not healed: ${held}`;
+  if (held !== null) return waitingOf(view) ?? `not restarted: ${daemonHeldText(held)}`;
   return cooldownMsRemaining > 0 ? `next start in ${Math.ceil(cooldownMsRemaining / 1000)} s` : '';
 }
 
@@ -54,7 +63,7 @@ const daemonTable = (daemons: readonly Daemon[]): string =>
     daemons.map((each) => [
       each.type,
       each.mode,
-      each.state,
+      daemonStateLabel(each.state),
       each.mode === 'off' ? '' : each.desired,
       each.pid === null ? '' : String(each.pid),
       each.mode === 'managed' ? String(each.restarts) : '',
@@ -67,7 +76,10 @@ function daemonText(view: Daemon): string {
   const { lastFailure, finding } = view;
   const lines: [string, string | null][] = [
     ['daemon', `${view.type} (${view.title}), ${view.mode}`],
-    ['state', `${view.state}, wanted: ${view.desired}${view.adopted ? ', adopted' : ''}`],
+    [
+      'state',
+      `${daemonStateLabel(view.state)}, wanted: ${view.desired}${view.adopted ? ', adopted' : ''}`,
+    ],
     ['waits', waitsOf(view) || null],
     ['process', view.pid === null ? null : `pid ${view.pid}, restarts ${view.restarts}`],
     ['api', view.url],
@@ -75,7 +87,7 @@ function daemonText(view: Daemon): string {
     ['says', finding === null ? null : `${finding.detail} (${view.findingAt})`],
     ['check', view.checkError],
     ['heal', view.mode === 'managed' ? (view.autoHeal ? 'on' : 'off') : null],
-    ['failed', lastFailure && `${lastFailure.cause} at ${lastFailure.at}: ${lastFailure.detail}`],
+    ['failed', lastFailure && `at ${lastFailure.at}, ${failureText(lastFailure)}`],
     ['alert', view.alertSince && `since ${view.alertSince}`],
     ['folder', view.folder],
     ['binary', view.binary],
@@ -121,9 +133,9 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
       const view = await client[`${what}Daemon`]({ ...targetOf(context), body });
       if (view.state !== targetState[what]) {
         const { lastFailure } = view;
-        const failure = lastFailure && `${lastFailure.cause}, ${lastFailure.detail}`;
+        const failure = lastFailure && failureText(lastFailure);
         const why = waitingOf(view) ?? failure;
-        const text = `${view.title} is ${view.state}${why ? `: ${why}` : ''}`;
+        const text = `${view.title} ${daemonStateText(view.state)}${why ? `: ${why}` : ''}`;
         throw new ExitError('failure', printable(text));
       }
       print(view, () => daemonText(view));

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Member, MemberDetail, Resources } from '../../client/index.ts';
+import { daemonStateLabel, daemonTitle } from '../../wire/daemon-text.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { ageOf, filledTables, sizeOf, tableOf } from '../table.ts';
@@ -47,17 +48,17 @@ function oneText(member: MemberDetail): string {
   ];
   if (resources !== null) lines.push(machineText(resources));
   const tables = filledTables(
-    [['COMPONENT', 'SCORE'], member.components.map((one) => [one.name, one.score])],
+    [['COMPONENT', 'SCORE'], member.components.map((one) => [daemonTitle(one.name), one.score])],
     [
-      ['COSTS', 'COMPONENT', 'REASON', 'DETAIL'],
-      member.healthReasons.map((one) => [one.deduction, one.component, one.code, one.detail]),
+      ['COSTS', 'COMPONENT', 'REASON'],
+      member.healthReasons.map((one) => [one.deduction, daemonTitle(one.component), one.detail]),
     ],
     [
       ['DAEMON', 'MODE', 'STATE', 'SCORE', 'VERSION'],
       Object.entries(member.daemons).map(([type, one]) => [
         type,
         one.mode,
-        one.state,
+        daemonStateLabel(one.state),
         one.score,
         one.version,
       ]),

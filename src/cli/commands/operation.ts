@@ -43,11 +43,11 @@ export const ownerOf = (): string => `${userName()}@${hostname()}`.slice(0, 128)
 const candidatesText = (candidates: readonly Candidate[]): string =>
   tableOf(
     ['CANDIDATE', 'ROLE', 'CAN LEAD NOW', 'WHY NOT'],
-    candidates.map(({ name, role, electable, reason, detail }) => [
+    candidates.map(({ name, role, electable, detail }) => [
       name,
       role,
       electable ? 'yes' : 'no',
-      reason === null ? '' : `${detail} (${reason})`,
+      detail ?? '',
     ]),
   );
 
@@ -192,7 +192,7 @@ interface StopOptions {
   readonly release?: true;
 }
 
-async function safeToStop({ client: agents, options, print }: Context): Promise<void> {
+async function safeToStop({ client: agents, options, print, json }: Context): Promise<void> {
   const client = await firstAnswering(agents);
   const { reserve, wait: waits, release } = options as StopOptions;
   if (release) {
@@ -204,11 +204,8 @@ async function safeToStop({ client: agents, options, print }: Context): Promise<
   const ask = (): Promise<SafeToStop> =>
     reserve === undefined ? client.getSafeToStop() : client.reserveStop({ body });
   const answer = await untilSafe(ask, waits === true ? waitMsDefault : (waits ?? 0));
-  if (!answer.safe)
-    throw new ExitError(
-      'not now',
-      answer.reasons.map(({ code, detail }) => `${code}: ${detail}`).join('\n'),
-    );
+  const reasons = answer.reasons.map(({ code, detail }) => (json ? `${code}: ${detail}` : detail));
+  if (!answer.safe) throw new ExitError('not now', reasons.join('\n'));
   const turn = `, and nobody else for ${body.forMs / 1000} s or until it is back`;
   const isReserved = reserve !== undefined && answer.reserved !== false;
   const short = answer.pinsBound

@@ -5,6 +5,7 @@ import { plural } from '../../base/words.ts';
 import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidOrName, isNameReference } from '../../content/formats/name-reference.ts';
+import { unknownCopyText } from '../../wire/copy-text.ts';
 import { everywhereMax } from '../../wire/pin-rule.ts';
 import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
@@ -85,7 +86,8 @@ export function pinText(pin: Pin): string {
     (pin.expiresAt === null ? '\n' : `ends ${pin.expiresAt}\n\n`);
   const rows = pin.copies.map(({ node, status, verified, ageMs, cause }) => [
     node,
-    `${status?.state ?? (cause ? 'unknown' : 'not reported')}${cause ? ` (${clean(cause)})` : ''}`,
+    (status?.state ?? (cause ? 'unknown' : 'not reported')) +
+      (cause ? ` (it ${clean(unknownCopyText(cause))})` : ''),
     verified === null ? (pin.checking ? 'checking' : '?') : verified ? 'yes' : 'no',
     status ? sizeOf(status.bytesDone) : null,
     ageOf(ageMs),

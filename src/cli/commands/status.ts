@@ -5,7 +5,8 @@ import { plural } from '../../base/words.ts';
 import type { Client, DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
 import { isLoopbackUrl } from '../../system/loopback.ts';
 import { shortId } from '../../system/release.ts';
-import { whyNotText } from '../../wire/election-text.ts';
+import { obstacleText } from '../../wire/election-text.ts';
+import { alarmLabel, degradedReasonText } from '../../wire/health-text.ts';
 import { rebalanceText } from '../../wire/rebalance-text.ts';
 import type { Act } from '../command.ts';
 import { printing } from '../command.ts';
@@ -30,7 +31,7 @@ export const stateText = ({
     state === 'left' && !departed ? 'stopped' : state,
     ...(draining ? ['draining'] : []),
     ...(flapping ? ['flapping'] : []),
-    ...alarms,
+    ...alarms.map((alarm) => alarmLabel(alarm)),
   ].join(', ');
 
 /** Health and score, or nothing for a member that is down: it reports neither. */
@@ -95,7 +96,7 @@ const lastResort = /^(draining|unhealthy|disk-full|content-gone|loop-stalls|flap
 function canLeadText({ canLead, cannotLeadReason }: Status['node']): string {
   if (canLead) return 'yes';
   const reason = cannotLeadReason ?? '';
-  return `${lastResort.test(reason) ? 'only as a last resort' : 'no'}: ${whyNotText(reason)}`;
+  return `${lastResort.test(reason) ? 'only as a last resort' : 'no'}: ${obstacleText(reason)}`;
 }
 
 /** Agents of release 0.1.0 leave some of the fields out. */
@@ -117,7 +118,9 @@ function statusText(page: Status): string {
     ['leader', `${leads}, term ${election.term}`],
     [
       'changes',
-      page.mode === 'normal' ? 'accepted' : `not accepted (degraded: ${page.degradedReason})`,
+      page.mode === 'normal'
+        ? 'accepted'
+        : `not accepted: ${degradedReasonText(page.degradedReason)}`,
     ],
     ['voters', `${voters}; ${quorumText(page)}`],
     ['log', `committed ${log.commitIndex}, applied here ${log.appliedIndex}`],
@@ -169,10 +172,13 @@ const leaderText = ({ leader, term, acting }: Leadership): string =>
   `${leader?.name} (${leader?.role}) leads in term ${term}${acting ? ', and is this node' : ''}` +
   `${leader?.statusUrl ? `; its API is at ${leader.statusUrl}${whereText(leader, acting)}` : ''}\n`;
 
-/** With a client, the incident takes the place of the reason's code. */
+/** JSON, which passes no client, keeps the reason's code. People get the incident. */
 async function leaderlessText(client: Client | null, { reason }: Leadership): Promise<string> {
-  const incident = client && (await degradedText(client));
-  return incident ? `nobody leads. ${incident}` : `nobody leads: ${reason ?? 'no reason given'}`;
+  if (client === null) return `nobody leads: ${reason ?? 'no reason given'}`;
+  const incident = await degradedText(client);
+  return incident
+    ? `nobody leads. ${incident}`
+    : `nobody leads: ${degradedReasonText(reason ?? 'unknown')}`;
 }
 
 export function addStatusCommands(program: Command, act: Act): void {

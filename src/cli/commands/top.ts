@@ -3,7 +3,8 @@
 import type { Command } from 'commander';
 import { plural } from '../../base/words.ts';
 import type { Status } from '../../client/index.ts';
-import { daemonTitle } from '../../wire/daemon-text.ts';
+import { ruleTitle } from '../../wire/alert-rules.ts';
+import { daemonStateLabel, daemonTitle } from '../../wire/daemon-text.ts';
 import { alertText, notableEvents } from '../../wire/event-text.ts';
 import type { Act, Context } from '../command.ts';
 import { incidentsText } from '../incident-text.ts';
@@ -62,12 +63,15 @@ async function top({ client, print }: Context): Promise<void> {
         healthCells(member)[1],
         ...[now?.cpuPercent, now?.memoryPercent, now?.diskPercent].map(percent),
         isCurrent
-          ? daemons.map(({ type, state }) => `${daemonTitle(type)} ${state}`).join(', ')
+          ? daemons
+              .map(({ type, state }) => `${daemonTitle(type)} ${daemonStateLabel(state)}`)
+              .join(', ')
           : null,
       ];
     });
     const alarms = firing.map(
-      (alert) => `alert ${alert.rule}${alert.silenced ? ' (silenced)' : ''}: ${alertText(alert)}`,
+      (alert) =>
+        `${ruleTitle(alert.rule)}${alert.silenced ? ' (silenced)' : ''}: ${alertText(alert)}`,
     );
     const events = notableEvents(history.events, history, eventsShown);
     return [

@@ -34,10 +34,7 @@ function printResults<Result extends NodeResult>(
   answer: { readonly nodes: readonly Result[] },
   textOf: (result: Result) => string,
 ): void {
-  const rows = answer.nodes.map((one) => [
-    one.node,
-    one.ok ? textOf(one) : `${one.code}: ${one.detail}`,
-  ]);
+  const rows = answer.nodes.map((one) => [one.node, one.ok ? textOf(one) : one.detail]);
   print(answer, () => tableOf(['NODE', 'RESULT'], rows));
   if (answer.nodes.some(({ ok }) => !ok)) exit(exitCodes.failure);
 }

@@ -12,6 +12,7 @@ import {
   type Status,
   type Trust,
 } from '../../client/index.ts';
+import { degradedReasonText } from '../../wire/health-text.ts';
 import { explained } from '../client/failure.ts';
 import type { Finding } from './machine.ts';
 import { fine, problem } from './machine.ts';
@@ -39,7 +40,7 @@ function membersFindings({ members }: Page): Finding[] {
     .map(({ name, state }) =>
       problem(
         `member ${name}`,
-        `it is ${state}`,
+        state === 'failed' ? 'it has failed' : 'it does not answer',
         'start its agent, or forget it where it will not come back',
       ),
     );
@@ -129,7 +130,11 @@ export function findingsOf(
     remedies[degradedReason ?? ''] ??
     'bring back members that are failed below, and free disk space on unhealthy ones; ' +
       'if they are gone for good, see docs/recovery.md';
-  const undecided = problem('cluster', `nothing is decided: ${degradedReason}`, remedy);
+  const undecided = problem(
+    'cluster',
+    `nothing is decided: ${degradedReasonText(degradedReason)}`,
+    remedy,
+  );
   return [
     ...(mode === 'degraded' ? [up, undecided] : [up]),
     ...health.reasons.map(({ component, code, detail }) =>

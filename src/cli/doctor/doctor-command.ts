@@ -3,11 +3,13 @@
  * `--adopt` finds existing daemons and proposes a configuration. It works without a running agent
  * and changes nothing.
  */
+
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { listeningPorts } from '../../daemons/port-table.ts';
 import { expandHome, homeFolder } from '../../system/home.ts';
+import { warningTitle } from '../../wire/health-text.ts';
 import type { Act } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
 import { incidentsText } from '../incident-text.ts';
@@ -26,11 +28,18 @@ const isFreePort = ({ what, detail }: Finding): boolean =>
 const isMissingProgram = ({ state, what }: Finding): boolean =>
   state === 'missing' && what.startsWith('program ');
 
+/** The `what` of a warning is its code. */
+const titleOf = (what: string): string =>
+  warningTitle.codes.some((code) => code === what) ? warningTitle(what) : what;
+
 /** The problems with their remedies, and then all other findings. Free ports share one row. */
 export function findingsText(findings: readonly Finding[]): string {
   const problems = findings
     .filter(({ state }) => state === 'problem')
-    .map(({ what, detail, remedy }) => `problem   ${clean(`${what}: ${detail}; ${remedy}`)}\n`);
+    .map(
+      ({ what, detail, remedy }) =>
+        `problem   ${clean(`${titleOf(what)}: ${detail}; ${remedy}`)}\n`,
+    );
   const others = findings.filter((one) => one.state !== 'problem' && !isFreePort(one));
   const rows = others.map((one) => [
     isMissingProgram(one) ? 'optional' : one.state,

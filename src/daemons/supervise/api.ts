@@ -9,7 +9,9 @@
  */
 
 import type { Ms } from '../../base/brand.ts';
+import type { DaemonCause, daemonStartText, daemonStopText } from '../../wire/daemon-text.ts';
 import type { DaemonState } from '../../wire/enums.ts';
+import type { CodeOf } from '../../wire/phrases.ts';
 
 /** The operator's desired state. `stopped` persists across restarts and is never healed. */
 export type Desired = 'started' | 'stopped';
@@ -38,7 +40,7 @@ const coldCauses = {
   'repo-locked': true,
   /** The folder was written by another version, or the binary is too old. */
   'wrong-version': true,
-} as const;
+} as const satisfies Record<DaemonCause, boolean>;
 export type Cause = keyof typeof coldCauses;
 
 export const isCold = (cause: Cause): boolean => coldCauses[cause];
@@ -105,8 +107,8 @@ export type SuperviseEvent =
   | { readonly type: 'shutdown' }
   | { readonly type: 'tick' };
 
-export type StartReason = 'wanted' | 'asked' | 'heal' | 'probe';
-export type StopReason = 'asked' | 'restart' | 'unresponsive' | 'not-ready' | 'shutdown';
+export type StartReason = CodeOf<typeof daemonStartText>;
+export type StopReason = CodeOf<typeof daemonStopText>;
 
 export type SuperviseAction =
   | { readonly type: 'start'; readonly reason: StartReason }

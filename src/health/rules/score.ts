@@ -4,6 +4,7 @@
  * components, capped at `criticalSlack` above its worst critical component, so that a good network
  * cannot hide an unwritable store.
  */
+import type { HealthReasonCode } from '../../wire/health-text.ts';
 
 /** The points that each problem deducts from its component. */
 export const deductions = {
@@ -47,7 +48,7 @@ export const deductions = {
   'daemon-no-peers': 20,
   'daemon-leader-disconnected': 30,
   'daemon-pinset-behind': 10,
-} as const;
+} as const satisfies Record<HealthReasonCode, number>;
 export type ReasonCode = keyof typeof deductions;
 
 /** One problem; `detail` names the figure behind it. */

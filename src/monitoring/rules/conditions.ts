@@ -3,9 +3,11 @@
  * unknown. An unknown condition changes no alert, so that a new leader or a silent member resolves
  * nothing by mistake.
  */
+
 import type { Ms } from '../../base/brand.ts';
 import { plural } from '../../base/words.ts';
 import type { AlertRules, RuleName } from '../../wire/alert-rules.ts';
+import { unknownCopyText } from '../../wire/copy-text.ts';
 import { daemonStateText, daemonTitle } from '../../wire/daemon-text.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 
@@ -104,7 +106,7 @@ const recordChecks = {
     const broken = reasons.find(({ code }) => code === 'corrupt' || code === 'store-not-writable');
     if (broken?.code === 'store-not-writable')
       return `${broken.detail}; its disk is full or failing`;
-    if (broken !== undefined) return `${broken.code}: ${broken.detail}`;
+    if (broken !== undefined) return broken.detail;
     const repairs = figures?.damage_repairs ?? 0;
     return (
       repairs > threshold && `damaged data was found ${plural(repairs, 'time')} within an hour`
@@ -116,7 +118,7 @@ const recordChecks = {
 const namedMax = 3;
 
 const lostText = ({ node, cause }: { node: string; cause: string }): string =>
-  `the copies on ${node} count as lost (${cause})`;
+  `the copies on ${node} count as lost, because it ${unknownCopyText(cause)}`;
 
 function failureOf({ name, state, draining }: MemberFacts): Verdict {
   if (state === 'failed') return `${name} does not answer`;
@@ -136,7 +138,8 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
   check('no-failure-tolerance', null, (threshold) => {
     // A single node is not meant to survive a failure.
     if (voters < 2 || spare >= threshold) return false;
-    return `${spare === 0 ? 'none' : spare} of the ${voters} voters may still fail`;
+    const fail = spare === 0 ? 'fails' : 'fail';
+    return `the quorum is lost if ${spare + 1} more of the ${voters} voters ${fail}`;
   });
   const { overdue = [] } = facts;
   check('under-replicated', null, (threshold) => {

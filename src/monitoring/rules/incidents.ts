@@ -148,7 +148,6 @@ function noQuorum(situation: Situation): Incident {
   const silent = voters.filter(({ state }) => state !== 'alive');
   const mute = voters.filter(({ state, canVote }) => state === 'alive' && !canVote);
   const voting = voters.length - silent.length - mute.length;
-  const them = silent.length === 1 ? 'it' : 'them';
   const they = silent.length === 1 ? 'it is' : 'they are';
   const text = textOf([
     `There is no quorum: ${self} counts ${voting} of ${plural(voters.length, 'voter')}`,
@@ -157,7 +156,8 @@ function noQuorum(situation: Situation): Incident {
     unreadableSentence(situation),
     mute.length > 0 && `${listOf(namesOf(mute))} cannot vote; ${run('health NAME')} says why.`,
     silent.length > 0 &&
-      `Start ${them}, or check the network. Only if ${they} gone for good, run ` +
+      `Start ${listOf(namesOf(silent))}, or check the network. ` +
+        `Only if ${they} gone for good, run ` +
         `${run('recover --force-new-epoch')}${whereToRun(situation)}.`,
   ]);
   const nodes = namesOf([...silent, ...mute]);
@@ -268,7 +268,7 @@ function copySentences(situation: Situation, down: Members): Sentences {
 /** `forget` needs a leader, and is refused for the last master. It would give up the last copy. */
 function downRemedy(situation: Situation, down: Members): string {
   const { members, outlook, degradedReason } = situation;
-  const start = down.length === 1 ? 'Start it' : 'Start them';
+  const start = `Start ${listOf(namesOf(down))}`;
   const hasMaster = members.some(({ role, state }) => role === 'master' && state === 'alive');
   if (!hasMaster && down.some(({ role }) => role === 'master'))
     return `${start}: without a master, no machine can join and no certificate is renewed.`;

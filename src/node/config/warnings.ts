@@ -5,24 +5,14 @@
 
 import type { DaemonsOptions } from '../../daemons/options.ts';
 import type { EngineName } from '../../wire/enums.ts';
+import type { warningTitle } from '../../wire/health-text.ts';
 import type { Certificate } from '../../wire/member.ts';
+import type { CodeOf } from '../../wire/phrases.ts';
 import type { Config } from './config.ts';
 import { runsFederation } from './engine.ts';
 
 export interface Warning {
-  readonly code:
-    | 'log-went-backwards'
-    | 'damage-repaired'
-    | 'revoked'
-    | 'only-leader'
-    | 'only-master'
-    | 'no-master'
-    | 'content-not-announced'
-    | 'stored-twice'
-    | 'store-unavailable'
-    | 'not-dialable'
-    | 'tls-certificate'
-    | 'zone-not-certified';
+  readonly code: CodeOf<typeof warningTitle>;
   readonly detail: string;
   readonly remedy: string;
 }

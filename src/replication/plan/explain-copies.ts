@@ -1,6 +1,9 @@
 /** Says in one sentence why a pin has fewer verified copies than it wants. */
+
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { listOf, plural, sizeOf, spanOf } from '../../base/words.ts';
+import { unknownCopyText } from '../../wire/copy-text.ts';
+import type { CodeOf } from '../../wire/phrases.ts';
 import { fits } from '../../wire/pin-rule.ts';
 import type { Exclusion, ExclusionCode } from './action.ts';
 import { causeOf, type UnknownCause } from './copy-state.ts';
@@ -12,17 +15,9 @@ import { storedBytesOf } from './stored-size.ts';
 const clausesMax = 4;
 const errorCharactersMax = 160;
 
-const unknownTexts: Readonly<Record<UnknownCause, string>> = {
-  'not-reported': 'has not reported to the leader',
-  silent: 'is down',
-  starting: 'is comparing its store with the catalog',
-  rehashing: 'found damage and is checking all its copies',
-  'store-down': 'cannot reach its store',
-  overflow: 'has too many incomplete copies to confirm this one',
-  unstated: 'is checking its copies',
-  behind: 'has yet to report on it',
-  doubted: 'failed a check of its copy',
-};
+/** The type makes sure that every cause has its words. */
+const causeText = (cause: UnknownCause): string =>
+  unknownCopyText(cause satisfies CodeOf<typeof unknownCopyText>);
 
 function copyText({ node, state }: Copy, { nowMs, graceMs }: Cluster): string {
   if (node === null) return 'has left the cluster';
@@ -34,11 +29,11 @@ function copyText({ node, state }: Copy, { nowMs, graceMs }: Cluster): string {
     return `cannot store it (${status.lastError?.slice(0, errorCharactersMax)})`;
   }
   const cause = causeOf(state);
-  if (cause === null) return state.type === 'absent' ? unknownTexts.behind : 'holds no copies now';
+  if (cause === null) return state.type === 'absent' ? causeText('behind') : 'holds no copies now';
   if (state.type !== 'unknown' || !['silent', 'store-down'].includes(cause))
-    return unknownTexts[cause];
+    return causeText(cause);
   const leftMs: Ms = graceMs - (nowMs - state.sinceMs);
-  return `${unknownTexts[cause]}, and its copy counts as lost in ${spanOf(leftMs, Math.ceil)}`;
+  return `${causeText(cause)}, and its copy counts as lost in ${spanOf(leftMs, Math.ceil)}`;
 }
 
 const exclusionTexts: Partial<Readonly<Record<ExclusionCode, string>>> = {

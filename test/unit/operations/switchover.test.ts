@@ -39,15 +39,15 @@ test('the reason of a refusal calls the members by their names', async () => {
 });
 
 test.each([
-  ['draining', { reason: 'draining' }],
-  ['another-leader', { leader: '12D3bea' }],
-  ['another-leader', { leader: null }],
-  ['behind', { behind: 1_000_000 }],
-])('%s alone stands against a candidate', async (reason, word) => {
+  ['draining', { reason: 'draining' }, 'it is draining'],
+  ['another-leader', { leader: '12D3bea' }, 'it follows bea'],
+  ['another-leader', { leader: null }, 'it follows nobody'],
+  ['behind', { behind: 1_000_000 }, '1000000 entries are not applied there yet'],
+])('%s alone stands against a candidate', async (reason, word, text) => {
   const transfer = async (): Promise<void> => {
     throw new Error('the lead must stay');
   };
   const outcome = await switchoverOf(word, transfer).run({ to: 'bea', dryRun: false });
   expect(outcome.candidates).toMatchObject([{ name: 'bea', electable: false, reason }]);
-  expect(outcome.refused).toContain(`bea can't become leader: ${reason}`);
+  expect(outcome.refused).toBe(`bea can't become leader: ${text}`);
 });

@@ -46,8 +46,8 @@ test('a wait ends when its client has gone', async () => {
 });
 
 test.each([
-  [false, 'one is unknown (silent); no further node takes a copy'],
-  [true, 'one is unknown (silent); the cluster is paused'],
+  [false, 'one holder is down; no further node takes a copy'],
+  [true, 'one holder is down; the cluster is paused'],
 ])('a wait that runs out names the causes (paused: %s)', async (isPaused, causes) => {
   const states = [
     { state: 'vouched', cause: null },

@@ -10,19 +10,53 @@ const event = (type: string, data: Record<string, unknown>) => ({ seq: 1, at: ''
 test.each([
   ['drain.set', { peer }, 'w1 is draining'],
   ['daemon-failed', { daemon: 'ipfs' }, 'kubo on m1 has failed'],
-  ['daemon-port', { daemon: 'lotus' }, 'Daemon port: Lotus on m1'],
-  ['alert-firing', { rule: 'disk', node: 'w1' }, 'Alert disk fires on w1'],
+  ['daemon-port', { daemon: 'lotus' }, 'Lotus on m1 does not use its usual port'],
+  ['alert-firing', { rule: 'disk', node: 'w1' }, 'The alert "Disk nearly full" fires on w1'],
   [
     'copy-forgotten',
     { cid, count: 7, reason: 'allocated-elsewhere' },
     'm1 freed its spare copy of "photos" and 6 more',
   ],
   ['plan-allocate', { cid, peers: [peer] }, 'Copies of "photos" go to w1'],
-  ['content-pin-lost', { cid: `${cid}c` }, 'Content pin lost on m1: bafybbbbb…bbbbbbc'],
+  ['content-pin-lost', { cid: `${cid}c` }, 'm1 has lost its copy of bafybbbbb…bbbbbbc'],
   ['mesh-healed', { why: 'no-peers', redialled: ['w1'] }, 'm1 tries to repair its links'],
+  ['daemon-later', { daemon: 'lotus' }, 'Daemon later: Lotus on m1'],
+  ['configuration-changed', {}, 'Configuration changed on m1'],
   ['constructor', {}, 'Constructor on m1'],
 ])('%s', (type, data, title) => {
   expect(eventText(event(type, data), names).title).toBe(title);
+});
+
+test.each([
+  [
+    'health-changed',
+    { to: 'degraded', score: 70, reasons: ['agent: event-loop-stalled', 'ipfs: daemon-stopped'] },
+    'm1 is degraded, with a score of 70 (its agent stalled for a second or more; kubo is not running)',
+  ],
+  [
+    'state-changed',
+    { state: 'candidate', leader: null, reason: 'veto' },
+    'm1 stands for election (it has priority over another candidate)',
+  ],
+  [
+    'state-changed',
+    { state: 'follower', leader: 'w1', term: 2, reason: 'leader-heard' },
+    'w1 leads in term 2 (the leader has contacted this node)',
+  ],
+  [
+    'hello-failed',
+    { peer, code: 'timeout', detail: 'no answer in time' },
+    'm1 could not introduce itself to w1 (no answer in time)',
+  ],
+  [
+    'member-suspect',
+    { name: 'w1', why: 'it does not answer' },
+    'w1 may be down (it does not answer)',
+  ],
+  ['pause.set', { owner: 'ann', reason: 'disk-swap' }, 'The cluster was paused by ann (disk-swap)'],
+])('the cause of %s is in words', (type, data, line) => {
+  const { title, cause } = eventText(event(type, data), names);
+  expect(`${title} (${cause})`).toBe(line);
 });
 
 test('a cause names members, and the events of an older agent still read', () => {

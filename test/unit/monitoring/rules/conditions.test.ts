@@ -19,7 +19,7 @@ test.each<[string, Facts]>([
   ['member-failed b: b was stopped and has not returned', factsWith({ state: 'left' })],
   ['member-failed b: null', factsWith({ state: 'suspect' })],
   [
-    'no-failure-tolerance null: none of the 3 voters may still fail',
+    'no-failure-tolerance null: the quorum is lost if 1 more of the 3 voters fails',
     factsWith({}, { failureTolerance: 0 }),
   ],
   [
@@ -66,7 +66,7 @@ test.each<[string, Facts]>([
     ),
   ],
   ['ipns-expiring null: null', factsWith({}, { ipnsEnds: null })],
-  ['storage-damage b: corrupt: entry 7', reporting({ reasons: [corrupt] })],
+  ['storage-damage b: entry 7', reporting({ reasons: [corrupt] })],
   [
     'storage-damage b: damaged data was found 2 times within an hour',
     reporting({ figures: { damage_repairs: 2 } }),

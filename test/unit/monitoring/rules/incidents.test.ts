@@ -76,7 +76,7 @@ test('a healthy cluster has none, and neither has one with a member that is only
 test('a dead member: since when, what is at risk, when it is repaired and what to do', () => {
   expect(textsOf({ 'worker-2': down }, { outlook: short, replication: leaderSays(49) })).toEqual([
     'worker-2 has been down for 4 min. 49 pins have 2 of 3 copies; repair starts within 6 min. ' +
-      'Start it, or if it is gone for good, run `bellwether forget worker-2`.',
+      'Start worker-2, or if it is gone for good, run `bellwether forget worker-2`.',
   ]);
 });
 
@@ -132,12 +132,12 @@ test.each<[string, Partial<Situation>, string]>([
 
 test('forget is not proposed where it is refused, or gives up the last copy', () => {
   expect(ofDeadWorker({ outlook: outlook({ affected: 3, unreadable: 3 }) })).toBe(
-    'worker-2 has been down for 4 min. 3 pins have no copy on a running node. Start it.',
+    'worker-2 has been down for 4 min. 3 pins have no copy on a running node. Start worker-2.',
   );
   const lastMaster = { 'master-1': { role: 'worker' }, 'master-2': down } as const;
   expect(textsOf(lastMaster, { failureTolerance: 0 })).toEqual([
     'master-2 has been down for 4 min. If one more voter fails, the quorum is lost. ' +
-      'Start it: without a master, no machine can join and no certificate is renewed.',
+      'Start master-2: without a master, no machine can join and no certificate is renewed.',
   ]);
 });
 
@@ -145,7 +145,8 @@ test('a lost quorum is one incident, which names recovery', () => {
   const lost = { degradedReason: 'no-quorum', replication: null, failureTolerance: 0 };
   expect(textsOf({ 'master-2': down, 'worker-1': down }, lost)).toEqual([
     'There is no quorum: master-1 counts 1 of 3 voters and needs 2, so nothing can be changed ' +
-      'or repaired. master-2 and worker-1 have been down for 4 min. Start them, or check the ' +
+      'or repaired. master-2 and worker-1 have been down for 4 min. ' +
+      'Start master-2 and worker-1, or check the ' +
       'network. Only if they are gone for good, run `bellwether recover --force-new-epoch`.',
   ]);
   const [full] = textsOf({ 'master-2': { canVote: false }, 'worker-1': { canVote: false } }, lost);
