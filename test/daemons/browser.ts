@@ -1,9 +1,11 @@
 /** Debian's Chromium, installed if it is missing, with a page that records every console error. */
+
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import axe from 'axe-core';
 import { chromium, type Page } from 'playwright-core';
 import { expect } from 'vitest';
+import { codesIn } from '../unit/wire/known-codes.ts';
 
 export function chromiumPath(): string {
   execFileSync(join(import.meta.dirname, '../../scripts/install-peers'), ['chromium']);
@@ -27,11 +29,27 @@ const looks = [
   { name: 'desktop', width: 1360, colorScheme: 'light' },
 ] as const;
 
+/** The text that a person reads. Commands, keys and raw data are marked as code, and left out. */
+const proseScript = `(() => {
+  const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+  const prose = [];
+  while (texts.nextNode())
+    if (!texts.currentNode.parentElement.closest('code, pre, textarea, .sections'))
+      prose.push(texts.currentNode.data);
+  return prose.join(' ');
+})()`;
+
+export async function checkWords(page: Page, title: string): Promise<void> {
+  expect.soft(codesIn(await page.evaluate<string>(proseScript)), `codes on ${title}`).toEqual([]);
+}
+
 /**
- * Checks the page on a dark phone and a light desktop: it fits the width, and axe finds nothing
- * serious. BELLWETHER_SCREENSHOTS names a folder for pictures of both.
+ * Checks that the page shows no code in place of words. On a dark phone and a light desktop it
+ * must fit the width, and axe must find nothing serious.
+ * BELLWETHER_SCREENSHOTS names a folder for pictures of both.
  */
 export async function checkLooks(page: Page, title: string): Promise<void> {
+  await checkWords(page, title);
   if (!(await page.evaluate('"axe" in window'))) await page.evaluate(axe.source);
   for (const { name, width, colorScheme } of looks) {
     await page.setViewportSize({ width, height: 900 });

@@ -8,7 +8,7 @@ import type { DaemonView } from '../../src/daemons/api.ts';
 import { type Cluster, createCluster, freePorts, getJson } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { daemonBinary } from './binaries.ts';
-import { checkLooks, openBrowser } from './browser.ts';
+import { checkLooks, checkWords, openBrowser } from './browser.ts';
 
 const here = 'master-2';
 const markup = '<img src=x onerror=alert(1)>';
@@ -204,6 +204,23 @@ test('Settings refuses a wrong value with the reason, and changes a cluster-wide
   await checkLooks(page, 'settings');
 });
 
+test('Cluster makes a token that expires, copies it, and tells the changes in words', async () => {
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+  await open('Cluster');
+  await page.getByLabel('Used by').fill('weekly');
+  await page.getByLabel('Expires').selectOption('in 7 days');
+  await press('Create token');
+  await press('Copy');
+  await sees('Copied.');
+  const { tokens } = JSON.parse((await cli('api-token', 'ls', '--json')).out);
+  const [{ id, name, createdAt, expiresAt }] = tokens;
+  expect([name, Date.parse(expiresAt) - Date.parse(createdAt)]).toEqual(['weekly', 7 * 86_400_000]);
+  expect(await page.evaluate('navigator.clipboard.readText()')).toMatch(`bwat_${id}_`);
+  await sees(`Create an API token with the id ${id}`);
+  await sees('Drain worker-2');
+  await checkLooks(page, 'cluster');
+});
+
 test('Daemons shows a crash and the recovery of kubo, its log, and stops it', async () => {
   await open('Daemons');
   const card = page.getByRole('region', { name: /kubo/i });
@@ -233,7 +250,7 @@ test('Overview follows a failover, and Alerts and Events tell of it', async () =
   await checkLooks(page, 'overview');
   await cluster.signal(old, 'SIGKILL');
   await leader.getByText(await cluster.leader()).waitFor();
-  await page.getByRole('region', { name: 'Needs attention' }).getByText('member-failed').waitFor();
+  await page.getByRole('region', { name: 'Needs attention' }).getByText('Member down').waitFor();
   await page.getByRole('alert').getByText(`${old} has been down for`).waitFor();
   await checkLooks(page, 'failover');
   await open('Alerts');
@@ -245,6 +262,17 @@ test('Overview follows a failover, and Alerts and Events tell of it', async () =
   await page.getByRole('region', { name: 'Silences' }).getByText('member-failed').waitFor();
   await checkLooks(page, 'alerts');
   await open('Events');
+  await press('Routine events');
+  await sees(/^1 to 25 of \d+$/);
+  const older = page.getByRole('button', { name: 'Older' });
+  while (await older.isEnabled()) {
+    expect(await page.locator('.timeline li').count()).toBe(25);
+    await checkWords(page, 'a page of events');
+    await older.click();
+    await page.getByRole('button', { name: 'Newer', disabled: false }).waitFor();
+  }
+  await sees(`Agent started on ${here}`);
+  await checkWords(page, 'the oldest events');
   await press('Only problems');
   await sees(`${old} has failed`);
   await checkLooks(page, 'events');

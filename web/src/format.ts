@@ -29,5 +29,3 @@ export function moment(at: string | number): string {
   const isToday = date.toDateString() === new Date().toDateString();
   return isToday ? date.toLocaleTimeString([], clock) : date.toLocaleString([], clock);
 }
-
-export const words = (code: string): string => code.replace(/[-_]/g, ' ');

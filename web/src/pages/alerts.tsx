@@ -1,5 +1,7 @@
 /** Alerts, their silences, and how their notifications fared. */
+
 import type { VNode } from 'preact';
+import { ruleTitle } from '../../../src/wire/alert-rules.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment, unknown } from '../format.ts';
@@ -19,7 +21,7 @@ function toneOf({ state, severity, silenced }: Alert): Tone {
 const silence = ({ rule, node }: Alert): Promise<void> =>
   act(
     {
-      title: `Silence ${rule}${node ? ` for ${node}` : ''}?`,
+      title: `Silence “${ruleTitle(rule)}”${node ? ` for ${node}` : ''}?`,
       body: (
         <>
           <p>Nobody is notified of it meanwhile. It still shows here.</p>
@@ -42,7 +44,7 @@ const silence = ({ rule, node }: Alert): Promise<void> =>
         durationMs,
         reason,
       });
-      return `${rule} is silenced.`;
+      return `“${ruleTitle(rule)}” is silenced.`;
     },
   );
 
@@ -50,6 +52,16 @@ const endSilence = (id: string): Promise<void> =>
   act(null, () =>
     send('DELETE', urlOf(['v1', 'alerts', 'silences', id])).then(() => 'The silence has ended.'),
   );
+
+/** The rule's name is what commands and settings take. */
+const ruleOf = ({ rule }: { readonly rule: string }): VNode => (
+  <>
+    <strong>{ruleTitle(rule)}</strong>
+    <div>
+      <code class="muted whole">{rule}</code>
+    </div>
+  </>
+);
 
 function actionOf(alert: Alert, isBlocked: boolean): VNode | string {
   if (alert.silenced) return <Badge>silenced</Badge>;
@@ -79,7 +91,7 @@ export function AlertsPage({ status, alerts: live }: PageProps): VNode {
               }
               empty="No alert is firing, pending or recently resolved."
               columns={{
-                Rule: ({ rule }) => <strong>{rule}</strong>,
+                Rule: ruleOf,
                 State: (alert) => <Badge tone={toneOf(alert)}>{alert.state}</Badge>,
                 Severity: ({ severity }) => severity,
                 Node: ({ node }) => node ?? 'cluster',
@@ -95,7 +107,7 @@ export function AlertsPage({ status, alerts: live }: PageProps): VNode {
               keyOf={({ id }) => id}
               empty="Nothing is silenced."
               columns={{
-                Rule: ({ rule }) => rule,
+                Rule: ruleOf,
                 Node: ({ node }) => node ?? 'any',
                 Until: ({ until }) => moment(until),
                 Reason: ({ reason }) => reason || unknown,

@@ -1,18 +1,39 @@
 /** What an operator does to the cluster as a whole: add a machine, pause, tokens, the audit log. */
+
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { JoinTokenList } from '../../../src/client/generated/types.ts';
 import type { ApiToken, AuditEntry } from '../../../src/node/access/api.ts';
+import {
+  changeText,
+  outcomeText,
+  requestText,
+  withShortCids,
+} from '../../../src/wire/audit-text.ts';
+import { callerText } from '../../../src/wire/event-sentences.ts';
 import { act, keepToken, tokenFields } from '../actions.tsx';
 import { get, send, storedToken, urlOf } from '../api.ts';
-import { moment, unknown } from '../format.ts';
+import { moment } from '../format.ts';
 import { useLive, usePolled } from '../live.ts';
 import { Badge, Blocked, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
+import { Secret } from '../parts/secret.tsx';
 import { linkTo, onSubmit } from '../route.ts';
 import { type PageProps, whyNoChanges } from './page.ts';
 
-const auditShown = 50;
+const auditShown = 25;
 const auditPage = 1000;
+
+const daySeconds = 86_400;
+/** The choices for a new API token, in seconds. */
+const lifetimes = new Map([
+  ['never', undefined],
+  ['in 1 hour', 3600],
+  ['in 1 day', daySeconds],
+  ['in 7 days', 7 * daySeconds],
+  ['in 30 days', 30 * daySeconds],
+  ['in 90 days', 90 * daySeconds],
+  ['in 1 year', 365 * daySeconds],
+]);
 
 type Props = Pick<PageProps, 'status'>;
 
@@ -26,9 +47,6 @@ const Select = (props: { label: string; name: string; of: readonly string[] }): 
     </select>
   </label>
 );
-
-/** One click selects all of it. */
-const Secret = ({ text }: { text: string }): VNode => <pre class="secret">{text}</pre>;
 
 interface Invitation {
   readonly id: string;
@@ -52,7 +70,7 @@ function Arrival({ status, made }: Props & { made: Invitation }): VNode {
   return (
     <>
       <p>On the new machine, run this. It works once, until {moment(made.expiresAt)}.</p>
-      <Secret text={`bellwether join ${made.token}`} />
+      <Secret key={made.id} text={`bellwether join ${made.token}`} />
       <p class="notice plain" role="status">
         {usedBy ? 'The token was used. Waiting for its agent…' : 'Waiting for the machine…'}
       </p>
@@ -139,9 +157,9 @@ function Tokens({ status }: Props): VNode {
   const live = useLive<{ tokens: readonly ApiToken[] }>('v1/api-tokens', 5000);
   const [made, setMade] = useState<string | null>(null);
   const isBlocked = whyNoChanges(status) !== null;
-  const create = ({ scope, name }: Record<string, string>): Promise<void> =>
+  const create = ({ scope, name, lifetime = '' }: Record<string, string>): Promise<void> =>
     act(null, async () => {
-      const body = { scope, name: name || undefined };
+      const body = { scope, name: name || undefined, ttlSeconds: lifetimes.get(lifetime) };
       setMade((await send<{ token: string }>('POST', 'v1/api-tokens', body)).token);
       return 'The token is made. It is shown only now.';
     });
@@ -160,11 +178,12 @@ function Tokens({ status }: Props): VNode {
         <label>
           Used by <input name="name" maxLength={64} />
         </label>
+        <Select label="Expires" name="lifetime" of={[...lifetimes.keys()]} />
         <button type="submit" disabled={isBlocked}>
           Create token
         </button>
       </form>
-      {made && <Secret text={made} />}
+      {made && <Secret key={made} text={made} />}
       <Loaded live={live}>
         {({ tokens }) => (
           <Table
@@ -174,7 +193,8 @@ function Tokens({ status }: Props): VNode {
             columns={{
               Name: ({ name, id }) => name ?? id,
               Scope: ({ scope, only }) => (only ? `${scope}, only @${only}` : scope),
-              Created: ({ createdAt, createdBy }) => `${moment(createdAt)} by ${createdBy}`,
+              Created: ({ createdAt, createdBy }) =>
+                `${moment(createdAt)} by ${callerText(createdBy)}`,
               Expires: ({ expiresAt }) => (expiresAt === null ? 'never' : moment(expiresAt)),
               Action: actionOf,
             }}
@@ -200,10 +220,9 @@ async function loadAudit(known: Audit | null): Promise<Audit> {
   }
 }
 
-function outcomeOf({ status }: AuditEntry): VNode | string {
-  if (typeof status !== 'number') return unknown;
-  if (status < 400) return <Badge tone="good">done</Badge>;
-  return <Badge tone="warn">{`${status < 500 ? 'refused' : 'failed'} (${status})`}</Badge>;
+function outcomeOf({ status }: AuditEntry): VNode {
+  const tone = status === null ? 'plain' : status < 400 ? 'good' : 'warn';
+  return <Badge tone={tone}>{outcomeText(status)}</Badge>;
 }
 
 const AuditLog = ({ status }: Props): VNode => (
@@ -217,8 +236,12 @@ const AuditLog = ({ status }: Props): VNode => (
           columns={{
             Time: ({ at }) => moment(at),
             By: ({ token, via }) =>
-              `${token.name ?? token.id.replace(/^node:(.*)/, "$1's own token")}${via ? ` via ${via}` : ''}`,
-            Request: ({ method, path }) => <code>{`${method} ${path}`}</code>,
+              `${token.name ?? callerText(token.id)}${via ? ` via ${via}` : ''}`,
+            Change: (entry) => (
+              <span class="file-name" title={requestText(entry)}>
+                {withShortCids(changeText(entry))}
+              </span>
+            ),
             Outcome: outcomeOf,
           }}
         />

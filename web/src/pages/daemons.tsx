@@ -3,10 +3,15 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { DaemonView } from '../../../src/daemons/api.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
-import { daemonsText } from '../../../src/wire/daemon-text.ts';
+import {
+  daemonCauseText,
+  daemonStateLabel,
+  daemonStateText,
+  daemonsText,
+} from '../../../src/wire/daemon-text.ts';
 import { act } from '../actions.tsx';
 import { get, send, urlOf } from '../api.ts';
-import { count, moment, size, words } from '../format.ts';
+import { count, moment, size } from '../format.ts';
 import { useLive, usePolled } from '../live.ts';
 import { Badge, Blocked, Card, Empty, Facts, Loaded, type Tone } from '../parts/layout.tsx';
 import { goTo } from '../route.ts';
@@ -110,7 +115,7 @@ function control({ daemon, node }: Target, action: 'start' | 'stop' | 'restart')
         urlOf(['v1', 'daemons', daemon.type, action], { node }),
         {},
       );
-      return `${title} is ${words(now.state)}.`;
+      return `${title} ${daemonStateText(now.state)}.`;
     },
   );
 }
@@ -118,7 +123,7 @@ function control({ daemon, node }: Target, action: 'start' | 'stop' | 'restart')
 function Daemon({ daemon, node, blocked }: Target & { blocked: string | null }): VNode {
   const { title, type, mode, state, finding, ports, lastFailure, checkError } = daemon;
   const [showsLog, setShowsLog] = useState(false);
-  const badge = <Badge tone={toneOf(daemon)}>{words(state)}</Badge>;
+  const badge = <Badge tone={toneOf(daemon)}>{daemonStateLabel(state)}</Badge>;
   const isReachable = state === 'running' && finding !== null && checkError === null;
   const button = (action: 'start' | 'stop' | 'restart', label: string): VNode => (
     <button
@@ -150,7 +155,8 @@ function Daemon({ daemon, node, blocked }: Target & { blocked: string | null }):
       />
       {lastFailure && (
         <p class="muted">
-          Last failure at {moment(lastFailure.at)}: {lastFailure.detail.slice(0, 300)}
+          Last failure at {moment(lastFailure.at)}: {daemonCauseText(lastFailure.cause)} (
+          {lastFailure.detail.slice(0, 300)})
         </p>
       )}
       {mode === 'managed' && (

@@ -1,8 +1,11 @@
 /** The first page: who leads, how much can fail, and what needs attention. */
+
 import type { VNode } from 'preact';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
+import { ruleTitle } from '../../../src/wire/alert-rules.ts';
 import { alertText, notableEvents } from '../../../src/wire/event-text.ts';
+import { warningTitle } from '../../../src/wire/health-text.ts';
 import { count, plural, size } from '../format.ts';
 import { Chart } from '../parts/chart.tsx';
 import { ClusterMap } from '../parts/cluster-map.tsx';
@@ -99,12 +102,14 @@ export function Overview({ status, alerts }: PageProps): VNode {
             <ul class="plain-list">
               {current.map((alert) => (
                 <li key={`${alert.rule} ${alert.node}`}>
-                  <Badge tone={severityTone(alert.severity)}>{alert.rule}</Badge> {alertText(alert)}
+                  <Badge tone={severityTone(alert.severity)}>{ruleTitle(alert.rule)}</Badge>{' '}
+                  {alertText(alert)}
                 </li>
               ))}
               {status.warnings.map(({ code, detail, remedy }) => (
                 <li key={detail}>
-                  <Badge tone="warn">{code}</Badge> {detail}; <span class="muted">{remedy}</span>
+                  <Badge tone="warn">{warningTitle(code)}</Badge> {detail};{' '}
+                  <span class="muted">{remedy}</span>
                 </li>
               ))}
             </ul>

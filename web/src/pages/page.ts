@@ -2,6 +2,7 @@
 
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
+import { degradedReasonText } from '../../../src/wire/health-text.ts';
 import type { Live } from '../live.ts';
 import type { Params } from '../route.ts';
 
@@ -50,5 +51,5 @@ export const namesDown = ({ members }: StatusPage): string[] =>
 export function whyNoChanges({ degradedReason: reason, node }: StatusPage): string | null {
   if (node.role === 'leecher') return `${node.name} is a leecher, which only reads`;
   if (reason === null || reason === 'no-leader') return null;
-  return reason === 'no-quorum' ? 'there is no quorum' : `${node.name} takes no changes`;
+  return degradedReasonText(reason);
 }

@@ -1,9 +1,11 @@
 /** Search, with the preview of the chosen hit and the graph around it. */
+
 import type { ComponentChildren, VNode } from 'preact';
 import { useRef } from 'preact/hooks';
 import type { FileEntry } from '../../../src/client/generated/types.ts';
 import type { FileHits, Hit } from '../../../src/search/api.ts';
 import { searchModes } from '../../../src/wire/enums.ts';
+import { capitalized } from '../../../src/wire/phrases.ts';
 import { urlOf } from '../api.ts';
 import { plural, shortCid } from '../format.ts';
 import { useLive } from '../live.ts';
@@ -51,7 +53,8 @@ export function Search({ status, params }: PageProps): VNode {
   const query = { q, mode, mediaType };
   const url =
     q.trim() === '' ? null : urlOf(['v1', 'search'], { ...query, limit: 20, operators: 'true' });
-  const live = useLive<FileHits & { notice: string | null }>(url, 10_000);
+  const { indexed, pending } = status.indexing;
+  const live = useLive<FileHits & { notice: string | null }>(url, pending > 0 ? 2000 : 10_000);
   const side = useRef<HTMLDivElement>(null);
   const [best] = live.data?.hits ?? [];
   const around = params.around ?? (best && nodeOf(best));
@@ -59,7 +62,6 @@ export function Search({ status, params }: PageProps): VNode {
   const titleOf = (node: string): string =>
     live.data?.hits.find((hit) => nodeOf(hit) === node)?.name ||
     shortCid(node.split('/').at(-1) ?? '');
-  const { indexed, pending } = status.indexing;
   return (
     <>
       <form key={url} class="card filters" onSubmit={onSubmit((fields) => goTo('search', fields))}>
@@ -88,8 +90,14 @@ export function Search({ status, params }: PageProps): VNode {
             <Loaded live={live}>
               {({ hits, notice }) => (
                 <>
-                  {notice !== null && <p class="notice warn">{notice}</p>}
-                  {hits.length === 0 && <Empty>Nothing was found.</Empty>}
+                  {notice !== null && (
+                    <p class="notice warn">{notice.split('. ').map(capitalized).join('. ')}.</p>
+                  )}
+                  {hits.length === 0 && (
+                    <Empty>
+                      {pending > 0 ? 'Nothing was found so far.' : 'Nothing was found.'}
+                    </Empty>
+                  )}
                   <ol class="hits">
                     {hits.map((hit) => (
                       <li key={nodeOf(hit)} aria-current={nodeOf(hit) === around}>

@@ -1,8 +1,10 @@
 /** How a member's state is named and coloured. */
+
 import type { VNode } from 'preact';
 import type { MemberRow } from '../../../src/status/status-document.ts';
-import { daemonTitle } from '../../../src/wire/daemon-text.ts';
-import { unknown, words } from '../format.ts';
+import { daemonStateLabel, daemonTitle } from '../../../src/wire/daemon-text.ts';
+import { alarmLabel } from '../../../src/wire/health-text.ts';
+import { unknown } from '../format.ts';
 import { linkTo } from '../route.ts';
 import { Badge, type Tone } from './layout.tsx';
 
@@ -25,7 +27,7 @@ export const MemberState = ({ member }: { member: MemberRow }): VNode => (
     {member.flapping && <Badge tone="warn">flapping</Badge>}
     {member.alarms.map((alarm) => (
       <Badge key={alarm} tone="bad">
-        {words(alarm)}
+        {alarmLabel(alarm)}
       </Badge>
     ))}
   </span>
@@ -47,7 +49,7 @@ export function DaemonStates({ member: { name, daemonStates } }: { member: Membe
       class={`badge ${daemonTones[state] ?? 'bad'}`}
       href={linkTo('daemons', { node: name })}
     >
-      {daemonTitle(type)}: {words(state)}
+      {daemonTitle(type)}: {daemonStateLabel(state)}
     </a>
   ));
   return links.length === 0 ? <span class="muted">none</span> : <span class="badges">{links}</span>;

@@ -36,7 +36,7 @@ export const PublicMark = ({ of }: { of: Pick<Published, 'public'> }): VNode | n
 
 export function PublicLink({ of }: { of: Published }): VNode {
   if (!of.public && of.cidPublic) return <Badge tone="warn">public by its CID</Badge>;
-  if (!of.public) return <span class="muted">private</span>;
+  if (!of.public) return <span class="muted">none, because it is private</span>;
   if (of.url === null)
     return (
       <span class="badges">

@@ -1,44 +1,18 @@
 /** Makes, lists and ends secret links. */
+
 import type { VNode } from 'preact';
-import { useRef, useState } from 'preact/hooks';
 import type { Share, ShareCreated, ShareList } from '../../../src/client/generated/types.ts';
+import { callerText } from '../../../src/wire/event-sentences.ts';
 import { act, inform } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment } from '../format.ts';
 import { useLive } from '../live.ts';
 import { linkTo } from '../route.ts';
 import { Blocked, Card, Empty, Loaded, Table } from './layout.tsx';
+import { Secret } from './secret.tsx';
 
 const unitSeconds = { minutes: 60, hours: 3600, days: 86_400 };
 const daysMax = 366;
-
-function Copyable({ text }: { text: string }): VNode {
-  const shown = useRef<HTMLPreElement>(null);
-  const [outcome, setOutcome] = useState('');
-  async function copy(): Promise<void> {
-    try {
-      await navigator.clipboard.writeText(text);
-      setOutcome('Copied.');
-    } catch {
-      // A page that came over plain HTTP from another machine has no `navigator.clipboard`.
-      getSelection()?.selectAllChildren(shown.current as Node);
-      setOutcome(document.execCommand('copy') ? 'Copied.' : 'Copy the selected text by hand.');
-    }
-  }
-  return (
-    <>
-      <pre ref={shown} class="secret">
-        {text}
-      </pre>
-      <div class="buttons">
-        <span role="status">{outcome}</span>
-        <button type="button" onClick={copy}>
-          Copy
-        </button>
-      </div>
-    </>
-  );
-}
 
 const NoGateway = (): VNode => (
   <>
@@ -57,7 +31,7 @@ const showLink = (title: string, { url, urlPath, expiresAt }: ShareCreated): Pro
     <>
       {url === null && <NoGateway />}
       <p>It works until {moment(expiresAt)}. Copy it now, because it cannot be shown again.</p>
-      <Copyable text={url ?? urlPath} />
+      <Secret text={url ?? urlPath} />
     </>,
   );
 
@@ -134,7 +108,8 @@ export const Shares = ({ blocked }: { blocked: string | null }): VNode => (
                   {path}
                 </a>
               ),
-              Made: ({ createdAt, createdBy }) => `${moment(createdAt)} by ${createdBy}`,
+              Made: ({ createdAt, createdBy }) =>
+                `${moment(createdAt)} by ${callerText(createdBy)}`,
               Ends: ({ expiresAt }) => moment(expiresAt),
               Action: (one) => (
                 <button
