@@ -3,10 +3,12 @@
  * in order, and feeds it exits, probe results and ticks. It owns the process, its ports and its
  * records on disk.
  */
+
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
+import { daemonCauseText } from '../wire/daemon-text.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Daemon, DaemonAdapter, DaemonContext, DaemonView } from './api.ts';
 import type { BinaryChoice } from './binaries.ts';
@@ -305,7 +307,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       if (what !== 'stop' && !force && before.cooldownMsRemaining > 0 && before.pid === null)
         throw new AgentError(
           'cooling-down',
-          `${title} failed (${before.lastFailure?.cause}) and starts again in ` +
+          `${title} failed (${daemonCauseText(before.lastFailure?.cause)}) and starts again in ` +
             `${Math.ceil(before.cooldownMsRemaining / 1000)} s; use force to start it now`,
         );
       post({ type: 'ask', what, force });

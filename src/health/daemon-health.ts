@@ -27,7 +27,7 @@ function findingOf({ code, text }: { code: string; text: string }): Finding {
   const priced = `daemon-${code}`;
   return isPrice(priced)
     ? { code: priced, detail: text }
-    : { code: 'daemon-check-failed', detail: `${code}: ${text}` };
+    : { code: 'daemon-check-failed', detail: text };
 }
 
 const phases: readonly DaemonPhase[] = ['idle', 'downloading', 'following'];

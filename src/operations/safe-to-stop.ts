@@ -172,8 +172,8 @@ export async function verdictOn(safety: Safety, peer: PeerId, reserveMs?: Ms): P
       return against('not-reserved', 'the leader runs a version without stop reservations');
     return { reasons, ...(pinsBound !== undefined && { pinsBound }) };
   } catch (thrown) {
-    const { code, message } = asAgentError(thrown);
-    return against('leader-unreachable', `${code}: ${message}`);
+    const { message } = asAgentError(thrown);
+    return against('leader-unreachable', `the leader could not be asked: ${message}`);
   }
 }
 

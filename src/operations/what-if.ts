@@ -16,6 +16,7 @@ import { isStoring } from '../replication/plan/observed.ts';
 import { createMutex } from '../system/mutex.ts';
 import { pagesOf } from '../system/pages.ts';
 import type { Answer } from '../wire/answers/answer.ts';
+import { unknownCopyText } from '../wire/copy-text.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
@@ -81,7 +82,7 @@ function notesOf({ replication, isPaused }: WhatIfDeps, knowsGaps: boolean): str
     notes.push('some allocated copies may not be complete, and are counted as if they were');
   for (const { node, cause } of replication()?.unknown ?? [])
     if (cause !== 'silent')
-      notes.push(`the copies on ${node} are unknown (${cause}) and do not count`);
+      notes.push(`the copies on ${node} do not count, because it ${unknownCopyText(cause)}`);
   return notes;
 }
 

@@ -235,7 +235,7 @@ export const sentences: { readonly [Type in keyof EventData]: Sentence<EventData
   'stop.release': plain(({ member }) => `${member} no longer holds the turn to stop`),
   standing: plain(
     ({ self, draining, paused }) =>
-      `${self} is ${draining ? 'draining' : 'in service'}${paused ? ', and the cluster is paused' : ''}`,
+      `${self} is ${draining ? 'draining' : 'in service'}${paused ? ', during a pause' : ''}`,
     ({ trouble }) => (trouble ? `it leads only as a last resort: ${obstacleText(trouble)}` : ''),
   ),
   'member-removed': plain(({ member, how, by }) =>

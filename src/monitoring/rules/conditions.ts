@@ -10,6 +10,7 @@ import type { AlertRules, RuleName } from '../../wire/alert-rules.ts';
 import { unknownCopyText } from '../../wire/copy-text.ts';
 import { daemonStateText, daemonTitle } from '../../wire/daemon-text.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
+import { degradedReasonText } from '../../wire/health-text.ts';
 
 export interface MemberFacts {
   readonly name: string;
@@ -134,7 +135,11 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
     if (detail !== false) found.push({ rule, node, detail });
   };
   const { self, leaderless, voters, failureTolerance: spare, underReplicated: short } = facts;
-  check('no-leader', self, () => leaderless !== null && `${self} has no leader (${leaderless})`);
+  check(
+    'no-leader',
+    self,
+    () => leaderless !== null && `${self} has no leader: ${degradedReasonText(leaderless)}`,
+  );
   check('no-failure-tolerance', null, (threshold) => {
     // A single node is not meant to survive a failure.
     if (voters < 2 || spare >= threshold) return false;

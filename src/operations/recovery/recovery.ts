@@ -13,6 +13,7 @@ import { spareVoters } from '../../health/failure-tolerance.ts';
 import type { Node } from '../../node/node.ts';
 import { within } from '../../system/deadline.ts';
 import { timeText } from '../../system/time-text.ts';
+import { obstacleText } from '../../wire/election-text.ts';
 import type { ForcedEpoch, Recovery, RecoveryPlan } from './api.ts';
 import { type BackupDeps, openBackup, pinsOf } from './backup.ts';
 
@@ -96,7 +97,9 @@ async function makePlan(deps: RecoveryDeps): Promise<RecoveryPlan> {
   const answers = (peer: PeerId): boolean => errors.get(peer) === null;
   const hindrance = (peer: PeerId): string | null => {
     const muteReason = answers(peer) ? deps.view().whyMute(peer) : null;
-    return muteReason === null ? (errors.get(peer) ?? null) : `can't vote: ${muteReason}`;
+    return muteReason === null
+      ? (errors.get(peer) ?? null)
+      : `can't vote: ${obstacleText(muteReason)}`;
   };
   const lost = new Set([...all].filter((peer) => !answers(peer)));
   const voting = new Set([...voters, ...(outgoing ?? [])]);
@@ -144,8 +147,8 @@ async function force(deps: RecoveryDeps, oldEpoch: number): Promise<ForcedEpoch>
   if (muteReason !== null && muteReason !== copied)
     throw new AgentError(
       'conflict',
-      `${name} can't vote itself (${muteReason}): recover on another voter, or repair ` +
-        'this one first',
+      `${name} can't vote itself (${obstacleText(muteReason)}): recover on another voter, ` +
+        'or repair this one first',
     );
   const plan = await makePlan(deps);
   const deciding = plan.voters.filter((voter) => voter.error === null).map((voter) => voter.name);

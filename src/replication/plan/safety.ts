@@ -3,8 +3,10 @@
  * every pin that it holds has enough verified copies elsewhere. Each failed condition has its own
  * reason code.
  */
+
 import type { CidText, PeerId } from '../../base/brand.ts';
 import { plural } from '../../base/words.ts';
+import { unknownCopyText } from '../../wire/copy-text.ts';
 
 export interface SafetyReason {
   readonly code:
@@ -76,7 +78,7 @@ export function whyUnsafe(input: SafetyInput): SafetyReason[] {
   if (input.leads && input.heirs === 0)
     reasons.push({ code: 'no-heir', detail: 'it is the leader and no other node can lead' });
   if (held === null) {
-    const cause = input.cause === undefined ? '' : ` (${input.cause})`;
+    const cause = input.cause === undefined ? '' : ` (it ${unknownCopyText(input.cause)})`;
     const detail = `it has not reported its pins to the leader${cause}`;
     reasons.push({ code: 'not-reported', detail });
   }

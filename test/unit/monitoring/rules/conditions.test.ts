@@ -14,7 +14,7 @@ const follower = (figures: object): Facts => daemon('ipfs_cluster_follow', 'runn
 const corrupt = { component: 'agent', code: 'corrupt', deduction: 100, detail: 'entry 7' };
 
 test.each<[string, Facts]>([
-  ['no-leader a: a has no leader (no-quorum)', factsWith({}, { leaderless: 'no-quorum' })],
+  ['no-leader a: a has no leader: there is no quorum', factsWith({}, { leaderless: 'no-quorum' })],
   ['member-failed b: b does not answer', factsWith({ state: 'failed' })],
   ['member-failed b: b was stopped and has not returned', factsWith({ state: 'left' })],
   ['member-failed b: null', factsWith({ state: 'suspect' })],

@@ -59,7 +59,7 @@ test('a voter that answers and can not vote is none of a majority', async () => 
   const recovery = recoveryOf({ b: 'store-not-writable' });
   const { quorum, lostMembers, voters } = await recovery.plan();
   expect([quorum, lostMembers]).toEqual([false, ['c']]);
-  expect(voters[1]).toMatchObject({ answers: true, error: "can't vote: store-not-writable" });
+  expect(voters[1]).toMatchObject({ answers: true, error: "can't vote: its disk refuses writes" });
   expect(await recovery.forceNewEpoch(2)).toMatchObject({ epoch: 3 });
 });
 
@@ -67,7 +67,7 @@ test('a node that can not vote itself begins no epoch', async () => {
   const recovery = recoveryOf({ a: 'store-failed' });
   expect(await recovery.plan()).toMatchObject({ quorum: false });
   const forced = recovery.forceNewEpoch(2);
-  await expect(forced).rejects.toThrow("a can't vote itself (store-failed): recover on another");
+  await expect(forced).rejects.toThrow("a can't vote itself (its disk refuses writes): recover");
 });
 
 test('where all keys ran on copies of the machines, a new epoch is the way out', async () => {
