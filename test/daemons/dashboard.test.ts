@@ -157,6 +157,19 @@ test('Search shows snippets as text, and the graph around a hit', async () => {
   await checkLooks(page, 'search');
 });
 
+test('Search says that indexing is not done, and shows the hit once it is', async () => {
+  await cli('pause');
+  const file = join(cluster.dir, 'comet.txt');
+  writeFileSync(file, 'A comet has a tail.');
+  await cli('add', file);
+  await page.getByLabel('Words or a question').fill('tail');
+  await page.keyboard.press('Enter');
+  await sees('still being indexed, so results may be missing');
+  await sees('Nothing was found so far.');
+  await cli('resume');
+  await sees('A comet has a tail.');
+});
+
 test('Nodes explains the election, answers what-if, and drains', async () => {
   await open('Nodes');
   const { election } = (await cluster.status(here)) ?? {};

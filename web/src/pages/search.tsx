@@ -88,15 +88,13 @@ export function Search({ status, params }: PageProps): VNode {
         <div class="columns">
           <Card title="Results">
             <Loaded live={live}>
-              {({ hits, notice }) => (
+              {({ hits, notice, incomplete }) => (
                 <>
                   {notice !== null && (
                     <p class="notice warn">{notice.split('. ').map(capitalized).join('. ')}.</p>
                   )}
                   {hits.length === 0 && (
-                    <Empty>
-                      {pending > 0 ? 'Nothing was found so far.' : 'Nothing was found.'}
-                    </Empty>
+                    <Empty>{incomplete ? 'Nothing was found so far.' : 'Nothing was found.'}</Empty>
                   )}
                   <ol class="hits">
                     {hits.map((hit) => (
