@@ -308,7 +308,7 @@ test('a public name asks before an upload or a restore shows something to everyb
   expect(await (await fetch(served ?? '')).text()).toBe('without a space');
 });
 
-test('a pin is read-only, is shared on a node without a gateway, and stays for its share', async () => {
+test("a pin is read-only, is shared by another node's gateway, and stays for its share", async () => {
   await visit('files', 'worker-1');
   await choose('Choose files', { 'loose.txt': 'a loose file' });
   await reported('Added loose.txt');
@@ -317,11 +317,10 @@ test('a pin is read-only, is shared on a node without a gateway, and stays for i
   await checkLooks(page, 'top-level');
   await link('loose.txt').click();
   await sees('Read-only: a pin is fixed by its CID');
-  const path = await share('loose.txt', '5', 'minutes');
-  await dialog().getByText('--gateway-port 8080').waitFor();
-  await checkLooks(page, 'no-gateway');
+  const url = await share('loose.txt', '5', 'minutes');
+  expect(url.startsWith(`${gateway}/share/`), url).toBe(true);
   await confirm('Close');
-  expect(await (await fetch(gateway + path)).text()).toBe('a loose file');
+  expect(await (await fetch(url)).text()).toBe('a loose file');
   await link('Copies and policy').click();
   await button('Remove').click();
   await confirm('Remove');
