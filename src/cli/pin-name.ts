@@ -67,7 +67,10 @@ async function onlyPlaceOf(client: Client, text: string): Promise<Place | null> 
   if (named === null) return null;
   const { name, path, pins, total } = named;
   if (total === 1) return { cid: pins[0].cid, path };
-  const rows = pins.map(({ given, createdAt }) => `\n  ${given}  ${createdAt.slice(0, 10)}`);
+  const rows = pins.map(
+    ({ given, createdAt }, at) =>
+      `\n  ${given}  ${createdAt.slice(0, 10)}${at === 0 ? ' (newest)' : ''}`,
+  );
   throw new ExitError('conflict', `${total} pins are named ${name}; give a CID:${rows.join('')}`);
 }
 
@@ -84,6 +87,19 @@ export async function newestPlaceOf({ client, io }: Asker, text: string): Promis
   const taken = isCurrent ? `@${name}` : `${newest.given} of ${newest.createdAt.slice(0, 10)}`;
   io.err(`bellwether: ${total} pins are named ${clean(name)}; taking the newest, ${taken}\n`);
   return { cid: isCurrent ? own.cid : newest.cid, path };
+}
+
+/** Adding pinned content again keeps its date, so its name may still lead to another pin. */
+export async function warnOfNewerPin(
+  { client, io }: Asker,
+  { name, cid }: { readonly name: string; readonly cid: string },
+): Promise<void> {
+  const asked = client.listFiles({ name, sort: 'date', descending: true, limit: 1 });
+  // The add has succeeded, also on an agent that can't list by name.
+  const newest = (await asked.catch(() => null))?.pins[0];
+  if (newest === undefined || newest.cid === cid) return;
+  const which = `reading ${clean(name)} takes the newer pin ${newest.given}`;
+  io.err(`bellwether: this content was pinned before, so ${which}; 'sync' keeps versions\n`);
 }
 
 /**

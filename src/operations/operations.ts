@@ -81,7 +81,9 @@ export interface ForgetDeps {
 export function createForget(deps: ForgetDeps): Operations['forget'] {
   /** Reports all objections at once, so that a user who then forces it knows what is lost. */
   async function mustBeSpared(name: string, peer: PeerId): Promise<void> {
-    const whys = deps.isAlive(peer) ? ['it is alive: run leave on it instead'] : [];
+    const whys = deps.isAlive(peer)
+      ? ['it is alive: run leave on it instead, or wait a few seconds if it has just died']
+      : [];
     const whyLost = await deps.custody.whyLost(peer);
     if (whyLost !== null)
       whys.push(`${whyLost}: start it again and make another master first, role set NAME master`);

@@ -28,7 +28,7 @@ import {
   writeFolderWhole,
 } from '../local-tree.ts';
 import { keyValue, repeated, wholeNumber } from '../option-values.ts';
-import { contentAt, withNewestPin } from '../pin-name.ts';
+import { contentAt, warnOfNewerPin, withNewestPin } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { createProgress } from '../progress.ts';
 import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
@@ -146,6 +146,7 @@ async function store(
       wrapped(`bellwether: this content was pinned already; its pin is renamed from ${names}\n`),
     );
   }
+  if (!context.json && added.name && roots.length === 1) await warnOfNewerPin(context, added);
   if (options.label !== undefined)
     await addLabels(client, { ...added, roots }, options.label as Labels);
   if (options.public && car) for (const root of roots) await guardStored(context, root);

@@ -34,7 +34,11 @@ interface Place {
 function placeOf(text: string): Place {
   const reference = nameReferenceOf(text);
   if (reference === null)
-    throw new ExitError('usage', `${text} is no path in a name, such as @family/photos/a.jpg`);
+    throw new ExitError(
+      'usage',
+      `${text} is no path in a name, such as @family/photos/a.jpg. A pin can't be edited; ` +
+        "'name set NAME CID' makes a name of it, and 'pin rm' removes it",
+    );
   const path = reference.path.split('/').filter(Boolean).join('/');
   readNames(path);
   return { name: reference.name, path, isInto: path === '' || text.endsWith('/') };

@@ -60,10 +60,14 @@ async function listTop({ client, io, options, print }: Context): Promise<void> {
   const { sort = 'name', limit = pageSize } = options as TreeOrder & { limit?: number };
   const page = await topLevelOf(client, { sort, descending: sort !== 'name' }, limit);
   const hasPublic = page.pins.some((pin) => pin.public);
+  const byDate = page.pins.toSorted((a, b) => (a.createdAt < b.createdAt ? -1 : 1));
+  const newest = new Map(byDate.map((pin) => [shownName(pin), pin.createdAt]));
   const rows = page.pins.map((pin) => {
     const { bytes, createdAt, given, public: isPublic } = pin;
     const mark = hasPublic ? [isPublic ? 'yes' : 'no'] : [];
-    return [shownName(pin) || '(no name)', sizeOf(bytes), createdAt.slice(0, 10), given, ...mark];
+    const isOlder = pin.name !== '' && createdAt < (newest.get(shownName(pin)) ?? '');
+    const name = `${shownName(pin) || '(no name)'}${isOlder ? ' (older)' : ''}`;
+    return [name, sizeOf(bytes), createdAt.slice(0, 10), given, ...mark];
   });
   const titles = ['NAME', 'SIZE', 'ADDED', 'CID', ...(hasPublic ? ['PUBLIC'] : [])];
   print(page, () => tableOf(titles, rows));

@@ -247,13 +247,15 @@ export function moveCommands(
   return [...writeName(name, old, { versions, settings }), ...hold];
 }
 
-/** A version that the name still has; by default the one before the newest. */
+/** A version that the name still has; by default the newest one with other content than now. */
 export function versionOf(
   { name, versions }: { readonly name: string; readonly versions: readonly NameVersion[] },
   version?: LogIndex,
 ): NameVersion {
   const shown = shownVersions(versions);
-  const found = version === undefined ? shown[1] : shown.find((one) => one.version === version);
+  const found = shown.find((one) =>
+    version === undefined ? one.cid !== versions[0]?.cid : one.version === version,
+  );
   if (found !== undefined) return found;
   const missing = version === undefined ? 'earlier version' : `version ${version}`;
   const advice = `'bellwether name history ${name}' lists those it keeps`;

@@ -20,7 +20,9 @@ export function beforeEdit(
   { hasLoss, wallMs }: { readonly hasLoss: boolean; readonly wallMs: Ms },
 ): Versions {
   const pauseMs = wallMs - newest.atMs;
-  if (newest.edit === undefined || pauseMs >= runPauseMs) return [newest, ...older];
+  // What a name began with, such as an uploaded folder, must outlast the steps that follow it.
+  const isOriginal = hasLoss && older.length === 0;
+  if (newest.edit === undefined || pauseMs >= runPauseMs || isOriginal) return [newest, ...older];
   const hasStep = older.find(({ edit }) => edit !== 'passed')?.edit === 'step';
   const isStep = hasLoss && (pauseMs >= stepPauseMs || !hasStep);
   return [{ ...newest, edit: isStep ? 'step' : 'passed' }, ...older];

@@ -142,7 +142,10 @@ function Versions({ name, blocked }: Changing & { name: Name }): VNode {
     );
   };
   return (
-    <Card title="Versions" aside={<span class="muted">the last {name.keep} stay pinned</span>}>
+    <Card
+      title="Versions"
+      aside={<span class="muted">the last {name.keep} are kept; quick edits count as one</span>}
+    >
       <Empty>To get one file or folder back, open a version and restore it from there.</Empty>
       <Loaded live={live}>
         {({ versions, previous }) => (

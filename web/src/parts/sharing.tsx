@@ -39,6 +39,7 @@ async function share(path: string, title: string): Promise<void> {
   const body = (
     <>
       <p>Whoever has the link can read this without a token. Later changes do not appear there.</p>
+      <p>A folder is shared with all that is in it, also hidden files such as .env.</p>
       <div class="filters">
         <label>
           Share for <input name="count" type="number" min={1} required defaultValue={7} />

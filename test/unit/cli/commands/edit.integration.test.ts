@@ -234,3 +234,16 @@ test('during a run of edits, a search in the name asks for the newest indexed st
   await call('GET', '/v1/search?q=one&in=@home/a');
   expect(files.mock.lastCall).toMatchObject([{ within: { cid: indexed.cid, path: 'a' } }, {}]);
 });
+
+test('a rollback passes over an earlier state with the same content', async () => {
+  const { putFile, json, current } = await setUp();
+  const original = await putFile('a', 'one');
+  await putFile('b', 'two');
+  const both = await json('name', 'set', 'home', (await putFile('c', 'three')).cid);
+  await json('name', 'set', 'home', original.cid);
+  await json('rm', '@home/a');
+  await json('cp', `${original.cid}/a`, '@home/');
+  expect(current()).toBe(original.cid);
+  await json('name', 'rollback', 'home');
+  expect(current()).toBe(both.cid);
+});

@@ -16,6 +16,8 @@ const versionsOf = (letters: string, newest = {}) =>
 
 test.each([
   ['v', true, 0, undefined],
+  ['l', true, 10, 'last'],
+  ['l', false, 10, 'passed'],
   ['lv', false, 2000, 'passed'],
   ['lv', false, 300_000, 'last'],
   ['lpv', true, 10, 'step'],
