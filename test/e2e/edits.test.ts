@@ -57,12 +57,19 @@ async function work(client: number, run: { acknowledged: number; isOver: boolean
   return folders;
 }
 
+/** A node that has just returned may have to fetch the blocks, so a read has no time limit. */
+async function read(url: string): Promise<string> {
+  const response = await fetch(url);
+  const text = await response.text();
+  expect(response.status, `${url}: ${text}`).toBe(200);
+  return text;
+}
+
 async function filesOf(url: string, cid: string): Promise<Map<string, string>> {
-  const listing = await getJson<ContentListing>(`${url}/v1/content/${cid}?list=true`);
+  const listing: ContentListing = JSON.parse(await read(`${url}/v1/content/${cid}?list=true`));
   const files = new Map<string, string>();
-  for (const { path, type } of listing?.items ?? expect.unreachable('a listing'))
-    if (type === 'file')
-      files.set(path, await (await fetch(`${url}/v1/content/${cid}/${path}`)).text());
+  for (const { path, type } of listing.items)
+    if (type === 'file') files.set(path, await read(`${url}/v1/content/${cid}/${path}`));
   return files;
 }
 
@@ -97,8 +104,8 @@ test('every acknowledged edit is in the final tree, and the passed states go', a
   const { url } = cluster.node(await cluster.leader());
   // An edit queues behind those that are still under way.
   for (const name of names) expect(await send(name, [{ type: 'mkdir', path: 'end' }])).toBe(200);
-  const history = await getJson<NameHistory>(`${url}/v1/names/home/history`);
-  const cid = history?.versions[0]?.cid ?? '';
+  const history: NameHistory = JSON.parse(await read(`${url}/v1/names/home/history`));
+  const cid = history.versions[0]?.cid ?? '';
   const stored = [...(await filesOf(url, cid))];
   for (const [folder, possible] of folders) {
     const found = new Map(stored.filter(([path]) => path.startsWith(`${folder}/`)));
