@@ -196,6 +196,12 @@ test.each([
   expect((await use('name_history', { name: 'note' })).versions).toMatchObject([{ version }]);
   expect((await use('name_diff', { name: 'note', from: version })).changes).toEqual([]);
   expect((await use('remove_name', { name: 'note' })).unpinned).toEqual([]);
+  const changes = [{ type: 'put', path: 'a/b.txt', text: mode }];
+  const edited = await use('edit_files', { name: 'drafts', changes });
+  expect(await use('get_content', { cid: edited.cid, path: 'a/b.txt' })).toMatchObject({
+    text: mode,
+  });
+  expect((await use('remove_name', { name: 'drafts' })).unpinned).toEqual([edited.cid]);
   expect(await use('unpin', { cid: added.cid })).toMatchObject({ cid: added.cid });
   expect(await use('daemon_status', { daemon: 'ipfs' })).toMatchObject({ mode: 'off' });
   expect(await use('daemon_action', { daemon: 'ipfs', action: 'start' })).toMatchObject([

@@ -26,7 +26,7 @@ const members: readonly (readonly [string, Role])[] = [
 ];
 
 /** The demo waits less than a real cluster would; everything else is as usual. */
-const demoTiming = { holdMs: 3000, voterGraceMs: 3000, repairGraceMs: 5000 };
+export const demoTiming = { holdMs: 3000, voterGraceMs: 3000, repairGraceMs: 5000 };
 
 /** The walk-through kills the leader, so the public gateway is on a worker. */
 export const gatewayName = 'worker-1';
