@@ -184,7 +184,10 @@ test('a collection spares a removed version whose base is removed while it runs'
 });
 
 test('a remembered file is not mistaken for the block that has taken its number', async () => {
-  const [first, second] = versionsOf(2, 20).roots;
+  // Only files are shared. A folder's number would not fit a file, and that alone would be noticed.
+  const files = Array.from({ length: 20 }, (_, i) => file(`kept ${i}`));
+  const first = folder(files);
+  const second = folder([...files, file('new')]);
   const node = await place.openHere('a');
   await add(node, first);
   await add(node, second, first);
