@@ -145,6 +145,25 @@ test('a busy program pushes no version out, and the first loss can be undone', a
   expect([await read('log/0'), await read('log/29')]).toEqual(['0', '29']);
 });
 
+test('a passed state stays while a slow holder has it or fetches it', async () => {
+  const { agent, putFile, pinnedOf, current } = await setUp();
+  const states = [];
+  for (const path of ['a', 'b', 'c', 'd', 'e']) {
+    await putFile(path, path);
+    states.push(current());
+  }
+  const { pin } = agent;
+  let ownUpTo = 1;
+  agent.pin = async (cid) => {
+    const shown = await pin(cid);
+    const slow = { ...shown.copies[0], peerId: 'slow', verified: states.indexOf(cid) <= ownUpTo };
+    return { ...shown, copies: [...shown.copies, slow] };
+  };
+  expect(await pinnedOf(...states)).toEqual([states[1], states[2], states[4]]);
+  ownUpTo = 4;
+  expect(await pinnedOf(...states)).toEqual([states[4]]);
+});
+
 test('a sync asks before it discards an edit, and only then', async () => {
   const { write, local, cli, json, putFile, read } = await setUp();
   write('in/a', 'one');

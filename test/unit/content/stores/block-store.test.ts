@@ -246,3 +246,21 @@ test('a held node outlives its pin until the lease ends', async () => {
   store.endGcLease(-1);
   expect(await collectGarbage({ store, table })).toMatchObject({ blocks: 1 });
 });
+
+test('a node is not recorded above a lost block whose stamp still says that it is whole', async () => {
+  const { store, table, links } = openStore();
+  const id = table.ensure(['pin'], 0)[0]?.id ?? 0;
+  for (const n of [1, 2]) await store.put(id, key(n), block(n));
+  await store.flush(id);
+  await completeBlock({ links, table }, id, key(1));
+  const children = links.childIdsOf(-id);
+  const parent = links.find({ code: 0x70 }, key(2)).id;
+  const record = () => db.together(() => links.add(parent, children, 1));
+  await store.forget(key(1));
+  expect(record).toThrow('a block was lost or doubted');
+  expect(links.childIdsOf(parent)).toEqual([]);
+  await store.put(id, key(1), block(1));
+  await store.flush(id);
+  record();
+  expect(links.childIdsOf(parent)).toEqual(children);
+});
