@@ -148,6 +148,16 @@ test('Files shows names as text, asks for the token, and uploads, changes, downl
   expect(await page.getByRole('link', { name: 'a b.txt' }).count()).toBe(0);
 });
 
+test('a share without a gateway gives the path of its link, and says how to open one', async () => {
+  await open('Files');
+  await follow('dropped');
+  await press('Share dropped');
+  await confirm('Make the link');
+  await sees('No member runs a public gateway');
+  expect(await page.getByRole('dialog').textContent()).toMatch(/--gateway-port 8080.*\/share\//);
+  await confirm('Close');
+});
+
 test('Search shows snippets as text, and the graph around a hit', async () => {
   await open('Search');
   await page.getByLabel('Words or a question').fill('craters');
