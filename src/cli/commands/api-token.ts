@@ -24,8 +24,7 @@ function exampleOf(url: string, name: string, scope: Scope): string {
   const curl = 'curl -fsS -H "Authorization: Bearer $BELLWETHER_TOKEN"';
   const writes = [
     `echo hello | bellwether put - @${name}/hello.txt --url ${url}`,
-    `${curl} -X PUT -H 'Content-Type: application/octet-stream' --data-binary hello ` +
-      `'${url}/v1/names/${name}/files/hello.txt'`,
+    `echo hello | ${curl} -T - '${url}/v1/names/${name}/files/hello.txt'`,
   ];
   const reads = [`bellwether ls @${name} --url ${url}`, `${curl} '${url}/v1/files/@${name}'`];
   const lines = (scope === 'write' ? [...writes, ...reads] : reads).map((line) => `  ${line}\n`);

@@ -82,7 +82,8 @@ export const onlyNameOf = (request: FastifyRequest): string | null =>
 export const beyondName = ({ id, only }: Caller): AgentError =>
   new AgentError(
     'forbidden',
-    `the API token ${id} reaches only the files of @${only}, and only by their paths`,
+    `the API token ${id} reaches only the files of @${only}, and only by their paths. ` +
+      `It reads a file at /v1/content/@${only}/PATH`,
   );
 
 const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);

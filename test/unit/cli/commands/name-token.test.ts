@@ -97,7 +97,7 @@ test('a read token edits nothing', async () => {
 test('the requests of the printed example work', async () => {
   const { cli } = await setUp();
   const { out, err } = await cli('api-token', 'create', '--scope', 'write', '--only', '@new');
-  const script = err.split('\n').filter((line) => line.startsWith('  curl'));
+  const script = err.split('\n').filter((line) => line.includes(' curl '));
   const env = { PATH: process.env.PATH, BELLWETHER_TOKEN: out.trim() };
   const { stdout } = await promisify(execFile)('sh', ['-ec', script.join('\n')], { env });
   expect(stdout).toContain('"name":"hello.txt"');
