@@ -45,6 +45,10 @@ export type ErrorCode = (typeof errorCodes)[number];
 export const isErrorCode = (text: string): text is ErrorCode =>
   (errorCodes as readonly string[]).includes(text);
 
+/** A copy's `lastError` begins with a code for programs. A person reads the rest. */
+export const withoutCode = (text: string): string =>
+  text.replace(/^([a-z-]+): /, (prefix, code: string) => (isErrorCode(code) ? '' : prefix));
+
 export class AgentError extends Error {
   override readonly name: string = 'AgentError';
   readonly code: ErrorCode;

@@ -1,5 +1,5 @@
 /** Waits for a pin's verified copies, and says when the cluster cannot hold them. */
-import { AgentError } from '../base/error.ts';
+import { AgentError, withoutCode } from '../base/error.ts';
 import { listOf, plural } from '../base/words.ts';
 import type { AddedContent, Client, FreshPin, Pin } from '../client/index.ts';
 import { asMissing, type Missing } from './client/failure.ts';
@@ -30,7 +30,7 @@ export const hasCopies = ({ verified, min }: Pin): boolean => verified !== null 
 /** Why a copy does not arrive, or null. */
 export function obstacleOf({ copies }: Pin): string | null {
   const stuck = copies.find(({ status }) => status?.lastError && status.state !== 'pinned');
-  return stuck === undefined ? null : `${stuck.node}: ${stuck.status?.lastError}`;
+  return stuck?.status?.lastError ? `${stuck.node}: ${withoutCode(stuck.status.lastError)}` : null;
 }
 
 interface Shortage {

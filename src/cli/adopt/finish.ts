@@ -1,6 +1,7 @@
 /** `adopt ipfs-cluster --finish`: checks the copies, and has the nodes take the kubo pins. */
 
 import { setTimeout as wait } from 'node:timers/promises';
+import { withoutCode } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { Adoption, Client, Pin } from '../../client/index.ts';
 import { apiPages } from '../client/pages.ts';
@@ -19,7 +20,7 @@ const stalledMsDefault = 120_000;
 /** The copies of a pin, and the errors of those that failed, such as a full disk. */
 function lackOf(pin: Pin): string {
   const errors = pin.copies.flatMap(({ node, status }) =>
-    status?.lastError ? `${node}: ${status.lastError}` : [],
+    status?.lastError ? `${node}: ${withoutCode(status.lastError)}` : [],
   );
   return [`verified copies: ${copiesText(pin)}`, ...errors].join('; ');
 }

@@ -1,6 +1,7 @@
 /** The `pin` commands: set each CID's replication policy and show where its copies are. */
 
 import type { Command } from 'commander';
+import { withoutCode } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
@@ -91,7 +92,7 @@ export function pinText(pin: Pin): string {
     verified === null ? (pin.checking ? 'checking' : '?') : verified ? 'yes' : 'no',
     status ? sizeOf(status.bytesDone) : null,
     ageOf(ageMs),
-    status?.lastError ?? '',
+    withoutCode(status?.lastError ?? ''),
   ]);
   for (const { node, state, bytes } of pin.followerCopies ?? [])
     rows.push([`${node} (follower)`, state, 'not counted', sizeOf(bytes), null, '']);

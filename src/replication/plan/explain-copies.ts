@@ -1,6 +1,7 @@
 /** Says in one sentence why a pin has fewer verified copies than it wants. */
 
 import type { Ms, PeerId } from '../../base/brand.ts';
+import { withoutCode } from '../../base/error.ts';
 import { listOf, plural, sizeOf, spanOf } from '../../base/words.ts';
 import { unknownCopyText } from '../../wire/copy-text.ts';
 import type { CodeOf } from '../../wire/phrases.ts';
@@ -26,7 +27,7 @@ function copyText({ node, state }: Copy, { nowMs, graceMs }: Cluster): string {
     const { status } = state;
     if (status.state === 'unavailable') return 'finds no node that has the content';
     if (status.state !== 'failed') return 'is fetching it';
-    return `cannot store it (${status.lastError?.slice(0, errorCharactersMax)})`;
+    return `cannot store it (${withoutCode(status.lastError ?? '').slice(0, errorCharactersMax)})`;
   }
   const cause = causeOf(state);
   if (cause === null) return state.type === 'absent' ? causeText('behind') : 'holds no copies now';

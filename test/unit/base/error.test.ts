@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
-import { AgentError, asAgentError, errorText, systemCode } from '../../../src/base/error.ts';
+import {
+  AgentError,
+  asAgentError,
+  errorText,
+  systemCode,
+  withoutCode,
+} from '../../../src/base/error.ts';
 
 test('an AgentError stays itself', () => {
   const error = new AgentError('conflict', 'is at version 4');
@@ -25,4 +31,9 @@ test('the code of the operating system, or an empty text where there is none', (
   expect(systemCode(Object.assign(new Error('no such file'), { code: 'ENOENT' }))).toBe('ENOENT');
   for (const thrown of [new Error('x'), new DOMException('x'), 'text', null, undefined])
     expect(systemCode(thrown)).toBe('');
+});
+
+test('a text loses a leading error code, and no other word', () => {
+  expect(withoutCode('disk-full: no room: 3 B are free')).toBe('no room: 3 B are free');
+  expect(withoutCode('kubo: it is damaged: stop it')).toBe('kubo: it is damaged: stop it');
 });

@@ -1,6 +1,7 @@
 /** One pin: its policy, each copy with its progress, and the changes that can be made to it. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { withoutCode } from '../../../src/base/error.ts';
 import { listOf } from '../../../src/base/words.ts';
 import type { PinWritten } from '../../../src/client/generated/types.ts';
 import type { ShownPin } from '../../../src/pinset/pins/listing.ts';
@@ -194,7 +195,7 @@ export function PinDetail({ cid, status }: { cid: string; status: StatusPage }):
                   ) : (
                     <Progress copy={copy} bytes={pin.bytes} />
                   ),
-                'Last error': ({ status }) => status?.lastError ?? unknown,
+                'Last error': ({ status }) => withoutCode(status?.lastError ?? unknown),
               }}
             />
           </Card>
