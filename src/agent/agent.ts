@@ -157,6 +157,8 @@ const leadershipTransfer = ({ state, onFailure }: Context, services: Services): 
   stop: async () => {
     const node = services.node.current();
     if (node === null || state.isFatal || node.leadership.view().state !== 'leader') return;
+    const { voters, outgoing } = node.directory.configuration();
+    if (new Set([...voters, ...(outgoing ?? [])]).size === 1) return;
     await node.replica
       .transfer(null, transferTimeoutMs)
       .catch((error: unknown) => onFailure('leadership was not transferred', error));

@@ -2,6 +2,7 @@
 import type { Logger } from 'pino';
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
+import { asAgentError } from '../base/error.ts';
 import { createLiveConfig, type LiveConfig } from '../node/config/cluster-settings.ts';
 import type { Config } from '../node/config/config.ts';
 import { type DataFolder, openDataFolder } from '../node/datadir/data-folder.ts';
@@ -99,6 +100,8 @@ export function createContext(own: Config, options: AgentOptions, stopping: Abor
     state,
     stopping,
     onFailure: (text, thrown) => {
+      // Work that the agent's own stop has cut short did not fail.
+      if (stopping.aborted && asAgentError(thrown).code === 'stopped') return;
       files.note(thrown);
       logFailure(text, thrown);
     },

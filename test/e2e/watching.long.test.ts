@@ -46,7 +46,10 @@ test('--watch and events -f show changes, also across a restart of the agent', a
   await cluster.leader();
   await cli('index', 'put', 'embeddings', 'fresh', '{}');
   await poll(rows).toContain('fresh');
-  await poll(events).toMatch(/Agent is stopping on master-1 \(SIGTERM\).*Agent started/s);
+  await poll(events).toMatch(
+    /Agent is stopping on master-1 \(it was asked to stop\).*Agent started/s,
+  );
+  expect(events()).not.toContain('Failure');
 });
 
 test('top prints once into a pipe, through the first address that answers', async () => {
