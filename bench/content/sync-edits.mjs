@@ -3,10 +3,11 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { Pool } from 'undici';
+import { until } from '../../src/cli/demo/wait.ts';
 import { writeTar } from '../../src/content/formats/tar-folder.ts';
 import { startCluster, tokenOf } from '../harness/cluster.mjs';
 import { median, row } from '../harness/figures.mjs';
-import { allReporting, config, inLanes } from '../pins/pins-load.mjs';
+import { allReporting, config, hourMs, inLanes } from '../pins/pins-load.mjs';
 
 const clients = 64;
 const fileBytes = 1000;
@@ -22,6 +23,16 @@ export async function measureEdits({ count = 100_000, rounds, say }) {
     const answer = await pool.request({ method, path, headers, body });
     const text = await answer.body.text();
     if (answer.statusCode >= 300) throw new Error(`${path}: ${text}`);
+    return text;
+  }
+
+  /** An edit is answered at `min` copies. The last holder's work would slow the next step. */
+  async function allCopies() {
+    const { cid } = JSON.parse(await send('GET', '/v1/names/large'));
+    await until('all copies of the name', hourMs, async () => {
+      const { allocations, verified } = JSON.parse(await send('GET', `/v1/pins/${cid}`));
+      return verified === allocations.length ? true : null;
+    });
   }
 
   async function rateOf(method, pathOf) {
@@ -44,6 +55,7 @@ export async function measureEdits({ count = 100_000, rounds, say }) {
     const items = Array.from({ length: Number(count) }, file);
     const tar = writeTar(items, () => Readable.from([randomBytes(fileBytes)]));
     await send('PUT', '/v1/names/large/files/all', tar, 'application/x-tar');
+    await allCopies();
     const firstMs = await msOf(byName);
     const times = { name: [], size: [], usage: [] };
     const rates = { edits: [], beside: [], adds: [] };
