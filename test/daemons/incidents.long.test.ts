@@ -59,11 +59,13 @@ async function expectEverywhere(text: string, node: string): Promise<void> {
 /** Checks every page in this state of the cluster, with `node` on those that show one. */
 async function checkAllPages(title: string, node = 'worker-1'): Promise<void> {
   const [{ cid }] = JSON.parse((await cli('pin', 'ls', '--json')).out);
-  const plain = 'overview nodes files content daemons alerts events cluster settings'.split(' ');
+  const plain = 'overview nodes files daemons alerts events cluster settings'.split(' ');
   const places = {
     ...Object.fromEntries(plain.map((name) => [name, name])),
     node: `nodes?name=${node}`,
-    pin: `content?cid=${cid}`,
+    shares: 'files?view=shares',
+    copies: 'files?view=copies',
+    pin: `files?pin=${cid}`,
     file: `files?cid=${cid}`,
     search: 'search?q=report',
     'daemons-there': `daemons?node=${node}`,
@@ -149,7 +151,7 @@ test('a dead node, whose copies are repaired when the grace time has passed', as
   await checkAllPages('dead', dead);
   await visit('content');
   await browser.page.getByText(`${dead} (down)`).waitFor();
-  await visit(`content?cid=${pin.cid}`);
+  await visit(`files?pin=${pin.cid}`);
   await browser.page.getByRole('row', { name: `${dead} node is down – –` }).waitFor();
   expect((await cli('health', dead)).out).toMatch(/failed; it last reported .* not known\n$/);
   expect((await cli('why-not', dead)).out).toContain('it is down');
