@@ -101,7 +101,7 @@ test('a pause and a token are made and ended, and the audit log shows that', asy
   expect((await cli('leader', '--token', token)).exit).toBe(0);
   await press('Revoke');
   await page.getByRole('dialog').getByRole('button', { name: 'Revoke' }).click();
-  await sees(/DELETE \/v1\/api-tokens/);
+  await sees(/^Revoke the API token /);
   expect((await cli('leader', '--token', token)).exit).toBe(6);
 });
 
