@@ -2,7 +2,7 @@
  * Damages every kind of page of the two SQLite files of a store that has the only copies. It then
  * does what a holder does, and judges by the blocks on the disk.
  */
-import { cpSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -184,4 +184,14 @@ test('a table that has lost its last commits costs no block', async () => {
     for (const name of [table, `${table}-wal`]) cpSync(join(older, name), join(dir, name));
   };
   expect(await lostAfter(intact, stale)).toEqual([]);
+});
+
+test("the store opens at once after damage that SQLite's check does not find", async () => {
+  const start = kindsOf(table).get('index leaf of blocks_lost')?.[0]?.start ?? 0;
+  const makeInternal = (dir: string) => {
+    const bytes = readFileSync(join(dir, table));
+    bytes.writeUInt8(bytes.readUInt8(start) ^ 8, start);
+    writeFileSync(join(dir, table), bytes);
+  };
+  expect(await lostAfter(intact, makeInternal)).toEqual([]);
 });

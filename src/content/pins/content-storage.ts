@@ -14,11 +14,7 @@ import { createBlockLinks } from '../stores/block-links.ts';
 import { createBlockStore } from '../stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../stores/content-db.ts';
 import type { BlockFiles } from '../stores/embedded/block-files.ts';
-import {
-  type LocalStore,
-  type LocalStoreDeps,
-  openLocalStore,
-} from '../stores/embedded/local-store.ts';
+import { type LocalStore, openLocalStore } from '../stores/embedded/local-store.ts';
 import { createGeneration } from '../stores/generation.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
 import { completePin } from './complete-pin.ts';
@@ -48,12 +44,26 @@ export function reserveOf(options: Pick<EmbeddedOptions, 'reserveBytes' | 'roomF
   return Math.max(reserveBytes, leastBytes + times * largestDatabase(dir));
 }
 
-function openLocal(deps: LocalStoreDeps, dir: string): LocalStore {
+interface Opened {
+  readonly tables: ContentDb;
+  readonly opened: LocalStore | null;
+  /** The damage for which the tables were made anew. */
+  readonly replaced: string | null;
+}
+
+/** A damaged page may pass SQLite's own check, and fail when the blocks are compared. */
+function openBoth(
+  openTables: () => ContentDb,
+  openBlocks: (db: ContentDb) => LocalStore | null,
+  earlier: string | null = null,
+): Opened {
+  const tables = openTables();
   try {
-    return openLocalStore(deps, dir);
+    return { tables, opened: openBlocks(tables), replaced: earlier ?? tables.replaced };
   } catch (thrown) {
-    deps.db.close();
-    throw thrown;
+    tables.close();
+    if (tables.damage() === null || earlier !== null) throw thrown;
+    return openBoth(openTables, openBlocks, tables.damage());
   }
 }
 
@@ -66,8 +76,10 @@ export function openStorage(
   const { storeBytesMax = null, format = 4 } = options;
   const monoMs = (): number => performance.now();
   const diskFree = (): number => (deps.diskFree ?? freeBytesOfSync)(options.dir);
-  const tables = openContentDb(options.dir, format < 4);
-  const opened = deps.files === undefined ? openLocal({ db: tables, diskFree }, options.dir) : null;
+  const { tables, opened, replaced } = openBoth(
+    () => openContentDb(options.dir, format < 4),
+    (db) => (deps.files === undefined ? openLocalStore({ db, diskFree }, options.dir) : null),
+  );
   const local = opened?.local ?? null;
   local?.setWritesRows(format >= 3);
   const close = (): void => {
@@ -83,7 +95,7 @@ export function openStorage(
     { db, files, generation, monoMs, diskFree },
     { reserveBytes: () => reserveOf(options), storeBytesMax },
   );
-  const damage = [tables.replaced ?? [], opened?.damage ?? []].flat();
+  const damage = [replaced ?? [], opened?.damage ?? []].flat();
   const places = opened?.lost.places ?? new Map<BlockKey, string>();
   const links = createBlockLinks(db);
   const table = createPinTable(db, links);

@@ -23,7 +23,7 @@ import { hasGap, type LostBlocks, matchBlocks } from './store-watch.ts';
 /** A copy of rows leaves this much of the disk to the log and the catalog. */
 const spareBytes = 64 * 1024 * 1024;
 
-export interface LocalStoreDeps {
+interface LocalStoreDeps {
   readonly db: ContentDb;
   readonly diskFree: () => number;
 }
