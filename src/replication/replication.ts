@@ -149,7 +149,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
         query,
         propose,
       }),
-    onFailure: (error) => deps.onFailure('peer_lists was not updated', error),
+    onFailure: (error) => deps.onFailure('the index of peers was not updated', error),
   });
   const sizes = createSizeRecorder({
     mayAct: () => !deps.paused() && replica.mayAct() !== null,

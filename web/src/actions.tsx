@@ -118,7 +118,8 @@ export async function act(
       }
       // A token that is too narrow for this change still shows the pages.
       if (thrown.status === 401) storeToken(null);
-      refusal = `The token was refused: ${message}`;
+      // The dialog says where a token comes from, and nobody sends a header here.
+      refusal = `The token was refused: ${message.replace(/: send 'Authorization.*/, '')}.`;
     }
   refresh();
 }
