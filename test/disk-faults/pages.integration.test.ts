@@ -6,6 +6,7 @@ import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } f
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { present } from '../../src/base/assert.ts';
 import type { ContentEngine } from '../../src/content/api.ts';
 import { bytesOf } from '../conformance/content.ts';
 import { embeddedBlocks, keyOf } from '../e2e/stored-blocks.ts';
@@ -186,12 +187,15 @@ test('a table that has lost its last commits costs no block', async () => {
   expect(await lostAfter(intact, stale)).toEqual([]);
 });
 
-test("the store opens at once after damage that SQLite's check does not find", async () => {
-  const start = kindsOf(table).get('index leaf of blocks_lost')?.[0]?.start ?? 0;
-  const makeInternal = (dir: string) => {
-    const bytes = readFileSync(join(dir, table));
-    bytes.writeUInt8(bytes.readUInt8(start) ^ 8, start);
-    writeFileSync(join(dir, table), bytes);
+test.each([
+  ['an empty leaf that becomes an inner page', table, 'index leaf of blocks_lost', 0],
+  ['a header that forbids writes', rows, 'header of sqlite_schema', 18],
+])("it opens at once after what SQLite's check misses: %s", async (_, file, kind, offset) => {
+  const at = present(kindsOf(file).get(kind)?.[0], kind).start + offset;
+  const flip = (dir: string) => {
+    const bytes = readFileSync(join(dir, file));
+    bytes.writeUInt8(bytes.readUInt8(at) ^ 8, at);
+    writeFileSync(join(dir, file), bytes);
   };
-  expect(await lostAfter(intact, makeInternal)).toEqual([]);
+  expect(await lostAfter(intact, flip)).toEqual([]);
 });

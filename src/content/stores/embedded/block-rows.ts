@@ -116,6 +116,8 @@ function connect(path: string) {
       pageCount: sql.prepare('PRAGMA page_count'),
     };
     queries.size.get(''); // opens the log
+    // A damaged header can make the file read-only, which SQLite's check does not report.
+    sql.exec('DELETE FROM blocks WHERE FALSE');
     // A killed process may have left commits, or these names, unsynced.
     const blocks = dirname(folder);
     for (const one of [`${path}-wal`, folder, blocks, dirname(blocks)]) syncPathSync(one);
