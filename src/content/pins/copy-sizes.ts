@@ -14,6 +14,12 @@ const climbedMax = 2000;
 /** A difference is given up after this share of the steps that a plain count takes. */
 const stepsShare = 1 / 2;
 
+/** A pin whose nodes are recorded. Until it is complete, it links to others besides its root. */
+interface Recorded {
+  readonly parent: NodeId;
+  readonly root: NodeId;
+}
+
 /** A complete copy, as a parent in the table of links. */
 export interface CountedCopy extends BlockCount {
   readonly parent: NodeId;
@@ -55,22 +61,23 @@ interface Side {
 
 /**
  * Counts how much more lies below `parent` than below `other`. Returns null if that takes too long.
- * Both are walked level by level, so the many links that two versions of a block share cancel out
- * without a query.
+ * Both are walked level by level from their roots, so the many links that two versions of a block
+ * share cancel out without a query.
  */
 async function countDifference(
   links: BlockLinks,
-  { parent, other }: { readonly parent: NodeId; readonly other: NodeId },
+  { parent, root }: Recorded,
+  other: NodeId,
   stepsMax: number,
 ): Promise<BlockCount | null> {
   const pace = createPace();
-  const sideOf = (top: NodeId): Side => ({
+  const sideOf = (top: NodeId, roots: NodeId[]): Side => ({
     has: new Map([[top, true]]),
-    met: new Set(),
-    level: [top],
+    met: new Set(roots),
+    level: roots,
     own: new Map(),
   });
-  const sides = [sideOf(parent), sideOf(other)] as const;
+  const sides = [sideOf(parent, [root]), sideOf(other, links.childIdsOf(other))] as const;
   let steps = 0;
 
   function isIn(side: Side, node: NodeId, depth = 0): boolean {
@@ -107,26 +114,27 @@ async function countDifference(
 
   const [mine, theirs] = sides;
   while (sides.some(({ level }) => level.length > 0)) {
-    for (const side of sides) await descend(side);
     await keepOwn(mine, theirs);
     await keepOwn(theirs, mine);
     if (steps > stepsMax) return null;
+    for (const side of sides) await descend(side);
   }
   const bytesOf = ({ own }: Side): number =>
     [...own.values()].reduce((sum, bytes) => sum + bytes, 0);
   return { blocks: mine.own.size - theirs.own.size, bytes: bytesOf(mine) - bytesOf(theirs) };
 }
 
-/** Counts the blocks below `parent`. */
+/** Counts the blocks below the pin. */
 export async function countCopy(
   links: BlockLinks,
-  parent: NodeId,
+  pin: Recorded,
   base: CountedCopy | null,
 ): Promise<BlockCount> {
+  const { parent } = pin;
   if (base !== null) {
     const weight = [...links.childrenOf(parent)].reduce((sum, node) => sum + node.weight, 0);
     const stepsMax = Math.min(weight, base.blocks) * stepsShare;
-    const more = await countDifference(links, { parent, other: base.parent }, stepsMax);
+    const more = await countDifference(links, pin, base.parent, stepsMax);
     if (more !== null && base.isUnchanged())
       return { blocks: base.blocks + more.blocks, bytes: base.bytes + more.bytes };
   }

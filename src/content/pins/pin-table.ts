@@ -337,7 +337,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
       bytes: row.bytesDone,
       isUnchanged: () => isUnchanged(row),
     };
-    const count = await countCopy(links, parentOfPin(id), base);
+    const count = await countCopy(links, { parent: parentOfPin(id), root: trace.rootId }, base);
     if (count.blocks > blocksMax) throw tooManyBlocks(trace.root);
     return count;
   }
