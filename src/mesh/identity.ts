@@ -89,8 +89,10 @@ export async function nextIncarnation(dir: string, wallMs: number): Promise<numb
   const path = join(dir, incarnationFile);
   const text = await readIfThere(path);
   const last = text === null ? 0 : Number.parseInt(text, 10);
-  if (!Number.isSafeInteger(last))
-    throw new AgentError('damaged', `${path}: expected one number, found ${text?.slice(0, 40)}`);
+  if (!Number.isSafeInteger(last)) {
+    const found = JSON.stringify(text?.slice(0, 40));
+    throw new AgentError('damaged', `${path}: expected one number, found ${found}`);
+  }
   const next = Math.max(last + 1, Math.floor(wallMs));
   await writeDurably(path, `${next}\n`);
   return next;
