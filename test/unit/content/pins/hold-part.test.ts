@@ -1,0 +1,37 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { blockKey } from '../../../../src/content/formats/cid-text.ts';
+import { openStorage } from '../../../../src/content/pins/content-storage.ts';
+import { createCollector } from '../../../../src/content/pins/gc.ts';
+import { folderBlock, rawBlock } from '../dag-blocks.ts';
+
+test('a collection keeps all blocks of spared DAGs, and reads a shared folder once', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'bellwether-spared-'));
+  const storage = openStorage({}, { dir, reserveBytes: 0 });
+  const { db, store } = storage;
+  onTestFinished(() => {
+    db.close();
+    rmSync(dir, { recursive: true });
+  });
+  const leaf = rawBlock('shared');
+  const shared = folderBlock({ leaf });
+  const own = ['a', 'b', 'c'].map(rawBlock);
+  const roots = own.map((file) => folderBlock({ file, shared }));
+  const kept = [leaf, shared, ...own, ...roots];
+  for (const { cid, bytes } of [...kept, rawBlock('garbage')])
+    await store.put(-1, blockKey(cid), bytes);
+  await store.flush(-1);
+  store.endGcLease(-1);
+
+  const read: string[] = [];
+  const get: typeof store.get = (key) => {
+    read.push(key);
+    return store.get(key);
+  };
+  const collector = createCollector({ ...storage, store: { ...store, get }, newGcLease: () => -2 });
+  expect(await collector.collect(roots.map(({ cid }) => `${cid}`))).toMatchObject({ blocks: 1 });
+  expect(kept.filter(({ cid }) => !store.has(blockKey(cid)))).toEqual([]);
+  expect(read.filter((key) => key === blockKey(shared.cid))).toHaveLength(1);
+});
