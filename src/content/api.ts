@@ -248,7 +248,10 @@ export interface PlainOperations {
   verify(cid: CidText, pass?: ScrubPass): Promise<BlockCount>;
   /** Has a pass take effect before its first `verify`. */
   beginPass(pass: ScrubPass): void;
-  /** Deletes blocks that no pin needs, except those of the `spared` DAGs. */
+  /**
+   * Deletes blocks that no pin needs, except those of the `spared` DAGs. It may also leave those of
+   * pins that were removed after one of them.
+   */
   collectGarbage(spared?: readonly CidText[]): Promise<BlockCount>;
   /**
    * Has kubo delete what `collectGarbage` has given up. In a user's kubo that also deletes the

@@ -256,7 +256,7 @@ export async function openContentService(
       if (row === null) return;
       for (const gcLease of exporting) table.holdBlocks(row.id, gcLease);
       store.endGcLease(row.id);
-      collector.arrived([text]);
+      collector.leaving(row);
       await table.remove(row.id);
     });
   }

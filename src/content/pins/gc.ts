@@ -9,6 +9,9 @@
  * example if the pin was removed and added again. A collection therefore first holds the blocks of
  * unfinished pins. Other nodes may be collecting the same content at the same time. It need not
  * hold what other pins need, because it leaves alone the blocks that become loose while it runs.
+ *
+ * The same rule spares a removed pin that was complete, without a walk: none of its blocks was
+ * loose before its removal, so the collection leaves alone all that have become loose since.
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -27,7 +30,7 @@ import type { BlockFiles } from '../stores/embedded/block-files.ts';
 import { storeError } from '../stores/store-error.ts';
 import { holdPart } from './hold-part.ts';
 import { indexOrphans } from './orphan-blocks.ts';
-import type { PinTable } from './pin-table.ts';
+import type { PinRow, PinTable } from './pin-table.ts';
 
 const batchMax = 256;
 const pageLimit = 1000;
@@ -49,9 +52,11 @@ export interface CollectorDeps extends GarbageDeps {
 }
 
 export interface Collector {
-  /** Protects pins that were just added or removed from a collection in progress. */
+  /** Protects pins that were just added or damaged from a collection in progress. */
   arrived(cids: readonly CidText[]): void;
-  /** Runs a collection that keeps the DAGs of `spared`. */
+  /** The same for a pin that is about to be removed. */
+  leaving(pin: Pick<PinRow, 'id' | 'cid'>): void;
+  /** Keeps the DAGs of `spared`, and may keep what was removed after the first of them. */
   collect(spared: readonly CidText[]): Promise<BlockCount>;
   /** The first page waits until the orphans have their rows. */
   looseRoots(after: number): Promise<LooseRoots>;
@@ -71,6 +76,8 @@ export function createCollector(deps: CollectorDeps): Collector {
   const { table, store, links } = deps;
   /** Pins that changed during the current collection; null: none is running. */
   let changedPins: CidText[] | null = null;
+  /** The tag at the removal of each complete pin, oldest first, while it may be spared. */
+  const removalTags = new Map<CidText, number>();
   /** The last scan for orphans; null if there was none, or if it or a removal has failed. */
   let scan: { readonly ended: Promise<void>; readonly begunMs: Ms } | null = null;
 
@@ -93,7 +100,7 @@ export function createCollector(deps: CollectorDeps): Collector {
   }
 
   async function holdAll(cids: readonly CidText[], gcLease: number): Promise<void> {
-    // The released states of a busy name share most of their blocks with each other.
+    // The states of a busy name share most of their blocks with each other.
     const followed = new Set<WalkKey>();
     for (const cid of cids) {
       const root = wantedCid(cid);
@@ -101,13 +108,29 @@ export function createCollector(deps: CollectorDeps): Collector {
     }
   }
 
+  function leaving({ id, cid }: Pick<PinRow, 'id' | 'cid'>): void {
+    removalTags.delete(cid);
+    if (table.linkedRoot(id) === null) changedPins?.push(cid);
+    else removalTags.set(cid, links.newTag());
+  }
+
+  /** Of the pins that are spared or were removed after `begun`. Forgets the earlier removals. */
+  function firstTagKept(spared: ReadonlySet<CidText>, begun: number): number {
+    for (const [cid, tag] of removalTags) {
+      if (tag > begun || spared.has(cid)) return tag;
+      removalTags.delete(cid);
+    }
+    return links.newTag();
+  }
+
   async function collect(spared: readonly CidText[]): Promise<BlockCount> {
     const gcLease = deps.newGcLease();
-    const come: CidText[] = [...spared];
+    const come = spared.filter((cid) => !removalTags.has(cid));
     changedPins = come;
+    const begun = links.tag();
     try {
       await links.released();
-      const collection = links.beginCollection();
+      const since = firstTagKept(new Set(spared), begun);
       await scanned(Infinity);
       for (const page of pagesAfter<CidText>((after) => table.unfinished(after, pageLimit))) {
         await holdAll(page, gcLease);
@@ -116,7 +139,7 @@ export function createCollector(deps: CollectorDeps): Collector {
       const before = async (): Promise<void> => {
         while (come.length > 0) await holdAll(come.splice(0), gcLease);
       };
-      return await collectGarbage(deps, { before, collection });
+      return await collectGarbage(deps, { before, since });
     } catch (thrown) {
       scan = null; // a removal may have left blocks that the table no longer lists
       throw thrown;
@@ -137,6 +160,7 @@ export function createCollector(deps: CollectorDeps): Collector {
       // There may be too many for the arguments of one call.
       for (const cid of cids) changedPins?.push(cid);
     },
+    leaving,
     collect,
   };
 }
@@ -146,34 +170,31 @@ async function removeGarbage(
   { table, store }: GarbageDeps,
   candidates: readonly BlockKey[],
   before: () => Promise<void> = async () => undefined,
-  collection?: number,
+  since?: number,
 ): Promise<BlockCount> {
   await store.checked();
   await before();
   // A pin may have claimed a block since it was listed, so ask again.
-  const keys = candidates.filter((key) => !store.busy(key) && table.isGarbage(key, collection));
+  const keys = candidates.filter((key) => !store.busy(key) && table.isGarbage(key, since));
   const bytes = keys.reduce((sum, key) => sum + (store.bytesOf(key) ?? 0), 0);
   await store.remove(keys);
   return { blocks: keys.length, bytes };
 }
 
-/** `before`: called before each batch is removed. `collection`: see `PinTable.unreferenced`. */
+/** `before`: called before each batch is removed. `since`: see `PinTable.unreferenced`. */
 export async function collectGarbage(
   deps: GarbageDeps,
-  {
-    before,
-    collection,
-  }: { readonly before?: () => Promise<void>; readonly collection?: number } = {},
+  { before, since }: { readonly before?: () => Promise<void>; readonly since?: number } = {},
 ): Promise<BlockCount> {
   let blocks = 0;
   let bytes = 0;
   let full: AgentError | null = null;
   for (let after: number | null = 0; after !== null; await nextTurn()) {
-    const { keys, next } = deps.table.unreferenced(after, collection);
+    const { keys, next } = deps.table.unreferenced(after, since);
     after = next;
     if (keys.length === 0) continue;
     try {
-      const removed = await removeGarbage(deps, keys, before, collection);
+      const removed = await removeGarbage(deps, keys, before, since);
       blocks += removed.blocks;
       bytes += removed.bytes;
     } catch (thrown) {

@@ -97,11 +97,11 @@ export interface PinTable {
   refers(key: BlockKey): boolean;
   /**
    * Pages, by row number, through the other blocks. It leaves out those that have become loose
-   * since `collection` began.
+   * since the tag `since` (`BlockLinks.newTag`).
    */
-  unreferenced(after: number, collection?: number): { keys: BlockKey[]; next: number | null };
+  unreferenced(after: number, since?: number): { keys: BlockKey[]; next: number | null };
   /** Whether `unreferenced` would list the block now. */
-  isGarbage(key: BlockKey, collection?: number): boolean;
+  isGarbage(key: BlockKey, since?: number): boolean;
   /** Blocks that only this GC lease holds and no pin needs. */
   heldOnlyBy(gcLease: number): BlockKey[];
 }
@@ -126,8 +126,8 @@ const dueOf = (states: readonly PinState[], attempts: string): string =>
     )
     .join(' UNION ALL ')} ORDER BY 2, 3 LIMIT ?2`;
 
-/** Of the loose block `b`, in the collection `?1`. */
-const isGarbage = `collection <> ?1 AND NOT ${isLinked('b.id')}
+/** Of the loose block `b`. A tag above `?2` is from a process whose clock was ahead. */
+const isGarbage = `collection NOT BETWEEN ?1 AND ?2 AND NOT ${isLinked('b.id')}
   AND NOT EXISTS (SELECT 1 FROM holds WHERE block = b.id)`;
 
 const requeuePinned = `UPDATE pins SET state = 'queued', since_ms = ?, next_try_ms = 0,
@@ -247,10 +247,10 @@ function prepareAll({ sql }: ContentDb) {
     ),
     unreferenced: sql.prepare(
       `SELECT id, key FROM loose l CROSS JOIN blocks b ON id = l.block
-       WHERE l.block > ?2 AND l.block <= ?3 AND ${isGarbage} ORDER BY l.block LIMIT ${looseMax}`,
+       WHERE l.block > ?3 AND l.block <= ?4 AND ${isGarbage} ORDER BY l.block LIMIT ${looseMax}`,
     ),
     isGarbage: sql.prepare(
-      `SELECT 1 FROM blocks b CROSS JOIN loose l ON id = l.block WHERE key = ?2 AND ${isGarbage}`,
+      `SELECT 1 FROM blocks b CROSS JOIN loose l ON id = l.block WHERE key = ?3 AND ${isGarbage}`,
     ),
     hasLoose: sql.prepare('SELECT 1 FROM loose WHERE block > ? LIMIT 1'),
     heldOnly: sql.prepare(
@@ -419,9 +419,12 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     return sizes;
   }
 
-  function unreferenced(after: number, collection = -1): ReturnType<PinTable['unreferenced']> {
+  function unreferenced(after: number, since = Infinity): ReturnType<PinTable['unreferenced']> {
     const end = (q.scanEnd.get(after)?.id as number | null) ?? after;
-    const rows = q.unreferenced.all(collection, after, end) as { id: number; key: BlockKey }[];
+    const rows = q.unreferenced.all(since, links.tag(), after, end) as {
+      id: number;
+      key: BlockKey;
+    }[];
     const last = rows.length === looseMax ? (rows.at(-1)?.id ?? end) : end;
     const next = q.hasLoose.get(last) === undefined ? null : last;
     return { keys: rows.map(({ key }) => key), next };
@@ -468,7 +471,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     anyLostBlock: () => (q.anyLostBlock.get()?.key as BlockKey | undefined) ?? null,
     refers: (key) => q.refers.get(key) !== undefined,
     unreferenced,
-    isGarbage: (key, collection = -1) => q.isGarbage.get(collection, key) !== undefined,
+    isGarbage: (key, since = Infinity) => q.isGarbage.get(since, links.tag(), key) !== undefined,
     heldOnlyBy: (gcLease) => (q.heldOnly.all(gcLease) as { key: string }[]).map((row) => row.key),
   };
 }

@@ -63,8 +63,10 @@ export interface BlockLinks {
   release(parent: NodeId): void;
   /** Resolves once large releases have ended. */
   released(): Promise<void>;
-  /** Tags the blocks that become loose from now on with a new number, and returns it. */
-  beginCollection(): number;
+  /** Tags the blocks that become loose from now on with a higher number, and returns it. */
+  newTag(): number;
+  /** The tag that a block gets if it becomes loose now. */
+  tag(): number;
   /** Marks all nodes above a damaged block. Returns the ids of the pins among them. */
   breakAbove(key: BlockKey): number[];
   /** Has the next walk hash everything below this parent. */
@@ -150,7 +152,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
   const q = prepareAll(db);
   let stamps = (q.stamps.get() as Stamps | undefined) ?? { floor: 1, pass: 1, passId: '' };
   const wholeNodes = createWholeNodes(db);
-  let collection = 0;
+  let tag = 0;
   let releasing: Promise<void> | null = null;
 
   function changed(): AgentError {
@@ -209,7 +211,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       const dropped = q.dropNode.get(node);
       if (dropped === undefined) continue;
       wholeNodes.dropped(node);
-      q.loosen.run(blockOf(node), collection);
+      q.loosen.run(blockOf(node), tag);
       if (dropped.links === 0) continue;
       for (const child of parsed<NodeId>(q.onlyChildren.get(node))) nodes.push(child);
       work += Number(q.dropLinks.run(node).changes);
@@ -264,11 +266,12 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     },
     release: (parent) => dropUnlinked(childrenIn(q.unlink.all(parent))),
     released,
-    beginCollection: () => {
+    newTag: () => {
       // Tags of an earlier process remain in the table, so the numbers do not start at 1.
-      collection = Math.max(collection + 1, Date.now());
-      return collection;
+      tag = Math.max(tag + 1, Date.now());
+      return tag;
     },
+    tag: () => tag,
     breakAbove: (key) => {
       wholeNodes.forget();
       const ids = q.above.all(key).map(({ id }) => id as NodeId);

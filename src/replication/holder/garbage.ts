@@ -14,7 +14,7 @@ import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { Collected, HolderContext } from './api.ts';
 
 const collectAfterMs: Ms = 30_000;
-/** A collection walks the spared copies, so the next waits this multiple of its duration. */
+/** A collection reads all loose blocks' rows, so the next waits this multiple of its duration. */
 const pauseFactor = 20;
 const collectEveryMs: Ms = 86_400_000;
 const failureText = 'garbage was not collected';

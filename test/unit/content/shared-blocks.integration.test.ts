@@ -168,19 +168,42 @@ test('a pin that takes several transactions to record and to release loses no sh
   ]);
 });
 
-test('a collection spares a removed version whose base is removed while it runs', async () => {
+test.each([
+  ['that this process removed', false],
+  ['that was removed before a restart', true],
+])('a collection spares a version %s, whose base goes while it runs', async (_, restarts) => {
   const { roots } = versionsOf(2, 30);
   const [first, second] = roots;
-  const node = await place.openHere('a');
-  for (const root of [...roots, folder(Array.from({ length: 600 }, (_, i) => file(`old ${i}`)))])
-    await add(node, root);
-  for (const { cid } of await node.engine.pins())
-    if (cid !== `${first.cid}`) await node.engine.unpin(cid);
+  const old = folder(Array.from({ length: 600 }, (_, i) => file(`old ${i}`)));
+  let node = await place.openHere('a');
+  for (const root of [...roots, old]) await add(node, root);
+  for (const { cid } of [old, second]) await node.engine.unpin(`${cid}`);
+  if (restarts) {
+    await node.stop();
+    node = await place.openHere('a');
+  }
   const collecting = node.engine.collectGarbage([`${second.cid}`]);
   await expect.poll(() => isStored(node.dir, file('old 0')), { interval: 1 }).toBe(false);
   await node.engine.unpin(`${first.cid}`);
   await collecting;
-  expect(nodesOf(second).filter((block) => !isStored(node.dir, block))).toEqual([]);
+  expect(nodesOf(old).filter((block) => isStored(node.dir, block))).toEqual([]);
+  expect([first, second].flatMap(nodesOf).filter((one) => !isStored(node.dir, one))).toEqual([]);
+});
+
+test('a collection keeps exactly the versions that were removed last and are spared', async () => {
+  const { roots } = versionsOf(5, 30);
+  const node = await place.openHere('a');
+  for (const root of roots) await add(node, root);
+  for (const { cid } of roots) await node.engine.unpin(`${cid}`);
+  const all = new Set(roots.flatMap(nodesOf));
+  for (let from = 0; from <= roots.length; from++) {
+    const spared = roots.slice(from);
+    await node.engine.collectGarbage(spared.map(({ cid }) => `${cid}`));
+    const stored = [...all].filter((block) => isStored(node.dir, block));
+    expect(new Set(stored.map(({ cid }) => `${cid}`))).toEqual(
+      new Set(spared.flatMap(nodesOf).map(({ cid }) => `${cid}`)),
+    );
+  }
 });
 
 test('a remembered file is not mistaken for the block that has taken its number', async () => {
