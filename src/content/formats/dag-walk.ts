@@ -29,6 +29,26 @@ export function walkKey(cid: CID): WalkKey {
 
 export const cidOfWalkKey = (key: WalkKey): CID => CID.decode(Buffer.from(key, 'latin1'));
 
+/** A link whose CID is decoded only on demand. Of most links of a new version the key is enough. */
+export class KeyedLink implements DagLink {
+  readonly key: WalkKey;
+  readonly bytes: number;
+  #cid: CID | undefined;
+
+  constructor(key: WalkKey, bytes: number) {
+    this.key = key;
+    this.bytes = bytes;
+  }
+
+  get cid(): CID {
+    this.#cid ??= cidOfWalkKey(this.key);
+    return this.#cid;
+  }
+}
+
+export const keyOfLink = (link: DagLink): WalkKey =>
+  link instanceof KeyedLink ? link.key : walkKey(link.cid);
+
 export interface DagWalk {
   /** The next block that has not been visited, or undefined. Throws `too-large`. */
   next(): DagLink | undefined;
@@ -61,7 +81,7 @@ export function createDagWalk(root: CID): DagWalk {
   }
 
   function descend(links: readonly DagLink[]): void {
-    const distinct = new Map(links.map(({ cid, bytes }) => [walkKey(cid), bytes]));
+    const distinct = new Map(links.map((link) => [keyOfLink(link), link.bytes]));
     for (const [key, bytes] of [...distinct].reverse()) {
       if (visited.has(key)) continue;
       pending.push(key);

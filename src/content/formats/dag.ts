@@ -13,7 +13,8 @@ import {
   rawCode,
   whyUnsupported,
 } from './cid-text.ts';
-import type { DagLink } from './dag-walk.ts';
+import { type DagLink, KeyedLink } from './dag-walk.ts';
+import { usualLinks } from './usual-links.ts';
 
 /** The CIDs in a decoded dag-cbor or dag-json value, in order. */
 function linksIn(value: unknown): DagLink[] {
@@ -73,7 +74,12 @@ export function writtenLinksOf(cid: CID, bytes: Uint8Array): DagLink[] {
 }
 
 /** The same, with every CID as version 1. */
-export const linksOf = (cid: CID, bytes: Uint8Array): DagLink[] =>
-  writtenLinksOf(cid, bytes).map((link) =>
+export function linksOf(cid: CID, bytes: Uint8Array): DagLink[] {
+  mustBeSupported(cid);
+  const usual =
+    cid.code === dagPbCode && usualLinks(bytes, (key, size) => new KeyedLink(key, size));
+  if (usual) return usual.links;
+  return writtenLinksOf(cid, bytes).map((link) =>
     link.cid.version === 1 ? link : { ...link, cid: link.cid.toV1() },
   );
+}

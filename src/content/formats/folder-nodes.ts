@@ -12,7 +12,7 @@ import { sizeOf } from './file-bytes.ts';
 import { childrenOf, sourceOf } from './folder-entries.ts';
 import type { Pace } from './pace.ts';
 import { loadEntry } from './resolve-path.ts';
-import { type ShardLink, usualShardLinks } from './usual-shard.ts';
+import { type ShardLink, usualShardLinks } from './usual-links.ts';
 
 /** An entry takes about 200 bytes. */
 export const folderEntriesMax = 250_000;

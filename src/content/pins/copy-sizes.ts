@@ -6,13 +6,14 @@
 import type { BlockCount } from '../api.ts';
 import { createPace } from '../formats/pace.ts';
 import type { BlockLinks, StoredNode } from '../stores/block-links.ts';
-import { blockOf, type NodeId } from '../stores/node-id.ts';
+import { blockOf, isSpan, type NodeId } from '../stores/node-id.ts';
 
 /** The search for the copies above a node climbs at most this far. */
 const depthMax = 256;
 const climbedMax = 2000;
 /** A difference is given up after this share of the steps that a plain count takes. */
 const stepsShare = 1 / 2;
+const basesMax = 3;
 
 /** A pin whose nodes are recorded. Until it is complete, it links to others besides its root. */
 interface Recorded {
@@ -77,7 +78,7 @@ async function countDifference(
     level: roots,
     own: new Map(),
   });
-  const sides = [sideOf(parent, [root]), sideOf(other, links.childIdsOf(other))] as const;
+  const sides = [sideOf(parent, [root]), sideOf(other, links.partIdsOf(other))] as const;
   let steps = 0;
 
   function isIn(side: Side, node: NodeId, depth = 0): boolean {
@@ -93,7 +94,7 @@ async function countDifference(
   async function descend(side: Side): Promise<void> {
     for (const node of side.level.splice(0)) {
       await pace();
-      for (const child of links.childIdsOf(node)) {
+      for (const child of links.partIdsOf(node)) {
         if (!side.met.has(child)) side.level.push(child);
         side.met.add(child);
       }
@@ -105,6 +106,7 @@ async function countDifference(
       await pace();
       if (isIn(rival, node)) continue;
       side.level.push(node);
+      if (isSpan(node)) continue;
       const block = blockOf(node);
       const kinds = links.nodesOfBlock(block) === 1 ? [] : [0, 1, 2, 3];
       const isShared = kinds.some((kind) => isIn(rival, block * 4 + kind));
@@ -124,19 +126,22 @@ async function countDifference(
   return { blocks: mine.own.size - theirs.own.size, bytes: bytesOf(mine) - bytesOf(theirs) };
 }
 
-/** Counts the blocks below the pin. */
+/** Counts the blocks below the pin. A busy name may release a base during the count. */
 export async function countCopy(
   links: BlockLinks,
   pin: Recorded,
-  base: CountedCopy | null,
+  findBase: () => CountedCopy | null,
 ): Promise<BlockCount> {
   const { parent } = pin;
-  if (base !== null) {
+  for (let attempt = 0; attempt < basesMax; attempt++) {
+    const base = findBase();
+    if (base === null) break;
     const weight = [...links.childrenOf(parent)].reduce((sum, node) => sum + node.weight, 0);
     const stepsMax = Math.min(weight, base.blocks) * stepsShare;
     const more = await countDifference(links, pin, base.parent, stepsMax);
-    if (more !== null && base.isUnchanged())
-      return { blocks: base.blocks + more.blocks, bytes: base.bytes + more.bytes };
+    if (!base.isUnchanged()) continue;
+    if (more === null) break;
+    return { blocks: base.blocks + more.blocks, bytes: base.bytes + more.bytes };
   }
   return countOf(links.below(parent));
 }
@@ -148,7 +153,7 @@ export async function* ownNodes(links: BlockLinks, pin: NodeId): AsyncGenerator<
   const others = new Map<NodeId, number>();
   const parents = [pin];
   for (let parent = parents.pop(); parent !== undefined; parent = parents.pop())
-    for (const node of links.childrenOf(parent)) {
+    for (const node of links.partsOf(parent)) {
       await pace();
       const left = (others.get(node.id) ?? links.parentsOf(node.id).length) - 1;
       if (left > 0) {
@@ -157,7 +162,7 @@ export async function* ownNodes(links: BlockLinks, pin: NodeId): AsyncGenerator<
       }
       others.delete(node.id);
       if (node.weight > 1) parents.push(node.id);
-      yield node;
+      if (!isSpan(node.id)) yield node;
     }
 }
 

@@ -88,12 +88,11 @@ export async function traceDag(
     new AgentError('not-found', `block ${cidText(cid)} is not here`);
 
   async function visit(link: DagLink, parent: Frame | null): Promise<NodeId> {
-    const { cid } = link;
     const held = parent?.whole.get(link);
-    const node = held ?? links.find(cid, blockKey(cid));
-    if (node === null || node.bytes < 0) throw notHere(cid);
+    const node = held ?? links.find(link.cid, blockKey(link.cid));
+    if (node === null || node.bytes < 0) throw notHere(link.cid);
     const kinds = met.get(blockOf(node.id)) ?? 0;
-    const kind = 1 << kindOf(cid);
+    const kind = 1 << (node.id % 4);
     if ((kinds & kind) !== 0) return node.id;
     if (met.size >= blocksMax) throw tooManyBlocks(root);
     met.set(blockOf(node.id), kinds | kind);
@@ -105,6 +104,7 @@ export async function traceDag(
       whole.push(node);
       return node.id;
     }
+    const { cid } = link;
     const key = blockKey(cid);
     const mustHash = parent?.mustHash === true || skipped?.has(node.id) === true;
     if (mustHash) store.hold(gcLease, key);

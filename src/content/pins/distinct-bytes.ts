@@ -65,7 +65,7 @@ export function createDistinctBytes(
   return (cids) => {
     const copies = cids.toSorted().flatMap((cid) => {
       const row = table.find(cid);
-      const hasLinks = row?.state === 'pinned' && links.childIdsOf(parentOfPin(row.id)).length > 0;
+      const hasLinks = row?.state === 'pinned' && links.partIdsOf(parentOfPin(row.id)).length > 0;
       return hasLinks ? [row] : [];
     });
     const key = hash('sha256', copies.map(({ id, cid }) => `${id} ${cid}`).join());

@@ -20,7 +20,7 @@ import { type BlockLinks, rowsAtOnce, type StoredNode } from '../stores/block-li
 import type { ContentDb, Statement } from '../stores/content-db.ts';
 import { belowParent, isLinked, linkedMark } from '../stores/content-schema.ts';
 import { createPinLists, type PinLists } from '../stores/legacy/pin-lists.ts';
-import { parentOfPin } from '../stores/node-id.ts';
+import { firstSpan, parentOfPin } from '../stores/node-id.ts';
 import { type CountedCopy, countCopy, ownBytesOf, pinsAbove } from './copy-sizes.ts';
 import { type DagTrace, type NewNode, tooManyBlocks } from './dag-trace.ts';
 
@@ -217,7 +217,8 @@ function prepareAll({ sql }: ContentDb) {
     dropPin: sql.prepare('DELETE FROM pins WHERE id = ?'),
     dropHolds: sql.prepare('DELETE FROM holds WHERE holder = ?'),
     holdBlocks: sql.prepare(
-      `${belowParent()} INSERT OR IGNORE INTO holds SELECT ?2, id >> 2 FROM below WHERE id > 0`,
+      `${belowParent()} INSERT OR IGNORE INTO holds SELECT ?2, id >> 2 FROM below
+       WHERE id > 0 AND id < ${firstSpan}`,
     ),
     hasFound: sql.prepare(`SELECT 1 FROM holds WHERE holder = ${orphansGcLease} LIMIT 1`),
     unfinished: sql.prepare(`SELECT 1 FROM pins WHERE ${isUnfinished} LIMIT 1`),
@@ -330,14 +331,13 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
 
   /** Counts a DAG whose nodes are recorded below the pin. */
   async function countOf(id: number, trace: DagTrace): Promise<BlockCount> {
-    const row = baseOf(trace);
-    const base: CountedCopy | null = row && {
-      parent: parentOfPin(row.id),
-      blocks: row.blocks,
-      bytes: row.bytesDone,
-      isUnchanged: () => isUnchanged(row),
-    };
-    const count = await countCopy(links, { parent: parentOfPin(id), root: trace.rootId }, base);
+    function findBase(): CountedCopy | null {
+      const row = baseOf(trace);
+      if (row === null) return null;
+      const { blocks, bytesDone: bytes } = row;
+      return { parent: parentOfPin(row.id), blocks, bytes, isUnchanged: () => isUnchanged(row) };
+    }
+    const count = await countCopy(links, { parent: parentOfPin(id), root: trace.rootId }, findBase);
     if (count.blocks > blocksMax) throw tooManyBlocks(trace.root);
     return count;
   }

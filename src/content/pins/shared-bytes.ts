@@ -18,7 +18,7 @@ const tellingLinks = 16;
  * `below` are the links of the root.
  */
 export async function sharedBytesOf(
-  links: Pick<BlockLinks, 'find' | 'isWhole'>,
+  links: Pick<BlockLinks, 'find' | 'findWhole' | 'isWhole'>,
   below: readonly DagLink[],
   load: (link: DagLink) => Promise<Uint8Array>,
 ): Promise<number> {
@@ -31,8 +31,9 @@ export async function sharedBytesOf(
   for (let depth = 1; ; depth++) {
     let largest: DagLink | null = null;
     const before = sharedBytes;
+    const whole = links.findWhole(level);
     for (const link of level) {
-      if (isWhole(link.cid)) sharedBytes += link.bytes ?? 0;
+      if (whole.has(link) || isWhole(link.cid)) sharedBytes += link.bytes ?? 0;
       else if ((link.bytes ?? 0) > (largest?.bytes ?? bytesMin)) largest = link;
     }
     const isNew = sharedBytes === before && level.length >= tellingLinks;

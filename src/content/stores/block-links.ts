@@ -3,7 +3,8 @@
  *
  * A node is a block as one codec reads it. Its children are the distinct nodes that it links to, in
  * order. A pin is the parent of its root. A node exists only while it has a parent, so a pin needs
- * exactly the blocks that have a node. All other blocks are listed in the table `loose`.
+ * exactly the blocks that have a node. All other blocks are listed in the table `loose`. A wide
+ * node links to most of its children through spans (link-spans.ts).
  *
  * A node's stamp says whether it is whole: whether everything below it is here, and was hashed
  * since it was last doubted. Damage doubts the pins that contain it, and an urgent scrub
@@ -18,7 +19,8 @@ import type { DagLink } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
 import type { ContentDb } from './content-db.ts';
 import { aboveBlock, belowParent, isLinked, weightMax } from './content-schema.ts';
-import { blockOf, kindOf, type NodeFigures, type NodeId } from './node-id.ts';
+import { createSpanFinder, cutIntoSpans, spannedMin } from './link-spans.ts';
+import { blockOf, firstSpan, isSpan, kindOf, type NodeFigures, type NodeId } from './node-id.ts';
 import { createWholeNodes } from './whole-nodes.ts';
 
 /** Holds the nodes that a large removal has yet to release. */
@@ -39,7 +41,9 @@ export interface BlockLinks {
   /** The lowest stamp of a whole node. */
   floor(): number;
   childrenOf(parent: NodeId): Iterable<StoredNode>;
-  childIdsOf(parent: NodeId): NodeId[];
+  /** These three give the links as they are stored, with spans. A span has no key and no bytes. */
+  partsOf(parent: NodeId): Iterable<StoredNode>;
+  partIdsOf(parent: NodeId): NodeId[];
   parentsOf(node: NodeId): NodeId[];
   /** The block of a node that a pin needs, or that is held. */
   blockAt(node: NodeId): Pick<StoredNode, 'key' | 'bytes'> | undefined;
@@ -89,16 +93,17 @@ function prepareAll({ sql }: ContentDb) {
        ifnull(weight, 0) AS weight
        FROM blocks b LEFT JOIN nodes n ON n.id = b.id * 4 + ?2 WHERE key = ?1`,
     ),
-    childIds: sql.prepare('SELECT json_group_array(child) AS json FROM links WHERE parent = ?'),
+    partIds: sql.prepare('SELECT json_group_array(child) AS json FROM links WHERE parent = ?'),
     onlyChildren: sql.prepare(
       `SELECT json_group_array(child) AS json FROM links l WHERE parent = ?1
        AND NOT EXISTS (SELECT 1 FROM links WHERE child = l.child AND parent <> ?1)`,
     ),
     block: sql.prepare('SELECT key, bytes FROM blocks WHERE id = ? >> 2'),
-    children: sql.prepare(
+    parts: sql.prepare(
       `SELECT seq, child AS id, key, bytes, stamp, weight FROM links
-       CROSS JOIN nodes n ON n.id = child CROSS JOIN blocks b ON b.id = child >> 2
-       WHERE parent = ? AND seq > ? ORDER BY seq LIMIT ${rowsAtOnce}`,
+       CROSS JOIN nodes n ON n.id = child LEFT JOIN blocks b ON b.id = child >> 2
+       WHERE parent = ? AND seq > ? AND (key IS NOT NULL OR child >= ${firstSpan})
+       ORDER BY seq LIMIT ${rowsAtOnce}`,
     ),
     parents: sql.prepare('SELECT json_group_array(parent) AS json FROM links WHERE child = ?'),
     addLinks: sql.prepare('INSERT OR IGNORE INTO links SELECT ?, key, value FROM json_each(?)'),
@@ -108,7 +113,8 @@ function prepareAll({ sql }: ContentDb) {
        AND child >> 2 NOT IN (SELECT id FROM blocks WHERE bytes < 0)`,
     ),
     addNode: sql.prepare(
-      `INSERT INTO nodes SELECT ?1, ?2, ?3, ?4 FROM blocks WHERE id = ?1 >> 2 AND bytes >= 0
+      `INSERT INTO nodes SELECT ?1, ?2, ?3, ?4 WHERE ?1 >= ${firstSpan}
+       OR EXISTS (SELECT 1 FROM blocks WHERE id = ?1 >> 2 AND bytes >= 0)
        ON CONFLICT DO UPDATE SET stamp = max(stamp, ?4)`,
     ),
     tighten: sql.prepare('DELETE FROM loose WHERE block = ? >> 2'),
@@ -134,7 +140,8 @@ function prepareAll({ sql }: ContentDb) {
     above: sql.prepare(`${aboveBlock('stamp >= 0')} SELECT id FROM above`),
     breakNode: sql.prepare('UPDATE nodes SET stamp = -1 WHERE id = ?'),
     doubtBelow: sql.prepare(
-      `${belowParent('stamp <> 0')} UPDATE nodes SET stamp = 0 WHERE id IN below AND stamp > 0`,
+      `${belowParent(`stamp <> 0 OR child >= ${firstSpan}`)}
+       UPDATE nodes SET stamp = 0 WHERE id IN below AND stamp > 0`,
     ),
     nodesOfBlock: sql.prepare('SELECT count(*) AS n FROM nodes WHERE id BETWEEN ?1 AND ?1 + 3'),
     restamp: sql.prepare(
@@ -152,6 +159,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
   const q = prepareAll(db);
   let stamps = (q.stamps.get() as Stamps | undefined) ?? { floor: 1, pass: 1, passId: '' };
   const wholeNodes = createWholeNodes(db);
+  const findSpan = createSpanFinder(db);
   let tag = 0;
   let releasing: Promise<void> | null = null;
 
@@ -160,13 +168,21 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     return new AgentError('conflict', 'a block was lost or doubted while its pin was recorded');
   }
 
-  function* childrenOf(parent: NodeId): Generator<StoredNode> {
+  function* partsOf(parent: NodeId): Generator<StoredNode> {
     for (let after: number | undefined = -1; after !== undefined; ) {
-      const rows = q.children.all(parent, after) as unknown as (StoredNode & { seq: number })[];
+      const rows = q.parts.all(parent, after) as unknown as (StoredNode & { seq: number })[];
       yield* rows;
       after = rows.length < rowsAtOnce ? undefined : rows.at(-1)?.seq;
     }
   }
+
+  function* childrenOf(parent: NodeId): Generator<StoredNode> {
+    for (const part of partsOf(parent))
+      if (isSpan(part.id)) yield* partsOf(part.id);
+      else yield part;
+  }
+
+  const partIdsOf = (parent: NodeId): NodeId[] => parsed(q.partIds.get(parent));
 
   async function* below(
     parent: NodeId,
@@ -185,15 +201,33 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       }
   }
 
-  function add(node: NodeId, children: readonly NodeId[], stamp: number): void {
-    let weight = 1;
-    if (children.length > 0) {
-      q.addLinks.run(node, JSON.stringify(children));
+  function record(node: NodeId, parts: readonly NodeId[], stamp: number): void {
+    let weight = isSpan(node) ? 0 : 1;
+    if (parts.length > 0) {
+      q.addLinks.run(node, JSON.stringify(parts));
       const whole = q.wholeChildren.get(node, stamp) as { count: number; weight: number };
-      if (whole.count !== children.length) throw changed();
-      weight = Math.min(weightMax, 1 + whole.weight);
+      if (whole.count !== parts.length) throw changed();
+      weight = Math.min(weightMax, weight + whole.weight);
     }
-    if (q.addNode.run(node, children.length, weight, stamp).changes !== 1) throw changed();
+    if (q.addNode.run(node, parts.length, weight, stamp).changes !== 1) throw changed();
+  }
+
+  /** Records the spans of a wide node, and returns its parts. A stored node keeps its own. */
+  function recordSpans(node: NodeId, children: readonly NodeId[], stamp: number): NodeId[] {
+    const stored = partIdsOf(node);
+    for (const span of stored.filter(isSpan)) record(span, partIdsOf(span), stamp);
+    if (stored.length > 0) return stored;
+    return cutIntoSpans(children).flatMap((members) => {
+      if (members.length === 1) return members;
+      const span = findSpan(members);
+      if (span.stamp < stamp) record(span.id, members, stamp);
+      return span.id;
+    });
+  }
+
+  function add(node: NodeId, children: readonly NodeId[], stamp: number): void {
+    const isWide = children.length >= spannedMin;
+    record(node, isWide ? recordSpans(node, children, stamp) : children, stamp);
     q.tighten.run(node);
   }
 
@@ -210,8 +244,10 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       const node = nodes.pop() as NodeId;
       const dropped = q.dropNode.get(node);
       if (dropped === undefined) continue;
-      wholeNodes.dropped(node);
-      q.loosen.run(blockOf(node), tag);
+      if (!isSpan(node)) {
+        wholeNodes.dropped(node);
+        q.loosen.run(blockOf(node), tag);
+      }
       if (dropped.links === 0) continue;
       for (const child of parsed<NodeId>(q.onlyChildren.get(node))) nodes.push(child);
       work += Number(q.dropLinks.run(node).changes);
@@ -252,7 +288,8 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     findWhole: (below) => wholeNodes.find(below, stamps.floor),
     floor: () => stamps.floor,
     childrenOf,
-    childIdsOf: (parent) => parsed(q.childIds.get(parent)),
+    partsOf,
+    partIdsOf,
     blockAt: (node) => q.block.get(node) as ReturnType<BlockLinks['blockAt']>,
     parentsOf: (node) => parsed(q.parents.get(node)),
     nodesOfBlock: (block) => Number(q.nodesOfBlock.get(block * 4)?.n),

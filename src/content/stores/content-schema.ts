@@ -1,5 +1,6 @@
 /** The tables of content.sqlite, and what makes a file differ from them. */
 import { DatabaseSync } from 'node:sqlite';
+import { firstSpan } from './node-id.ts';
 
 /** block-links.ts explains `nodes`, `links`, `loose` and `stamps`. */
 export const schema = `
@@ -81,8 +82,8 @@ SELECT 'the pin ' || cid || ' has lost its blocks' FROM pins WHERE state = 'pinn
   (SELECT total(weight) FROM links CROSS JOIN nodes ON nodes.id = child WHERE parent = -pins.id)
 UNION ALL SELECT 'node ' || id || ' does not match its links' FROM nodes n
   WHERE NOT EXISTS (SELECT 1 FROM links WHERE child = n.id)
-  OR NOT EXISTS (SELECT 1 FROM blocks WHERE id = n.id >> 2)
-  OR (links, weight) <> (SELECT count(*), min(${weightMax}, 1 + total(c.weight))
+  OR id < ${firstSpan} AND NOT EXISTS (SELECT 1 FROM blocks WHERE id = n.id >> 2)
+  OR (links, weight) <> (SELECT count(*), min(${weightMax}, (n.id < ${firstSpan}) + total(c.weight))
     FROM links CROSS JOIN nodes c ON c.id = child WHERE parent = n.id)
 UNION ALL SELECT 'block ' || key || ' is neither needed nor loose' FROM blocks b
   WHERE NOT ${isLinked('b.id')} AND NOT EXISTS (SELECT 1 FROM loose WHERE block = b.id)`;

@@ -5,6 +5,10 @@ import { dagCborCode, dagJsonCode, dagPbCode } from '../formats/cid-text.ts';
 /** Four times the block's row number, plus its kind. A pin is a parent under its negated id. */
 export type NodeId = number;
 
+/** The spans of link-spans.ts have the numbers from here on. */
+export const firstSpan: NodeId = 2 ** 40;
+export const isSpan = (node: NodeId): boolean => node >= firstSpan;
+
 /** Kind 0 is a block that is read as bytes. */
 const codecsWithLinks = [dagPbCode, dagCborCode, dagJsonCode];
 export const kindOf = (cid: Pick<CID, 'code'>): number => codecsWithLinks.indexOf(cid.code) + 1;

@@ -6,7 +6,7 @@
  */
 import type { Ms } from '../../base/brand.ts';
 import { blockKey } from '../formats/cid-text.ts';
-import { type DagLink, type WalkKey, walkKey } from '../formats/dag-walk.ts';
+import { type DagLink, keyOfLink, type WalkKey } from '../formats/dag-walk.ts';
 import type { ContentDb } from './content-db.ts';
 import { kindOf, type NodeFigures, type NodeId } from './node-id.ts';
 
@@ -50,7 +50,7 @@ export function createWholeNodes({ sql }: ContentDb): WholeNodes {
     idle = idle?.refresh() ?? setTimeout(forget, idleMs).unref();
     const asked: DagLink[] = [];
     for (const link of below) {
-      const node = remembered.get(walkKey(link.cid));
+      const node = remembered.get(keyOfLink(link));
       if (node !== undefined && node.stamp >= floor && !gone.has(node.id)) whole.set(link, node);
       else if (asked.length < together.max) asked.push(link);
     }
@@ -60,7 +60,7 @@ export function createWholeNodes({ sql }: ContentDb): WholeNodes {
     for (const [at, id, bytes, stamp, weight] of found) {
       const link = asked[at] as DagLink;
       const node = { id, bytes, stamp, weight };
-      remembered.set(walkKey(link.cid), node);
+      remembered.set(keyOfLink(link), node);
       whole.set(link, node);
     }
     return whole;

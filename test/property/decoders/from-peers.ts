@@ -9,7 +9,7 @@ import { readCar } from '../../../src/content/formats/car-file.ts';
 import { dagPbCode } from '../../../src/content/formats/cid-text.ts';
 import { linksOf } from '../../../src/content/formats/dag.ts';
 import { mendSizes } from '../../../src/content/formats/legacy/malformed-sizes.ts';
-import { usualShardLinks } from '../../../src/content/formats/usual-shard.ts';
+import { usualShardLinks } from '../../../src/content/formats/usual-links.ts';
 import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';

@@ -99,6 +99,24 @@ describe('a new version', () => {
     await expect(target.engine.verify(`${second.cid}`)).rejects.toMatchObject({ code: 'damaged' });
   });
 
+  test('of a wide folder adds rows only near its change, and leaves none behind', async () => {
+    const files = Array.from({ length: 1000 }, (_, i) => file(`wide ${i}`));
+    const first = folder(files);
+    const second = folder(files.with(500, file('changed')));
+    const node = await place.openHere('a');
+    await add(node, first);
+    const rows = rowsOf(node, 'links');
+    expect(await add(node, second, first)).toMatchObject({ blocks: 1001 });
+    expect(rowsOf(node, 'links') - rows).toBeLessThan(250);
+    await node.engine.unpin(`${first.cid}`);
+    expect(await node.engine.collectGarbage()).toMatchObject({ blocks: 2 });
+    expect(await node.engine.verify(`${second.cid}`)).toMatchObject({ blocks: 1001 });
+    expect(defectOf(node)).toBeNull();
+    await node.engine.unpin(`${second.cid}`);
+    expect(await node.engine.collectGarbage()).toMatchObject({ blocks: 1001 });
+    expect([rowsOf(node, 'nodes'), rowsOf(node, 'links')]).toEqual([0, 0]);
+  });
+
   test('hashes the shared blocks again once the node has doubted its whole store', async () => {
     const { roots, shared } = versionsOf(2, 10);
     const [first, second] = roots;
@@ -115,8 +133,18 @@ describe('a new version', () => {
   });
 });
 
-test('a damaged block that ten versions share doubts all ten, and is repaired once', async () => {
-  const { roots, shared } = versionsOf(10, 10);
+/** Ten versions of one folder of 200 files, which share spans and no block with links. */
+function wideVersions(): ReturnType<typeof versionsOf> {
+  const files = Array.from({ length: 200 }, (_, i) => file(`wide ${i}`));
+  const roots = Array.from({ length: 10 }, (_, i) => folder([file(`version ${i}`), ...files]));
+  return { roots: roots as [Block, Block, ...Block[]], shared: files[100] as Block };
+}
+
+test.each([
+  ['a subfolder', () => versionsOf(10, 10)],
+  ['a wide folder', wideVersions],
+])('damage in %s that ten versions share doubts all, and is repaired once', async (_, make) => {
+  const { roots, shared } = make();
   const source = await place.openHere('a');
   const target = await place.open('b');
   for (const node of [source, target]) for (const root of roots) await add(node, root);
@@ -225,7 +253,7 @@ test('a remembered file is not mistaken for the block that has taken its number'
   expect(defectOf(node)).toBeNull();
 });
 
-/** Each node links to some earlier ones, or is the bytes of an earlier one as a raw block. */
+/** Each node links to some earlier ones, perhaps among many files, or has one's bytes raw. */
 const dags = fc.array(fc.array(fc.nat(), { maxLength: 6 }), { minLength: 2, maxLength: 40 });
 const steps = fc.array(fc.tuple(fc.constantFrom('add', 'add', 'unpin'), fc.nat()), {
   maxLength: 12,
@@ -236,13 +264,15 @@ test('counts, own bytes, challenges and collections agree with a model', async (
   await fc.assert(
     fc.asyncProperty(dags, steps, async (dag, ops) => {
       run += 1;
-      const wide = folder(Array.from({ length: 60 }, (_, i) => file(`wide ${i}`)));
-      const nodes = [file('first'), wide];
+      const many = Array.from({ length: 60 }, (_, i) => file(`wide ${i}`));
+      const nodes = [file('first'), folder(many)];
       const earlier = (n: number) => nodes[n % nodes.length] as Block;
       for (const [i, picks] of dag.entries())
         if (picks.length === 0) nodes.push(file(`leaf ${i}`));
         else if (picks.length === 1) nodes.push(noted(rawBlock(earlier(picks[0] ?? 0).bytes)));
-        else nodes.push(folder(picks.map(earlier)));
+        else if (picks.length < 5) nodes.push(folder(picks.map(earlier)));
+        else
+          nodes.push(folder(many.toSpliced((picks[0] ?? 0) % 60, i % 20, ...picks.map(earlier))));
       const node = await place.openHere(`a${run}`);
       const pinned = new Set<Block>();
       for (const [op, pick] of ops) {

@@ -1,10 +1,11 @@
-/** The quick reader of shards, judged against the libraries. */
+/** The quick reader of dag-pb links, judged against the libraries. */
 import { decode } from '@ipld/dag-pb';
 import fc from 'fast-check';
 import { UnixFS } from 'ipfs-unixfs';
 import { expect, test } from 'vitest';
+import { linksOf, writtenLinksOf } from '../../../../src/content/formats/dag.ts';
 import { walkKey } from '../../../../src/content/formats/dag-walk.ts';
-import { usualShardLinks } from '../../../../src/content/formats/usual-shard.ts';
+import { usualShardLinks } from '../../../../src/content/formats/usual-links.ts';
 import { folderBlock, rawBlock, shardBlock } from '../dag-blocks.ts';
 
 function byLibraries(block: Uint8Array) {
@@ -34,6 +35,25 @@ test('it reads a changed or cut shard as they do, or leaves it to them', () =>
       const block = byte === 256 ? whole.subarray(0, at) : Uint8Array.from(whole).with(at, byte);
       const links = usualShardLinks(block);
       if (links !== null) expect(links).toEqual(byLibraries(block));
+    }),
+    { numRuns: 1000 },
+  ));
+
+function outcomeOf(read: typeof linksOf, block: Uint8Array) {
+  try {
+    return read(folder.cid, block).map(({ cid, bytes }) => `${cid.toV1()} ${bytes}`);
+  } catch (thrown) {
+    return String(thrown);
+  }
+}
+
+test('a walk gets the same links or the same error from a changed or cut block', () =>
+  fc.assert(
+    fc.property(shards, fc.nat(), fc.nat(256), (whole, place, byte) => {
+      const at = place % whole.length;
+      const changed = byte === 256 ? whole.subarray(0, at) : Uint8Array.from(whole).with(at, byte);
+      for (const block of [whole, changed])
+        expect(outcomeOf(linksOf, block)).toEqual(outcomeOf(writtenLinksOf, block));
     }),
     { numRuns: 1000 },
   ));

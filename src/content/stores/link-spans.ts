@@ -1,0 +1,43 @@
+/**
+ * Cuts the children of a wide node into spans. A span is a node without a block that stands for
+ * about 16 neighbouring children. Whether a span ends at a child depends on that child alone, so
+ * the next version of a large folder shares most spans, and adds only a few rows.
+ */
+import type { ContentDb } from './content-db.ts';
+import { blockOf, firstSpan, type NodeFigures, type NodeId } from './node-id.ts';
+
+/** Fewer children are linked directly. */
+export const spannedMin = 32;
+const spanMax = 64;
+/** A common block may begin very many spans. One that is not found is stored a second time. */
+const comparedMax = 8;
+
+/** True for one block in 16. The multiplier spreads consecutive numbers evenly. */
+const endsSpan = (child: NodeId): boolean => Math.imul(blockOf(child), 0x9e3779b1) >>> 28 === 0;
+
+export function cutIntoSpans(children: readonly NodeId[]): NodeId[][] {
+  const spans: NodeId[][] = [];
+  let open: NodeId[] = [];
+  for (const child of children) {
+    if (open.length === 0) spans.push(open);
+    if (open.push(child) === spanMax || endsSpan(child)) open = [];
+  }
+  return spans;
+}
+
+/** Gives the stored span with exactly these children, or else an unused number with stamp 0. */
+export type SpanFinder = (children: readonly NodeId[]) => Pick<NodeFigures, 'id' | 'stamp'>;
+
+export function createSpanFinder({ sql }: ContentDb): SpanFinder {
+  const stored = sql.prepare(
+    `SELECT id, stamp FROM (SELECT parent FROM links WHERE child = ?1 AND parent >= ${firstSpan}
+     ORDER BY parent DESC LIMIT ${comparedMax}) CROSS JOIN nodes ON id = parent
+     WHERE ?2 = (SELECT json_group_array(child) FROM links WHERE parent = id) LIMIT 1`,
+  );
+  const unused = sql.prepare(
+    `SELECT max(${firstSpan}, ifnull(max(id), 0) + 1) AS id, 0 AS stamp FROM nodes`,
+  );
+  return (children) =>
+    (stored.get(children[0] ?? 0, JSON.stringify(children)) ??
+      unused.get()) as ReturnType<SpanFinder>;
+}
