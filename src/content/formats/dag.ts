@@ -14,7 +14,7 @@ import {
   whyUnsupported,
 } from './cid-text.ts';
 import { type DagLink, KeyedLink } from './dag-walk.ts';
-import { usualLinks } from './usual-links.ts';
+import { usualLinks, type WrittenCid, walkKeyOfWritten } from './usual-links.ts';
 
 /** The CIDs in a decoded dag-cbor or dag-json value, in order. */
 function linksIn(value: unknown): DagLink[] {
@@ -73,11 +73,13 @@ export function writtenLinksOf(cid: CID, bytes: Uint8Array): DagLink[] {
   });
 }
 
-/** The same, with every CID as version 1. */
+const keyedLink = (cid: WrittenCid, bytes: number): DagLink =>
+  new KeyedLink(walkKeyOfWritten(cid), bytes);
+
+/** The links of `writtenLinksOf`, with every CID as version 1. */
 export function linksOf(cid: CID, bytes: Uint8Array): DagLink[] {
   mustBeSupported(cid);
-  const usual =
-    cid.code === dagPbCode && usualLinks(bytes, (key, size) => new KeyedLink(key, size));
+  const usual = cid.code === dagPbCode && usualLinks(bytes, keyedLink);
   if (usual) return usual.links;
   return writtenLinksOf(cid, bytes).map((link) =>
     link.cid.version === 1 ? link : { ...link, cid: link.cid.toV1() },

@@ -12,7 +12,7 @@ import { sizeOf } from './file-bytes.ts';
 import { childrenOf, sourceOf } from './folder-entries.ts';
 import type { Pace } from './pace.ts';
 import { loadEntry } from './resolve-path.ts';
-import { type ShardLink, usualShardLinks } from './usual-links.ts';
+import { usualShardLinks, type WrittenLink, walkKeyOfWritten } from './usual-links.ts';
 
 /** An entry takes about 200 bytes. */
 export const folderEntriesMax = 250_000;
@@ -66,7 +66,7 @@ export interface NodeReader {
 
 const none: readonly never[] = [];
 
-type Link = Omit<ShardLink, 'bytes'> & { readonly bytes: number | undefined };
+type Link = Omit<WrittenLink, 'bytes'> & { readonly bytes: number | undefined };
 
 const rawHead = String.fromCharCode(1, rawCode);
 
@@ -98,9 +98,11 @@ function shardOf(links: readonly Link[], bucketDigits: number): FolderNode {
   const children: Link[] = [];
   const shards: WalkKey[] = [];
   // A link to an inner shard is named by its bucket alone.
-  for (const { name, cid, bytes } of links)
+  for (const { name, cid: written, bytes } of links) {
+    const cid = walkKeyOfWritten(written);
     if (name.length > bucketDigits) children.push({ name: name.slice(bucketDigits), cid, bytes });
     else shards.push(cid);
+  }
   return folderOf(children, shards);
 }
 

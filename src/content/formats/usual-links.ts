@@ -1,14 +1,18 @@
 /**
- * Reads the links of a dag-pb block in its usual encoding: each has a sha2-256 CID of a raw or
+ * Reads and writes the links of a dag-pb block in its usual encoding: each has a sha2-256 CID of a raw or
  * dag-pb block, a name and a size. A large folder has one shard for every three entries, and the
  * libraries take three times as long.
  */
+import { varint } from 'multiformats';
 import type { WalkKey } from './dag-walk.ts';
 
-export interface ShardLink {
-  /** With the two digits of its bucket. */
+/** The bytes of a CID of either version, as a compact string. */
+export type WrittenCid = string;
+
+export interface WrittenLink {
+  /** In a shard it begins with two hex digits, which are all that the link to a shard has. */
   readonly name: string;
-  readonly cid: WalkKey;
+  readonly cid: WrittenCid;
   readonly bytes: number;
 }
 
@@ -25,16 +29,18 @@ const dagPbHead = '\x01\x70';
 const v1Heads = [0x01_55_12_20, 0x01_70_12_20];
 const v0Head = 0x12_20;
 
-/** The key is a copy. A slice of the block's text would keep all of it in memory. */
-function walkKeyIn(bytes: Buffer, start: number, end: number): WalkKey | null {
+export const walkKeyOfWritten = (cid: WrittenCid): WalkKey =>
+  cid.length === 34 && cid.startsWith('\x12') ? dagPbHead + cid : cid;
+
+/** Returns a copy. A slice of the block's text would keep all of it in memory. */
+function usualCidIn(bytes: Buffer, start: number, end: number): WrittenCid | null {
   if (end > bytes.length) return null;
-  if (end - start === 36 && v1Heads.includes(bytes.readUInt32BE(start)))
-    return bytes.toString('latin1', start, end);
+  const isV1 = end - start === 36 && v1Heads.includes(bytes.readUInt32BE(start));
   const isV0 = end - start === 34 && bytes.readUInt16BE(start) === v0Head;
-  return isV0 ? dagPbHead + bytes.toString('latin1', start, end) : null;
+  return isV1 || isV0 ? bytes.toString('latin1', start, end) : null;
 }
 
-type LinkOf<Link> = (cid: WalkKey, size: number, nameStart: number, nameEnd: number) => Link;
+type LinkOf<Link> = (cid: WrittenCid, size: number, nameStart: number, nameEnd: number) => Link;
 
 /** Returns null for any other block, valid or not. `data` is where the block's data begins. */
 export function usualLinks<Link>(
@@ -70,7 +76,7 @@ export function usualLinks<Link>(
   while (bytes[at] === linkTag) {
     const length = numberAfter(linkTag);
     const end = at + length;
-    const cid = walkKeyIn(bytes, fieldAfter(linkTags.cid), at);
+    const cid = usualCidIn(bytes, fieldAfter(linkTags.cid), at);
     const nameStart = fieldAfter(linkTags.name);
     const nameEnd = at;
     const size = numberAfter(linkTags.size);
@@ -82,10 +88,10 @@ export function usualLinks<Link>(
 }
 
 /** The links of a shard with 256 buckets and no attributes. Returns null for any other block. */
-export function usualShardLinks(block: Uint8Array): ShardLink[] | null {
+export function usualShardLinks(block: Uint8Array): WrittenLink[] | null {
   const bytes = Buffer.from(block.buffer, block.byteOffset, block.length);
   const text = bytes.toString('latin1');
-  const read = usualLinks(block, (cid, size, start, end): ShardLink => {
+  const read = usualLinks(block, (cid, size, start, end): WrittenLink => {
     const latin = text.slice(start, end);
     const isAscii = !/[\x80-\xff]/.test(latin);
     return { name: isAscii ? latin : bytes.toString('utf8', start, end), cid, bytes: size };
@@ -98,4 +104,44 @@ export function usualShardLinks(block: Uint8Array): ShardLink[] | null {
     bitsBytes <= 32 &&
     data.slice(dataHead.length + 1 + bitsBytes) === dataTail;
   return isShard ? read.links : null;
+}
+
+/** A protobuf field with a one-byte tag and a length. */
+export const fieldBytes = (length: number): number => 1 + varint.encodingLength(length) + length;
+
+const innerBytes = ({ name, cid, bytes }: WrittenLink): number =>
+  fieldBytes(cid.length) + fieldBytes(Buffer.byteLength(name)) + 1 + varint.encodingLength(bytes);
+
+/** What the link adds to its block. */
+export const linkBytes = (link: WrittenLink): number => fieldBytes(innerBytes(link));
+
+/** dag-pb orders names by their UTF-8 bytes. Below U+D800 that is the order of JavaScript. */
+function sortedByName(links: readonly WrittenLink[]): WrittenLink[] {
+  if (links.some(({ name }) => /[\ud800-\uffff]/.test(name)))
+    return links.toSorted((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)));
+  return links.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
+}
+
+export function encodeBlock(links: readonly WrittenLink[], data: Uint8Array): Uint8Array {
+  const total = links.reduce((sum, link) => sum + linkBytes(link), fieldBytes(data.length));
+  const block = Buffer.alloc(total);
+  let at = 0;
+
+  function putNumber(tag: number, value: number): void {
+    block[at] = tag;
+    varint.encodeTo(value, block, at + 1);
+    at += 1 + varint.encodingLength(value);
+  }
+
+  for (const link of sortedByName(links)) {
+    putNumber(linkTag, innerBytes(link));
+    putNumber(linkTags.cid, link.cid.length);
+    at += block.write(link.cid, at, 'latin1');
+    putNumber(linkTags.name, Buffer.byteLength(link.name));
+    at += block.write(link.name, at);
+    putNumber(linkTags.size, link.bytes);
+  }
+  putNumber(dataTag, data.length);
+  block.set(data, at);
+  return block;
 }

@@ -14,7 +14,7 @@ import {
   withEntry,
   writeDraft,
 } from './draft.ts';
-import type { FolderBlocks, Linked } from './folder-blocks.ts';
+import { type FolderBlocks, type Linked, targetOf } from './folder-blocks.ts';
 import { allEntries } from './folders.ts';
 
 const mergeDepthMax = 256;
@@ -79,7 +79,7 @@ async function merged(
   let hasLoss = false;
   for (const link of await allEntries(blocks, from)) {
     const child = await childOf(blocks, into, link.name);
-    const result = await merged(blocks, [...names, link.name], child, link);
+    const result = await merged(blocks, [...names, link.name], child, targetOf(link));
     changed.set(link.name, result.root);
     hasLoss ||= result.hasLoss;
   }

@@ -1,18 +1,17 @@
 /** Reads and writes the single blocks of UnixFS folders, flat or sharded. */
-import { encode, prepare } from '@ipld/dag-pb';
 import { UnixFS } from 'ipfs-unixfs';
 import { LRUCache } from 'lru-cache';
-import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { AgentError } from '../../../base/error.ts';
 import { type Attributes, attributeFields, attributesOfEntry } from '../attributes.ts';
 import type { BlockLoader } from '../car-file.ts';
 import { dagPbCode, rawCode } from '../cid-text.ts';
-import { type WalkKey, walkKey } from '../dag-walk.ts';
+import { cidOfWalkKey, type WalkKey, walkKey } from '../dag-walk.ts';
 import { childrenOf, sourceOf } from '../folder-entries.ts';
 import { createPace } from '../pace.ts';
 import { loadEntry, readError } from '../resolve-path.ts';
+import { encodeBlock, fieldBytes, usualShardLinks, type WrittenLink } from '../usual-links.ts';
 
 /** A file or folder as its parent links to it. `size` is that of all its blocks. */
 export interface Linked {
@@ -20,14 +19,21 @@ export interface Linked {
   readonly size: number;
 }
 
-export interface Link extends Linked {
-  /** In a shard it begins with two hex digits, which are all that the link to a shard has. */
-  readonly name: string;
-}
+/** A folder keeps its links without CID objects, which take most of the time and memory. */
+export const linkTo = (name: string, { cid, size }: Linked): WrittenLink => ({
+  name,
+  cid: Buffer.from(cid.bytes).toString('latin1'),
+  bytes: size,
+});
+
+export const targetOf = ({ cid, bytes }: WrittenLink): Linked => ({
+  cid: cidOfWalkKey(cid),
+  size: bytes,
+});
 
 export interface FolderBlock {
   readonly isShard: boolean;
-  readonly links: readonly Link[];
+  readonly links: readonly WrittenLink[];
   readonly attributes: Attributes;
 }
 
@@ -36,7 +42,7 @@ const murmurCode = 0x22n;
 
 /** Decoded blocks, which the next edit of a large folder will want again. About 15 MB. */
 const decoded = new LRUCache<WalkKey, FolderBlock>({
-  maxSize: 30_000,
+  maxSize: 75_000,
   sizeCalculation: ({ links }) => links.length + 1,
   ttl: 10_000,
   ttlAutopurge: true,
@@ -51,7 +57,7 @@ export interface FolderBlocks {
 }
 
 /** One bit for each bucket in use, as a big-endian number. */
-function bucketBits(links: readonly Link[]): Uint8Array {
+function bucketBits(links: readonly WrittenLink[]): Uint8Array {
   const bits = new Uint8Array(fanout / 8);
   for (const { name } of links) {
     const bucket = Number.parseInt(name.slice(0, 2), 16);
@@ -71,32 +77,26 @@ function dataOf({ isShard, links, attributes }: FolderBlock): Uint8Array {
   return Buffer.concat([node.marshal(), attributeFields(attributes)]);
 }
 
-/** A protobuf field with a one-byte tag and a length. */
-const fieldBytes = (length: number): number => 1 + varint.encodingLength(length) + length;
-
-/** What the link adds to the block of a flat folder. */
-export function linkBytes({ name, cid, size }: Link): number {
-  const sizeBytes = 1 + varint.encodingLength(size);
-  return fieldBytes(fieldBytes(cid.bytes.length) + fieldBytes(Buffer.byteLength(name)) + sizeBytes);
-}
-
 /** The size of a flat folder without entries. */
 export const emptyBytes = (attributes: Attributes): number =>
   fieldBytes(dataOf({ isShard: false, links: [], attributes }).length);
 
 async function decode(cid: CID, load: BlockLoader): Promise<FolderBlock | null> {
-  const entry = await loadEntry(cid, load);
+  const block = await load(cid);
+  const usual = usualShardLinks(block);
+  if (usual !== null) return { isShard: true, links: usual, attributes: {} };
+  const entry = await loadEntry(cid, async (one) => (one.equals(cid) ? block : load(one)));
   if (entry.type !== 'directory') return null;
   const { unixfs, node } = entry;
   const attributes = attributesOfEntry(entry) ?? {};
   const isShard = unixfs.fanout === BigInt(fanout) && unixfs.type === 'hamt-sharded-directory';
-  const links: Link[] = [];
+  const links: WrittenLink[] = [];
   if (isShard)
     for (const { Name = '', Hash, Tsize = 0 } of node.Links)
-      links.push({ name: Name, cid: Hash, size: Tsize });
+      links.push(linkTo(Name, { cid: Hash, size: Tsize }));
   else
     for await (const { name, cid, bytes = 0 } of childrenOf(entry, sourceOf(load)))
-      links.push({ name, cid, size: bytes });
+      links.push(linkTo(name, { cid, size: bytes }));
   return { isShard, links, attributes };
 }
 
@@ -124,19 +124,11 @@ export function createFolderBlocks(loadStored: BlockLoader): FolderBlocks {
     },
     write: async (block) => {
       await pace();
-      const Links = block.links.map(({ name, cid, size }) => ({
-        Name: name,
-        Hash: cid,
-        Tsize: size,
-      }));
-      const node = { Data: dataOf(block), Links };
-      // The buckets of a shard differ, so their order needs no comparison of bytes, which is slow.
-      if (block.isShard) Links.sort((a, b) => (a.Name < b.Name ? -1 : 1));
-      const bytes = encode(block.isShard ? node : prepare(node));
+      const bytes = encodeBlock(block.links, dataOf(block));
       const cid = CID.createV1(dagPbCode, await sha256.digest(bytes));
       written.set(walkKey(cid), bytes);
       decoded.set(walkKey(cid), block);
-      return { cid, size: block.links.reduce((sum, { size }) => sum + size, bytes.length) };
+      return { cid, size: block.links.reduce((sum, link) => sum + link.bytes, bytes.length) };
     },
   };
 }

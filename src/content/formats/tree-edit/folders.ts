@@ -5,13 +5,14 @@
  */
 import { murmur364 } from '@multiformats/murmur3';
 import { AgentError } from '../../../base/error.ts';
+import { type WrittenLink as Link, linkBytes } from '../usual-links.ts';
 import {
   emptyBytes,
   type FolderBlock,
   type FolderBlocks,
-  type Link,
   type Linked,
-  linkBytes,
+  linkTo,
+  targetOf,
 } from './folder-blocks.ts';
 
 /** A folder whose flat block would be larger is sharded, as the default profile has it. */
@@ -27,7 +28,8 @@ export type Replacements = ReadonlyMap<string, Linked | null>;
 interface Replacement {
   readonly name: string;
   readonly hash: Uint8Array;
-  readonly entry: Linked | null;
+  /** Its name has no bucket. */
+  readonly entry: Link | null;
 }
 
 const hashOf = async (name: string): Promise<Uint8Array> => murmur364.encode(Buffer.from(name));
@@ -42,7 +44,8 @@ function bucketOf({ name, hash }: Pick<Replacement, 'name' | 'hash'>, depth: num
   throw new AgentError('bad-request', text);
 }
 
-async function shardAt(blocks: FolderBlocks, { cid }: Link): Promise<readonly Link[]> {
+async function shardAt(blocks: FolderBlocks, link: Link): Promise<readonly Link[]> {
+  const { cid } = targetOf(link);
   const block = await blocks.read(cid);
   if (block?.isShard) return block.links;
   throw new AgentError('bad-request', `block ${cid} is not a valid shard of a folder`);
@@ -53,13 +56,16 @@ export async function findEntry(
   folder: FolderBlock,
   name: string,
 ): Promise<Linked | null> {
-  if (!folder.isShard) return folder.links.find((link) => link.name === name) ?? null;
+  if (!folder.isShard) {
+    const link = folder.links.find((one) => one.name === name);
+    return link === undefined ? null : targetOf(link);
+  }
   const hash = await hashOf(name);
   for (let { links } = folder, depth = 0; ; depth++) {
     const bucket = bucketOf({ name, hash }, depth);
     const link = links.find((one) => one.name.startsWith(bucket));
     if (link === undefined || !leadsToShard(link))
-      return link?.name === bucket + name ? link : null;
+      return link?.name === bucket + name ? targetOf(link) : null;
     links = await shardAt(blocks, link);
   }
 }
@@ -123,10 +129,7 @@ async function replaceInShard(
     if (only === undefined) return null;
     if (other === undefined && !leadsToShard(only))
       return { ...only, name: bucket + entryOf(only).name };
-    return {
-      ...(await blocks.write({ ...emptyFolder, isShard: true, links: below })),
-      name: bucket,
-    };
+    return linkTo(bucket, await blocks.write({ ...emptyFolder, isShard: true, links: below }));
   }
 
   for (const [bucket, group] of Map.groupBy(replacements, (one) => bucketOf(one, depth))) {
@@ -137,7 +140,9 @@ async function replaceInShard(
   return [...buckets.values()];
 }
 
-async function hashed(replacements: Replacements): Promise<Replacement[]> {
+async function hashed(
+  replacements: readonly (readonly [string, Link | null])[],
+): Promise<Replacement[]> {
   const all: Replacement[] = [];
   for (const [name, entry] of replacements) all.push({ name, hash: await hashOf(name), entry });
   return all;
@@ -150,16 +155,17 @@ export async function replaceEntries(
   replacements: Replacements,
 ): Promise<Linked> {
   const roomBytes = flatBytesMax - emptyBytes(attributes);
+  const added = [...replacements].map(([name, to]) => [name, to && linkTo(name, to)] as const);
   if (isShard) {
-    const top = await replaceInShard(blocks, links, await hashed(replacements), 0);
+    const top = await replaceInShard(blocks, links, await hashed(added), 0);
     const flat = await entriesUpTo(blocks, top, roomBytes);
     return blocks.write({ isShard: flat === null, links: flat ?? top, attributes });
   }
   const entries = links.filter(({ name }) => !replacements.has(name));
-  for (const [name, entry] of replacements) if (entry !== null) entries.push({ ...entry, name });
+  for (const [, link] of added) if (link !== null) entries.push(link);
   if (entries.reduce((sum, link) => sum + linkBytes(link), 0) <= roomBytes)
     return blocks.write({ isShard: false, links: entries, attributes });
-  const all = await hashed(new Map(entries.map((link) => [link.name, link])));
+  const all = await hashed([...new Map(entries.map((link) => [link.name, link]))]);
   const top = await replaceInShard(blocks, [], all, 0);
   return blocks.write({ isShard: true, links: top, attributes });
 }

@@ -1,17 +1,20 @@
-/** The quick reader of dag-pb links, judged against the libraries. */
-import { decode } from '@ipld/dag-pb';
+/** The quick reader and writer of dag-pb links, judged against the libraries. */
+import { decode, encode, prepare } from '@ipld/dag-pb';
 import fc from 'fast-check';
 import { UnixFS } from 'ipfs-unixfs';
 import { expect, test } from 'vitest';
 import { linksOf, writtenLinksOf } from '../../../../src/content/formats/dag.ts';
-import { walkKey } from '../../../../src/content/formats/dag-walk.ts';
-import { usualShardLinks } from '../../../../src/content/formats/usual-links.ts';
+import { encodeBlock, usualShardLinks } from '../../../../src/content/formats/usual-links.ts';
 import { folderBlock, rawBlock, shardBlock } from '../dag-blocks.ts';
 
 function byLibraries(block: Uint8Array) {
   const { Data = new Uint8Array(), Links } = decode(block);
   expect(UnixFS.unmarshal(Data)).toMatchObject({ type: 'hamt-sharded-directory', fanout: 256n });
-  return Links.map(({ Name, Hash, Tsize }) => ({ name: Name, cid: walkKey(Hash), bytes: Tsize }));
+  return Links.map(({ Name, Hash, Tsize }) => ({
+    name: Name,
+    cid: Buffer.from(Hash.bytes).toString('latin1'),
+    bytes: Tsize,
+  }));
 }
 
 const folder = folderBlock({});
@@ -57,3 +60,21 @@ test('a walk gets the same links or the same error from a changed or cut block',
     }),
     { numRuns: 1000 },
   ));
+
+test('it writes every block as they do', () => {
+  const name = fc.oneof(fc.string({ unit: 'binary', maxLength: 80 }), fc.string());
+  const link = fc.tuple(name, fc.constantFrom(...targets), fc.maxSafeNat());
+  const links = fc.uniqueArray(link, { selector: ([name]) => name });
+  fc.assert(
+    fc.property(links, fc.uint8Array({ minLength: 1, maxLength: 200 }), (links, Data) => {
+      const Links = links.map(([Name, { cid }, Tsize]) => ({ Name, Hash: cid, Tsize }));
+      const written = links.map(([name, { cid }, bytes]) => ({
+        name,
+        cid: Buffer.from(cid.bytes).toString('latin1'),
+        bytes,
+      }));
+      expect(encodeBlock(written, Data)).toEqual(Buffer.from(encode(prepare({ Data, Links }))));
+    }),
+    { numRuns: 500 },
+  );
+});
