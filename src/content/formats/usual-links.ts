@@ -1,7 +1,7 @@
 /**
- * Reads and writes the links of a dag-pb block in its usual encoding: each has a sha2-256 CID of a raw or
- * dag-pb block, a name and a size. A large folder has one shard for every three entries, and the
- * libraries take three times as long.
+ * Reads and writes the links of dag-pb blocks without CID objects, with which the libraries take
+ * three times as long. It reads only the usual encoding, in which each link has a sha2-256 CID of a
+ * raw or dag-pb block, a name and a size.
  */
 import { varint } from 'multiformats';
 import type { WalkKey } from './dag-walk.ts';

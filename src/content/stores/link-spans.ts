@@ -25,12 +25,16 @@ export function cutIntoSpans(children: readonly NodeId[]): NodeId[][] {
   return spans;
 }
 
-/** Gives the stored span with exactly these children, or else an unused number with stamp 0. */
+/**
+ * Gives the stored span with exactly these children, or else an unused number with stamp 0. While
+ * any block is lost, every stamp is given as 0, since the loss may not have reached it yet.
+ */
 export type SpanFinder = (children: readonly NodeId[]) => Pick<NodeFigures, 'id' | 'stamp'>;
 
 export function createSpanFinder({ sql }: ContentDb): SpanFinder {
   const stored = sql.prepare(
-    `SELECT id, stamp FROM (SELECT parent FROM links WHERE child = ?1 AND parent >= ${firstSpan}
+    `SELECT id, iif(EXISTS (SELECT 1 FROM blocks WHERE bytes < 0), 0, stamp) AS stamp
+     FROM (SELECT parent FROM links WHERE child = ?1 AND parent >= ${firstSpan}
      ORDER BY parent DESC LIMIT ${comparedMax}) CROSS JOIN nodes ON id = parent
      WHERE ?2 = (SELECT json_group_array(child) FROM links WHERE parent = id) LIMIT 1`,
   );

@@ -253,14 +253,36 @@ test('a node is not recorded above a lost block whose stamp still says that it i
   for (const n of [1, 2]) await store.put(id, key(n), block(n));
   await store.flush(id);
   await completeBlock({ links, table }, id, key(1));
-  const children = links.childIdsOf(-id);
+  const children = links.partIdsOf(-id);
   const parent = links.find({ code: 0x70 }, key(2)).id;
   const record = () => db.together(() => links.add(parent, children, 1));
   await store.forget(key(1));
   expect(record).toThrow('a block was lost or doubted');
-  expect(links.childIdsOf(parent)).toEqual([]);
+  expect(links.partIdsOf(parent)).toEqual([]);
   await store.put(id, key(1), block(1));
   await store.flush(id);
   record();
-  expect(links.childIdsOf(parent)).toEqual(children);
+  expect(links.partIdsOf(parent)).toEqual(children);
+});
+
+test('a node is not recorded above a shared span that has a lost block', async () => {
+  const { store, table, links } = openStore();
+  const id = table.ensure(['pin'], 0)[0]?.id ?? 0;
+  const numbers = Array.from({ length: 50 }, (_, n) => n + 1);
+  for (const n of numbers) await store.put(id, key(n), block(n));
+  await store.flush(id);
+  const [first, second] = [1, 2].map((n) => links.find({ code: 0x70 }, key(n)).id);
+  const children = numbers.slice(2).map((n) => links.find({ code: 0x55 }, key(n)).id);
+  db.together(() => {
+    for (const child of children) links.add(child, [], 1);
+    links.add(first, children, 1);
+  });
+  const record = () => db.together(() => links.add(second, children, 1));
+  await store.forget(key(25));
+  expect(record).toThrow('a block was lost or doubted');
+  await store.put(id, key(25), block(25));
+  await store.flush(id);
+  record();
+  expect(links.partIdsOf(second)).toEqual(links.partIdsOf(first));
+  expect([...links.childrenOf(second)].map((node) => node.id)).toEqual(children);
 });
