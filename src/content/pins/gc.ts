@@ -23,7 +23,6 @@ import type { AgentError } from '../../base/error.ts';
 import { pagesAfter } from '../../system/pages.ts';
 import type { BlockCount, LooseRoots } from '../api.ts';
 import { type BlockKey, cidText, codecs, wantedCid } from '../formats/cid-text.ts';
-import type { WalkKey } from '../formats/dag-walk.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { BlockFiles } from '../stores/embedded/block-files.ts';
@@ -100,11 +99,9 @@ export function createCollector(deps: CollectorDeps): Collector {
   }
 
   async function holdAll(cids: readonly CidText[], gcLease: number): Promise<void> {
-    // The states of a busy name share most of their blocks with each other.
-    const followed = new Set<WalkKey>();
     for (const cid of cids) {
       const root = wantedCid(cid);
-      if (root !== null) await holdPart(deps, root, gcLease, deps.signal, followed);
+      if (root !== null) await holdPart(deps, root, gcLease, deps.signal);
     }
   }
 

@@ -3,14 +3,12 @@ import type { CID } from 'multiformats/cid';
 import { AgentError, isExhaustion, systemCode } from '../../base/error.ts';
 import { blockKey, rawCode } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
-import { createDagWalk, type WalkKey, walkKey } from '../formats/dag-walk.ts';
+import { createDagWalk } from '../formats/dag-walk.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 
 /** The errors of a block that is gone or invalid, and of a DAG that no pin can have. */
 const deadEnds = new Set(['not-found', 'bad-request', 'too-large']);
-
-const followedMax = 1_000_000;
 
 /** An error of the system means that the block is unreadable, unless it concerns the process. */
 const isDeadEnd = (thrown: unknown): boolean =>
@@ -23,20 +21,15 @@ export interface HoldPartDeps {
   readonly links: Pick<BlockLinks, 'find' | 'findWhole' | 'isWhole'>;
 }
 
-/**
- * Stops at whole nodes, since a pin needs those. Walks under one lease may share `followed`, the
- * blocks whose links were followed, if each ends before the next begins.
- */
+/** Stops at whole nodes, since a pin needs those. */
 export async function holdPart(
   { store, links }: HoldPartDeps,
   root: CID,
   gcLease: number,
   signal?: AbortSignal,
-  followed = new Set<WalkKey>(),
 ): Promise<void> {
   const walk = createDagWalk(root);
   for await (const { cid } of walk.steps(signal)) {
-    if (followed.has(walkKey(cid))) continue;
     const key = blockKey(cid);
     if (!store.has(key)) continue;
     const node = links.find(cid, key);
@@ -46,13 +39,10 @@ export async function holdPart(
       const below = cid.code === rawCode ? [] : linksOf(cid, await store.get(key));
       const whole = links.findWhole(below);
       walk.descend(below.filter((link) => !whole.has(link)));
-      if (below.length > 0 && followed.size < followedMax) followed.add(walkKey(cid));
     } catch (thrown) {
       // After any other error the blocks below are still needed, and would not be held.
       if (!isDeadEnd(thrown)) throw thrown;
-      if (systemCode(thrown) !== 'too-large') continue;
-      followed.clear(); // some of their links were still waiting
-      return;
+      if (systemCode(thrown) === 'too-large') return;
     }
   }
 }

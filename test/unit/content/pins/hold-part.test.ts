@@ -7,7 +7,7 @@ import { openStorage } from '../../../../src/content/pins/content-storage.ts';
 import { createCollector } from '../../../../src/content/pins/gc.ts';
 import { folderBlock, rawBlock } from '../dag-blocks.ts';
 
-test('a collection keeps all blocks of spared DAGs, and reads a shared folder once', async () => {
+test('a collection keeps all blocks of spared DAGs that were never complete pins', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-spared-'));
   const storage = openStorage({}, { dir, reserveBytes: 0 });
   const { db, store } = storage;
@@ -25,13 +25,7 @@ test('a collection keeps all blocks of spared DAGs, and reads a shared folder on
   await store.flush(-1);
   store.endGcLease(-1);
 
-  const read: string[] = [];
-  const get: typeof store.get = (key) => {
-    read.push(key);
-    return store.get(key);
-  };
-  const collector = createCollector({ ...storage, store: { ...store, get }, newGcLease: () => -2 });
+  const collector = createCollector({ ...storage, newGcLease: () => -2 });
   expect(await collector.collect(roots.map(({ cid }) => `${cid}`))).toMatchObject({ blocks: 1 });
   expect(kept.filter(({ cid }) => !store.has(blockKey(cid)))).toEqual([]);
-  expect(read.filter((key) => key === blockKey(shared.cid))).toHaveLength(1);
 });
