@@ -12,7 +12,7 @@ import type { CidPage } from '../../catalog/query-placements.ts';
 import type { CopySize, Rebalance } from '../../wire/node-message.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
-import { type Aim, type Balance, createBalance } from '../plan/balance.ts';
+import { type Aim, type Balance, createBalance, fewMoves } from '../plan/balance.ts';
 import { isStoring, type NodeView } from '../plan/observed.ts';
 import { nodeStateOf, type PinCopies, pinCopiesOf } from '../plan/pin-copies.ts';
 import { takesCopies } from '../plan/placement.ts';
@@ -31,8 +31,6 @@ const reportedMs: Ms = 5000;
 const passMsMax: Ms = 600_000;
 /** Searches that find nothing to move take at most this share of the time. */
 const idleShare = 1 / 20;
-/** The first search takes only pins of which this many would make up what is to move. */
-const largePins = 2000;
 /** The moves under way copy at most what the repair budget allows in this many seconds. */
 const windowSeconds = 30;
 const failureText = 'copies were not rebalanced';
@@ -225,7 +223,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     pass = current;
     try {
       // Few large moves cost less than many small ones.
-      yield* search(current, 'shares', balance.bytesLeft() / largePins);
+      yield* search(current, 'shares', balance.bytesLeft() / fewMoves);
       yield* search(current, 'shares', 0);
       // Zones and rules may keep two nodes uneven although both are on one side of the mean.
       yield* search(current, 'uneven', 0);
@@ -255,7 +253,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     if (!createBalance({ ...input, copies: Infinity }).isUneven()) return null;
     const counts = yield* query('allocations.counts', {});
     const copies = nodes.reduce((sum, { peer }) => sum + (counts[peer] ?? 0), 0);
-    const balance = createBalance({ ...input, copies });
+    const balance = createBalance({ ...input, copies, copiesOn: counts });
     if (!balance.isUneven()) return null;
     const levels = balance.levels('uneven');
     const page = yield* query('placements.movable', { levels, bytesMin: 0, after: null, limit: 1 });

@@ -21,6 +21,8 @@ const closeShare = 1 / 4;
 /** Less than this many average copies are not worth moving, unless they are this many bytes. */
 const copiesMin = 2;
 export const worthBytesMax = 2 ** 30;
+/** Up to this many moves cost little, however small the copies are. */
+export const fewMoves = 2000;
 
 /** Fewer bytes than this make no difference to a node of that capacity. */
 export const notableBytesOf = (capacity: number, most = notableBytesMax): number =>
@@ -61,6 +63,8 @@ export interface BalanceInput {
   readonly takes: (node: NodeView) => boolean;
   /** The number of allocated copies. */
   readonly copies: number;
+  /** The same by node. Without it, no copy is too small to move. */
+  readonly copiesOn?: Readonly<Record<PeerId, number>>;
   readonly term: Term;
   /** Replaces `notableBytesMax`. */
   readonly notableBytes?: number;
@@ -72,7 +76,7 @@ const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b
 const fillOf = ({ stored, capacity }: Tank): number => stored / capacity;
 
 export function createBalance(input: BalanceInput): Balance {
-  const { nodes, takes, copies, term, notableBytes, mayRetry } = input;
+  const { nodes, takes, copies, copiesOn, term, notableBytes, mayRetry } = input;
   const all = nodes.map((node): Tank => {
     const capacity = Math.max(1, node.bytesStored + (node.bytesFree ?? 0));
     return { node, capacity, takes: takes(node), stored: node.bytesStored };
@@ -122,11 +126,23 @@ export function createBalance(input: BalanceInput): Balance {
     );
   }
 
+  /**
+   * Whether all of the giver's copies, were they this small, would not close half of the gap. Then
+   * large pins are its cause, and thousands of moves would change little.
+   */
+  function isTooSmall(from: Tank, to: Tank, ownBytes: number): boolean {
+    const count = copiesOn?.[from.node.peer] ?? 0;
+    if (count <= fewMoves || isNearlyFull(from.node)) return false;
+    const levellingBytes = (fillOf(from) - fillOf(to)) / (1 / from.capacity + 1 / to.capacity);
+    return ownBytes * count < levellingBytes / 2;
+  }
+
   function helps(from: Tank, to: Tank, { bytes, ownBytes }: CopySize, aim: Aim): boolean {
     if (
       isNearlyFull({ bytesStored: to.stored + bytes, bytesFree: to.capacity - to.stored - bytes })
     )
       return false;
+    if (isTooSmall(from, to, ownBytes)) return false;
     if (aim === 'shares' && (ownBytes > 2 * surplusOf(from) || bytes > -2 * surplusOf(to)))
       return false;
     const gained = (ownBytes * (2 * from.stored - ownBytes)) / from.capacity;

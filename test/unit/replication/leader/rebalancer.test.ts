@@ -147,6 +147,19 @@ test('copies that share nearly all their blocks stay, since a move would free no
   expect(fleet.tally.bytes).toBe(0);
 });
 
+test.each([
+  ['stay where one large pin makes the difference', 100e6, gigabyte, false],
+  ['move where they make most of it', 1e6, gigabyte, true],
+  ['move off a node that is nearly full', 100e6, 104e6, true],
+])('thousands of small copies %s', (_, largeBytes, capacity, moves) => {
+  const pins = Array.from({ length: 2100 }, (_, i) =>
+    pinRecord(cidAt(i), ['a'], { min: 1, max: 1, bytes: i === 0 ? largeBytes : 1000 }),
+  );
+  const fleet = startFleet({ a: capacity, b: capacity }, pins);
+  fleet.run(60);
+  expect(fleet.stored().b % largeBytes > 0).toBe(moves);
+});
+
 test('a nearly full node gives copies away, and takes no new ones', () => {
   const pins = pinsOn(['a', 'b'], 100);
   const fleet = startFleet({ ...four, a: 1.02 * total(pins) }, pins);
