@@ -19,9 +19,9 @@ const flips = Number(process.env.BELLWETHER_FLIPS ?? 1);
 const table = 'content.sqlite';
 const rows = 'blocks/rows/blocks.sqlite';
 
-/** Every folder has a file in overflow pages, and every tenth one a block that is a file. */
+/** Each has a file in overflow pages. One in ten has a block that is a file, and one has spans. */
 function folderOf(n: number): Block[] {
-  const sizes = [...Array(10).fill(200), 9000, n % 10 === 0 ? 20_000 : 300];
+  const sizes = [...Array(n % 10 === 1 ? 40 : 10).fill(200), 9000, n % 10 === 0 ? 20_000 : 300];
   const files = sizes.map((size, i) => rawBlock(bytesOf(100 * n + i, size)));
   return [folderBlock(Object.fromEntries(files.map((file, i) => [`f${i}`, file]))), ...files];
 }
