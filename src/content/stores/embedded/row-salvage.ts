@@ -109,13 +109,16 @@ function* rowsOf(file: DamagedFile, log: DamagedFile, pages: 'all' | 'log'): Gen
   const frames: number[] = [];
   /** The newest frame of each page. Frames with another salt are left from an earlier log. */
   const newest = new Map<number, number>();
+  /** The size of the file as of the log's last commit. */
+  let committedBytes = file.size;
   // The header may be what is damaged, and the first frame has the same salt.
   const salts = [log.read(16, 8), log.read(logHeaderBytes + 8, 8)];
   for (let at = logHeaderBytes; at < log.size; at += frameHeaderBytes + rowPageBytes) {
     const header = log.read(at, frameHeaderBytes);
     frames.push(at + frameHeaderBytes);
-    if (salts.some((salt) => header.subarray(8, 16).equals(salt)))
-      newest.set(header.readUInt32BE(0), at + frameHeaderBytes);
+    if (!salts.some((salt) => header.subarray(8, 16).equals(salt))) continue;
+    newest.set(header.readUInt32BE(0), at + frameHeaderBytes);
+    committedBytes = header.readUInt32BE(4) * rowPageBytes || committedBytes;
   }
   const fromFile: PageReader = (page) => file.read((page - 1) * rowPageBytes, rowPageBytes);
   const fromLog: PageReader = (page) => {
@@ -136,13 +139,15 @@ function* rowsOf(file: DamagedFile, log: DamagedFile, pages: 'all' | 'log'): Gen
 
   // The first version of a row is kept, so the newest pages come first.
   for (const at of frames.reverse()) yield* rowsIn(log.read(at, rowPageBytes));
-  if (pages === 'log') return;
-  for (let at = 0; at < file.size; at += rowPageBytes) yield* rowsIn(file.read(at, rowPageBytes));
+  if (pages === 'log') for (const page of newest.keys()) yield* rowsIn(fromFile(page));
+  for (let at = pages === 'log' ? committedBytes : 0; at < file.size; at += rowPageBytes)
+    yield* rowsIn(file.read(at, rowPageBytes));
 }
 
 /**
- * The newest rows in the log that a killed process has left. SQLite silently drops every commit
- * behind a damaged frame, so this must be called before SQLite opens the file.
+ * The newest rows in the log that a killed process has left, and those in the file's pages that the
+ * log replaces or cuts off. SQLite silently drops every commit behind a damaged frame, and goes
+ * back to a log that is older than its file. So this must be called before SQLite opens the file.
  */
 export function loggedRows(path: string): Map<string, Uint8Array> {
   const rows = new Map<string, Uint8Array>();
