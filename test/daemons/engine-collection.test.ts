@@ -72,8 +72,10 @@ describe.each(kuboEngines)('the engine %s', (name) => {
     await collected(unwanted);
     expect(missingOf([incomplete, wanted])).toEqual([]);
 
+    // A holder spares its newest removals.
+    const due = await garbage(4);
     const spared = await garbage(3);
-    await collected(await garbage(4), [spared]);
+    await collected(due, [spared]);
     expect(missingOf([incomplete, wanted, spared])).toEqual([]);
   });
 
