@@ -2,7 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { collectGarbage, discardGcLease } from '../../../../src/content/pins/gc.ts';
+import {
+  collectGarbage,
+  createCollector,
+  discardGcLease,
+} from '../../../../src/content/pins/gc.ts';
 import { type BlockStore, createBlockStore } from '../../../../src/content/stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../../../../src/content/stores/content-db.ts';
 import {
@@ -285,4 +289,44 @@ test('a node is not recorded above a shared span that has a lost block', async (
   record();
   expect(links.partIdsOf(second)).toEqual(links.partIdsOf(first));
   expect([...links.childrenOf(second)].map((node) => node.id)).toEqual(children);
+});
+
+test('a doubt reaches the children of a span that was doubted before', async () => {
+  const { store, table, links } = openStore();
+  const id = table.ensure(['pin'], 0)[0]?.id ?? 0;
+  const numbers = Array.from({ length: 50 }, (_, n) => n + 1);
+  for (const n of numbers) await store.put(id, key(n), block(n));
+  await store.flush(id);
+  const [first, second] = [1, 2].map((n) => links.find({ code: 0x70 }, key(n)).id);
+  const children = numbers.slice(2).map((n) => links.find({ code: 0x55 }, key(n)).id);
+  const hashChildren = () => children.map((child) => links.add(child, [], 1));
+  hashChildren();
+  for (const parent of [first, second]) links.add(parent, children, 1);
+  links.doubtBelow(first);
+  hashChildren();
+  links.doubtBelow(second);
+  expect([...links.childrenOf(second)].filter(links.isWhole)).toEqual([]);
+});
+
+test('a collection keeps a pin that is removed while it waits for earlier releases', async () => {
+  const { store, table, links } = openStore();
+  const pin = table.ensure(['pin'], 0)[0];
+  await store.put(pin.id, key(1), block(1));
+  await store.flush(pin.id);
+  await completeBlock({ links, table }, pin.id, key(1));
+  store.endGcLease(pin.id);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const collector = createCollector({
+    store,
+    table,
+    links: { ...links, released: () => promise },
+    files: { async *keys() {} },
+    newGcLease: () => -1,
+  });
+  const collecting = collector.collect([]);
+  collector.leaving(pin);
+  await table.remove(pin.id);
+  resolve();
+  expect(await collecting).toMatchObject({ blocks: 0 });
+  expect(await collector.collect([])).toMatchObject({ blocks: 1 });
 });
