@@ -39,8 +39,8 @@ function delayP99(before, after) {
   return { p99Ms: bound, samples: total };
 }
 
-async function oneRound({ cluster, leader, place }, round) {
-  const path = makeFiles(join(place.folder, `files-${round}`));
+async function oneRound({ cluster, leader }, round) {
+  const path = makeFiles(join(cluster.dir, `files-${round}`));
   const tree = await treeOf(path);
   const others = new Set(
     cluster.nodes.map(({ name }) => name).filter((name) => name !== leader.name),

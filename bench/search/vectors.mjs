@@ -76,10 +76,10 @@ async function timed(asks, passes = 5) {
   return { ms: median(times), answers };
 }
 
-async function vectorRows({ cluster, place }, node, count, random) {
+async function vectorRows({ cluster }, node, count, random) {
   const all = clustered(count + queryCount, random);
   const vectorAt = (i) => all.subarray(i * dimensions, (i + 1) * dimensions);
-  const file = (name) => join(place.folder, name);
+  const file = (name) => join(cluster.dir, name);
   const rate = await importRate(node, file('vectors.jsonl'), 'embeddings', count, (i) => {
     const vectorBase64 = Buffer.from(vectorAt(i).slice().buffer).toString('base64');
     return { key: String(i), value: { vectorBase64 } };
@@ -113,11 +113,11 @@ async function vectorRows({ cluster, place }, node, count, random) {
   return rows;
 }
 
-async function edgeRows({ cluster, place }, node, count, random) {
+async function edgeRows({ cluster }, node, count, random) {
   const anyNode = () => `n${Math.floor((random() * count) / edgesPerNode)}`;
   const rate = await importRate(
     node,
-    join(place.folder, 'edges.jsonl'),
+    join(cluster.dir, 'edges.jsonl'),
     'knowledge_graph',
     count,
     (i) => ({
