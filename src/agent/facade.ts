@@ -37,7 +37,7 @@ export function createFacade(context: Context, services: Services): Facade {
     sortedPage: async (folder, order) => content().sortedPage(folder, order),
     distinctBytes: async (cids) => content().distinctBytes(cids),
     catEach: (files) => content().catEach(files),
-    ls: async (cid, path, signal) => content().ls(cid, path, signal),
+    ls: async (cid, path, options) => content().ls(cid, path, options),
     pin: async (cid) => {
       const pin = await content().pin(cid);
       return { ...pin, followerCopies: await daemons.followerCopies(pin) };

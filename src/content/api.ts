@@ -261,6 +261,12 @@ export interface PlainOperations {
   usage(): { bytesStored: number; bytesFree: number; blocks: number };
 }
 
+export interface ListOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Gets the number of entries after each page. An error that it throws ends the listing. */
+  readonly onGrown?: (entries: number) => void;
+}
+
 export interface ContentEngine extends Remote<PlainOperations> {
   readonly name: 'embedded' | 'kubo' | 'ipfs-cluster';
   start(): Promise<void>;
@@ -323,11 +329,7 @@ export interface ContentEngine extends Remote<PlainOperations> {
   /** The whole DAG as a CAR stream, for another engine; fetches what is missing, as `cat` does. */
   car(cid: CidText, options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
   /** Lists the tree below `path` in order, or throws `too-large`. Use `cat` to read the files. */
-  ls(
-    cid: CidText,
-    path: string,
-    options: { timeoutMs: Ms; signal?: AbortSignal | undefined },
-  ): Promise<Listing[]>;
+  ls(cid: CidText, path: string, options: ListOptions & { timeoutMs: Ms }): Promise<Listing[]>;
   /**
    * Streams the blocks of these pins as one CAR, including pins that are removed meanwhile. Fetches
    * missing blocks as `cat` does. The CAR lists every root, even one whose DAG is incomplete, so

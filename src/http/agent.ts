@@ -8,6 +8,7 @@ import type {
   BlockPlace,
   FolderOrder,
   ListedFile,
+  ListOptions,
   PeekedFile,
   SortedPage,
   Span,
@@ -60,7 +61,7 @@ export interface Agent extends CatalogReader, Pick<PinsetDeps, 'clusterWallMs' |
   ls(
     cid: CidText,
     path: string,
-    signal?: AbortSignal,
+    options?: ListOptions,
   ): Promise<{ path: string; type: 'file' | 'directory'; bytes: number }[]>;
   /** One member with its resources and the age of its health record, or null. */
   member(name: string): Promise<MemberDetail | null>;

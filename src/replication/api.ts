@@ -6,6 +6,7 @@ import type {
   ContentEngine,
   FolderOrder,
   ListedFile,
+  ListOptions,
   PeekedFile,
   Provider,
   Span,
@@ -39,7 +40,7 @@ export interface Replication {
   sortedPage(folder: BlockPlace, order: FolderOrder): ReturnType<ContentEngine['sortedPage']>;
   readonly distinctBytes: ContentEngine['distinctBytes'];
   car(cid: CidText): AsyncIterable<Uint8Array>;
-  ls(cid: CidText, path: string, signal?: AbortSignal): ReturnType<ContentEngine['ls']>;
+  ls(cid: CidText, path: string, options?: ListOptions): ReturnType<ContentEngine['ls']>;
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
   /** The blocks of these pins as a CAR, as far as they can be had; for a backup. */

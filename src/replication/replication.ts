@@ -305,9 +305,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
       yield* engine.catEach(files, { timeoutMs: readTimeoutMs });
     },
     car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }),
-    ls: async (cid, path, signal) => {
+    ls: async (cid, path, options) => {
       await started();
-      return engine.ls(cid, path, { timeoutMs: readTimeoutMs, signal });
+      return engine.ls(cid, path, { ...options, timeoutMs: readTimeoutMs });
     },
     pin: reports.pin,
     pins: reports.pins,

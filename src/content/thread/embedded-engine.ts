@@ -416,7 +416,10 @@ export function createEmbeddedEngine(
     car: (cid, { timeoutMs }) => received('car', cid, { timeoutMs }),
     ls: async (cid, path, how) => {
       const listing: Listing[] = [];
-      for await (const page of received('ls', { cid, path }, how)) listing.push(...entriesIn(page));
+      for await (const page of received('ls', { cid, path }, how)) {
+        listing.push(...entriesIn(page));
+        how.onGrown?.(listing.length);
+      }
       return listing;
     },
     pin,

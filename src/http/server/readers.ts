@@ -40,8 +40,10 @@ export interface Reader {
   /** Aborted when the response has ended or the client has left. */
   readonly signal: AbortSignal;
   readonly share: ReadShare;
-  /** Reserves the buffers for a body of this size, and for a listing. Throws `overloaded`. */
-  reserve(bodyBytes: number, listedEntries?: number): void;
+  /** Reserves the buffers for a body of this size. Throws `overloaded`. */
+  reserve(bodyBytes: number): void;
+  /** Reserves room for a listing that has grown to this many entries. Throws `overloaded`. */
+  reserveListing(entries: number): void;
 }
 
 /** Throws `overloaded`. The reader is released when its response ends. */
@@ -128,22 +130,38 @@ export function createReaders(
     response.on('drain', () => {
       own.movedMs = nowMs();
     });
+    let listingBytes = 0;
+
+    /** A refusal frees the reader's bytes at once, so one of several listings gets through. */
+    function take(bytes: number): void {
+      const limit = own.bytes + bytes > mebibyte ? largeBytesMax : bytesMax;
+      try {
+        makeRoom(
+          () => usedBytes + bytes <= limit,
+          () => overShare(admitted, (reader) => reader.bytes, client, bytes),
+        );
+      } catch (thrown) {
+        usedBytes -= own.bytes;
+        own.bytes = 0;
+        throw thrown;
+      }
+      usedBytes += bytes;
+      own.bytes += bytes;
+      own.movedMs = nowMs();
+    }
+
     return {
       signal: ended.signal,
       share,
-      reserve: (bodyBytes, listedEntries = 0) => {
+      reserve: (bodyBytes) => {
         ended.signal.throwIfAborted();
-        if (request.method === 'HEAD') return;
-        const bytes =
-          Math.min(bodyBytes, streamBytesMax) +
-          Math.min(listedEntries * listedEntryBytes, listingBytesMax);
-        makeRoom(
-          () => usedBytes + bytes <= (bytes > mebibyte ? largeBytesMax : bytesMax),
-          () => overShare(admitted, (reader) => reader.bytes, client, bytes),
-        );
-        usedBytes += bytes;
-        own.bytes += bytes;
-        own.movedMs = nowMs();
+        if (request.method !== 'HEAD') take(Math.min(bodyBytes, streamBytesMax));
+      },
+      reserveListing: (entries) => {
+        ended.signal.throwIfAborted();
+        const bytes = entries > 1 ? Math.min(entries * listedEntryBytes, listingBytesMax) : 0;
+        if (bytes > listingBytes) take(bytes - listingBytes);
+        listingBytes = bytes;
       },
     };
   };

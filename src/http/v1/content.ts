@@ -245,9 +245,9 @@ async function get(
   const peeked = at.list || request.method === 'HEAD' ? null : await agent.peek(cid, path);
   const items: readonly Listing[] = peeked
     ? [peeked.file]
-    : await agent.ls(cid, path, reader.signal);
+    : await agent.ls(cid, path, { signal: reader.signal, onGrown: reader.reserveListing });
   const bodyBytes = at.list ? 0 : items.reduce((sum, { bytes }) => sum + bytes, 0);
-  reader.reserve(bodyBytes, items.length > 1 ? items.length : 0);
+  reader.reserve(bodyBytes);
   const listing: Sent<'ContentListing'> = { cid, path, items };
   if (at.list && items.length <= pageEntries) return listing;
   if (at.list)

@@ -71,6 +71,24 @@ test('a download that has stalled gives way to a new one', async () => {
   expect(admitted.flatMap(({ response }, at) => (response.destroyed ? at : []))).toEqual([5]);
 });
 
+test('of three large listings that grow together, two are refused early', async () => {
+  const { admitted, countAdmitted } = await serve();
+  await countAdmitted(3, 0);
+  const reached = new Map(admitted.map(({ reader }) => [reader, 0]));
+  const growing = new Set(reached.keys());
+  for (let entries = 2000; entries <= 1_000_000; entries += 2000)
+    for (const reader of growing) {
+      try {
+        reader.reserveListing(entries);
+        reached.set(reader, entries);
+      } catch (thrown) {
+        expect(thrown).toMatchObject({ code: 'overloaded' });
+        growing.delete(reader);
+      }
+    }
+  expect([...reached.values()].sort((a, b) => a - b)).toEqual([64_000, 98_000, 1_000_000]);
+});
+
 test.each([
   ['bytes', { readersMax: 100, largeBytesMax: 24 * 2 ** 20 }],
   ['readers', { readersMax: 6, largeBytesMax: Infinity }],
