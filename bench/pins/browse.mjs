@@ -16,7 +16,14 @@ import { actingLeader, pageOf, until } from '../../src/cli/demo/wait.ts';
 import { rawCode } from '../../src/content/formats/cid-text.ts';
 import { command, startCluster } from '../harness/cluster.mjs';
 import { median, row } from '../harness/figures.mjs';
-import { allReporting, allVerified, config, countOf, hourMs, secondsOf } from './pins-load.mjs';
+import {
+  allReporting,
+  allVerified,
+  countOf,
+  hourMs,
+  restingConfig,
+  secondsOf,
+} from './pins-load.mjs';
 import { seedPins } from './pins-seed.mjs';
 
 const pageSize = 50;
@@ -68,7 +75,7 @@ export async function run({ count: given, rounds, say }) {
   const count = countOf(given, 100_000);
   execFileSync(join(import.meta.dirname, '../../scripts/install-peers'), ['chromium']);
   const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
-  const three = await startCluster(say, config);
+  const three = await startCluster(say, restingConfig);
   const { cluster, ending } = three;
   const { nodes } = cluster;
   let browser = null;

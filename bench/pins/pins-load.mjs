@@ -15,6 +15,12 @@ export const config = {
   index: { enabled: false },
   timing: { repairGraceMs: 5000, holdMs: hourMs },
 };
+/** For seeded pins, which must rest. A start takes longer than the short grace time above. */
+export const restingConfig = {
+  ...config,
+  timing: { holdMs: hourMs },
+  replication: { rebalance: false },
+};
 
 /** The value of `--count`. */
 export function countOf(given, usual) {

@@ -7,10 +7,10 @@ import { quantile, row } from '../harness/figures.mjs';
 import {
   allReporting,
   allVerified,
-  config,
   countOf,
   hourMs,
   memoryMB,
+  restingConfig,
   secondsOf,
   summaryWhere,
 } from './pins-load.mjs';
@@ -36,7 +36,7 @@ function ready(node) {
 
 export async function run({ count: given, say }) {
   const count = countOf(given, 1_000_000);
-  const three = await startCluster(say, config);
+  const three = await startCluster(say, restingConfig);
   const { cluster, ending } = three;
   const { nodes } = cluster;
   try {
