@@ -1,6 +1,6 @@
 // Installs a Node where the package `node` has installed none, or one for the wrong platform. That
-// package wants a build of exactly its own version, which for macOS often does not exist, and it
-// ignores `npm install --os --cpu`. Runs on Node 20.
+// package wants a build of exactly its own version, which for macOS often does not exist. It
+// ignores `npm install --os --cpu`, and fails under npm 11's `--allow-scripts`. Runs on Node 20.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,6 +27,8 @@ export function installNode(root, os, cpu) {
     const wanted = `${name}@${optionalDependencies.node}`;
     const { status } = spawnSync('npm', ['install', ...flags, wanted], {
       cwd: root,
+      // npm passes a global install's --allow-scripts on, and refuses that setting in a project.
+      env: { ...process.env, npm_config_allow_scripts: '' },
       stdio: ['ignore', 2, 2],
     });
     if (status !== 0) return null;

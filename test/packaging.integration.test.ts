@@ -140,3 +140,18 @@ test('a command whose install script was blocked prints how to run that script',
   const advice = stderr.split('\n').at(-1) ?? '';
   expect((await execa('sh', ['-c', advice])).stdout).toBe('completed');
 });
+
+test("Node is installed under a global install's --allow-scripts", async () => {
+  write('build/package/package.json', { name: 'node-linux-x64', version: '24.16.0' });
+  write('build/package/bin/node', 'a build of Node');
+  const file = join(root, 'build/node.tgz');
+  await execa('tar', ['-C', dirname(file), '-czf', file, 'package']);
+  write('package.json', { optionalDependencies: { node: `file:${file}` } });
+  const script = `
+    const { installNode } = await import(process.argv[1]);
+    installNode(process.argv[2], 'linux', 'x64');`;
+  const args = ['-e', script, join(repository, 'scripts/install-node.mjs'), root];
+  const env = { npm_config_global: 'true', npm_config_allow_scripts: 'node' };
+  await execa(process.execPath, ['--input-type=module', ...args], { env });
+  expect(read('node_modules/.node/bin/node')).toBe('a build of Node');
+});
