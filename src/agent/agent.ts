@@ -9,7 +9,6 @@ import type { Config } from '../node/config/config.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { startCatalogChecks } from '../node/replica/catalog-check.ts';
 import { startTracing } from '../node/telemetry/start-tracing.ts';
-import { createStateVersionRaise } from '../operations/update/legacy/state-version.ts';
 import { serveEdits } from '../pinset/names/edit-relay.ts';
 import { createPinset } from '../pinset/pinset.ts';
 import { bestGatewayOf, type PublicAddress } from '../pinset/public/address.ts';
@@ -57,8 +56,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
       services.health,
       services.view,
       services.maintenance,
-      services.mayWriteNewFormats,
-      { ...stateVersionRaise(context, services), stopsInBackground: true },
+      { ...services.features, stopsInBackground: true },
       services.replication,
       contentEngine(context, services),
       maintenanceRounds(services),
@@ -124,20 +122,6 @@ function contentEngine({ onFailure }: Context, { replication }: Services): Part 
     },
   };
 }
-
-const stateVersionRaise = ({ onFailure }: Context, services: Services): Part =>
-  createService(
-    () => {
-      const loop = createStateVersionRaise(
-        started(services.node),
-        started(services.mayWriteNewFormats),
-        (error) => onFailure('the state version was not raised', error),
-      );
-      loop.start();
-      return loop;
-    },
-    (loop) => loop.stop(),
-  );
 
 const maintenanceRounds = ({ maintenance }: Services): Part => ({
   start: () => started(maintenance).maintenanceState.start(),

@@ -26,7 +26,10 @@ export function createFacade(context: Context, services: Services): Facade {
     whatIf: () => joined(services.whatIf),
     stores: content,
     copiesDefault: config.replication,
-    mayWriteNewFormats: async (format) => joined(services.mayWriteNewFormats)(format),
+    features: {
+      has: async (feature) => joined(services.features).has(feature),
+      require: async (feature) => joined(services.features).require(feature),
+    },
     add: async (entries, how, plan) => content().add(entries, how, plan),
     addCar: async (car, how, plan) => content().addCar(car, how, plan),
     waitForCopies: async (wanted) => content().waitForCopies(wanted),

@@ -2,8 +2,10 @@
  * Wires the agent's services to each other. Creating them starts nothing: agent.ts lists the order.
  * A service reads one that starts before it with `started`, and any other with `current`.
  */
+import { existsSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { rowFileOf } from '../content/stores/embedded/block-rows.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
 import { createGossipedFigures } from '../monitoring/figures.ts';
@@ -22,10 +24,8 @@ import {
   type DaemonServices,
 } from '../operations/daemons/daemon-services.ts';
 import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
-import {
-  createNewFormatsGate,
-  type MayWriteNewFormats,
-} from '../operations/update/legacy/new-formats-gate.ts';
+import { createFallback } from '../operations/update/fallback.ts';
+import { createFeatureGate, type FeatureGate } from '../operations/update/feature-gate.ts';
 import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
@@ -46,7 +46,9 @@ export interface Services {
   readonly health: Service<HealthWatch>;
   readonly view: Service<NodeView>;
   readonly maintenance: Service<Maintenance>;
-  readonly mayWriteNewFormats: Service<MayWriteNewFormats>;
+  readonly features: Service<FeatureGate>;
+  /** The version to which this node returns if the trial of its update fails. */
+  readonly fallback: () => string | null;
   readonly replication: Service<Replication>;
   readonly search: Service<Search>;
   readonly whatIf: Service<WhatIf>;
@@ -99,7 +101,11 @@ export function createServices(context: Context): Services {
     health: createService(() => healthOf(context, services)),
     view: createService(() => viewOf(context, services)),
     maintenance: createService(() => maintenanceOf(context, services)),
-    mayWriteNewFormats: createService(() => createNewFormatsGate(started(node), folder)),
+    fallback: createFallback(folder.path),
+    features: createService(
+      () => featuresOf(context, services),
+      (features) => features.stop(),
+    ),
     replication: createService(() => replicationOf(context, services)),
     search: createService(
       () => searchOf(context, services),
@@ -128,6 +134,7 @@ function createStarter(context: Context, services: () => Services): NodeStarter 
     ...commonOf(context),
     storeReturn: context.options.storeReturn ?? null,
     statusUrl: () => context.state.statusUrl,
+    fallback: () => services().fallback(),
     onRefused: ({ peer, name, what, code, detail }) =>
       event('peer-refused', { peer, name, what, code, detail: detail.slice(0, 300) }),
     onCertified: () => services().announcer.now(),
@@ -148,7 +155,8 @@ function createAnnouncer(context: Context, services: () => Services): Services['
     const node = services().node.current();
     if (node === null || context.stopping.aborted) return;
     const provider = services().replication.current()?.provider() ?? null;
-    announce(node, { provider, statusUrl: context.state.statusUrl }, context.onFailure);
+    const fallback = services().fallback();
+    announce(node, { provider, fallback, statusUrl: context.state.statusUrl }, context.onFailure);
     clearTimeout(timer);
     timer = setTimeout(now, announceAgainMs(node.directory.configuration().members.length));
   }
@@ -233,6 +241,18 @@ function maintenanceOf(context: Context, services: Services): Maintenance {
   });
 }
 
+function featuresOf({ folder, onFailure }: Context, services: Services): FeatureGate {
+  const features = createFeatureGate({
+    node: started(services.node),
+    fallback: services.fallback,
+    onSettled: services.announcer.now,
+    hasBlockRows: existsSync(rowFileOf(folder.contentDir)),
+    onFailure,
+  });
+  features.start();
+  return features;
+}
+
 function replicationOf(context: Context, services: Services): Replication {
   const node = started(services.node);
   const { maintenanceState } = started(services.maintenance);
@@ -242,7 +262,7 @@ function replicationOf(context: Context, services: Services): Replication {
     daemons: services.daemons,
     incarnation: node.mesh.incarnation,
     health: started(services.health),
-    mayWriteNewFormats: started(services.mayWriteNewFormats),
+    features: started(services.features),
     paused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,
     isStopReserved: maintenanceState.isStopReserved,
@@ -267,7 +287,7 @@ function searchOf(context: Context, services: Services): Search {
     reserveBytes: config.content.reserveBytes,
     health: started(services.health),
     content: started(services.replication),
-    mayWriteNewFormats: started(services.mayWriteNewFormats),
+    features: started(services.features),
     isPaused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,
   });

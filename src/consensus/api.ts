@@ -259,6 +259,8 @@ export interface ConsensusOptions {
   readonly prng: Prng;
   /** True for the first start of the node that creates the cluster. */
   readonly bootstrap: boolean;
+  /** The state version with which `bootstrap` creates the cluster. @default 1 */
+  readonly firstStateVersion?: number;
   readonly restored: Restored;
   readonly now: Now;
   readonly limits?: Limits;

@@ -127,8 +127,9 @@ export function createConsensus(options: ConsensusOptions): Consensus {
 
 /** The first node of a cluster writes the first configuration, with itself as the only voter. */
 function bootstrap(core: RaftState): void {
-  const { certificate, id } = core.options;
-  const data = encodeConfiguration({ members: [certificate], voters: [id], outgoing: null });
+  const { certificate, id, firstStateVersion: stateVersion } = core.options;
+  const first = { members: [certificate], voters: [id], outgoing: null };
+  const data = encodeConfiguration(stateVersion === undefined ? first : { ...first, stateVersion });
   saveHardState(core, { term: 1, vote: id });
   core.out.append(core.log.append(1, 'config', data));
   const { index, configuration } = core.log.configured;

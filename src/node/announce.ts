@@ -15,9 +15,15 @@ const announceEveryMs: Ms = 60_000;
 export const announceAgainMs = (members: number): Ms =>
   republishIntervalMs(announceEveryMs, members);
 
+interface Announced {
+  readonly provider: Provider | null;
+  readonly statusUrl: string | null;
+  readonly fallback: string | null;
+}
+
 export function announce(
   node: Pick<Node, 'trust' | 'mesh'>,
-  { provider, statusUrl }: { provider: Provider | null; statusUrl: string | null },
+  { provider, statusUrl, fallback }: Announced,
   onFailure: (text: string, error: unknown) => void,
 ): void {
   const { text, member } = node.trust.own();
@@ -31,6 +37,7 @@ export function announce(
     statusUrl,
     content: provider && { ...provider, addresses: [...provider.addresses] },
     version,
+    ...(fallback !== null && { fallback }),
     release: ownRelease,
     incarnation: node.mesh.incarnation,
     certificate: text,

@@ -41,6 +41,7 @@ export type IdentityDeps = Pick<
   MembershipDeps,
   | 'cluster'
   | 'statusUrl'
+  | 'fallback'
   | 'strayed'
   | 'returned'
   | 'learnEpoch'

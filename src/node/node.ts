@@ -44,6 +44,8 @@ export interface NodeDeps {
   readonly metrics: AgentMetrics;
   readonly storeReturn: DiskRecovery | null;
   readonly statusUrl: () => string | null;
+  /** The version to which this node returns if the trial of its update fails. */
+  readonly fallback: () => string | null;
   readonly event: EmitEvent;
   readonly onRefused: (refusal: LastRefusal) => void;
   /** This node has a new certificate with another role or zone. */

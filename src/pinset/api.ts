@@ -4,6 +4,7 @@ import type { Copies } from '../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
 import type { BlockPlace, DistinctBytes } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
+import type { Features } from '../node/features.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { IdentityApi } from '../node/trust/api.ts';
@@ -86,8 +87,7 @@ export interface PinsetDeps extends CatalogReader, Adding {
   replication(): ReplicationSummary | null;
   /** The copies of a new pin whose request names none. They follow the cluster-wide settings. */
   readonly copiesDefault: Copies;
-  /** Whether no member runs a release before 0.3 (or 0.4), or can be rolled back to one. */
-  mayWriteNewFormats(format?: 3 | 4): Promise<boolean>;
+  readonly features: Features;
   /**
    * The time from which a pin's expiry is counted: this node's clock, or the voters' clocks if they
    * are later. Throws `unavailable` while too few of those are known.

@@ -8,6 +8,7 @@ import type { Daemons } from '../daemons/local-daemons.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
+import type { Features } from '../node/features.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { EmitEvent } from '../wire/event.ts';
@@ -35,8 +36,7 @@ export interface ReplicationDeps {
   /** Identifies this process among the node's starts. */
   readonly incarnation: number;
   readonly health: Pick<HealthWatch, 'of' | 'flaps'>;
-  /** Whether no member runs a release that lacks this format, or can be rolled back to one. */
-  readonly mayWriteNewFormats: (format: 3 | 4) => Promise<boolean>;
+  readonly features: Features;
   /** No automatic action may be carried out now. */
   readonly paused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;

@@ -61,7 +61,7 @@ function createPeerRecovery(daemons: Pick<Daemons, 'one'>) {
 export interface NodeEngineDeps
   extends Pick<
     ReplicationDeps,
-    'config' | 'daemons' | 'folder' | 'event' | 'onKubo' | 'onFailure' | 'mayWriteNewFormats'
+    'config' | 'daemons' | 'folder' | 'event' | 'onKubo' | 'onFailure' | 'features'
   > {
   readonly node: Pick<ReplicationDeps['node'], 'networkKeys' | 'member' | 'directory'>;
 }
@@ -109,8 +109,8 @@ export function createNodeEngine(
   const format = createReconcileLoop({
     periodMs: formatCheckMs,
     run: async () => {
-      if (await deps.mayWriteNewFormats(4)) thread.setFormat(4);
-      else thread.setFormat((await deps.mayWriteNewFormats(3)) ? 3 : 2);
+      if (await deps.features.has('block-links')) thread.setFormat(4);
+      else thread.setFormat((await deps.features.has('block-rows')) ? 3 : 2);
     },
     onFailure: (error) => deps.onFailure("the store's format was not chosen", error),
   });

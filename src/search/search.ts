@@ -11,6 +11,7 @@ import { asAgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Finding } from '../health/rules/score.ts';
 import type { IndexConfig } from '../node/config/search-schema.ts';
+import type { Features } from '../node/features.ts';
 import type { Node } from '../node/node.ts';
 import { freeBytesOf } from '../system/disk-space.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
@@ -52,8 +53,7 @@ export interface SearchDeps {
   readonly clock: Clock;
   readonly health: Pick<HealthWatch, 'of'>;
   readonly content: IndexerDeps['content'] & PackContent & PackUpkeepDeps['copies'];
-  /** Packs are of format 3, and layers of format 4. */
-  readonly mayWriteNewFormats: (format?: 3 | 4) => Promise<boolean>;
+  readonly features: Features;
   readonly isPaused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly event: EmitEvent;
@@ -122,7 +122,7 @@ export function startSearch(deps: SearchDeps): Search {
   const ownAnswer = async (): Promise<IndexerAnswer> => ({
     model: embedder.isUsable() ? embedder.model : null,
     indexer: indexerVersion,
-    packs: await deps.mayWriteNewFormats(),
+    packs: await deps.features.has('search-packs'),
   });
   if (config.enabled)
     node.peers.serve(indexerRequest, 'member', async () => encodeNodeMessage(await ownAnswer()));
@@ -178,8 +178,8 @@ export function startSearch(deps: SearchDeps): Search {
     room,
     packs,
     packStore,
-    mayWriteNewFormats: deps.mayWriteNewFormats,
-    mayLayer: async () => hasFiles && deps.mayWriteNewFormats(4),
+    mayPack: () => deps.features.has('search-packs'),
+    mayLayer: async () => hasFiles && deps.features.has('search-layers'),
     content: deps.content,
     isPaused: deps.isPaused,
     onChange: () => working.trigger(),

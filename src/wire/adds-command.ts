@@ -4,9 +4,9 @@
  */
 import type { CidText, LogIndex } from '../base/brand.ts';
 import type { Command, CommandOf, CommandResult, SimpleCommand } from './command.ts';
+import { releaseOf, stateVersionFor } from './features.ts';
 
-/** The state version from which the command may be proposed. */
-export const addsStateVersion = 2;
+export const addsStateVersion: number = stateVersionFor(releaseOf('shared-adds'));
 
 export type Add = CommandOf<'adds'>['adds'][number];
 

@@ -11,8 +11,8 @@ import { checked, fromCbor } from './decode-checked.ts';
 import { type Declared, peerId } from './fields.ts';
 import { certificateSchema, roles } from './member.ts';
 
-/** The newest state that this program understands. */
-export const stateVersionKnown = 2;
+/** The newest state that this program understands. `features.ts` maps releases to states. */
+export const stateVersionKnown = 3;
 
 /**
  * What a node must understand to apply entries under this configuration. Raised by an entry, once

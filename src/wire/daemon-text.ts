@@ -23,9 +23,6 @@ const states = new Map([
 /** Follows the daemon's name: "kubo keeps crashing". */
 export const daemonStateText = (state: string): string => states.get(state) ?? `is ${state}`;
 
-/** Whether a member of this release answers for its daemons over the mesh. */
-export const relaysDaemons = (version: string | null): boolean => !/^0\.[12]\./.test(version ?? '');
-
 /** "kubo keeps crashing, Lotus is running", from the states by type. */
 export const daemonsText = (daemons: Readonly<Record<string, string>>): string =>
   Object.entries(daemons)

@@ -61,6 +61,8 @@ export const helloSchema = z.looseObject({
   epochNumber: z.int().min(0).default(0),
   parentEpoch: hex32.nullable().default(null),
   version: z.string().max(64),
+  /** The version to which the sender returns if the trial of its update fails. */
+  fallback: z.string().max(64).optional(),
   statusUrl: z.string().max(512).nullable(),
   addresses: z.array(address).max(16),
   leader: peerId.nullable(),

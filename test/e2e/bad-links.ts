@@ -6,7 +6,8 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
 import { networkInterfaces } from 'node:os';
 import { line } from '../chaos/shell.ts';
-import { type Cluster, createCluster, getJson, until } from './cluster.ts';
+import { type Cluster, getJson, until } from './cluster.ts';
+import { createMixedCluster } from './mixed-cluster.ts';
 import { addFile, copiesOn, pinOf } from './pins.ts';
 
 const [scenario = '', olderProgram] = process.argv.slice(2);
@@ -20,14 +21,12 @@ const replacedWithinMs = 30_000;
 const patience = { deadlineMs: 120_000, everyMs: 250 };
 
 async function start(names: readonly string[], older: string): Promise<Cluster> {
-  const cluster = await createCluster({
-    names,
-    configOf: (name) => ({ content: { port: contentPorts.get(name) } }),
-    programOf: (name) => (name === older ? olderProgram : undefined),
-  });
+  const cluster = await createMixedCluster(
+    { names, configOf: (name) => ({ content: { port: contentPorts.get(name) } }) },
+    new Map(olderProgram === undefined ? [] : [[older, olderProgram]]),
+  );
   started.push(cluster);
-  cluster.startAll();
-  await cluster.leader();
+  await cluster.startMixed();
   return cluster;
 }
 

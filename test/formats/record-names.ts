@@ -17,6 +17,7 @@ import { renewRecord } from '../../src/pinset/names/ipns-keys.ts';
 import type { Command } from '../../src/wire/command.ts';
 import { temporaryName } from '../../src/wire/reserved-keys.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
+import { allFeatures } from '../unit/features.ts';
 import { editedCids, recordedCids } from './recorded-names.ts';
 
 const target = present(process.argv[2], 'the folder of the recording');
@@ -48,7 +49,7 @@ const agent = {
   copiesDefault: { min: 2, max: 3 },
   freshness: () => ({ appliedIndex: bench.log.index() }),
   status: async () => ({ members: [] }),
-  mayWriteNewFormats: async () => true,
+  features: allFeatures,
   search: () => search,
   clusterWallMs: () => 0,
   identity: () => ({ vault }),

@@ -5,32 +5,30 @@ import { request } from 'undici';
 import { expect, onTestFinished, test } from 'vitest';
 import { type Client, createClient, type InputOf } from '../../src/client/index.ts';
 import { nobodysCid } from '../conformance/content.ts';
-import { createCluster, freePorts } from '../e2e/cluster.ts';
+import { freePorts } from '../e2e/cluster.ts';
 import { jsonOf, runCommand } from '../e2e/command.ts';
+import { createMixedCluster } from '../e2e/mixed-cluster.ts';
 import { programOfCommit, releasedCommits } from './releases.ts';
 
 const deadline = { timeout: 60_000, interval: 100 };
 
 test('a name waits for the last upgrade, and an old member counts its holds', async () => {
-  const released = programOfCommit(releasedCommits['0.2.0']);
-  let isOld = true;
-  const cluster = await createCluster({
-    names: ['master-1', 'master-2', 'worker-1'],
-    programOf: (name) => (name === 'worker-1' && isOld ? released : undefined),
-  });
+  const programs = new Map([['worker-1', programOfCommit(releasedCommits['0.2.0'])]]);
+  const names = ['master-1', 'master-2', 'worker-1'];
+  const cluster = await createMixedCluster({ names }, programs);
   onTestFinished(cluster.stop);
   const clientOf = (name: string) => {
     const client = createClient({ urls: [cluster.node(name).url], token: cluster.token(name) });
     onTestFinished(() => client.close());
     return client;
   };
-  async function restartWorker(asOld: boolean): Promise<void> {
+  async function restartWorker(release: keyof typeof releasedCommits): Promise<void> {
     await cluster.signal('worker-1', 'SIGTERM');
-    isOld = asOld;
+    programs.set('worker-1', programOfCommit(releasedCommits[release]));
     cluster.start('worker-1');
     await cluster.leader();
   }
-  cluster.startAll();
+  await cluster.startMixed();
   await cluster.voters(3);
   await cluster.leader();
   const master = clientOf('master-1');
@@ -39,10 +37,10 @@ test('a name waits for the last upgrade, and an old member counts its holds', as
   const set = () => master.putName({ name: 'site', body: { cid } });
   await expect(set()).rejects.toThrow('release 0.3');
 
-  await restartWorker(false);
+  await restartWorker('0.3.0');
   await expect.poll(set, deadline).toMatchObject({ cid });
 
-  await restartWorker(true);
+  await restartWorker('0.2.0');
   const authorization = `Bearer ${cluster.token('worker-1')}`;
   const requests = `${cluster.node('worker-1').url}/pinning/pins`;
   const made = await fetch(requests, {
@@ -63,14 +61,15 @@ test("a site's settings beside release 0.3.0, whose gateway shows no more than w
   const released = programOfCommit(releasedCommits['0.3.0']);
   const names = ['master-1', 'worker-1'];
   const ports = await freePorts(2);
-  const cluster = await createCluster({
-    names,
-    programOf: (name) => (name === 'worker-1' ? released : undefined),
-    configOf: (name) => ({ gateway: { port: ports[names.indexOf(name)], host: '127.0.0.1' } }),
-  });
+  const cluster = await createMixedCluster(
+    {
+      names,
+      configOf: (name) => ({ gateway: { port: ports[names.indexOf(name)], host: '127.0.0.1' } }),
+    },
+    new Map([['worker-1', released]]),
+  );
   onTestFinished(cluster.stop);
-  cluster.startAll();
-  await cluster.leader();
+  await cluster.startMixed();
   const [fresh, old] = names.map((name) => {
     const client = createClient({ urls: [cluster.node(name).url], token: cluster.token(name) });
     onTestFinished(() => client.close());
@@ -98,7 +97,7 @@ test("a site's settings beside release 0.3.0, whose gateway shows no more than w
   const domain = ['a.example', 'b.example'];
   const site = { cid: one, public: true, domain, previousFilesMs: 3_600_000 };
   await expect.poll(() => set(fresh, site), deadline).toMatchObject({ domains: domain });
-  await expect(set(fresh, { cid: one, listing: false })).rejects.toThrow('unlike worker-1');
+  await expect(set(fresh, { cid: one, listing: false })).rejects.toThrow('worker-1 runs 0.3.0');
   await set(fresh, { cid: two });
   await expect.poll(statusesOf('a.example', '1.js'), deadline).toEqual([200, 404]);
   expect(await statusesOf('b.example', '2.js')()).toEqual([301, 404]);

@@ -14,8 +14,8 @@ const deadline = { timeout: 90_000, interval: 250 };
 
 async function startOld(names: string[]) {
   const released = programOfCommit(releasedCommits['0.3.0']);
-  const upgraded = new Set<string>();
-  const programOf = (name: string) => (upgraded.has(name) ? undefined : released);
+  const programs = new Map<string, string | undefined>(names.map((name) => [name, released]));
+  const programOf = (name: string) => programs.get(name);
   const cluster = await createCluster({ names, programOf, timing: { holdMs: 1000 } });
   onTestFinished(cluster.stop);
   cluster.startAll();
@@ -37,10 +37,10 @@ async function startOld(names: string[]) {
     await expect.poll(async () => versions.push(await cidOf()), deadline).toBeGreaterThan(0);
   }
 
-  async function restart(name: string, isNew: boolean): Promise<void> {
+  /** Without a commit, the node gets the current program. */
+  async function restart(name: string, commit?: string): Promise<void> {
     await cluster.signal(name, 'SIGTERM');
-    if (isNew) upgraded.add(name);
-    else upgraded.delete(name);
+    programs.set(name, commit && programOfCommit(commit));
     cluster.start(name);
     await cluster.leader();
   }
@@ -83,7 +83,7 @@ test('a cluster upgrades node by node under adds and syncs', async () => {
     );
     const burst = startBurst(bursts, [other], 300);
     onTestFinished(burst.stop);
-    await restart(name, true);
+    await restart(name);
     await cluster.voters(3);
     for (const entry of [name, other]) await sync(entry);
     await burst.stop();
@@ -108,11 +108,12 @@ test('a node that goes back by hand, and forward again, keeps every block', asyn
   const name = 'master-1';
   const { cluster, sync, restart, expectWholeAfterCollection } = await startOld([name]);
   await sync(name);
-  await restart(name, true);
+  // An idle release 0.4.0 drops the lists, but leaves the log readable for 0.3.0.
+  await restart(name, '27eccfe7');
   await expect.poll(() => listRowsOf(cluster, name), deadline).toBe(0);
-  for (const isNew of [false, true]) {
+  for (const commit of [releasedCommits['0.3.0'], undefined]) {
     await sync(name);
-    await restart(name, isNew);
+    await restart(name, commit);
     await expectWholeAfterCollection();
   }
 });

@@ -9,6 +9,7 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { z } from 'zod';
 import { errorText } from '../../base/error.ts';
+import { isOlder } from '../../base/version-order.ts';
 import { readTar } from '../../content/formats/tar-folder.ts';
 import { createBudget, gibibyte, needRoom } from '../../operations/update/disk-budget.ts';
 import type { Release } from '../../operations/update/state.ts';
@@ -27,12 +28,6 @@ const manifestSchema = z.object({
   optionalDependencies: z.object({ node: z.string().optional() }).default({}),
 });
 type Manifest = z.infer<typeof manifestSchema>;
-
-/** Compares the numbers of two versions; a pre-release counts as its release. */
-export function isOlder(version: string, than: string): boolean {
-  const numbers = (text: string): string => /\d+(\.\d+)*/.exec(text)?.[0] ?? '';
-  return numbers(version).localeCompare(numbers(than), 'en', { numeric: true }) < 0;
-}
 
 function manifestIn(folder: string): Manifest {
   const manifest = readStoredJson(join(folder, 'package.json'), manifestSchema);

@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorText } from '../../base/error.ts';
 import { hideUrlSecrets } from '../../base/secrets.ts';
+import { isOlder } from '../../base/version-order.ts';
 import { ClientError } from '../../client/index.ts';
 import type { UpdateConfig } from '../../node/config/update-schema.ts';
 import { takeLock } from '../../node/datadir/data-folder.ts';
@@ -19,7 +20,7 @@ import { shortId, updateFolder } from '../../system/release.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
-import { install, isOlder, prune } from './install.ts';
+import { install, prune } from './install.ts';
 import { dataFolderOf } from './launcher.ts';
 import { clearRejection, reportFailure, updateStatus } from './local-agent.ts';
 import {

@@ -11,8 +11,9 @@ import type { Ms } from '../../base/brand.ts';
 import { listOf, plural, spanOf } from '../../base/words.ts';
 import { type Severity, severities } from '../../wire/alert-rules.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
-import { daemonStateText, daemonTitle, relaysDaemons } from '../../wire/daemon-text.ts';
+import { daemonStateText, daemonTitle } from '../../wire/daemon-text.ts';
 import { alertText } from '../../wire/event-text.ts';
+import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 import { failingDaemons } from './conditions.ts';
 
@@ -317,7 +318,8 @@ function daemonCommand(situation: Situation, member: MemberSituation, command: s
   const { self, members } = situation;
   if (member.name === self) return run(command);
   const isLeecher = members.some(({ name, role }) => name === self && role === 'leecher');
-  if (isLeecher || !relaysDaemons(member.version)) return `${run(command)} on ${member.name}`;
+  const relays = member.version === null || supports(member.version, 'daemon-relay');
+  if (isLeecher || !relays) return `${run(command)} on ${member.name}`;
   return run(`${command} --node ${member.name}`);
 }
 

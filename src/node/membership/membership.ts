@@ -8,11 +8,14 @@ import type { ClusterId, EpochId, Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { tcpAddress } from '../../base/tcp-address.ts';
+import { isOlder } from '../../base/version-order.ts';
 import type { ConfigurationChange } from '../../consensus/api.ts';
 import type { Mesh } from '../../mesh/api.ts';
 import { pause } from '../../system/deadline.ts';
 import { createMutex } from '../../system/mutex.ts';
 import { version } from '../../system/version.ts';
+import { stateVersionOf } from '../../wire/configuration.ts';
+import { releaseNeededBy } from '../../wire/features.ts';
 import type { Certificate } from '../../wire/member.ts';
 import {
   admitSchema,
@@ -58,6 +61,8 @@ export interface MembershipDeps {
   readonly trust: Verifier;
   readonly cluster: () => Identified;
   readonly statusUrl: () => string | null;
+  /** The version to which this node returns if the trial of its update fails. */
+  readonly fallback: () => string | null;
   readonly leader: () => PeerId | null;
   readonly leads: () => boolean;
   /** A peer of this cluster is in another epoch. */
@@ -112,8 +117,14 @@ export function createMembership(deps: MembershipDeps): Membership {
     return chain.length === 0 ? {} : { chain: [...chain] };
   }
 
+  function fallbackPart(): Pick<Hello, 'fallback'> {
+    const fallback = deps.fallback();
+    return fallback === null ? {} : { fallback };
+  }
+
   const ownHello = (): Hello => ({
     ...chainPart(),
+    ...fallbackPart(),
     protocol: nodeProtocol,
     certificate: trust.own().text,
     ...deps.cluster(),
@@ -195,6 +206,19 @@ export function createMembership(deps: MembershipDeps): Membership {
     return member;
   }
 
+  /** Refuses a newcomer that could not apply the log. Every release gives up on this error code. */
+  function checkNewcomer({ peerId, name }: Certificate): void {
+    const needed = releaseNeededBy(stateVersionOf(directory.configuration()));
+    const runs = directory.infoOf(peerId).version;
+    if (needed === null || runs === null || directory.isMember(peerId)) return;
+    if (!isOlder(runs, needed)) return;
+    throw new AgentError(
+      'cluster-mismatch',
+      `${name} runs release ${runs}, but this cluster needs ${needed} or later; ` +
+        'upgrade it and start it again',
+    );
+  }
+
   async function onAdmit(from: PeerId, body: Uint8Array): Promise<Uint8Array> {
     const admit = decodeNodeMessage('admit', admitSchema, body);
     const own = deps.cluster();
@@ -203,6 +227,7 @@ export function createMembership(deps: MembershipDeps): Membership {
     if (!admit.forwarded && admit.peerId !== from)
       throw new AgentError('forbidden', `${from} asks for ${admit.peerId}`);
     const member = await trust.learn(admit.peerId, admit.certificate);
+    checkNewcomer(member);
     if (deps.leads())
       return encodeNodeMessage({ certificate: await exclusive(() => decide(member)) });
     const leader = deps.leader();

@@ -23,6 +23,8 @@ export interface NodeInfo {
   readonly addresses: readonly string[];
   readonly statusUrl: string | null;
   readonly version: string | null;
+  /** The version to which it returns if the trial of its update fails. */
+  readonly fallback: string | null;
   /** The id of the release that an automatic update installed. */
   readonly release: string | null;
   readonly content: Provider | null;
@@ -64,6 +66,7 @@ interface Mutable {
   addresses: readonly string[];
   statusUrl: string | null;
   version: string | null;
+  fallback: string | null;
   release: string | null;
   content: Provider | null;
   incarnation: number | null;
@@ -91,6 +94,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
       addresses: [],
       statusUrl: null,
       version: null,
+      fallback: null,
       release: null,
       content: null,
       incarnation: null,
@@ -126,6 +130,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
       if (hello.addresses.length > 0) entry.addresses = hello.addresses;
       entry.statusUrl = hello.statusUrl;
       entry.version = hello.version;
+      entry.fallback = hello.fallback ?? null;
       entry.heardMs = nowMs;
       changed();
     },
@@ -143,11 +148,12 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
     },
     gossip: (peer, record, nowMs) => {
       const entry = node(peer);
-      const { version, release, incarnation } = record;
+      const { version, fallback, release, incarnation } = record;
       if (record.addresses.length > 0) entry.addresses = record.addresses;
       entry.statusUrl = record.statusUrl;
       entry.content = record.content;
       if (typeof version === 'string') entry.version = version.slice(0, 64);
+      entry.fallback = typeof fallback === 'string' ? fallback.slice(0, 64) : null;
       entry.release = typeof release === 'string' ? release.slice(0, 64) : null;
       if (typeof incarnation === 'number') entry.incarnation = incarnation;
       entry.heardMs = nowMs;
@@ -173,6 +179,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
         addresses: entry?.addresses ?? [],
         statusUrl: entry?.statusUrl ?? null,
         version: entry?.version ?? null,
+        fallback: entry?.fallback ?? null,
         release: entry?.release ?? null,
         content: entry?.content ?? null,
         incarnation: entry?.incarnation ?? null,

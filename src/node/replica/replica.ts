@@ -24,6 +24,7 @@ import type {
 } from '../../consensus/api.ts';
 import { createConsensus } from '../../consensus/consensus.ts';
 import type { Mesh } from '../../mesh/api.ts';
+import { stateVersionKnown } from '../../wire/configuration.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { Config } from '../config/config.ts';
 import type { MemberFile } from '../datadir/data-folder.ts';
@@ -131,6 +132,7 @@ function makeConsensus(deps: ReplicaDeps): Consensus {
     timing: config.timing,
     prng: createPrng(randomInt(2 ** 48 - 1)),
     bootstrap: member.bootstrap && fresh,
+    firstStateVersion: stateVersionKnown,
     restored: { ...restored, appliedIndex: stores.catalog.appliedIndex() },
     now: clock.now(),
     limits: { trailingEntriesMax: config.log.keepEntries, trailingBytesMax },

@@ -87,7 +87,8 @@ export async function changeName<T>(
 
 async function checkNewName(deps: PinsetDeps): Promise<void> {
   const { value: names } = await deps.query('names.count', {}, localRead);
-  rules.checkNewName(await deps.mayWriteNewFormats(), names);
+  await deps.features.require('names');
+  rules.checkNewName(names);
 }
 
 /** The pin of the current version. A new version inherits its copies and its rule. */
@@ -100,7 +101,7 @@ async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | n
   const { name, gatewayDomain = null } = move;
   const before = old?.settings ?? settingsDefault;
   const after = rules.settingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
-  if (before.listing && !after.listing) rules.checkHiding((await deps.status()).members);
+  if (before.listing && !after.listing) await deps.features.require('hidden-listings');
   for (const { id, host, as } of rules.claimsOf(name, { before, after }, gatewayDomain)) {
     const { value: owner } = await deps.query('names.find', { id }, localRead);
     if (owner !== null && owner.name !== name)

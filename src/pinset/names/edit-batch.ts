@@ -33,7 +33,7 @@ import {
   temporaryPlanOf,
   waitForHolders,
 } from './edit-content.ts';
-import { checkEdit, checkEditors } from './rules.ts';
+import { checkEdit } from './rules.ts';
 
 const attemptsMax = 20;
 /** Copies cost nothing, so a few edits could describe more bytes than a number holds. */
@@ -102,7 +102,7 @@ async function attempt(
 ): Promise<EditOutcome[] | null> {
   const change = { name, timeoutMs: timeoutMsDefault };
   const old = await readName(deps, change);
-  if (old?.versions[0].edit === undefined) checkEditors((await deps.status()).members);
+  if (old?.versions[0].edit === undefined) await deps.features.require('edits');
   const applied = await applyAll(deps, name, old, edits);
   const { root, refusals, hasLoss } = applied;
   if (root === null) {

@@ -6,7 +6,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
-import { listOf } from '../../base/words.ts';
 import { type Holds, holdForName, release } from '../../catalog/holds.ts';
 import {
   domainsOf,
@@ -59,13 +58,7 @@ export function checkVersion(
   throw new ProblemError('conflict', `name ${name} ${state}`, { currentVersion });
 }
 
-export function checkNewName(mayWriteNewFormats: boolean, names: number): void {
-  if (!mayWriteNewFormats)
-    throw new AgentError(
-      'conflict',
-      'a name can be made once every member is known to run release 0.3 or later and none can be ' +
-        "rolled back; earlier releases would remove its pins. See 'bellwether members'",
-    );
+export function checkNewName(names: number): void {
   if (names >= namesMax)
     throw new AgentError('too-large', `the cluster has ${namesMax} names, which is the limit`);
 }
@@ -105,24 +98,6 @@ export function settingsOf(
     throw new AgentError('conflict', `name ${name} cannot both be public and follow another`);
   return settings;
 }
-
-type Members = readonly { readonly name: string; readonly version?: string | null }[];
-
-function checkRelease(members: Members, what: string, otherwise: string): void {
-  const older = members.filter(({ version }) => !version || /^0\.[0-3]\./.test(version));
-  if (older.length === 0) return;
-  throw new AgentError(
-    'conflict',
-    `${what} once every member is known to run release 0.4 or later, unlike ` +
-      `${listOf(older.map(({ name }) => name))}; earlier releases would ${otherwise}`,
-  );
-}
-
-export const checkHiding = (members: Members): void =>
-  checkRelease(members, 'listings can be turned off', 'still show them');
-
-export const checkEditors = (members: Members): void =>
-  checkRelease(members, 'a name can be edited', 'let each edit push a version out of its history');
 
 function checkUnfollowed(name: string, { follow }: NameSettings): void {
   if (follow === null) return;

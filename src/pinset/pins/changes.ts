@@ -94,7 +94,7 @@ export async function fleetOf(
   const usual = deps.copiesDefault;
   if (ruled.every((one) => one?.on === undefined)) return { members: [], usual, takesRules: false };
   const members = await deps.stores().taggedMembers();
-  return { members, usual, takesRules: await deps.mayWriteNewFormats() };
+  return { members, usual, takesRules: await deps.features.has('rules') };
 }
 
 /**

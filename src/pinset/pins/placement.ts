@@ -3,6 +3,7 @@ import { AgentError } from '../../base/error.ts';
 import { listOf, plural } from '../../base/words.ts';
 import { type Copies, copiesOf, type PinRequest } from '../../catalog/pin-request.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
+import { featureRefusal } from '../../wire/features.ts';
 import type { Role } from '../../wire/member.ts';
 import {
   everywhereMax,
@@ -61,11 +62,7 @@ export function placementOf(request: RuleRequest, pin: PlacedPin | null, fleet: 
   const { min, on, everywhere } = request;
   const { members } = fleet;
   const current: PlacedPin = pin ?? fleet.usual;
-  if (on !== undefined && !fleet.takesRules)
-    throw new AgentError(
-      'conflict',
-      'a rule can be set once every member has been updated to release 0.3 or later',
-    );
+  if (on !== undefined && !fleet.takesRules) throw featureRefusal('rules');
   if (everywhere && request.max !== undefined)
     throw refusal('`everywhere` takes the place of `max`: give one of them');
   for (const term of on ?? []) checkTerm(term, members);

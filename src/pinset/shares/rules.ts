@@ -14,10 +14,7 @@ export const shareSecondsMax = 366 * 86_400;
 export const hasEnded = ({ isRemoved, expiresAtMs }: ShareRow, nowMs: Ms): boolean =>
   isRemoved || expiresAtMs <= nowMs;
 
-/** An earlier release would remove a pin that a share holds, and write links to its logs. */
-export function checkNewShare(mayWriteNewFormats: boolean, shares: number): void {
-  if (!mayWriteNewFormats)
-    throw new AgentError('conflict', 'shares need release 0.4 or later on every member');
+export function checkNewShare(shares: number): void {
   if (shares >= sharesMax)
     throw new AgentError('too-large', `there are ${sharesMax} shares; remove one first`);
 }

@@ -67,7 +67,8 @@ export async function createShare(
   { path, ttlMs, by, timeoutMs }: ShareRequest,
 ): Promise<{ share: ShareRow; secret: string }> {
   const how = latestRead(timeoutMs);
-  checkNewShare(await deps.mayWriteNewFormats(4), (await listShares(deps, how)).length);
+  await deps.features.require('shares');
+  checkNewShare((await listShares(deps, how)).length);
   const secret = shareSecretPrefix + randomBytes(shareSecretBytes).toString('hex');
   return commit(proposerOf(deps, { ...plainWrite, timeoutMs }), async () => {
     const { root, ...found } = await locate(deps, path, how);

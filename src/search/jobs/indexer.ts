@@ -36,7 +36,7 @@ export interface IndexerDeps {
   readonly packs: PackReader;
   readonly packStore: PackStore;
   /** False while a member may need the results in the log. */
-  readonly mayWriteNewFormats: () => Promise<boolean>;
+  readonly mayPack: () => Promise<boolean>;
   /** False while a member cannot search layers. */
   readonly mayLayer: () => Promise<boolean>;
   readonly extractor: Extractor;
@@ -151,7 +151,7 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     const isText = job.value.stage === 'text';
     // The packs of a removed base get the copies of a version that shows them.
     const source = pin ?? (await pinsShowing(reader, log.cid))[0] ?? null;
-    const packs = source !== null && (await deps.mayWriteNewFormats());
+    const packs = source !== null && (await deps.mayPack());
     const writePack = packs
       ? packWriterOf(deps.packStore, { ...source, cid: log.cid }, storeWithRoom)
       : null;

@@ -12,6 +12,7 @@ import type { Role } from '../../../src/wire/member.ts';
 import type { PinFields } from '../../../src/wire/pin-fields.ts';
 import { nobodysCid } from '../../conformance/content.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
+import { featuresOf } from '../features.ts';
 import { type Call, type Door, file, pinDoors, unpinDoors } from './doors.ts';
 import { createTestAgent, token, useEngine } from './test-agent.ts';
 
@@ -52,7 +53,7 @@ async function setUp({ pinned, named, removed = 0, scope, role = 'master', isUpg
     others.map((cid) => ({ action: 'unpin', cid })),
     how,
   );
-  if (isUpgrading) agent.mayWriteNewFormats = async () => false;
+  if (isUpgrading) Object.assign(agent, { features: featuresOf('0.2.0') });
   const { tokens, owner } = agent.access;
   const own = scope && (await tokens.create({ scope, name: null, ttlMs: null }, owner, 1000)).token;
 

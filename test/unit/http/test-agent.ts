@@ -26,6 +26,7 @@ import { type Command, encodeEnvelope } from '../../../src/wire/command.ts';
 import { type DaemonType, daemonTypes } from '../../../src/wire/enums.ts';
 import type { Role } from '../../../src/wire/member.ts';
 import { createBench, sessionA } from '../catalog/log-writer.ts';
+import { allFeatures } from '../features.ts';
 import { pinStatus } from '../replication/fake-engine.ts';
 import { createFakeDaemons } from './compat/dashboard/fake-daemons.ts';
 import { createFakeOperations, type FakeOperations } from './fake-operations.ts';
@@ -197,7 +198,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
       events.push(event);
       for (const listener of listeners) listener(event);
     },
-    mayWriteNewFormats: async () => true,
+    features: allFeatures,
     monitoring: () => {
       throw new AgentError('unavailable', 'the agent has not joined');
     },

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { type Config, loadConfig } from '../../../src/node/config/config.ts';
 import { createNodeEngine, type NodeEngineDeps } from '../../../src/replication/node-engine.ts';
 import { freePorts } from '../../e2e/ports.ts';
+import { allFeatures } from '../features.ts';
 
 /** An engine as the configuration wants it, with these settings of content. */
 async function openEngine(content: Partial<Config['content']>, events: string[] = []) {
@@ -18,7 +19,7 @@ async function openEngine(content: Partial<Config['content']>, events: string[] 
         networkKeys: { keys: () => 'ef'.repeat(32), onChange: () => undefined },
         directory: { onChange: () => undefined },
       },
-      mayWriteNewFormats: async () => true,
+      features: allFeatures,
       config: { ...config, content: { ...config.content, ...content } },
       folder: { contentDir: join(dir, 'content'), catalogDir: dir },
       event: (type: string) => events.push(type),

@@ -78,6 +78,7 @@ async function setUp(
     returned: (peer) => epochs.push(`${peer} returned`),
     learnEpoch: () => undefined,
     statusUrl: () => null,
+    fallback: () => null,
     leader: () => options.leader ?? null,
     leads: () => options.leads ?? true,
     reconfigure: async (change) => {

@@ -5,6 +5,7 @@ import { queries } from '../../../../src/catalog/queries.ts';
 import type { SearchApi } from '../../../../src/search/api.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 import { pin } from '../../catalog/log-writer.ts';
+import { featuresOf } from '../../features.ts';
 import { useNodes } from './cluster.ts';
 
 const setUp = useNodes();
@@ -144,7 +145,7 @@ test('names are listed in pages, and their number is limited', async () => {
 test('no name is made while a member may run an older release', async () => {
   const { agent, call, set, rows } = setUp();
   await set('older', a);
-  agent.mayWriteNewFormats = async () => false;
+  Object.assign(agent, { features: featuresOf('0.2.0') });
   const before = rows();
   expect((await call('PUT', site, { cid: b })).body.detail).toContain('release 0.3');
   expect(rows()).toEqual(before);

@@ -43,12 +43,11 @@ test.each<[string[] | null, number | null, string | null]>([
   expect(refusalOf(check)).toEqual(refusal(text));
 });
 
-test.each<[boolean, number, string | null]>([
-  [true, 999, null],
-  [true, 1000, 'which is the limit'],
-  [false, 0, 'release 0.3 or later'],
-])('a new name, with new formats %j and %i names', (mayWrite, names, text) => {
-  expect(refusalOf(() => rules.checkNewName(mayWrite, names))).toEqual(refusal(text));
+test.each<[number, string | null]>([
+  [999, null],
+  [1000, 'which is the limit'],
+])('a new name beside %i names', (names, text) => {
+  expect(refusalOf(() => rules.checkNewName(names))).toEqual(refusal(text));
 });
 
 test.each<[number, number, string | null]>([

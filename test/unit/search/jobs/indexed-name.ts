@@ -124,7 +124,7 @@ export function openName() {
     ...derived,
     self,
     packStore,
-    mayWriteNewFormats: async () => true,
+    mayPack: async () => true,
     mayLayer: async () => state.mayLayer,
     content: { ...content, held: async (cids: string[]) => cids },
     extractor: { extract },

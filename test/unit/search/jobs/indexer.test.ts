@@ -49,7 +49,7 @@ function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infi
       whyWaiting: async () => (isFull() ? 'full' : null),
       take: async () => (isFull() ? 'refused' : 'granted'),
     },
-    mayWriteNewFormats: async () => false,
+    mayPack: async () => false,
     mayLayer: async () => false,
     packStore: {},
     isPaused: () => false,

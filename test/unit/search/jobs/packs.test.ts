@@ -26,7 +26,7 @@ const verified: KnownCopies = { verified: 1, copies: [] };
 function open(files: number) {
   const { db, catalog, apply, reader, propose, packs } = createCatalogFile();
   const state = {
-    mayWriteNewFormats: true,
+    mayPack: true,
     model: 'm',
     term: 1,
     wallMs: 0,
@@ -59,7 +59,7 @@ function open(files: number) {
     ...both,
     self,
     packStore,
-    mayWriteNewFormats: async () => state.mayWriteNewFormats,
+    mayPack: async () => state.mayPack,
     mayLayer: async () => true,
     content: { ls: async () => listing, held: async () => [cid] },
     extractor: {
@@ -101,7 +101,7 @@ function open(files: number) {
       ask: async () => ({
         model: state.model,
         indexer: indexerVersion,
-        packs: state.mayWriteNewFormats,
+        packs: state.mayPack,
       }),
     });
   const upkeep = createPackUpkeep({
@@ -203,11 +203,11 @@ test('a result that is smaller than the record of a pin stays in the log', async
 
 test('results are in the log while a member needs that, and then move without embedding', async () => {
   const { state, settle, rowsOf, inLog, expectWhole, packPins } = open(400);
-  state.mayWriteNewFormats = false;
+  state.mayPack = false;
   await settle();
   expect([await inLog(), await packPins()]).toEqual([1600, []]);
   const before = await Promise.all(packedKinds.map((kind) => rowsOf(kind)));
-  state.mayWriteNewFormats = true;
+  state.mayPack = true;
   await settle();
   await expectWhole();
   expect([await inLog(), state.embedded]).toEqual([0, 400]);
@@ -225,12 +225,12 @@ test.each([
     let stored = 0;
     state.onPack = () => {
       if (![2, 8].includes(++stored)) return;
-      if (stored === 2) state.mayWriteNewFormats = packs;
+      if (stored === 2) state.mayPack = packs;
       throw new AgentError(code, 'it failed');
     };
     await settle();
     await expectWhole();
-    state.mayWriteNewFormats = true;
+    state.mayPack = true;
     await settle();
     await expectWhole();
     expect(await inLog()).toBe(0);

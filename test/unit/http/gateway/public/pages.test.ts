@@ -5,6 +5,7 @@ import { identity } from 'multiformats/hashes/identity';
 import { afterEach, expect, test, vi } from 'vitest';
 import { createCompressor } from '../../../../../src/http/gateway/compression.ts';
 import { nobodysCid } from '../../../../conformance/content.ts';
+import { featuresOf } from '../../../features.ts';
 import { folderBytes, useGateways } from './gateway.ts';
 
 const gatewayOf = useGateways();
@@ -13,9 +14,6 @@ const script = 'console.log("a line");\n'.repeat(100);
 
 async function setUp(files: Record<string, string>, settings = {}) {
   const node = gatewayOf();
-  const status = await node.agent.status();
-  const members = status.members.map((member) => ({ ...member, version: '0.4.0' }));
-  node.agent.status = async () => ({ ...status, members });
   const site = await node.store(files);
   await node.publish('site', site.root, settings);
   vi.setSystemTime((await node.call('GET', '/v1/names/site')).body.updatedAt);
@@ -26,7 +24,7 @@ async function setUp(files: Record<string, string>, settings = {}) {
   }
   const move = async (next: Record<string, string>, more = {}): Promise<void> =>
     node.publish('site', (await node.store(next)).root, more);
-  return { ...node, ...site, members, get, answerTo, move };
+  return { ...node, ...site, get, answerTo, move };
 }
 
 const pages = {
@@ -183,11 +181,11 @@ test('without listings a site gives only its files, at no address more', async (
   expect(answers).toEqual(['200 home', '200 unlinked', '404 lost', '200 blog']);
 });
 
-test.each(['0.3.0', null])('listings stay on beside a member of release %s', async (version) => {
-  const { root, members, call } = await setUp(pages);
-  Object.assign(members[0] ?? {}, { version });
+test('listings stay on beside a member of release 0.3', async () => {
+  const { root, agent, call } = await setUp(pages);
+  Object.assign(agent, { features: featuresOf('0.3.0') });
   const { status, body } = await call('PUT', '/v1/names/site', { cid: root, listing: false });
-  expect([status, body.detail]).toEqual([409, expect.stringContaining('unlike master-1')]);
+  expect([status, body.detail]).toEqual([409, expect.stringContaining('release 0.4 or later')]);
 });
 
 const hour = { previousFilesMs: 3_600_000 };

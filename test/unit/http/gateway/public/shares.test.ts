@@ -10,6 +10,7 @@ import { releaseShares } from '../../../../../src/pinset/shares/releases.ts';
 import { sharesMax } from '../../../../../src/pinset/shares/rules.ts';
 import { shareRows } from '../../../../../src/wire/share.ts';
 import { scratchHome } from '../../../cli/command-line.ts';
+import { featuresOf } from '../../../features.ts';
 import { useGateways } from './gateway.ts';
 
 const gatewayOf = useGateways();
@@ -248,8 +249,8 @@ describe('a refusal changes nothing', () => {
 
   test('a member before release 0.4', async () => {
     const { ask, agent } = await setUp();
-    agent.mayWriteNewFormats = async (format) => format !== 4;
-    expect((await ask('@family')).body.detail).toContain('release 0.4 or later on every member');
+    Object.assign(agent, { features: featuresOf('0.3.0') });
+    expect((await ask('@family')).body.detail).toContain('release 0.4 or later');
   });
 
   test('too many shares', async () => {

@@ -1,0 +1,66 @@
+/** The features that older releases can't handle, and the state version of each release. */
+import { AgentError } from '../base/error.ts';
+import { isOlder } from '../base/version-order.ts';
+
+/** The state version with which the log records that every member has reached a release. */
+const stateVersions = { '0.3': 1, '0.4': 2, '0.5': 3 } as const;
+export type Release = keyof typeof stateVersions;
+const releases = Object.keys(stateVersions) as Release[];
+
+/** `what` starts the sentence of a refusal. Each comment says what an older release would do. */
+const features = {
+  // Remove the pins of a name.
+  names: { release: '0.3', what: 'a name can be made' },
+  // Ignore the rule.
+  rules: { release: '0.3', what: 'a rule can be set' },
+  // Count pins as copies whose blocks it can't read.
+  'block-rows': { release: '0.3', what: 'small blocks become rows' },
+  // Find nothing in packed pins.
+  'search-packs': { release: '0.3', what: 'search results become packs' },
+  // Not answer for its daemons over the mesh.
+  'daemon-relay': { release: '0.3', what: 'daemons answer over the mesh' },
+  // Hash every copy again.
+  'block-links': { release: '0.4', what: 'a store drops its block lists' },
+  // Stop applying the log.
+  'shared-adds': { release: '0.4', what: 'adds share log entries' },
+  // Find nothing in layered versions.
+  'search-layers': { release: '0.4', what: 'a version is indexed by its difference' },
+  // Still show the listings.
+  'hidden-listings': { release: '0.4', what: 'listings can be turned off' },
+  // Let each edit push a version out of the name's history.
+  edits: { release: '0.4', what: 'a name can be edited' },
+  // Remove a pin that a share holds, and write links to its logs.
+  shares: { release: '0.4', what: 'a share can be made' },
+  // Report the version on trial, and not the one that a rollback would restore.
+  'fallback-reports': { release: '0.5', what: 'members report their trials' },
+  // Stop applying the log, and refuse the peer requests of an edit.
+  'edit-entries': { release: '0.5', what: 'an edit takes one log entry' },
+} as const satisfies Record<string, { release: Release; what: string }>;
+export type Feature = keyof typeof features;
+
+export const releaseOf = (feature: Feature): Release => features[feature].release;
+
+export const stateVersionFor = (release: Release): number => stateVersions[release];
+
+/** The releases that the log can record, newest first. State version 1 records nothing. */
+export const recordedReleases: readonly Release[] = releases
+  .filter((release) => stateVersions[release] > 1)
+  .reverse();
+
+/** The oldest release that applies a log of this state version; null if every release does. */
+export const releaseNeededBy = (stateVersion: number): Release | null =>
+  recordedReleases.find((release) => stateVersions[release] <= stateVersion) ?? null;
+
+/** Whether a program of this version has the feature. */
+export const supports = (version: string, feature: Feature): boolean =>
+  !isOlder(version, releaseOf(feature));
+
+export function featureRefusal(feature: Feature, obstacle: string | null = null): AgentError {
+  const { release, what } = features[feature];
+  const cause = obstacle === null ? '' : `, but ${obstacle}`;
+  return new AgentError(
+    'conflict',
+    `${what} once every member has been updated to release ${release} or later${cause}. ` +
+      "See 'bellwether members'",
+  );
+}
