@@ -192,6 +192,7 @@ export function exportCar(deps: ReadDeps, cids: readonly CidText[], options: Rea
 }
 
 interface Opened {
+  readonly cid: CID;
   readonly entry: UnixFSEntry;
   readonly source: Source;
   /** For error messages. */
@@ -211,8 +212,8 @@ async function entryAt(
   const load: BlockLoader = (cid) => loadAny(cid.toV1());
   const source = sourceOf(load);
   try {
-    const entry = await exporter(asBytes(await resolvePath(root, names, load)), source);
-    return { entry, source, shown };
+    const cid = await resolvePath(root, names, load);
+    return { cid, entry: await exporter(asBytes(cid), source), source, shown };
   } catch (thrown) {
     throw readError(thrown, shown);
   }
@@ -264,7 +265,7 @@ export async function peekFile(
   }
   const opened = await entryAt(deps, where, options);
   if (opened.entry.type === 'directory' || opened.entry.type === 'object') return null;
-  const file = fileListing('', opened.entry);
+  const file = { ...fileListing('', opened.entry), cid: cidText(opened.cid) };
   if (file.bytes > peekBytesMax) return { file, content: null };
   return { file, content: new Uint8Array(await buffer(bytesOf(deps, opened, undefined, options))) };
 }

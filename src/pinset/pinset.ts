@@ -28,6 +28,8 @@ import {
   withPublicMarks,
 } from './public/marks.ts';
 import {
+  checkPutCondition,
+  resolveBelow,
   resolveCid,
   resolveGraphNode,
   resolveInVersion,
@@ -162,6 +164,8 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       resolveName,
       resolveSearched,
       resolveInVersion,
+      resolveBelow,
+      checkPutCondition,
       resolveGraphNode,
     }),
     requests: createPinningRequests(deps, hints),

@@ -1,13 +1,14 @@
 /** Finds what a user's text stands for: a CID in any spelling, or `@NAME`, each with a path. */
 import type { CID } from 'multiformats/cid';
-import type { CidText } from '../base/brand.ts';
+import type { CidText, Ms } from '../base/brand.ts';
 import { asAgentError, errorText } from '../base/error.ts';
 import { wrongField } from '../base/problem-error.ts';
 import type { NameRecord } from '../catalog/names.ts';
-import { cidOf, cidReferenceOf } from '../content/formats/cid-reference.ts';
+import { cidOf, cidReferenceOf, exactReferenceOf } from '../content/formats/cid-reference.ts';
 import { cidText, inlineBytes, parseCid, pinnableCid } from '../content/formats/cid-text.ts';
 import { isName, nameReferenceOf } from '../content/formats/name-reference.ts';
-import { localRead, type PinsetDeps, type Reading } from './api.ts';
+import type { PutCondition } from '../content/formats/tree-edit/changes.ts';
+import { latestRead, localRead, type PinsetDeps, type Reading } from './api.ts';
 import { noName } from './names/rules.ts';
 import type { Target } from './pins/rules.ts';
 
@@ -44,6 +45,30 @@ export async function resolveSearched(deps: Deps, text: string, how: Reading): P
   return cid + reference.path;
 }
 
+/** The CID at a path below a root. Throws `not-found`. */
+export async function resolveBelow(deps: Deps, root: string, path: string): Promise<CidText> {
+  const { resolvePath } = await import('../content/formats/resolve-path.ts');
+  const start = parseCid(root, 'cid');
+  const names = path.split('/').filter(Boolean);
+  return cidText(await resolvePath(start, names, blockLoader(deps, start)));
+}
+
+/**
+ * Throws `conflict` if the name's current version fails the condition of a put. It lets a door
+ * refuse an upload before its body. The edit checks the condition again in its turn.
+ */
+export async function checkPutCondition(
+  deps: Deps,
+  name: string,
+  put: PutCondition,
+  timeoutMs: Ms,
+): Promise<void> {
+  const { checkCondition } = await import('../content/formats/tree-edit/changes.ts');
+  const { value: record } = await deps.query('names.get', { name }, latestRead(timeoutMs));
+  const root = record && parseCid(record.versions[0].cid, 'cid');
+  await checkCondition(root, put, (cid) => blockLoader(deps, root ?? cid)(cid));
+}
+
 /** The CID that the path had in a version of the name. null if the name does not keep that one. */
 export async function resolveInVersion(
   deps: Deps,
@@ -51,7 +76,7 @@ export async function resolveInVersion(
 ): Promise<CidText | null> {
   const { versions } = await existingName(deps, name, localRead);
   const isKept = versions.some(({ cid }) => cid === root);
-  return isKept ? cidOf(await followPath(deps, `${root}/${path}`)) : null;
+  return isKept ? resolveBelow(deps, root, path) : null;
 }
 
 /** Loads blocks at and below `root`, from other nodes if need be. */
@@ -62,7 +87,7 @@ export const blockLoader =
 
 /** Returns the CID at the path, or a text without a path as it is. The root need not be pinned. */
 async function followPath(deps: Deps, text: string): Promise<string> {
-  const { cid: root, names } = cidReferenceOf(text);
+  const { cid: root, names } = exactReferenceOf(text);
   if (names.length === 0) return text;
   const { resolvePath } = await import('../content/formats/resolve-path.ts');
   const start = parseCid(root, 'cid');
@@ -79,7 +104,7 @@ const followPasted = (deps: Deps, text: string): Promise<string> =>
 /** Replaces `@NAME[/path]` with the CID that lies there. Other text passes unchanged. */
 export async function resolveToText(deps: Deps, text: string, how: Reading): Promise<string> {
   const resolved = await resolveName(deps, text, how);
-  return resolved === text ? text : cidOf(await followPath(deps, resolved));
+  return resolved === text ? text : cidOf(await followPasted(deps, resolved));
 }
 
 /** The CID of a pin that is meant by a CID without a path, or by `@NAME[/path]`. */

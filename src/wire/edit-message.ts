@@ -13,6 +13,9 @@ const parents = z.boolean().optional();
 /** The CID that the entry must have; null if it must not exist. */
 const expectedCid = cid.nullable().optional();
 
+/** Something must be at the path. Release 0.4 ignores it. */
+const mustExist = z.boolean().optional();
+
 const changeFields = {
   put: { type: z.literal('put'), path, parents, expectedCid },
   remove: { type: z.literal('remove'), path, recursive: z.boolean().optional(), expectedCid },
@@ -23,7 +26,7 @@ const changeFields = {
 
 const treeChange = z.discriminatedUnion('type', [
   /** `size` is that of all blocks of the content. */
-  z.object({ ...changeFields.put, cid, size: z.int().min(0) }),
+  z.object({ ...changeFields.put, cid, size: z.int().min(0), mustExist }),
   z.object(changeFields.remove),
   z.object(changeFields.mkdir),
   z.object(changeFields.move),

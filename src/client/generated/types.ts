@@ -928,6 +928,8 @@ export interface Operations {
     input: {
       cid: string;
       list?: boolean;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
     };
     download: ContentListing;
   };
@@ -937,6 +939,8 @@ export interface Operations {
       cid: string;
       path: string;
       list?: boolean;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
     };
     download: ContentListing;
   };
@@ -962,6 +966,8 @@ export interface Operations {
       descending?: boolean;
       offset?: number;
       limit?: number;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
     };
     answer: FileEntry;
   };
@@ -974,6 +980,8 @@ export interface Operations {
       descending?: boolean;
       offset?: number;
       limit?: number;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
     };
     answer: FileEntry;
   };

@@ -67,6 +67,13 @@ export function cidReferenceOf(text: string): CidReference {
   throw wrongField('cid', text, takes);
 }
 
+/**
+ * Takes a line break after the last slash for a file's name. Where the result may be published, its
+ * folder must not stand in for that file.
+ */
+export const exactReferenceOf = (text: string): CidReference =>
+  cidReferenceOf(/\/[\r\n]+$/.test(text) ? `${text}/` : text);
+
 /** Any CID without a path, as version 1 in base32; throws `bad-request`. */
 export function cidOf(text: string): CidText {
   const { cid, names } = cidReferenceOf(text.trim());

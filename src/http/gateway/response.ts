@@ -4,6 +4,7 @@ import type { PathWalk } from '../../content/formats/resolve-path.ts';
 import type { Blocks, OpenBlocks } from '../../pinset/pins/blocks.ts';
 import type { SiteHeaders } from '../../pinset/public/headers-file.ts';
 import type { Redirect } from '../../pinset/public/redirects-file.ts';
+import { isNotModified } from '../server/read-conditions.ts';
 import type { Reader } from '../server/readers.ts';
 import type { Exchange } from '../server/route.ts';
 import type { Compressor } from './compression.ts';
@@ -77,18 +78,17 @@ export function redirectToSlash(found: Found): unknown {
   return reply.redirect(`${urlPathOf(mount.prefix, names)}/${search}`, 301);
 }
 
-/** Sends a 304 if the client has this version; otherwise what `send` makes. */
+/** Sends a 304 if the client has this version, or what `send` makes. Throws 412 for `If-Match`. */
 export async function unlessCached(
   { request, reply, mount, site }: Found,
   etag: string,
   send: () => Promise<unknown>,
   cacheControl = mount.cacheControl,
 ): Promise<unknown> {
-  const known = request.headers['if-none-match']?.split(',') ?? [];
-  const bare = (tag: string): string => tag.trim().replace(/^W\//, '');
+  const isCached = isNotModified(request.headers, [etag]);
   const own = site?.headers.get('cache-control')?.join(', ');
   reply.header('etag', etag).header('cache-control', own ?? cacheControl);
-  if (known.some((tag) => [bare(etag), '*'].includes(bare(tag)))) return reply.code(304).send();
+  if (isCached) return reply.code(304).send();
   try {
     return await send();
   } catch (thrown) {

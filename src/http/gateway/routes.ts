@@ -24,6 +24,7 @@ const common = {
     },
     304: { description: 'If-None-Match names this content' },
     404: { description: 'The cluster does not pin this CID, or the path does not exist' },
+    412: { description: 'If-Match names other content' },
   },
 } as const;
 

@@ -1,10 +1,10 @@
 /**
  * Access control, checked before a body is read. `Host` must be one of this node's names, which
- * defeats DNS rebinding. Cross-site browser requests cannot write. The token is required for
- * writes, and for everything when the server listens beyond loopback. It is the node's own token,
- * or an API token whose scope covers the route. A token for one name is refused wherever a route
- * is not opened to it. An API token is checked again, against the leader, before a change begins
- * and each time it is proposed.
+ * defeats DNS rebinding. Pages of other sites cannot write, and can load only content whose CID
+ * they know. The token is required for writes, and for everything when the server listens beyond
+ * loopback. It is the node's own token, or an API token whose scope covers the route. A token for
+ * one name is refused wherever a route is not opened to it. An API token is checked again, against
+ * the leader, before a change begins and each time it is proposed.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -13,6 +13,7 @@ import { assert } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
+import { isNameReference } from '../../content/formats/name-reference.ts';
 import type { AccessServices, Caller } from '../../node/access/api.ts';
 import { withCallerCheck } from '../../node/access/caller-check.ts';
 import { isLoopback } from '../../system/loopback.ts';
@@ -91,13 +92,32 @@ const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
 /** The paths that `openProbes` opens. */
 const probe = /^\/(livez|readyz|leader|metrics)\/?(\?|$)/;
 
+/** Whether a page of another site may load it: a stored page loads its own files in this way. */
+export function isEmbeddable({ params }: FastifyRequest): boolean {
+  const { cid } = (params ?? {}) as { readonly cid?: string };
+  return cid !== undefined && !isNameReference(cid);
+}
+
+function isCrossSite({ headers }: FastifyRequest): boolean {
+  const site = headers['sec-fetch-site'];
+  return site === 'cross-site' || site === 'same-site';
+}
+
+/** A link from another site may be followed, because that site can't see the page. */
+function refuseEmbedding(request: FastifyRequest): void {
+  if (!isCrossSite(request) || isEmbeddable(request)) return;
+  if (request.headers['sec-fetch-dest'] === 'document') return;
+  throw new AgentError(
+    'forbidden',
+    'a page of another site can load content from this port only by its CID',
+  );
+}
+
 function refuseCrossSite(request: FastifyRequest): void {
   const { origin, host } = request.headers;
-  const site = request.headers['sec-fetch-site'];
-  const crossing = site === 'cross-site' || site === 'same-site';
   // The origin is https behind a TLS proxy. `host` has already been checked.
   const strange = origin !== undefined && origin.replace(/^https:/, 'http:') !== `http://${host}`;
-  if (crossing || strange)
+  if (isCrossSite(request) || strange)
     throw new AgentError(
       'forbidden',
       `a request from another site (Origin ${origin ?? 'not given'}) is refused; ` +
@@ -178,7 +198,8 @@ export function createAccess(rules: AccessRules): Access {
       const isSafe = safeVerbs.has(request.method);
       if (rules.openProbes && isSafe && probe.test(request.url)) return null;
       checkHost(request);
-      if (!isSafe) refuseCrossSite(request);
+      if (isSafe) refuseEmbedding(request);
+      else refuseCrossSite(request);
       const caller = await identify(request, write);
       if (caller === null) return null;
       if (caller.only !== null && !forOneName?.(request, caller.only)) throw beyondName(caller);

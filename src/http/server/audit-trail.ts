@@ -30,6 +30,10 @@ function subjectsOf(value: unknown, isItem = false): string[] {
   ];
 }
 
+/** A token or a share's link may be sent by mistake in any field. `ipfs` sends --api-auth along. */
+const withoutSecrets = (text: string): string =>
+  withoutShareSecrets(text).replace(/(?<=bwat_\w{12}_)\w+|(?<=[?&]api-auth=)[^&]+/g, '***');
+
 const answers = new WeakMap<FastifyRequest, unknown>();
 
 /** A `preSerialization` hook. The CID of an upload is known only from the answer. */
@@ -63,13 +67,11 @@ export function auditRequest(
     log.record({
       token,
       method: request.method,
-      // A whole token may be sent by mistake in place of its id. `ipfs` sends --api-auth along.
-      path: withoutShareSecrets(request.url)
-        .replace(/(?<=bwat_\w{12}_)\w+|(?<=[?&]api-auth=)[^&]+/g, '***')
-        .slice(0, pathCharactersMax),
+      path: withoutSecrets(request.url).slice(0, pathCharactersMax),
       // JSON escapes of control characters would exceed the size of an entry.
       subjects: subjects
         .slice(0, subjectsMax)
+        .map(withoutSecrets)
         .map((one) => one.slice(0, subjectCharactersMax).replace(/[\p{Cc}\p{Cs}"\\]/gu, '?')),
       status: raw.headersSent ? raw.statusCode : null,
       address,

@@ -1,6 +1,6 @@
 /** Reads the streamed body of an upload, and notices a client that leaves. */
 
-import { PassThrough, type Readable } from 'node:stream';
+import { finished, PassThrough, type Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
 import { AgentError } from '../../base/error.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
@@ -24,11 +24,14 @@ export async function reading<T>(
 ): Promise<T> {
   const body = new PassThrough();
   request.pipe(body);
-  request.once('close', () => {
+  finished(request, () => {
     if (!request.readableEnded) body.destroy();
   });
   try {
     return await use(body);
+  } catch (thrown) {
+    // A wrong checksum has ended the body, and its reader knows only that it broke off.
+    throw request.errored instanceof AgentError ? request.errored : thrown;
   } finally {
     request.unpipe(body);
     request.resume();

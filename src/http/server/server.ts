@@ -12,12 +12,14 @@ import { AgentError, systemCode } from '../../base/error.ts';
 import { validatorOf } from '../../base/validation.ts';
 import type { PublicAddress, PublicGateway } from '../../pinset/public/address.ts';
 import type { Agent } from '../agent.ts';
-import { createAccess } from './access.ts';
+import { createAccess, isEmbeddable } from './access.ts';
 import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
+import { checkDigests } from './body-digest.ts';
 import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
 import { type Dialect, dialectScopeOf, sendError } from './dialect.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
+import { byHandler } from './name-tokens.ts';
 import {
   encodingRefusal,
   formRefusal,
@@ -204,7 +206,7 @@ export function createHttpServer(
       return reply.code(204).header('vary', 'Origin').send();
     }
     // An unauthorised client must not learn which paths exist.
-    await access.check(request, false);
+    await access.check(request, false, 'read', dialect && byHandler);
     if (dialect) throw dialect.unknown(request.method, pathOf(request));
     answerUnknown(request, reply);
     unknownPath(reply.statusCode, reply.elapsedTime / 1000);
@@ -219,6 +221,9 @@ export function createHttpServer(
       if (each.open) return access.checkHost(request);
       const caller = await access.check(request, write, scope, each.forOneName);
       access.endWithToken(request, reply);
+      // Over plain HTTP beyond loopback, a browser does not say which site a request is for.
+      if (!write && !isEmbeddable(request))
+        reply.header('cross-origin-resource-policy', 'same-origin');
       if (caller && write && isAudited(each)) auditRequest(audit, caller, request, reply);
       if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
       refuseByType(request, each, streams, dialect !== undefined);
@@ -244,6 +249,7 @@ export function createHttpServer(
           admit(request, reply).then(() => (write ? done() : gate(done, each.weight)), done);
         });
       },
+      preParsing: each.streams || each.body ? [checkDigests] : [],
       preSerialization: write ? [keepAnswer] : [],
       onResponse: (_request, reply, done) => {
         observe(reply.statusCode, reply.elapsedTime / 1000);

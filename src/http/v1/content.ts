@@ -17,6 +17,7 @@ import {
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { importProfiles } from '../../content/formats/import-profile.ts';
 import { carType, symlinkType } from '../../content/formats/media-type.ts';
+import { isNameReference } from '../../content/formats/name-reference.ts';
 import { createPace } from '../../content/formats/pace.ts';
 import { pathInside, readTar } from '../../content/formats/tar-folder.ts';
 import { listOf } from '../../node/config/as-typed.ts';
@@ -29,8 +30,15 @@ import { ruleSchema } from '../../wire/pin-rule.ts';
 import type { Agent } from '../agent.ts';
 import { mediaTypeOf } from '../gateway/file-type.ts';
 import { sendBytes } from '../server/byte-range.ts';
-import { idempotencyKeyOf, orDuration, wholeNumber } from '../server/fields.ts';
+import {
+  consistency,
+  idempotencyKeyOf,
+  orDuration,
+  timeoutMs,
+  wholeNumber,
+} from '../server/fields.ts';
 import { byReference } from '../server/name-tokens.ts';
+import { isNotModified } from '../server/read-conditions.ts';
 import { readersOf } from '../server/readers.ts';
 import { reading, whenGone, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
@@ -81,7 +89,11 @@ const addQuery = z.strictObject({
   wait: z.stringbool().default(false),
   waitMs: orDuration(wholeNumber(1, waitMsMax)).optional(),
 });
-const getQuery = z.strictObject({ list: z.enum(['true', 'false']).default('false') });
+const getQuery = z.strictObject({
+  list: z.enum(['true', 'false']).default('false'),
+  consistency,
+  timeoutMs,
+});
 const getHeaders = { Range: 'One range of a file, such as bytes=0-99, bytes=100- or bytes=-100' };
 const getAnswers = {
   200: {
@@ -90,8 +102,9 @@ const getAnswers = {
     types: [fileType, tarType, 'application/json'],
   },
   206: { description: 'The part of a file that one `Range` of bytes names', types: [fileType] },
-  304: { description: 'If-None-Match names this CID: content never changes' },
+  304: { description: 'If-None-Match names this content' },
   404: { description: 'Nothing is there under this path' },
+  412: { description: 'If-Match names other content' },
   416: { description: 'The file ends before the `Range` begins' },
 } as const;
 
@@ -233,24 +246,37 @@ async function* inPages({ items, ...rest }: Sent<'ContentListing'>): AsyncGenera
 
 async function get(
   agent: Deps,
-  at: { cid: string; path: string; list: boolean },
+  at: { cid: string; path: string },
+  query: z.infer<typeof getQuery>,
   exchange: Exchange,
 ) {
   const { request, reply } = exchange;
-  const { cid, names } = cidReferenceOf(await agent.pinset.references.resolveName(at.cid));
+  const { references } = agent.pinset;
+  const isList = query.list === 'true';
+  const { cid, names } = cidReferenceOf(await references.resolveName(at.cid, query));
   const path = pathInside([...names, at.path].join('/'), 'path') ?? '';
-  const etag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
-  if (!at.list && request.headers['if-none-match'] === etag) return reply.code(304).send();
+  const placeTag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
+  const isInName = path !== '' && isNameReference(at.cid);
+  const notModified = (etag: string) => reply.code(304).header('etag', etag).send();
+  if (!isList && !isInName && isNotModified(request.headers, [placeTag]))
+    return notModified(placeTag);
   const reader = readersOf(agent)(exchange);
-  const peeked = at.list || request.method === 'HEAD' ? null : await agent.peek(cid, path);
+  const peeked = isList || request.method === 'HEAD' ? null : await agent.peek(cid, path);
+  let etag = placeTag;
+  if (!isList && isInName) {
+    // The entry's own CID outlasts edits of other files. Releases before 0.5 gave `placeTag`.
+    const ownTag = `"${peeked?.file.cid ?? (await references.resolveBelow(cid, path))}"`;
+    if (isNotModified(request.headers, [ownTag, placeTag])) return notModified(ownTag);
+    if (request.headers['if-range'] !== placeTag) etag = ownTag;
+  }
   const items: readonly Listing[] = peeked
     ? [peeked.file]
     : await agent.ls(cid, path, { signal: reader.signal, onGrown: reader.reserveListing });
-  const bodyBytes = at.list ? 0 : items.reduce((sum, { bytes }) => sum + bytes, 0);
+  const bodyBytes = isList ? 0 : items.reduce((sum, { bytes }) => sum + bytes, 0);
   reader.reserve(bodyBytes);
   const listing: Sent<'ContentListing'> = { cid, path, items };
-  if (at.list && items.length <= pageEntries) return listing;
-  if (at.list)
+  if (isList && items.length <= pageEntries) return listing;
+  if (isList)
     return reply.type(jsonType).send(Readable.from(inPages(listing), { objectMode: false }));
   guard(exchange);
   const [only] = items;
@@ -266,7 +292,6 @@ async function get(
 }
 
 export function createContentRoutes(agent: Deps): Route[] {
-  const list = (query: z.infer<typeof getQuery>): boolean => query.list === 'true';
   return [
     route({
       operationId: 'addContent',
@@ -299,7 +324,7 @@ export function createContentRoutes(agent: Deps): Route[] {
       headers: getHeaders,
       answers: getAnswers,
       handle: ({ params, query }, exchange) =>
-        get(agent, { cid: params.cid, path: '', list: list(query) }, exchange),
+        get(agent, { cid: params.cid, path: '' }, query, exchange),
     }),
     route({
       operationId: 'getContentPath',
@@ -314,7 +339,7 @@ export function createContentRoutes(agent: Deps): Route[] {
       headers: getHeaders,
       answers: getAnswers,
       handle: ({ params, query }, exchange) =>
-        get(agent, { cid: params.cid, path: params['*'], list: list(query) }, exchange),
+        get(agent, { cid: params.cid, path: params['*'] }, query, exchange),
     }),
   ];
 }

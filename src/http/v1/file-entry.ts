@@ -25,10 +25,11 @@ import {
   resolvePath,
 } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
-import { localRead } from '../../pinset/api.ts';
+import { localRead, type Reading } from '../../pinset/api.ts';
 import { type Blocks, createPinnedBlocks, type PinnedBlocks } from '../../pinset/pins/blocks.ts';
 import type { Agent } from '../agent.ts';
 import { fileTypeOf, headBytes } from '../gateway/file-type.ts';
+import { onlyNameOf } from '../server/access.ts';
 import { readersOf } from '../server/readers.ts';
 import type { Exchange, Sent } from '../server/route.ts';
 
@@ -112,7 +113,7 @@ async function sortedPageOf(
   };
 }
 
-interface Asked extends Page {
+interface Asked extends Page, Reading {
   readonly cid: string;
   readonly path: string;
   readonly sort?: FolderOrder['sort'] | undefined;
@@ -128,7 +129,7 @@ export function createEntryReader(agent: EntryDeps): DescribeEntry {
   const starts = new LRUCache<string, number[]>({ max: foldersMax, memoMethod: () => [] });
   return async (asked, exchange) => {
     const { cid, names: inCid } = cidReferenceOf(
-      await agent.pinset.references.resolveName(asked.cid),
+      await agent.pinset.references.resolveName(asked.cid, asked),
     );
     const path = pathInside([...inCid, asked.path].join('/'), 'path') ?? '';
     const names = path === '' ? [] : path.split('/');
@@ -136,7 +137,11 @@ export function createEntryReader(agent: EntryDeps): DescribeEntry {
     reader.reserve(reservedBytes);
     const root = parseCid(cid, 'cid');
     const blocks = await open(root, reader.signal);
-    const pinName = (await agent.query('pins.get', { cid }, localRead)).value?.name ?? null;
+    // Another pin may have the same content, and a token for one name must not learn its name.
+    const pinName =
+      onlyNameOf(exchange.request) ??
+      (await agent.query('pins.get', { cid }, localRead)).value?.name ??
+      null;
     const load = (at: CID): Promise<Entry> => loadEntry(at, blocks.load);
     try {
       const target = await resolvePath(root, names, blocks.load);

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { cursorSchema, fileOrders, offsetMax } from '../../catalog/query-files.ts';
 import { localRead } from '../../pinset/api.ts';
 import { cidField } from '../../wire/pin-fields.ts';
-import { limit, wholeNumber, withFreshness } from '../server/fields.ts';
+import { consistency, limit, timeoutMs, wholeNumber, withFreshness } from '../server/fields.ts';
 import { byReference } from '../server/name-tokens.ts';
 import { type Route, route } from '../server/route.ts';
 import type { DescribeEntry, EntryDeps } from './file-entry.ts';
@@ -17,6 +17,8 @@ const entryQuery = z.strictObject({
   descending,
   offset: wholeNumber(0).default(0),
   limit,
+  consistency,
+  timeoutMs,
 });
 const entryAnswers = {
   200: { description: "A file's size and type, or a page of a folder", schema: 'FileEntry' },

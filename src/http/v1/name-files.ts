@@ -25,7 +25,7 @@ const bodyTypes = ['application/octet-stream', tarType];
 const params = z.object({ name: nameField, '*': z.string().max(4096) });
 const query = z.strictObject({ timeoutMs, expectedVersion });
 const conditions = {
-  'If-Match': "In quotes, the name's version, the file's CID, or the ETag of a read of the file",
+  'If-Match': "In quotes, the name's version, the file's CID or a read's ETag; * for any file",
 };
 const answers = {
   200: { description: 'Committed, and `min` holders have it', schema: 'NameWritten' },
@@ -35,6 +35,7 @@ const answers = {
 interface Conditions {
   readonly expectedVersion: number | null;
   readonly expectedCid?: string | null;
+  readonly mustExist?: true;
 }
 
 type References = Agent['pinset']['references'];
@@ -61,13 +62,23 @@ async function conditionsOf(
   const { 'if-match': match, 'if-none-match': noneMatch } = request.headers;
   if (noneMatch === '*' && match === undefined)
     return { expectedVersion: fromQuery ?? null, expectedCid: null };
+  if (match === '*' && noneMatch === undefined)
+    return { expectedVersion: fromQuery ?? null, mustExist: true };
   if (match === undefined || noneMatch !== undefined || /^"\d+"$/.test(match))
     return { expectedVersion: expectedVersionOf(request, fromQuery) };
   const expectedCid = await expectedCidOf(references, name, match);
   if (expectedCid !== undefined) return { expectedVersion: fromQuery ?? null, expectedCid };
-  const takes = "It takes the name's version, the file's CID or the ETag of a read, in quotes";
+  const takes = "It takes *, or in quotes the name's version, the file's CID or a read's ETag";
   throw wrongField('If-Match', match, takes);
 }
+
+/**
+ * Whether a put's condition is checked before its body is read. That saves an upload, and a holder
+ * of release 0.4 does not check `mustExist`. A repeated request must get its first answer instead.
+ */
+const checksFirst = ({ raw, headers }: FastifyRequest, { expectedCid, mustExist }: Conditions) =>
+  headers['idempotency-key'] === undefined &&
+  (mustExist === true || (expectedCid !== undefined && !raw.complete));
 
 function changeOf(asked: AskedChange, at: number): FileChange {
   if (asked.type !== 'put') return asked;
@@ -104,21 +115,22 @@ export function createNameFileRoutes(
       answers,
       handle: async ({ params: { name, '*': path }, query }, exchange) => {
         const { request, reply } = exchange;
-        const { expectedVersion, ...expected } = await conditionsOf(references, request, {
-          name,
-          fromQuery: query.expectedVersion,
-        });
+        const fromQuery = query.expectedVersion;
+        const given = await conditionsOf(references, request, { name, fromQuery });
+        const { expectedVersion, ...expected } = given;
         const isTar = request.headers['content-type']?.toLowerCase().startsWith(tarType) === true;
         const source = request.body ?? Readable.from([]);
         if (!(source instanceof Readable))
           throw new AgentError('bad-request', `send the file as ${bodyTypes.join(' or ')}`);
         const how = { name, expectedVersion, timeoutMs: query.timeoutMs, signal: whenGone(reply) };
+        const put = { path: isTar ? withoutEndSlash(path) : path, ...expected };
+        if (checksFirst(request, given))
+          await references.checkPutCondition(name, put, query.timeoutMs);
         const editing = reading(source, (body) => {
           const content: EditContent = isTar
             ? { entries: oneFolder(readTar(body)) }
             : { file: whole(body) };
-          const at = isTar ? withoutEndSlash(path) : path;
-          return names.edit(how, [{ type: 'put', path: at, content, ...expected }]);
+          return names.edit(how, [{ type: 'put', ...put, content }]);
         });
         return written(name, await editing.catch(withoutWrapper), exchange);
       },
@@ -135,13 +147,13 @@ export function createNameFileRoutes(
       headers: conditions,
       answers: { ...answers, 404: { description: 'Nothing is at the path' } },
       handle: async ({ params: { name, '*': path }, query }, exchange) => {
-        const { expectedVersion, ...expected } = await conditionsOf(references, exchange.request, {
+        const { expectedVersion, expectedCid } = await conditionsOf(references, exchange.request, {
           name,
           fromQuery: query.expectedVersion,
         });
         const { recursive, timeoutMs } = query;
         const done = await names.edit({ name, expectedVersion, timeoutMs }, [
-          { type: 'remove', path: withoutEndSlash(path), recursive, ...expected },
+          { type: 'remove', path: withoutEndSlash(path), recursive, expectedCid },
         ]);
         return written(name, done, exchange);
       },

@@ -2,7 +2,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
+import { exactReferenceOf } from '../../content/formats/cid-reference.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
@@ -44,7 +44,7 @@ export async function listShares(deps: PinsetDeps, how: Reading): Promise<ShareR
 
 /** What lies at a path, and the pin that the path starts at. */
 async function locate(deps: PinsetDeps, path: string, how: Reading) {
-  const { cid: root, names: given } = cidReferenceOf(await resolveName(deps, path, how));
+  const { cid: root, names: given } = exactReferenceOf(await resolveName(deps, path, how));
   const names = pathInside(given.join('/'), 'path')?.split('/') ?? [];
   const pin = sourcePinOf(await holdsOf(deps, root, how));
   const { loadEntry, readError, resolvePath } = await import(

@@ -1,7 +1,9 @@
 /** The rules of the changes to a tree: put, remove, move, copy, and make a folder. */
+import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
 import { ProblemError } from '../../../base/problem-error.ts';
 import type { TreeChange } from '../../../wire/edit-message.ts';
+import type { BlockLoader } from '../car-file.ts';
 import { cidText, parseCid } from '../cid-text.ts';
 import { readNames } from '../entry-path.ts';
 import {
@@ -14,7 +16,7 @@ import {
   withEntry,
   writeDraft,
 } from './draft.ts';
-import { type FolderBlocks, type Linked, targetOf } from './folder-blocks.ts';
+import { createFolderBlocks, type FolderBlocks, type Linked, targetOf } from './folder-blocks.ts';
 import { allEntries } from './folders.ts';
 
 const mergeDepthMax = 256;
@@ -27,6 +29,8 @@ export interface Changed {
 
 type Names = readonly string[];
 type ChangeOf<Type> = Extract<TreeChange, { type: Type }>;
+
+export type PutCondition = Pick<ChangeOf<'put'>, 'path' | 'expectedCid' | 'mustExist'>;
 
 const conflict = (names: Names, why: string): AgentError =>
   new AgentError('conflict', `${shownPath(names)} ${why}`);
@@ -45,14 +49,28 @@ async function checkExpected(
   blocks: FolderBlocks,
   names: Names,
   old: Draft | null,
-  expected: string | null | undefined,
+  { expectedCid: expected, mustExist }: Omit<PutCondition, 'path'>,
 ): Promise<void> {
+  if (mustExist === true && old === null)
+    throw new ProblemError('conflict', `${shownPath(names)} does not exist`, { currentCid: null });
   if (expected === undefined) return;
   const currentCid = old && cidText((await writeDraft(blocks, old)).cid);
   if (currentCid === (expected && cidText(parseCid(expected, 'expectedCid')))) return;
   const changed = expected === null ? 'exists already' : `has changed to ${currentCid}`;
   const text = `${shownPath(names)} ${old === null ? 'does not exist' : changed}`;
   throw new ProblemError('conflict', text, { currentCid });
+}
+
+/** Throws what a put with this condition would throw for it. `cid` is null for a new tree. */
+export async function checkCondition(
+  cid: CID | null,
+  condition: PutCondition,
+  load: BlockLoader,
+): Promise<void> {
+  const blocks = createFolderBlocks(load);
+  const root: Draft = cid === null ? newFolder : { cid, size: 0 };
+  const names = readNames(condition.path);
+  await checkExpected(blocks, names, await draftAt(blocks, root, names), condition);
 }
 
 async function checkParent(blocks: FolderBlocks, root: Draft, names: Names): Promise<void> {
@@ -90,7 +108,7 @@ async function put(blocks: FolderBlocks, root: Draft, change: ChangeOf<'put'>): 
   const names = readNames(change.path);
   if (change.parents === false) await checkParent(blocks, root, names);
   const old = await draftAt(blocks, root, names);
-  await checkExpected(blocks, names, old, change.expectedCid);
+  await checkExpected(blocks, names, old, change);
   const cid = parseCid(change.cid, 'cid');
   const added = { cid: change.cid.startsWith('Qm') ? cid.toV0() : cid, size: change.size };
   const { root: entry, hasLoss } = await merged(blocks, names, old, added);
@@ -106,7 +124,7 @@ async function remove(
   if (names.length === 0)
     throw new AgentError('bad-request', "/ is the name itself; 'bellwether name rm' removes it");
   const old = await existing(blocks, root, names);
-  await checkExpected(blocks, names, old, expectedCid);
+  await checkExpected(blocks, names, old, { expectedCid });
   if (!recursive && (await isFolder(blocks, old)))
     throw conflict(names, 'is a folder; remove it with -r, or with recursive=true');
   return { root: await withEntry(blocks, root, names, null), hasLoss: true };

@@ -4,7 +4,6 @@
  */
 import { posix } from 'node:path';
 import { asAgentError } from '../../../base/error.ts';
-import { cidText } from '../../../content/formats/cid-text.ts';
 import type { FileChange } from '../../../pinset/names/edits.ts';
 import type { OptionRules } from '../options.ts';
 import { jsonHeaders } from '../streams.ts';
@@ -84,8 +83,7 @@ async function cp(agent: MfsDeps, call: Call): Promise<void> {
   if (old === null && !makesFolder)
     await checkFree(root, to).catch(within(`cp: cannot put node in path ${to}`));
   const path = relative(to);
-  const removal: FileChange[] =
-    old === null ? [] : [{ type: 'remove', path, expectedCid: cidText(old.cid) }];
+  const removal: FileChange[] = old === null ? [] : [{ type: 'remove', path }];
   const source = `${node.cid}`;
   const isEmpty =
     node.entry.type === 'directory' && from === '' && node.entry.node.Links.length === 0;
@@ -127,7 +125,12 @@ async function remove(agent: MfsDeps, call: Call, path: string): Promise<void> {
   if (node === null) throw missing();
   if (isFolder(node) && !recursive)
     throw failure('path is a directory, use -r to remove directories');
-  await edit(agent, call, [{ type: 'remove', path: relative(path), recursive }]);
+  const removal: FileChange = { type: 'remove', path: relative(path), recursive };
+  await edit(agent, call, [removal]).catch((thrown: unknown) => {
+    if (asAgentError(thrown).code !== 'not-found') throw thrown;
+    // Another command has removed it since the lookup.
+    if (!isForced) throw missing();
+  });
 }
 
 /** These concern one path. Any other failure ends the command with an error status. */

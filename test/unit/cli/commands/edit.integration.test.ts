@@ -1,4 +1,7 @@
 /** The commands and routes that edit a name, on a real catalog and a real content engine. */
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { request } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, expect, test, vi } from 'vitest';
@@ -54,7 +57,7 @@ async function setUp() {
   const read = (path: string) => text(agent.cat(current(), path));
   const pins = () => queries['pins.list'](bench.db, {}).pins;
   const local = (path: string): string => join(home, path);
-  return { ...node, write, local, cli, json, putFile, current, read, pins };
+  return { ...node, url, write, local, cli, json, putFile, current, read, pins };
 }
 
 test('the commands give the CID that sync gives the same files, and leave no other pin', async () => {
@@ -265,4 +268,130 @@ test('a rollback passes over an earlier state with the same content', async () =
   expect(current()).toBe(original.cid);
   await json('name', 'rollback', 'home');
   expect(current()).toBe(both.cid);
+});
+
+test("a read's ETag outlasts the state that it was read from, and older tags still work", async () => {
+  const { agent, putFile, url, current, history } = await setUp();
+  const { cid: root } = await putFile('d/a', 'one');
+  const get = (path: string, headers = {}, method = 'GET') =>
+    fetch(`${url}/v1/content/@home/${path}`, { headers, method });
+  const etag = (await get('d/a')).headers.get('etag') ?? '';
+  const folderTag = (await get('d')).headers.get('etag') ?? '';
+  expect((await get('d/a', {}, 'HEAD')).headers.get('etag')).toBe(etag);
+  const old = `"${root}/d/a"`;
+  expect((await get('d/a', { 'if-none-match': old })).status).toBe(304);
+  expect((await get('d/a', { 'if-range': old, range: 'bytes=1-' })).status).toBe(206);
+  for (const path of ['b', 'c', 'e']) await putFile(path, path);
+  await releaseOldVersions(agent);
+  expect((await history('home')).map(({ cid }) => cid)).not.toContain(root);
+  expect((await get('d', { 'if-none-match': folderTag })).status).toBe(304);
+  expect(await (await get('d/a', { 'if-match': etag, range: 'bytes=1-' })).text()).toBe('ne');
+  expect((await putFile('d/a', 'two', { 'if-match': etag })).status).toBe(200);
+  expect((await putFile('d/a', 'six', { 'if-match': `"${current()}/d/a"` })).status).toBe(200);
+});
+
+test('a download is not resumed from another version', async () => {
+  const { putFile, url } = await setUp();
+  await putFile('a', 'one');
+  const paths = ['/v1/content/@home/a', '/ipfs/@home/a'];
+  const tags = await Promise.all(
+    paths.map(async (path) => (await fetch(url + path)).headers.get('etag')),
+  );
+  const resume = (tag: (at: number) => string) =>
+    Promise.all(
+      paths.map(async (path, at) => {
+        const headers = { range: 'bytes=1-', 'if-match': tag(at) };
+        return (await fetch(url + path, { headers })).status;
+      }),
+    );
+  expect(await resume((at) => `"a,b", ${tags[at]}`)).toEqual([206, 206]);
+  expect(await resume((at) => `W/${tags[at]}`)).toEqual([412, 412]);
+  await putFile('a', 'two');
+  expect(await resume((at) => `${tags[at]}`)).toEqual([412, 412]);
+  expect(await resume(() => '*')).toEqual([206, 206]);
+});
+
+test('If-Match: * replaces a file, and makes none', async () => {
+  const { putFile, read } = await setUp();
+  expect((await putFile('a', 'one', { 'if-match': '*' })).status).toBe(409);
+  await putFile('a', 'one');
+  expect((await putFile('a', 'two', { 'if-match': '*' })).status).toBe(200);
+  expect(await read('a')).toBe('two');
+  // With a key, only the edit itself checks the condition.
+  expect((await putFile('b', 'x', { 'if-match': '*', 'idempotency-key': 'k' })).status).toBe(409);
+});
+
+test('a condition that fails is answered before the body has ended', async () => {
+  const { putFile, url, current } = await setUp();
+  await putFile('a', 'one');
+  for (const condition of [{ 'if-none-match': '*' }, { 'if-match': `"${current()}"` }]) {
+    const headers = { authorization: `Bearer ${token}`, 'content-length': 1000, ...condition };
+    const upload = request(`${url}/v1/names/home/files/a`, { method: 'PUT', headers });
+    upload.write('only a part');
+    const [answer] = await once(upload, 'response');
+    upload.destroy();
+    expect(answer.statusCode).toBe(409);
+  }
+});
+
+test('a read of a name can be linearizable', async () => {
+  const { agent, putFile, call } = await setUp();
+  await putFile('a', '1');
+  const query = vi.spyOn(agent, 'query');
+  for (const route of ['content', 'files']) {
+    query.mockClear();
+    expect((await call('GET', `/v1/${route}/@home/a?consistency=linearizable`)).status).toBe(200);
+    expect(query.mock.calls[0]).toMatchObject(['names.get', {}, { consistency: 'linearizable' }]);
+  }
+});
+
+test.each([3, 3_000_000])(
+  'a body of %i bytes is stored only if its checksum fits',
+  async (size) => {
+    const { putFile, url, pins } = await setUp();
+    const body = 'x'.repeat(size);
+    const fieldsOf = (bytes: string) => [
+      { 'content-md5': hash('md5', bytes, 'base64') },
+      { 'content-digest': `crc32c=:AAAAAA==:, sha-256=:${hash('sha256', bytes, 'base64')}:` },
+      { 'repr-digest': `sha-512=:${hash('sha512', bytes, 'base64')}:` },
+      { digest: `SHA-256=${hash('sha256', bytes, 'base64')}` },
+    ];
+    async function post(path: string, type: string, sent: string, fields: object) {
+      const headers = { authorization: `Bearer ${token}`, 'content-type': type, ...fields };
+      return (await fetch(url + path, { method: 'POST', headers, body: sent })).status;
+    }
+    const edit = JSON.stringify({ changes: [{ type: 'mkdir', path: 'd' }] });
+    for (const fields of fieldsOf('other')) {
+      const refused = { status: 400, detail: expect.stringContaining("The body's") };
+      expect(await putFile('a', body, fields)).toMatchObject(refused);
+      expect(await post('/v1/content', 'application/octet-stream', body, fields)).toBe(400);
+      expect(await post('/v1/names/home/files', 'application/json', edit, fields)).toBe(400);
+    }
+    expect((await putFile('a', body, { 'content-digest': 'crc32c=:AAAAAA==:' })).status).toBe(400);
+    expect(pins()).toEqual([]);
+    for (const fields of fieldsOf(body))
+      expect((await putFile('a', body, fields)).status).toBe(200);
+    for (const fields of fieldsOf(edit))
+      expect(await post('/v1/names/home/files', 'application/json', edit, fields)).toBe(200);
+  },
+);
+
+test('a page of another site loads nothing but content whose CID it knows', async () => {
+  const { putFile, port } = await setUp();
+  const { cid } = await putFile('config.js', 'secret = 1');
+  const load = (url: string, site: string, dest = 'script') =>
+    port.server.inject({ url, headers: { 'sec-fetch-site': site, 'sec-fetch-dest': dest } });
+  for (const url of ['/v1/content/@home/config.js', '/ipfs/%40home/config.js', '/v1/names/home']) {
+    expect((await load(url, 'cross-site')).statusCode, url).toBe(403);
+    expect((await load(url, 'same-site', 'iframe')).statusCode, url).toBe(403);
+    expect((await load(url, 'cross-site', 'document')).statusCode, url).toBeLessThan(400);
+    const own = await load(url, 'same-origin');
+    expect(own.statusCode, url).toBeLessThan(400);
+    expect(own.headers['cross-origin-resource-policy'], url).toBe('same-origin');
+  }
+  const byCid = await load(`/ipfs/${cid}/config.js`, 'cross-site');
+  expect([byCid.statusCode, byCid.headers['cross-origin-resource-policy']]).toEqual([
+    200,
+    undefined,
+  ]);
 });

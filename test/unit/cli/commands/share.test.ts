@@ -1,5 +1,8 @@
 /** The `share` commands. */
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { localRead } from '../../../../src/pinset/api.ts';
+import { token } from '../../http/test-agent.ts';
 import { useStoredName } from './stored-name.ts';
 
 const setUp = await useStoredName();
@@ -24,4 +27,22 @@ test('what looks secret is shared only when it is confirmed', async () => {
     expect(await cli('share', target), target).toMatchObject({ code: 4, out: '' });
   expect((await cli('share', 'ls')).out).toBe('no shares\n');
   expect((await cli('share', '@app', '--allow-secret', 'keys/id_rsa')).code).toBe(0);
+});
+
+test('a file whose name is a line break is shared alone', async () => {
+  const { cli, write, home, agent } = await setUp();
+  write('app/docs/\n', 'odd');
+  await cli('sync', join(home, 'app'), 'app');
+  expect((await cli('share', '@app/docs/\n')).code).toBe(0);
+  const shares = await agent.pinset.shares.list(localRead);
+  expect(shares).toMatchObject([{ name: '\n', isFolder: false }]);
+});
+
+test('a link that is sent in a field of a body is not in the audit log', async () => {
+  const { cli, url, agent } = await setUp();
+  const link = (await cli('share', '@app/docs')).out.trim();
+  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
+  await fetch(`${url}/v1/pins`, { method: 'POST', headers, body: JSON.stringify({ cid: link }) });
+  const last = async () => (await agent.access.audit.list(0, 100)).at(-1)?.subjects;
+  await expect.poll(last).toEqual(['/share/bwsh_***/']);
 });

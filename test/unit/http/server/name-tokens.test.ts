@@ -118,3 +118,12 @@ test('the listing shows the name, and an admin token takes none', async () => {
   const { status, body } = await call('POST', '/v1/api-tokens', { scope: 'admin', only: 'app' });
   expect([status, body.detail]).toEqual([400, 'a token for one name has the scope read or write']);
 });
+
+test('it does not learn the name of another pin with the same content', async () => {
+  const { call, store, set, get } = await setUp();
+  const { root } = await store({ 'plan.txt': 'same' });
+  await call('PUT', `/v1/pins/${root}`, { name: 'takeover' });
+  await set('app', root);
+  expect((await call('GET', '/v1/files/@app')).body.pinName).toBe('takeover');
+  expect((await get('/v1/files/@app')).body).toMatchObject({ name: 'app', pinName: 'app' });
+});

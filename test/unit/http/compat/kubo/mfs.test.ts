@@ -117,3 +117,21 @@ test('a token for one name works on that name, and never by CID', async () => {
   expect(await text(reader.files.read('/own'))).toBe('mine');
   await expect(reader.files.rm('/own')).rejects.toThrow('scope');
 });
+
+test('forced commands on one path all succeed when they run together', async () => {
+  const { files } = (await setUp()).ipfs;
+  const forced: object = { force: true };
+  for (const name of ['a', 'b', 'c', 'f']) await files.write(`/${name}`, name, create);
+  await Promise.all(['/a', '/b', '/c'].map((from) => files.cp(from, '/f', forced)));
+  await Promise.all([1, 2, 3].map(() => files.rm('/f', forced)));
+  await expect(files.stat('/f')).rejects.toThrow('file does not exist');
+});
+
+test('a token for one name is told that a command is not served', async () => {
+  const { call, rpcPort } = await setUp();
+  const { body } = await call('POST', '/v1/api-tokens', { scope: 'write', only: 'app' });
+  const url = `http://127.0.0.1:${rpcPort}`;
+  const headers = { authorization: `Bearer ${body.token}` };
+  const answer = await fetch(`${url}/api/v0/files/chmod?arg=644`, { method: 'POST', headers });
+  expect(await answer.text()).toContain('has no POST /api/v0/files/chmod');
+});
