@@ -1,12 +1,12 @@
 /** Stops a command before it makes something public that the user may not mean to publish. */
 
 import { closeSync, constants, openSync, readSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { basename, dirname, join, normalize, resolve } from 'node:path';
 import { buffer, json } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { listOf } from '../base/words.ts';
 import { ClientError, type ContentListing } from '../client/index.ts';
-import { isNameReference } from '../content/formats/name-reference.ts';
+import { isNameReference, nameReferenceOf } from '../content/formats/name-reference.ts';
 import { createSemaphore } from '../system/semaphore.ts';
 import { asMissing } from './client/failure.ts';
 import type { Context } from './command.ts';
@@ -15,7 +15,7 @@ import { ExitError } from './exit-code.ts';
 import type { Tree } from './local-tree.ts';
 import { repeated } from './option-values.ts';
 import { cidPlaceOf, contentAt } from './pin-name.ts';
-import { type Examined, headBytes, secretIn, suspectsAmong } from './secrets.ts';
+import { type Examined, headBytes, isSecretFolder, secretIn, suspectsAmong } from './secrets.ts';
 import { unreadable } from './stable-file.ts';
 import { clean } from './table.ts';
 
@@ -83,13 +83,24 @@ export function guardTree(
     // A link publishes its text, and nothing of its target.
     secret: type === 'file' && !symlink ? secretAt(path) : null,
   }));
-  if (tree.isFolder) entries.push({ path: name, type: 'directory' });
+  // The folders that were typed count, and the one that the top entry is or lies in.
+  const folder = tree.isFolder ? normalize(top) : dirname(normalize(top));
+  for (const path of [...folder.split('/'), basename(resolve(folder))])
+    entries.push({ path, type: 'directory' });
   const allowed = allowedIn(context).flatMap((glob) => spellingsOf(glob, top));
   refuseSecrets(
     entries,
     allowed,
     tree.isFolder ? 'Leave it out with --exclude GLOB' : remedyForFile,
   );
+}
+
+/** For the path that something gets in a public name. `source` has been checked under its own. */
+export function guardDestination(context: Context, path: string, source: string): void {
+  const entries: Examined[] = [{ path: dirname(path), type: 'directory' }];
+  if (basename(path) !== basename(source))
+    entries.push({ path, type: 'directory' }, { path, type: 'file' });
+  refuseSecrets(entries, allowedIn(context), 'Put it elsewhere');
 }
 
 /** For a stream that has been stored as a private pin. `secret` is from `secretIn`. */
@@ -169,12 +180,19 @@ async function entriesOf(context: Context, target: string): Promise<Examined[] |
   const listing = (await json(body)) as ContentListing;
   const name = basename(listing.path || (isPinned ? pin.name : ''));
   const secrets = await secretsIn(context, listing);
-  return listing.items.map(({ path, type }) => ({
+  const entries = listing.items.map(({ path, type }) => ({
     path: path || name,
     type,
     secret: secrets.get(path),
   }));
+  // A pin of a secret folder has that folder's name.
+  const isNamedFolder = listing.path === '' && isSecretFolder(name);
+  return isNamedFolder ? [{ path: name, type: 'directory' }, ...entries] : entries;
 }
+
+/** The path that the target gives below its name or CID. It may lead through a secret folder. */
+const pathIn = (target: string): string =>
+  nameReferenceOf(target)?.path.slice(1) ?? cidPlaceOf(target)?.path ?? '';
 
 /** For content that is in the cluster already. It can leave nothing out. */
 export async function guardStored(
@@ -183,9 +201,10 @@ export async function guardStored(
   remedy = 'Add the files again with --public and --exclude GLOB',
 ): Promise<void> {
   const entries = await entriesOf(context, target).catch(unlessAbsent);
+  const above: Examined = { path: pathIn(target), type: 'directory' };
+  refuseSecrets([above, ...(entries ?? [])], allowedIn(context), remedy);
   if (entries === null)
     return tell(context, `${target} can't be listed, so it is not checked for secrets`);
-  refuseSecrets(entries, allowedIn(context), remedy);
   const hidden = new Set(entries.flatMap(({ path }) => /^(.*?\/)??\.[^/]*/.exec(path)?.[0] ?? []));
   hidden.delete('.well-known');
   if (hidden.size > 0) tell(context, `${target} includes hidden ${listOf([...hidden])}`);

@@ -9,6 +9,8 @@ export const headBytes = 16 * 1024;
 
 const secretFolder = /^\.(git|hg|svn|ssh|gnupg|aws|kube|docker|ipfs|ipfs-cluster|bellwether)$/i;
 
+export const isSecretFolder = (name: string): boolean => secretFolder.test(name);
+
 const secretNames: readonly (readonly [why: string, name: RegExp])[] = [
   ['environment variables', /^\.envrc$|\.env$|^\.env\.(?!(.*\.)?(example|sample|template|dist)$)/i],
   ['environment variables', /^env\.(local|dev(elopment)?|staging|prod(uction)?)$/i],
@@ -86,7 +88,7 @@ export interface Suspect {
 function suspectOf({ path, type, secret }: Examined): Suspect | null {
   const names = path.split('/');
   const folders = type === 'directory' ? names : names.slice(0, -1);
-  const at = folders.findIndex((name) => secretFolder.test(name));
+  const at = folders.findIndex(isSecretFolder);
   if (at >= 0)
     return { path: `${names.slice(0, at + 1).join('/')}/`, why: 'private history or settings' };
   if (type === 'directory') return null;

@@ -4,13 +4,15 @@
  */
 import type { Ms } from '../base/brand.ts';
 
-const outputBytesMax = 16 * 1024 * 1024;
+const outputBytesDefault = 16 * 1024 * 1024;
 
 export interface RunOptions {
   /** The command is killed after this time. */
   readonly timeoutMs?: Ms;
-  /** Added to the environment of this process. */
-  readonly env?: Readonly<Record<string, string>>;
+  /** Added to the environment of this process. `undefined` removes a variable. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
+  /** The command fails if it prints more. @default 16 MiB */
+  readonly outputBytesMax?: number;
 }
 
 export interface RunResult {
@@ -28,7 +30,7 @@ export interface RunResult {
 export async function tryRun(
   program: string,
   args: readonly string[],
-  { timeoutMs = 0, env = {} }: RunOptions = {},
+  { timeoutMs = 0, env = {}, outputBytesMax = outputBytesDefault }: RunOptions = {},
 ): Promise<RunResult> {
   const { execa } = await import('execa');
   const child = execa(program, args, {

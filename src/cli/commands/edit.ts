@@ -13,7 +13,13 @@ import { repeated, wholeNumber } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { createProgress } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
-import { guardInput, guardStored, guardTree, withSecretOption } from '../publish-guard.ts';
+import {
+  guardDestination,
+  guardInput,
+  guardStored,
+  guardTree,
+  withSecretOption,
+} from '../publish-guard.ts';
 import { warnOfRules } from '../site-options.ts';
 import { clean } from '../table.ts';
 import { currentOf, movedText } from './name.ts';
@@ -99,18 +105,20 @@ interface Upload {
 
 async function uploadOf(context: Context, local: string, target: Place, isPublic: boolean) {
   const { hidden = !isPublic, exclude } = optionsOf(context);
-  const tree = local === '-' ? null : await treeOf(local, { hidden, exclude });
+  // As with `cp -r`, `FOLDER/.` stands for the entries of the folder.
+  const last = basename(local) === '.' ? '' : basename(resolve(local));
+  const keepsWellKnown = target.path === '' && last === '';
+  const tree = local === '-' ? null : await treeOf(local, { hidden, exclude, keepsWellKnown });
   const isInto = target.isInto || (!tree?.isFolder && (await isFolderAt(context, target)));
   if (tree === null && isInto)
     throw new ExitError('usage', `standard input needs a file name, such as @${target.name}/a.txt`);
-  // As with `cp -r`, `FOLDER/.` stands for the entries of the folder.
-  const last = basename(local) === '.' ? '' : basename(resolve(local));
   const path = [target.path, isInto ? last : ''].filter(Boolean).join('/');
   for (const each of tree?.skipped ?? [])
     context.io.err(`bellwether: left out ${clean(each)}: put stores no links or devices\n`);
   for (const each of tree?.hiddenLeftOut ?? [])
     context.io.err(`bellwether: left out ${clean(each)}: hidden; --hidden includes it\n`);
   if (isPublic && tree !== null) guardTree(context, local, tree, undefined, 'Put it elsewhere');
+  if (isPublic && tree !== null) guardDestination(context, path, resolve(local));
   return { local, tree, path };
 }
 
@@ -191,10 +199,14 @@ async function copyOf(context: Context, text: string, target: Place): Promise<Ch
   const place = nameReferenceOf(text) === null ? null : placeOf(text);
   if (place?.name === target.name) return { type: 'copy', from: place.path, to: target.path };
   const source = place === null ? await withNewestPin(context, text) : text;
-  if ((await currentOf(context, target.name))?.public) await guardStored(context, source);
   const isInto = target.isInto || (await isFolderAt(context, target));
   const last = posix.basename(place === null ? text : `${place.name}/${place.path}`);
-  return { type: 'put', path: isInto ? posix.join(target.path, last) : target.path, source };
+  const path = isInto ? posix.join(target.path, last) : target.path;
+  if ((await currentOf(context, target.name))?.public) {
+    await guardStored(context, source);
+    guardDestination(context, path, text);
+  }
+  return { type: 'put', path, source };
 }
 
 async function copy(context: Context): Promise<void> {
