@@ -55,7 +55,7 @@ export async function serveGateway(
   const url = statusUrlOf(host, await server.listen(), networkInterfaces(), scheme);
   print(`the public gateway answers on ${url}`);
   return {
-    address: { url, domain, traffic },
+    address: { url: config.url ?? url, domain, traffic },
     close: async () => {
       await Promise.all([certificate?.stop(), server.close()]);
       content.close();

@@ -12,6 +12,11 @@ function isNetwork(text: string): boolean {
   return family !== 0 && Number(bits) <= (family === 4 ? 32 : 128);
 }
 
+function isOrigin(text: string): boolean {
+  const url = URL.parse(text);
+  return url !== null && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`;
+}
+
 export const gatewaySchema = z.strictObject({
   /** null: there is no public gateway. 0 takes any free port. */
   port: z.int().min(0).max(65_535).nullable().default(null),
@@ -23,6 +28,14 @@ export const gatewaySchema = z.strictObject({
     .string()
     .overwrite(asciiDomain)
     .regex(domainPattern, 'must be a domain, without a scheme or a port')
+    .nullable()
+    .default(null),
+  /** Where visitors reach the gateway, if that is not its own port. Links begin with it. */
+  url: z
+    .string()
+    .max(300)
+    .refine(isOrigin, 'must be an http or https URL without a path, such as https://example.org')
+    .overwrite((text) => URL.parse(text)?.origin ?? text)
     .nullable()
     .default(null),
   /** Their `X-Forwarded-*` headers name the visitor, the host and the scheme. */

@@ -79,6 +79,7 @@ const descriptions: Readonly<Record<string, string>> = {
   'gateway.tls.certFile': 'TLS certificate of the public gateway, with its chain',
   'gateway.tls.keyFile': 'Private key of that certificate',
   'gateway.domain': 'Domain whose subdomains are the origins of public sites',
+  'gateway.url': 'Address of the public gateway as visitors see it, for links',
   'gateway.proxies': 'Proxies whose X-Forwarded headers are believed',
   'gateway.requestsPerVisitor': 'Requests of one visitor that run at once',
   'gateway.accessLog': 'File with one line for each request to the public gateway',

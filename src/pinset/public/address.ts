@@ -3,7 +3,7 @@ import { isLoopbackUrl } from '../../system/loopback.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface PublicAddress {
-  /** Of the port itself, such as `http://10.0.0.1:8080`. */
+  /** `gateway.url`, or else that of the port itself, such as `http://10.0.0.1:8080`. */
   readonly url: string;
   readonly domain: string | null;
 }

@@ -286,6 +286,8 @@ test('the public gateway is off unless it gets a port of its own', () => {
   for (const [yaml, issue] of Object.entries({
     'port: 9099': 'needs its own',
     'domain: https://example.org': 'without a scheme',
+    'url: https://example.org/pages': 'without a path',
+    'url: example.org:8080': 'without a path',
     'proxies: [10.0.0.0/33]': 'or a network',
   }))
     expect(issuesOf(() => load(flags, {}, `gateway:\n  ${yaml}\n`))).toContain(issue);
