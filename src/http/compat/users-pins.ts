@@ -82,12 +82,23 @@ export async function unpinAll(
   await pins.change(asked, options);
 }
 
-/** The fields that `pin update` gives to the new pin. */
-export const fieldsOf = ({ name, min, max, on, labels, expiresAtMs }: StoredPin): PinFields => ({
-  name,
-  min,
-  max,
-  on: on && [...on],
-  labels,
-  expiresAt: expiresAtMs === null ? null : new Date(expiresAtMs).toISOString(),
-});
+const laterOf = (a: number | null, b: number | null): number | null =>
+  a === null || b === null ? null : Math.max(a, b);
+
+/**
+ * The fields that `pin update` gives to the pin of `to`. If that is pinned already, it keeps its
+ * rule and labels, and gets neither fewer copies nor a shorter life.
+ */
+export async function updatedFields(pins: Pins, old: StoredPin, to: string): Promise<PinFields> {
+  const target: StoredPin = (await findPin(pins, to)) ?? old;
+  const on = target.on?.length ? target.on : old.on;
+  const expiresAtMs = laterOf(old.expiresAtMs, target.expiresAtMs);
+  return {
+    name: old.name,
+    min: Math.max(old.min, target.min),
+    max: Math.max(old.max, target.max),
+    on: on && [...on],
+    labels: { ...target.labels, ...old.labels },
+    expiresAt: expiresAtMs === null ? null : new Date(expiresAtMs).toISOString(),
+  };
+}

@@ -25,12 +25,12 @@ import { addCars, addedIn, addFiles, addRules } from '../uploads.ts';
 import {
   asListed,
   existingPin,
-  fieldsOf,
   findPin,
   findWith,
   listedPins,
   pinOne,
   unpinAll,
+  updatedFields,
 } from '../users-pins.ts';
 import { copiesMax, expiryOf, pinJson, pinRules, policyIn, statesIn, statusJson } from './json.ts';
 
@@ -150,7 +150,7 @@ export function createRestPinRoutes(agent: Deps): Route[] {
       old === null
         ? await placedPolicyIn(agent, options, await findPin(pins, text))
         : {
-            ...fieldsOf(old),
+            ...(await updatedFields(pins, old, text)),
             name: options.text('name') ?? old.name,
             ...(Object.keys(expiry).length > 0 && { expiresAt: undefined, ...expiry }),
           };

@@ -10,12 +10,12 @@ import { jsonHeaders, sendLines } from '../streams.ts';
 import { addCars, addedIn, addFiles, addRules } from '../uploads.ts';
 import {
   existingPin,
-  fieldsOf,
   findPin,
   type ListedPin,
   pinAll,
   pinOne,
   unpinAll,
+  updatedFields,
 } from '../users-pins.ts';
 import { type Call, type RpcCommand, some, two } from './command.ts';
 import type { MfsDeps } from './mfs.ts';
@@ -125,7 +125,7 @@ async function pinUpdate({ pins }: Agent['pinset'], call: Call) {
   const unpins = options.flag('unpin', true);
   const how = writeOptionsOf(call.request);
   const old = await existingPin(pins, from);
-  const next = await pinOne(pins, to, fieldsOf(old), how);
+  const next = await pinOne(pins, to, await updatedFields(pins, old, to), how);
   const waiting = { waitMs: updateMsMax, signal: whenGone(call.reply) };
   if (unpins) await pins.unpinReplaced({ old: old.cid, next }, { ...how, ...waiting });
   return sendPins(call, [old, next]);

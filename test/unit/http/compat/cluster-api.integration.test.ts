@@ -13,6 +13,7 @@ import { cidOf } from '../../../../src/content/formats/cid-reference.ts';
 import { createDialect as restDialect } from '../../../../src/http/compat/cluster/dialect.ts';
 import { createDialect as rpcDialect } from '../../../../src/http/compat/kubo/dialect.ts';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
+import { plainWrite } from '../../../../src/pinset/api.ts';
 import { directLabel, rawCidOf } from '../../../../src/replication/adoption/their-pins.ts';
 import { adoptionState } from '../../../../src/wire/adoption-rows.ts';
 import type { Role } from '../../../../src/wire/member.ts';
@@ -341,4 +342,18 @@ test("both ports have the HTTP port's access rules", async () => {
   await expect
     .poll(async () => (await agent.access.audit.list(0, 10)).at(-1))
     .toMatchObject({ path: '/api/v0/add?api-auth=***', subjects: [expect.stringMatching(/^baf/)] });
+});
+
+test('pin update gives a pinned target neither an expiry nor fewer copies', async () => {
+  const { ipfs, agent } = await setUp();
+  const draft = `${(await ipfs.add('draft', { cidVersion: 1 })).cid}`;
+  const contract = `${(await ipfs.add('contract', { cidVersion: 1 })).cid}`;
+  const expiresAt = new Date(Date.now() + 3_600_000).toISOString();
+  const changes = [
+    { action: 'pin', cid: draft, fields: { min: 1, max: 1, expiresAt } },
+    { action: 'pin', cid: contract, fields: { min: 3, max: 4 } },
+  ] as const;
+  await agent.pinset.pins.change(changes, plainWrite);
+  await ipfs.pin.update(draft, contract, { unpin: false });
+  expect(agent.pinOf(contract)).toMatchObject({ min: 3, max: 4, expiresAtMs: null });
 });
