@@ -54,6 +54,7 @@ export function createFacade(context: Context, services: Services): Facade {
       return node.current()?.certificate().role ?? config.role;
     },
     peerId: () => node.current()?.self ?? null,
+    nameOf: (peer) => node.current()?.directory.nameOf(peer) ?? peer,
     status: () => joined(view).status(),
     clusterWallMs: () => joined(view).clusterWallMs(),
     reachedWallMs: () => joined(view).reachedWallMs(),

@@ -23,7 +23,7 @@ import {
   rawCode,
   wantedCid,
 } from './formats/cid-text.ts';
-import { readNames } from './formats/entry-path.ts';
+import { listedEntriesMax, readNames } from './formats/entry-path.ts';
 import { fileBytes, sizeOf } from './formats/file-bytes.ts';
 import { type Source, sourceOf } from './formats/folder-entries.ts';
 import type { NodeSource } from './formats/folder-nodes.ts';
@@ -47,7 +47,6 @@ const nodeBytesMax = 1024 * 1024;
 const peekBytesMax = 256 * 1024;
 const filesAheadMax = 128;
 const filesAheadBytesMax = 8 * 1024 * 1024;
-const listingMax = 1_000_000;
 const smallListingMax = 5000;
 const sortingMsMax: Ms = 120_000;
 const listingMsMax: Ms = 3_600_000;
@@ -325,7 +324,7 @@ export async function listTree(
     return listFolder(entry, tree, smallListingMax)
       .catch((thrown: unknown) => {
         if (asAgentError(thrown).code !== 'too-large') throw thrown;
-        return deps.largeListings.run(() => listFolder(entry, tree, listingMax), signal);
+        return deps.largeListings.run(() => listFolder(entry, tree, listedEntriesMax), signal);
       })
       .catch((thrown: unknown) => {
         throw readError(thrown, shown);

@@ -46,6 +46,8 @@ export interface Agent extends CatalogReader, Pick<PinsetDeps, 'clusterWallMs' |
   status(): Promise<StatusPage>;
   /** null before the agent has joined. */
   peerId(): PeerId | null;
+  /** The name of the member with this peer id, or else the id. */
+  nameOf(peer: PeerId): string;
   readiness(): Readiness;
   leader(): LeaderAnswer;
   /** One verified block; see `ContentEngine.block`. */

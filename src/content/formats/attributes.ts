@@ -83,3 +83,12 @@ export function withAttributes(block: Uint8Array, attributes: Attributes): Uint8
   const { Data: data = new Uint8Array(), Links } = decodePb(block);
   return encodePb({ Data: Buffer.concat([data, attributeFields(attributes)]), Links });
 }
+
+/** For an entry of an archive. `tar` restores a setuid bit when root runs it. */
+export function withSafeMode<Item extends { readonly attributes?: Attributes | undefined }>(
+  item: Item,
+): Item {
+  const { attributes } = item;
+  if (attributes?.mode === undefined) return item;
+  return { ...item, attributes: { ...attributes, mode: safeMode(attributes.mode) } };
+}

@@ -4,7 +4,9 @@
  */
 import { AgentError } from '../../base/error.ts';
 
-const pathCharsMax = 4096;
+export const pathCharsMax = 4096;
+/** The most entries that a listing has. */
+export const listedEntriesMax = 1_000_000;
 const nameBytesMax = 255;
 
 function refuse(path: string, why: string): AgentError {

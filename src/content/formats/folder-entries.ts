@@ -41,19 +41,28 @@ const isSharded = ({ unixfs }: Directory): boolean => unixfs.type === 'hamt-shar
 
 const nameTag = 0x12;
 
-/** Takes the names from the block itself, where each follows the CID of its link. */
-async function flatChildren(directory: Directory, source: Source): Promise<Child[]> {
-  const block = await buffer(Readable.from(source.get(directory.cid)));
+/** The links of a block, with names that `nameOf` makes of the bytes after each link's CID. */
+export function linksIn(
+  block: Buffer,
+  { node }: Directory,
+  nameOf: (bytes: Buffer) => string,
+): Child[] {
   const hasMark = block.includes('\ufeff');
+  const isExact = !hasMark && !node.Links.some(({ Name }) => Name?.includes('\ufffd'));
   let at = 0;
-  return directory.node.Links.map(({ Hash: cid, Name: name = '', Tsize: bytes }) => {
-    if (!hasMark) return { name, cid, bytes };
+  return node.Links.map(({ Hash: cid, Name: name = '', Tsize: bytes }) => {
+    if (isExact) return { name, cid, bytes };
     at = block.indexOf(cid.bytes, at) + cid.bytes.length;
     if (block[at] !== nameTag) return { name, cid, bytes };
     const [length, lengthBytes] = varint.decode(block, at + 1);
     at += 1 + lengthBytes + length;
-    return { name: block.toString('utf8', at - length, at), cid, bytes };
+    return { name: nameOf(block.subarray(at - length, at)), cid, bytes };
   });
+}
+
+async function flatChildren(directory: Directory, source: Source): Promise<Child[]> {
+  const block = await buffer(Readable.from(source.get(directory.cid)));
+  return linksIn(block, directory, (name) => name.toString('utf8'));
 }
 
 /** A hash of 64 bits, with at least one bit for each level. */
@@ -137,17 +146,68 @@ export async function* childrenAfter(
   }
 }
 
-/** Drops the shards that `other` has too. Only applies if both folders are sharded. */
-export function withoutShared(directory: Directory, other: Directory): Directory {
-  const isAlike = isSharded(other) && directory.unixfs.fanout === other.unixfs.fanout;
-  if (!isSharded(directory) || !isAlike) return directory;
-  const keyOf = ({ Name, Hash }: Directory['node']['Links'][number]): string => `${Hash}/${Name}`;
-  const shared = new Set(other.node.Links.map(keyOf));
-  const Links = directory.node.Links.filter((link) => !shared.has(keyOf(link)));
-  return { ...directory, node: { ...directory.node, Links } };
+/** One version of a folder or shard, in a comparison of two. */
+export interface Side {
+  readonly folder: Directory;
+  readonly source: Source;
+  /** Takes each entry that the other version may lack. */
+  readonly onChild: (child: Child) => void;
 }
 
-/** For a missing name it returns undefined, or throws the exporter's `NotFoundError`. */
+type Link = Directory['node']['Links'][number];
+
+const withLinks = (folder: Directory, Links: Link[]): Directory => ({
+  ...folder,
+  node: { ...folder.node, Links },
+});
+
+const isAlike = (a: Directory, b: Directory): boolean =>
+  isSharded(a) && isSharded(b) && a.unixfs.fanout === b.unixfs.fanout;
+
+/** Reads the entries of two versions of a folder, apart from the shards that both have. */
+export async function readApart(first: Side, second: Side): Promise<void> {
+  const seenFirst = new Set<WalkKey>();
+  const seenSecond = new Set<WalkKey>();
+
+  async function readLinks(side: Side, links: Link[], seen: Set<WalkKey>, depth: number) {
+    const shard = withLinks(side.folder, links);
+    for await (const child of shardedChildren(shard, side.source, seen, depth)) side.onChild(child);
+  }
+
+  async function below(side: Side, { Hash }: Link): Promise<Side> {
+    const folder = await exporter(Hash, side.source);
+    if (folder.type === 'directory' && isAlike(folder, side.folder)) return { ...side, folder };
+    throw new AgentError('bad-request', `block ${Hash} is not a valid shard of a folder`);
+  }
+
+  async function readShards(a: Side, b: Side, depth: number): Promise<void> {
+    const { length } = ((a.folder.unixfs.fanout ?? 1n) - 1n).toString(16);
+    const unpaired = new Map(b.folder.node.Links.map((link) => [link.Name, link]));
+    const own: Link[] = [];
+    const pairs: [Link, Link][] = [];
+    for (const link of a.folder.node.Links) {
+      const other = unpaired.get(link.Name);
+      const isSame = other?.Hash.equals(link.Hash) === true;
+      const isPair = other !== undefined && (link.Name ?? '').length <= length;
+      if (isSame || isPair) unpaired.delete(link.Name);
+      else own.push(link);
+      if (isPair && !isSame) pairs.push([link, other]);
+    }
+    await readLinks(a, own, seenFirst, depth);
+    await readLinks(b, [...unpaired.values()], seenSecond, depth);
+    for (let at = 0; at < pairs.length; at += shardsAhead) {
+      const group = pairs.slice(at, at + shardsAhead);
+      const loading = group.map(([x, y]) => Promise.all([below(a, x), below(b, y)]));
+      for (const [x, y] of await Promise.all(loading)) await readShards(x, y, depth + 1);
+    }
+  }
+
+  if (isAlike(first.folder, second.folder)) return readShards(first, second, 0);
+  for (const { folder, source, onChild } of [first, second])
+    for await (const child of childrenOf(folder, source)) onChild(child);
+}
+
+/** Returns undefined if no entry has exactly this name. */
 export async function childOf(
   directory: Directory,
   name: string,
@@ -156,7 +216,12 @@ export async function childOf(
   if (!isSharded(directory))
     return (await flatChildren(directory, source)).find((each) => each.name === name)?.cid;
   let found: CID | undefined;
-  for await (const step of walkPath(`${directory.cid}/${name}`, source))
-    found = CID.decode(step.cid.bytes);
+  try {
+    for await (const step of walkPath(`${directory.cid}/${name}`, source))
+      found = CID.decode(step.cid.bytes);
+  } catch (thrown) {
+    if (thrown instanceof Error && thrown.name === 'NotFoundError') return undefined;
+    throw thrown;
+  }
   return found;
 }

@@ -24,7 +24,7 @@ const depthMax = pathCharactersMax / 2;
 /** The paths of a listing may have this many characters for each entry that it may have. */
 const charactersPerEntry = 64;
 /** Limit on the links of the folders on one path, which are all decoded at the same time. */
-const openLinksMax = 200_000;
+export const openLinksMax = 200_000;
 
 const pageEntries = 2000;
 /**

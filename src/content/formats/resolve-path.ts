@@ -5,7 +5,8 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { BlockLoader } from './car-file.ts';
 import { asBytes, inlineBytes, rawCode } from './cid-text.ts';
 import { walkKey } from './dag-walk.ts';
-import { childOf, sourceOf } from './folder-entries.ts';
+import { childOf, type Directory, type Source, sourceOf } from './folder-entries.ts';
+import { otherSpellings } from './link-names.ts';
 
 /** A decoded block: a file, a folder, raw bytes or an object. */
 export type Entry = UnixFSEntry;
@@ -37,6 +38,19 @@ const fieldOf = (value: unknown, name: string): unknown =>
     ? (value as Record<string, unknown>)[name]
     : undefined;
 
+export interface PathRules {
+  /** Whether a name must match byte by byte. Otherwise its other Unicode form is tried next. */
+  readonly isExact?: boolean;
+}
+
+async function entryIn(folder: Directory, name: string, source: Source, { isExact }: PathRules) {
+  for (const spelling of [name, ...(isExact ? [] : otherSpellings(name))]) {
+    const child = await childOf(folder, spelling, source);
+    if (child !== undefined) return child;
+  }
+  return undefined;
+}
+
 export interface PathWalk {
   /** The block in which the path ends. It is not loaded. */
   readonly target: CID;
@@ -53,6 +67,7 @@ export async function walkPath(
   root: CID,
   names: readonly string[],
   load: BlockLoader,
+  rules: PathRules = {},
 ): Promise<PathWalk> {
   const shown = [root, ...names].join('/');
   const proof = new Map<string, CID>();
@@ -70,7 +85,7 @@ export async function walkPath(
       const entry = at instanceof CID ? await loadEntry(at, loadAndNote) : null;
       if (entry === null) at = fieldOf(at, name);
       else if (entry.type === 'object') at = fieldOf(entry.object, name);
-      else at = entry.type === 'directory' ? await childOf(entry, name, source) : undefined;
+      else at = entry.type === 'directory' ? await entryIn(entry, name, source, rules) : undefined;
       if (at === undefined) throw new AgentError('not-found', `${shown} does not exist`);
       if (at instanceof CID) target = at;
       remainder = at instanceof CID ? [] : [...remainder, name];
@@ -87,8 +102,9 @@ export async function resolvePath(
   root: CID,
   names: readonly string[],
   load: BlockLoader,
+  rules?: PathRules,
 ): Promise<CID> {
-  const { target, remainder } = await walkPath(root, names, load);
+  const { target, remainder } = await walkPath(root, names, load, rules);
   if (remainder.length === 0) return target;
   const shown = [root, ...names].join('/');
   throw new AgentError('bad-request', `${shown} is a value inside a block; a path ends at a link`);

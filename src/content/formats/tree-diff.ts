@@ -5,7 +5,7 @@ import { AgentError } from '../../base/error.ts';
 import { attributesOfEntry } from './attributes.ts';
 import type { BlockLoader } from './car-file.ts';
 import { cidText, dagPbCode } from './cid-text.ts';
-import { childrenOf, type Directory, sourceOf, withoutShared } from './folder-entries.ts';
+import { type Directory, readApart, type Side, sourceOf } from './folder-entries.ts';
 import { loadEntry, readError } from './resolve-path.ts';
 
 /** Limits on the entries of all folders that differ, and on their depth. */
@@ -47,18 +47,14 @@ export function differences(
     return entry.type === 'directory' ? entry : null;
   }
 
-  async function entriesOf(folder: Directory, { load }: Tree): Promise<Map<string, CID>> {
-    const children = new Map<string, CID>();
-    try {
-      for await (const child of childrenOf(folder, sourceOf(load))) {
-        if (++entries > entriesMax) throw tooLarge(`have more than ${entriesMax} entries`);
-        children.set(child.name, child.cid);
-      }
-    } catch (thrown) {
-      throw readError(thrown, `${folder.cid}`);
-    }
-    return children;
-  }
+  const sideOf = (folder: Directory, { load }: Tree, children: Map<string, CID>): Side => ({
+    folder,
+    source: sourceOf(load),
+    onChild: ({ name, cid }) => {
+      if (++entries > entriesMax) throw tooLarge(`have more than ${entriesMax} entries`);
+      children.set(name, cid);
+    },
+  });
 
   async function* compare(old: CID, now: CID, names: string[]): AsyncGenerator<Difference> {
     if (cidText(old) === cidText(now)) return;
@@ -69,8 +65,13 @@ export function differences(
       yield { path: names.join('/'), change: 'changed' };
       return;
     }
-    const before = await entriesOf(withoutShared(oldFolder, newFolder), from);
-    const after = await entriesOf(withoutShared(newFolder, oldFolder), to);
+    const before = new Map<string, CID>();
+    const after = new Map<string, CID>();
+    await readApart(sideOf(oldFolder, from, before), sideOf(newFolder, to, after)).catch(
+      (thrown: unknown) => {
+        throw readError(thrown, `${old} or ${now}`);
+      },
+    );
     let isSameInside = true;
     for (const name of [...new Set([...before.keys(), ...after.keys()])].sort()) {
       const was = before.get(name);

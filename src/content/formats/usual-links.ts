@@ -5,6 +5,7 @@
  */
 import { varint } from 'multiformats';
 import type { WalkKey } from './dag-walk.ts';
+import { encodingOf, isAscii, nameBytes } from './link-names.ts';
 
 /** The bytes of a CID of either version, as a compact string. */
 export type WrittenCid = string;
@@ -88,13 +89,15 @@ export function usualLinks<Link>(
 }
 
 /** The links of a shard with 256 buckets and no attributes. Returns null for any other block. */
-export function usualShardLinks(block: Uint8Array): WrittenLink[] | null {
+export function usualShardLinks(
+  block: Uint8Array,
+  nameOf = (name: Buffer): string => name.toString('utf8'),
+): WrittenLink[] | null {
   const bytes = Buffer.from(block.buffer, block.byteOffset, block.length);
   const text = bytes.toString('latin1');
   const read = usualLinks(block, (cid, size, start, end): WrittenLink => {
     const latin = text.slice(start, end);
-    const isAscii = !/[\x80-\xff]/.test(latin);
-    return { name: isAscii ? latin : bytes.toString('utf8', start, end), cid, bytes: size };
+    return { name: isAscii(latin) ? latin : nameOf(bytes.subarray(start, end)), cid, bytes: size };
   });
   if (read === null || !read.links.every(({ name }) => /^[\dA-F]{2}/.test(name))) return null;
   const data = text.slice(read.data);
@@ -109,8 +112,10 @@ export function usualShardLinks(block: Uint8Array): WrittenLink[] | null {
 /** A protobuf field with a one-byte tag and a length. */
 export const fieldBytes = (length: number): number => 1 + varint.encodingLength(length) + length;
 
+const lengthOf = (name: string): number => Buffer.byteLength(name, encodingOf(name));
+
 const innerBytes = ({ name, cid, bytes }: WrittenLink): number =>
-  fieldBytes(cid.length) + fieldBytes(Buffer.byteLength(name)) + 1 + varint.encodingLength(bytes);
+  fieldBytes(cid.length) + fieldBytes(lengthOf(name)) + 1 + varint.encodingLength(bytes);
 
 /** What the link adds to its block. */
 export const linkBytes = (link: WrittenLink): number => fieldBytes(innerBytes(link));
@@ -118,7 +123,7 @@ export const linkBytes = (link: WrittenLink): number => fieldBytes(innerBytes(li
 /** dag-pb orders names by their UTF-8 bytes. Below U+D800 that is the order of JavaScript. */
 function sortedByName(links: readonly WrittenLink[]): WrittenLink[] {
   if (links.some(({ name }) => /[\ud800-\uffff]/.test(name)))
-    return links.toSorted((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)));
+    return links.toSorted((a, b) => Buffer.compare(nameBytes(a.name), nameBytes(b.name)));
   return links.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
 }
 
@@ -137,8 +142,8 @@ export function encodeBlock(links: readonly WrittenLink[], data: Uint8Array): Ui
     putNumber(linkTag, innerBytes(link));
     putNumber(linkTags.cid, link.cid.length);
     at += block.write(link.cid, at, 'latin1');
-    putNumber(linkTags.name, Buffer.byteLength(link.name));
-    at += block.write(link.name, at);
+    putNumber(linkTags.name, lengthOf(link.name));
+    at += block.write(link.name, at, encodingOf(link.name));
     putNumber(linkTags.size, link.bytes);
   }
   putNumber(dataTag, data.length);

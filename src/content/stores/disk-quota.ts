@@ -33,7 +33,8 @@ export function createDiskQuota(
     if (nowMs - disk.atMs > recheckMs)
       disk = { bytes: deps.diskFree(), reservedBytes: reserveBytes(), atMs: nowMs };
     const { reservedBytes } = disk;
-    const freeBytes = disk.bytes - deps.taken().writingBytes;
+    // The reading may count some of the bytes that are being written already.
+    const freeBytes = Math.max(0, disk.bytes - deps.taken().writingBytes);
     return { freeBytes, reservedBytes, leftBytes: Math.max(0, freeBytes - reservedBytes) };
   }
 

@@ -1,4 +1,4 @@
-/** The responses for UnixFS: a file, a folder's index or listing, or a tar archive. */
+/** The responses for UnixFS: a file, a folder's index or listing, or an archive. */
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
 import type { Span } from '../../content/api.ts';
@@ -6,6 +6,7 @@ import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '../../content/formats/folder-entries.ts';
 import { type Entry, loadEntry } from '../../content/formats/resolve-path.ts';
 import { collected, givingBack, sendBytes, started } from '../server/byte-range.ts';
+import { isPlainName, linkTargetOf, tarOf, zipOf } from './archives.ts';
 import { encodingFor } from './compression.ts';
 import { fileTypeOf, headBytes } from './file-type.ts';
 import { formatTypes } from './formats.ts';
@@ -18,7 +19,6 @@ import {
   titleOf,
   unlessCached,
 } from './response.ts';
-import { linkTargetOf, tarOf } from './tar-archive.ts';
 
 export const entryOf = ({ blocks }: Found, cid: CID): Promise<Entry> => loadEntry(cid, blocks.load);
 
@@ -108,13 +108,33 @@ export async function sendFolder(
   return sendPage(found, `"DirIndex-${folder.cid}"`, render);
 }
 
+export const isShare = ({ mount }: Found): boolean => mount.title !== undefined;
+
+/** The last name of the path, or else that of the share, the site or the CID. */
+function ownNameOf({ names, mount, target }: Found): string {
+  const name = names.at(-1) ?? mount.title ?? mount.contentPath.split('/').at(-1) ?? '';
+  return isPlainName(name) ? name : `${target}`;
+}
+
+export function sendZip(found: Found): Promise<unknown> {
+  const { request, reply, target, reader, blocks } = found;
+  return unlessCached(found, `W/"${target}.zip"`, async () => {
+    reader.reserve(Infinity);
+    const name = ownNameOf(found);
+    const archive = zipOf(target, blocks.load, reader, name);
+    const body = request.method === 'HEAD' ? undefined : await started(archive);
+    nameAs(found, 'attachment', `${name}.zip`);
+    return reply.type('application/zip').send(body);
+  });
+}
+
 export function sendTar(found: Found): Promise<unknown> {
   const { request, reply, target, reader, blocks } = found;
   return unlessCached(found, `W/"${target}.x-tar"`, async () => {
     reader.reserve(Infinity);
     const archive = tarOf(target, blocks.load, reader.share);
     const body = request.method === 'HEAD' ? undefined : await started(archive);
-    nameAs(found, 'attachment', `${target}.tar`);
+    nameAs(found, 'attachment', `${isShare(found) ? ownNameOf(found) : target}.tar`);
     return reply.type(formatTypes.tar).send(body);
   });
 }

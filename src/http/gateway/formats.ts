@@ -27,7 +27,10 @@ const carOptions = {
 
 /** Other parameters, and other values of `format`, belong to the served page. */
 export const gatewayQuery = z.object({
-  format: z.string().optional().describe(formats.join(', ')),
+  format: z
+    .string()
+    .optional()
+    .describe(`${formats.join(', ')}; zip in place of a listing`),
   'dag-scope': z.enum(['block', 'entity', 'all']).default('all'),
   'entity-bytes': z
     .string()

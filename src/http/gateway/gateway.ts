@@ -15,7 +15,15 @@ import { pathInside } from '../../content/formats/tar-folder.ts';
 import type { Blocks, OpenBlocks } from '../../pinset/pins/blocks.ts';
 import type { AdmitReader } from '../server/readers.ts';
 import { sendBlock, sendCar, sendDocument } from './block-responses.ts';
-import { entryOf, indexOf, sendFile, sendFolder, sendTar } from './file-responses.ts';
+import {
+  entryOf,
+  indexOf,
+  isShare,
+  sendFile,
+  sendFolder,
+  sendTar,
+  sendZip,
+} from './file-responses.ts';
 import { isForPrograms, isUnixfs, type Negotiated, negotiate, servableAccept } from './formats.ts';
 import { sendAsPage, sendInPlace } from './missing-paths.ts';
 import { type Found, type GatewayRequest, partsOf, urlPathOf } from './response.ts';
@@ -79,6 +87,9 @@ const missing = ({ mount, start, names }: GatewayRequest): AgentError => {
 
 async function sendDirectory(found: Found, folder: Directory): Promise<unknown> {
   const index = await indexOf(found);
+  // The query of a site's page belongs to that page.
+  const offersZip = !found.mount.isFilesOnly && (index === null || isShare(found));
+  if (offersZip && found.query.format === 'zip') return sendZip(found);
   if (index !== null) return sendFolder(found, folder, index);
   if (found.mount.isFilesOnly) return (await sendInPlace(found)) ?? Promise.reject(missing(found));
   return (await sendAsPage(found)) ?? sendFolder(found, folder, null);

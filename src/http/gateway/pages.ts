@@ -3,6 +3,8 @@ import type { CID } from 'multiformats/cid';
 
 const entriesMax = 10_000;
 
+const download = '<p><a href="?format=zip">Download all as a ZIP file</a></p>\n';
+
 const escaped = (text: string): string =>
   text.replace(/[&<>"']/g, (one) => `&#${one.charCodeAt(0)};`);
 
@@ -38,7 +40,7 @@ export async function folderPage(
   for await (const entry of entries) if (found.push(entry) > entriesMax) break;
   const note =
     found.length > entriesMax
-      ? `<p>Only ${entriesMax} entries are shown. <code>bellwether get</code> downloads all.</p>\n`
+      ? `<p>Only ${entriesMax} entries are shown. The download has all.</p>\n`
       : '';
   const rows = found
     .slice(0, entriesMax)
@@ -46,7 +48,7 @@ export async function folderPage(
     .map(({ name, cid }) => rowOf(name, cid));
   const parent = hasParent ? '<tr><td><a href="../">..</a><td>\n' : '';
   const table = `<table>\n<tr><th>Name<th>CID\n${parent}${rows.join('')}</table>`;
-  return pageOf(`Index of ${path}`, note + table);
+  return pageOf(`Index of ${path}`, download + note + table);
 }
 
 /** A dag-cbor or dag-json block, given as dag-json. */

@@ -14,7 +14,7 @@ import type { GatewayQuery, Negotiated } from './formats.ts';
 export interface Mount {
   /** `/ipfs/CID` or `/ipns/NAME`. */
   readonly contentPath: string;
-  /** What generated pages show in its place. */
+  /** The name of a share, which pages and archives show in its place. */
   readonly title?: string;
   /** What precedes the content's paths in a URL. Empty if it has an origin of its own. */
   readonly prefix: string;

@@ -209,3 +209,23 @@ export function sendProblem(reply: FastifyReply, problem: Problem): FastifyReply
   const { 'content-type': _, ...others } = headers;
   return sendDetail(reply.headers(others), problem);
 }
+
+/** These say that a node failed. Other refusals, such as those about keys, mean the id itself. */
+const nodeFailures: ReadonlySet<string> = new Set([
+  'unavailable',
+  'timeout',
+  'outcome-unknown',
+  'overloaded',
+  'disk-full',
+  'not-leader',
+  'no-quorum',
+]);
+
+/** A peer id that is no part of an address. */
+const peerIds = /(?<![\w/])12D3KooW\w{44}\b/g;
+
+/** The layers that reach other nodes know them only by their peer ids, and users by their names. */
+export const withNodeNames = (problem: Problem, nameOf: (peer: string) => string): Problem =>
+  nodeFailures.has(problem.code)
+    ? { ...problem, detail: problem.detail.replace(peerIds, (peer) => nameOf(peer)) }
+    : problem;

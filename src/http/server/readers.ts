@@ -42,6 +42,8 @@ export interface Reader {
   readonly share: ReadShare;
   /** Reserves the buffers for a body of this size. Throws `overloaded`. */
   reserve(bodyBytes: number): void;
+  /** Reserves this many bytes beside the buffers. Throws `overloaded`. */
+  reserveMore(bytes: number): void;
   /** Reserves room for a listing that has grown to this many entries. Throws `overloaded`. */
   reserveListing(entries: number): void;
 }
@@ -156,6 +158,10 @@ export function createReaders(
       reserve: (bodyBytes) => {
         ended.signal.throwIfAborted();
         if (request.method !== 'HEAD') take(Math.min(bodyBytes, streamBytesMax));
+      },
+      reserveMore: (bytes) => {
+        ended.signal.throwIfAborted();
+        take(bytes);
       },
       reserveListing: (entries) => {
         ended.signal.throwIfAborted();

@@ -27,6 +27,7 @@ import {
   refusePart,
   sendProblem,
   typeRefusal,
+  withNodeNames,
 } from './problem.ts';
 import { createReadGate } from './read-gate.ts';
 import { inRequestSpan, traceRequest } from './request-tracing.ts';
@@ -155,7 +156,7 @@ export function createHttpServer(
   const { publicAddress = () => gateway } = options;
   const routes = dialect?.routes ?? routesOf(agent, metrics, version, gateway, publicAddress);
   const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
-    const problem = problemOf(thrown);
+    const problem = withNodeNames(problemOf(thrown), agent.nameOf);
     if (problem.code === 'internal') onBug(thrown, `${request.method} ${pathOf(request)}`);
     return dialect ? sendError(dialect, reply, problem) : sendProblem(reply, problem);
   };

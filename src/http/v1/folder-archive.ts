@@ -5,7 +5,7 @@
 import type { Readable } from 'node:stream';
 import { present } from '../../base/assert.ts';
 import type { ListedFile, Listing } from '../../content/api.ts';
-import { safeMode } from '../../content/formats/attributes.ts';
+import { withSafeMode } from '../../content/formats/attributes.ts';
 import { writeTar } from '../../content/formats/tar-folder.ts';
 import type { Agent } from '../agent.ts';
 
@@ -16,13 +16,6 @@ type Reads = Pick<Agent, 'cat' | 'catEach'>;
 
 const isSmall = (item: Listing): item is Listing & ListedFile =>
   item.type === 'file' && item.cid !== undefined && item.bytes <= smallBytesMax;
-
-/** `tar` restores a setuid bit when root runs it. */
-function withSafeMode(item: Listing): Listing {
-  const { attributes } = item;
-  if (attributes?.mode === undefined) return item;
-  return { ...item, attributes: { ...attributes, mode: safeMode(attributes.mode) } };
-}
 
 /** Splits after each large file, so that a download has one stream open at a time. */
 function* runsOf(items: readonly Listing[]): Generator<Listing[]> {

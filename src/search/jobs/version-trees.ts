@@ -4,7 +4,7 @@ import { asAgentError } from '../../base/error.ts';
 import type { BlockPlace, Listing, Span } from '../../content/api.ts';
 import { cidText, inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
 import type { Tree } from '../../content/formats/tree-diff.ts';
-import { layerCharactersMax } from '../plan/layers.ts';
+import { layerBytesMax, pathBytes } from '../plan/layers.ts';
 
 export interface ContentSource {
   ls(cid: CidText, path: string): Promise<readonly Listing[]>;
@@ -25,7 +25,7 @@ export async function changedPaths(
 ): Promise<string[] | null> {
   const { differences } = await import('../../content/formats/tree-diff.ts');
   const paths = new Set<string>();
-  let characters = 0;
+  let bytes = 0;
   const how = { ignoresFolderAttributes: true };
   for await (const { path, change } of differences(
     treeOf(content, from),
@@ -37,8 +37,8 @@ export async function changedPaths(
     const below = (await Promise.all(sides.map((side) => content.ls(side, path)))).flat();
     for (const name of new Set(['', ...below.map((entry) => entry.path)])) {
       const whole = name === '' ? path : `${path}/${name}`;
-      characters += whole.length;
-      if (characters > layerCharactersMax) return null;
+      bytes += pathBytes(whole);
+      if (bytes > layerBytesMax) return null;
       paths.add(whole);
     }
   }
@@ -56,7 +56,8 @@ export async function entriesAt(
   const { root, load } = treeOf(content, cid);
   const entries: Listing[] = [];
   for (const path of paths) {
-    const target = await resolvePath(root, path.split('/').filter(Boolean), load).catch(
+    const names = path.split('/').filter(Boolean);
+    const target = await resolvePath(root, names, load, { isExact: true }).catch(
       (thrown: unknown) => {
         if (asAgentError(thrown).code !== 'not-found') throw thrown;
         return null;

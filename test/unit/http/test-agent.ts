@@ -344,6 +344,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     fakeDaemons,
     scores: {},
     peerId: () => null,
+    nameOf: (peer) => peer,
     passEdits: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     askDaemons: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     daemons: fakeDaemons as unknown as Facade['daemons'],

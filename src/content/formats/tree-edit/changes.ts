@@ -4,7 +4,7 @@ import { AgentError } from '../../../base/error.ts';
 import { ProblemError } from '../../../base/problem-error.ts';
 import type { TreeChange } from '../../../wire/edit-message.ts';
 import type { BlockLoader } from '../car-file.ts';
-import { cidText, parseCid } from '../cid-text.ts';
+import { cidText, dagPbCode, parseCid } from '../cid-text.ts';
 import { readNames } from '../entry-path.ts';
 import {
   asFolder,
@@ -13,9 +13,12 @@ import {
   draftAt,
   newFolder,
   shownPath,
+  storedName,
+  storedNames,
   withEntry,
   writeDraft,
 } from './draft.ts';
+import { createExtentCheck, type ExtentCheck } from './extent.ts';
 import { createFolderBlocks, type FolderBlocks, type Linked, targetOf } from './folder-blocks.ts';
 import { allEntries } from './folders.ts';
 
@@ -37,6 +40,9 @@ const conflict = (names: Names, why: string): AgentError =>
 
 const isFolder = async (blocks: FolderBlocks, draft: Draft | null): Promise<boolean> =>
   draft !== null && (await asFolder(blocks, draft)) !== null;
+
+const namesOf = (blocks: FolderBlocks, root: Draft, path: string): Promise<Names> =>
+  storedNames(blocks, root, readNames(path));
 
 async function existing(blocks: FolderBlocks, root: Draft, names: Names): Promise<Draft> {
   const draft = await draftAt(blocks, root, names);
@@ -69,7 +75,7 @@ export async function checkCondition(
 ): Promise<void> {
   const blocks = createFolderBlocks(load);
   const root: Draft = cid === null ? newFolder : { cid, size: 0 };
-  const names = readNames(condition.path);
+  const names = await namesOf(blocks, root, condition.path);
   await checkExpected(blocks, names, await draftAt(blocks, root, names), condition);
 }
 
@@ -95,22 +101,32 @@ async function merged(
     throw new AgentError('too-large', `folders are merged to a depth of ${mergeDepthMax}`);
   const changed = new Map(into.changed);
   let hasLoss = false;
-  for (const link of await allEntries(blocks, from)) {
-    const child = await childOf(blocks, into, link.name);
-    const result = await merged(blocks, [...names, link.name], child, targetOf(link));
-    changed.set(link.name, result.root);
+  const entries = await allEntries(blocks, from);
+  for (const [given, link] of entries) {
+    const stored = await storedName(blocks, into, given);
+    // A folder that has both forms of a name keeps both.
+    const name = entries.has(stored) ? given : stored;
+    const child = await childOf(blocks, into, name);
+    const result = await merged(blocks, [...names, name], child, targetOf(link));
+    changed.set(name, result.root);
     hasLoss ||= result.hasLoss;
   }
   return { root: { base: into.base, changed }, hasLoss };
 }
 
-async function put(blocks: FolderBlocks, root: Draft, change: ChangeOf<'put'>): Promise<Changed> {
-  const names = readNames(change.path);
+async function put(
+  blocks: FolderBlocks,
+  root: Draft,
+  change: ChangeOf<'put'>,
+  extents: ExtentCheck,
+): Promise<Changed> {
+  const names = await namesOf(blocks, root, change.path);
   if (change.parents === false) await checkParent(blocks, root, names);
   const old = await draftAt(blocks, root, names);
   await checkExpected(blocks, names, old, change);
   const cid = parseCid(change.cid, 'cid');
   const added = { cid: change.cid.startsWith('Qm') ? cid.toV0() : cid, size: change.size };
+  if (cid.code === dagPbCode) await extents.add(added, names);
   const { root: entry, hasLoss } = await merged(blocks, names, old, added);
   return { root: await withEntry(blocks, root, names, entry), hasLoss };
 }
@@ -120,7 +136,7 @@ async function remove(
   root: Draft,
   { path, recursive, expectedCid }: ChangeOf<'remove'>,
 ): Promise<Changed> {
-  const names = readNames(path);
+  const names = await namesOf(blocks, root, path);
   if (names.length === 0)
     throw new AgentError('bad-request', "/ is the name itself; 'bellwether name rm' removes it");
   const old = await existing(blocks, root, names);
@@ -135,7 +151,7 @@ async function mkdir(
   root: Draft,
   { path, parents }: ChangeOf<'mkdir'>,
 ): Promise<Changed> {
-  const names = readNames(path);
+  const names = await namesOf(blocks, root, path);
   if (parents === false) await checkParent(blocks, root, names);
   const old = await draftAt(blocks, root, names);
   if (old === null)
@@ -144,17 +160,30 @@ async function mkdir(
   throw conflict(names, (await isFolder(blocks, old)) ? 'exists already' : 'is a file');
 }
 
+async function destinationOf(
+  blocks: FolderBlocks,
+  root: Draft,
+  from: Names,
+  { type, to }: ChangeOf<'move' | 'copy'>,
+): Promise<Names> {
+  const given = await namesOf(blocks, root, to);
+  const typed = readNames(to).slice(-1);
+  const isRespelled = given.join('/') === from.join('/') && typed[0] !== from.at(-1);
+  if (type === 'move' && isRespelled) return [...given.slice(0, -1), ...typed];
+  const isInto = await isFolder(blocks, await draftAt(blocks, root, given));
+  return isInto ? storedNames(blocks, root, [...given, ...from.slice(-1)]) : given;
+}
+
 /** As `mv` and `cp` do, it goes into a folder that is at the target, and replaces a file. */
 async function transfer(
   blocks: FolderBlocks,
   root: Draft,
   change: ChangeOf<'move' | 'copy'>,
+  extents: ExtentCheck,
 ): Promise<Changed> {
-  const from = readNames(change.from);
+  const from = await namesOf(blocks, root, change.from);
   const source = await existing(blocks, root, from);
-  const given = readNames(change.to);
-  const isInto = await isFolder(blocks, await draftAt(blocks, root, given));
-  const to = isInto ? [...given, ...from.slice(-1)] : given;
+  const to = await destinationOf(blocks, root, from, change);
   if (from.every((name, at) => to[at] === name)) {
     const verb = change.type === 'move' ? 'moved' : 'copied';
     const where = to.length === from.length ? 'onto' : 'into';
@@ -165,15 +194,24 @@ async function transfer(
   if (await isFolder(blocks, old)) throw conflict(to, 'is a folder that exists already');
   if (old !== null && (await isFolder(blocks, source)))
     throw conflict(to, "is a file, so a folder can't be put there");
+  if (change.type === 'copy') await extents.add(source, to);
+  else if (to.join('/').length > from.join('/').length) await extents.place(source, to);
   const copied = await withEntry(blocks, root, to, source);
   const result = change.type === 'move' ? await withEntry(blocks, copied, from, null) : copied;
   return { root: result, hasLoss: old !== null };
 }
 
-function applyChange(blocks: FolderBlocks, root: Draft, change: TreeChange): Promise<Changed> {
-  if (change.type === 'put') return put(blocks, root, change);
+function applyChange(
+  blocks: FolderBlocks,
+  root: Draft,
+  change: TreeChange,
+  extents: ExtentCheck,
+): Promise<Changed> {
+  if (change.type === 'put') return put(blocks, root, change, extents);
   if (change.type === 'remove') return remove(blocks, root, change);
-  return change.type === 'mkdir' ? mkdir(blocks, root, change) : transfer(blocks, root, change);
+  return change.type === 'mkdir'
+    ? mkdir(blocks, root, change)
+    : transfer(blocks, root, change, extents);
 }
 
 /** Applies all of the changes in order, or throws. */
@@ -182,12 +220,14 @@ export async function applyChanges(
   before: Draft,
   changes: readonly TreeChange[],
 ): Promise<Changed> {
+  const extents = createExtentCheck(blocks);
   let root = before;
   let hasLoss = false;
   for (const change of changes) {
-    const result = await applyChange(blocks, root, change);
+    const result = await applyChange(blocks, root, change, extents);
     root = result.root;
     hasLoss ||= result.hasLoss;
   }
+  await extents.finish(root);
   return { root, hasLoss };
 }

@@ -3,6 +3,7 @@
  * one that shares the rest. So a refused change leaves nothing behind, and a copy costs nothing.
  */
 import { AgentError } from '../../../base/error.ts';
+import { isAscii, otherSpellings } from '../link-names.ts';
 import type { FolderBlock, FolderBlocks, Linked } from './folder-blocks.ts';
 import { emptyFolder, findEntry, replaceEntries } from './folders.ts';
 
@@ -16,7 +17,7 @@ export type Draft = Linked | DraftFolder;
 
 export const newFolder: DraftFolder = { base: emptyFolder, changed: new Map() };
 
-export const shownPath = (names: readonly string[]): string => `/${names.join('/')}`;
+export const shownPath = (names: readonly string[]): string => `/${names.join('/').toWellFormed()}`;
 
 /** null for a file. */
 export async function asFolder(blocks: FolderBlocks, draft: Draft): Promise<DraftFolder | null> {
@@ -32,6 +33,36 @@ export async function childOf(
 ): Promise<Draft | null> {
   const draft = changed.get(name);
   return draft === undefined ? findEntry(blocks, base, name) : draft;
+}
+
+/** The name itself, unless the folder has only an entry with its other Unicode form. */
+export async function storedName(
+  blocks: FolderBlocks,
+  folder: DraftFolder,
+  name: string,
+): Promise<string> {
+  const others = otherSpellings(name);
+  for (const spelling of others.length === 0 ? [] : [name, ...others])
+    if ((await childOf(blocks, folder, spelling)) !== null) return spelling;
+  return name;
+}
+
+/** The path with each name as `storedName` gives it. */
+export async function storedNames(
+  blocks: FolderBlocks,
+  root: Draft,
+  names: readonly string[],
+): Promise<readonly string[]> {
+  if (names.every(isAscii)) return names;
+  const stored: string[] = [];
+  let draft: Draft | null = root;
+  for (const name of names) {
+    const folder: DraftFolder | null = draft && (await asFolder(blocks, draft));
+    const spelling: string = folder === null ? name : await storedName(blocks, folder, name);
+    stored.push(spelling);
+    draft = folder && (await childOf(blocks, folder, spelling));
+  }
+  return stored;
 }
 
 /** The folder that has the name at this place of the path. */

@@ -8,7 +8,8 @@ import { type Attributes, attributeFields, attributesOfEntry } from '../attribut
 import type { BlockLoader } from '../car-file.ts';
 import { dagPbCode, rawCode } from '../cid-text.ts';
 import { cidOfWalkKey, type WalkKey, walkKey } from '../dag-walk.ts';
-import { childrenOf, sourceOf } from '../folder-entries.ts';
+import { childrenOf, linksIn, sourceOf } from '../folder-entries.ts';
+import { exactName } from '../link-names.ts';
 import { createPace } from '../pace.ts';
 import { loadEntry, readError } from '../resolve-path.ts';
 import { encodeBlock, fieldBytes, usualShardLinks, type WrittenLink } from '../usual-links.ts';
@@ -83,20 +84,22 @@ export const emptyBytes = (attributes: Attributes): number =>
 
 async function decode(cid: CID, load: BlockLoader): Promise<FolderBlock | null> {
   const block = await load(cid);
-  const usual = usualShardLinks(block);
+  const usual = usualShardLinks(block, exactName);
   if (usual !== null) return { isShard: true, links: usual, attributes: {} };
   const entry = await loadEntry(cid, async (one) => (one.equals(cid) ? block : load(one)));
   if (entry.type !== 'directory') return null;
-  const { unixfs, node } = entry;
+  const { unixfs } = entry;
   const attributes = attributesOfEntry(entry) ?? {};
   const isShard = unixfs.fanout === BigInt(fanout) && unixfs.type === 'hamt-sharded-directory';
-  const links: WrittenLink[] = [];
-  if (isShard)
-    for (const { Name = '', Hash, Tsize = 0 } of node.Links)
-      links.push(linkTo(Name, { cid: Hash, size: Tsize }));
-  else
-    for await (const { name, cid, bytes = 0 } of childrenOf(entry, sourceOf(load)))
-      links.push(linkTo(name, { cid, size: bytes }));
+  const isOneBlock = isShard || unixfs.type === 'directory';
+  const children = isOneBlock
+    ? linksIn(Buffer.from(block.buffer, block.byteOffset, block.length), entry, exactName)
+    : await Array.fromAsync(childrenOf(entry, sourceOf(load)));
+  if (!isOneBlock && children.some(({ name }) => name.includes('\ufffd'))) {
+    const why = 'is sharded in an unusual way, and has a name that is not UTF-8';
+    throw new AgentError('bad-request', `the folder ${cid} can't be edited: it ${why}`);
+  }
+  const links = children.map(({ name, cid, bytes = 0 }) => linkTo(name, { cid, size: bytes }));
   return { isShard, links, attributes };
 }
 

@@ -5,6 +5,7 @@
  */
 import { murmur364 } from '@multiformats/murmur3';
 import { AgentError } from '../../../base/error.ts';
+import { nameBytes } from '../link-names.ts';
 import { type WrittenLink as Link, linkBytes } from '../usual-links.ts';
 import {
   emptyBytes,
@@ -32,9 +33,16 @@ interface Replacement {
   readonly entry: Link | null;
 }
 
-const hashOf = async (name: string): Promise<Uint8Array> => murmur364.encode(Buffer.from(name));
-const leadsToShard = ({ name }: Link): boolean => name.length === 2;
+const hashOf = async (name: string): Promise<Uint8Array> => murmur364.encode(nameBytes(name));
+export const leadsToShard = ({ name }: Link): boolean => name.length === 2;
 const entryOf = (link: Link): Link => ({ ...link, name: link.name.slice(2) });
+
+/** Of links with one name, UnixFS reads the first. */
+function firstOfEach(links: readonly Link[]): Map<string, Link> {
+  const byName = new Map<string, Link>();
+  for (const link of links) if (!byName.has(link.name)) byName.set(link.name, link);
+  return byName;
+}
 
 /** Each level of shards takes one byte of the name's hash. */
 function bucketOf({ name, hash }: Pick<Replacement, 'name' | 'hash'>, depth: number): string {
@@ -99,9 +107,9 @@ const listedBytesMax = 64 * 1024 * 1024;
 export async function allEntries(
   blocks: FolderBlocks,
   { isShard, links }: FolderBlock,
-): Promise<readonly Link[]> {
+): Promise<ReadonlyMap<string, Link>> {
   const entries = isShard ? await entriesUpTo(blocks, links, listedBytesMax) : links;
-  if (entries !== null) return entries;
+  if (entries !== null) return firstOfEach(entries);
   throw new AgentError('too-large', 'the folder has too many entries to be merged into another');
 }
 
@@ -165,7 +173,7 @@ export async function replaceEntries(
   for (const [, link] of added) if (link !== null) entries.push(link);
   if (entries.reduce((sum, link) => sum + linkBytes(link), 0) <= roomBytes)
     return blocks.write({ isShard: false, links: entries, attributes });
-  const all = await hashed([...new Map(entries.map((link) => [link.name, link]))]);
+  const all = await hashed([...firstOfEach(entries)]);
   const top = await replaceInShard(blocks, [], all, 0);
   return blocks.write({ isShard: true, links: top, attributes });
 }

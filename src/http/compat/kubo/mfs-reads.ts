@@ -6,7 +6,7 @@ import { sizeOf } from '../../../content/formats/file-bytes.ts';
 import { childrenOf, sourceOf } from '../../../content/formats/folder-entries.ts';
 import { treeOf } from '../../../content/formats/hash-only.ts';
 import { type Entry, loadEntry } from '../../../content/formats/resolve-path.ts';
-import { linkTargetOf } from '../../gateway/tar-archive.ts';
+import { linkTargetOf } from '../../gateway/archives.ts';
 import { readersOf } from '../../server/readers.ts';
 import { off } from '../options.ts';
 import { enclosed, joined, jsonHeaders, sendPieces } from '../streams.ts';

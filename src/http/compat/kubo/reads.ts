@@ -12,7 +12,7 @@ import { treeOf } from '../../../content/formats/hash-only.ts';
 import { loadEntry, readError, resolvePath } from '../../../content/formats/resolve-path.ts';
 import { blockLoader } from '../../../pinset/references.ts';
 import type { Agent } from '../../agent.ts';
-import { tarOf } from '../../gateway/tar-archive.ts';
+import { isPlainName, tarOf } from '../../gateway/archives.ts';
 import { readersOf } from '../../server/readers.ts';
 import { malformed, type Options, off, unsupported } from '../options.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
@@ -149,7 +149,7 @@ async function get(agent: Deps, call: Call) {
     throw new AgentError('bad-request', 'file is not regular');
   const { spelling, names } = cidReferenceOf(path);
   const name = names.at(-1) ?? spelling;
-  if (name === '.' || name === '..' || name.includes('/'))
+  if (!isPlainName(name))
     throw new AgentError('bad-request', `an archive can't have an entry ${JSON.stringify(name)}`);
   // `ipfs get` refuses a folder's name that ends in a slash.
   const naming = { name, folderSuffix: '' };

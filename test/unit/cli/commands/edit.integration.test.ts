@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers';
 import { afterAll, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
+import type { ContentListing } from '../../../../src/client/index.ts';
 import { releaseOldVersions } from '../../../../src/pinset/releases.ts';
 import { putRow } from '../../../../src/search/plan/rows.ts';
 import { bytesOf } from '../../../conformance/content.ts';
@@ -394,4 +395,64 @@ test('a page of another site loads nothing but content whose CID it knows', asyn
     200,
     undefined,
   ]);
+});
+
+test('a secret folder or name counts wherever it is in the source or the target', async () => {
+  const { write, local, cli, json, putFile, current, read } = await setUp();
+  write('proj/.kube/config', 'plain');
+  write('proj/.git/HEAD', 'plain');
+  write('notes.txt', 'plain');
+  write('dist/.well-known/a', 'known');
+  await json('put', local('proj'), '@other/');
+  const pinned = await json('add', local('proj/.kube'));
+  await putFile('index.html', 'hello');
+  const { cid } = await json('name', 'set', 'home', '--public');
+  for (const words of [
+    ['share', '@other/proj/.git'],
+    ['share', '@other/proj/.kube/config'],
+    ['share', pinned.cid],
+    ['cp', '@other/proj/.kube', '@home/', '--yes'],
+    ['cp', '@other/proj/.kube/config', '@home/', '--yes'],
+    ['put', local('notes.txt'), '@home/.env'],
+    ['put', local('notes.txt'), '@home/.ssh/'],
+    ['put', local('proj/.kube/config'), '@home/'],
+  ])
+    expect((await cli(...words)).err, words.join(' ')).toContain('looks secret');
+  expect(current()).toBe(cid);
+  await json('cp', '@other/proj/.kube', '@home/', '--yes', '--allow-secret', '.kube');
+  await json('put', local('notes.txt'), '@home/.env', '--allow-secret', '.env');
+  await json('put', `${local('dist')}/.`, '@home');
+  expect(await read('.well-known/a')).toBe('known');
+});
+
+test('a path finds an entry whose accents have the other form', async () => {
+  const { write, local, cli, json, url, read } = await setUp();
+  const typed = 'caf\u00e9/r\u00e9sum\u00e9';
+  const stored = typed.normalize('NFD');
+  const paths = async () => {
+    const listing = await fetch(`${url}/v1/content/@home?list=true`);
+    return ((await listing.json()) as ContentListing).items.map(({ path }) => path);
+  };
+  write(`mac/${stored}`, 'old');
+  write(`linux/${typed}`, 'merged');
+  write('new', 'new');
+  await json('sync', local('mac'), 'home');
+  const before = await paths();
+  for (const route of ['/v1/content', '/ipfs'])
+    expect(await (await fetch(`${url}${route}/@home/${typed}`)).text()).toBe('old');
+  await json('put', local('new'), `@home/${typed}`);
+  expect([await read(stored), await paths()]).toEqual(['new', before]);
+  await json('put', `${local('linux')}/.`, '@home');
+  expect([await read(stored), await paths()]).toEqual(['merged', before]);
+  await json('mv', '@home/cafe\u0301', '@home/caf\u00e9');
+  expect((await cli('rm', `@home/${typed}`)).code).toBe(0);
+  expect(await paths()).toEqual(['caf\u00e9']);
+});
+
+test('a failure names the node, and not its peer id', async () => {
+  const { agent, putFile } = await setUp();
+  const peer = `12D3KooW${'a'.repeat(44)}`;
+  agent.nameOf = (id) => (id === peer ? 'nas' : id);
+  agent.query = () => Promise.reject(new AgentError('unavailable', `not connected to ${peer}`));
+  expect(await putFile('a', 'one')).toMatchObject({ detail: 'not connected to nas' });
 });

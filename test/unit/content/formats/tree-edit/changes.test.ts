@@ -1,7 +1,10 @@
+import * as dagPb from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createPrng } from '../../../../../src/base/prng.ts';
+import { resolvePath } from '../../../../../src/content/formats/resolve-path.ts';
+import { differences } from '../../../../../src/content/formats/tree-diff.ts';
 import { applyChanges } from '../../../../../src/content/formats/tree-edit/changes.ts';
 import {
   type Draft,
@@ -34,9 +37,8 @@ async function importedCid(paths: Iterable<string>): Promise<string> {
   return `${(await folderOf([...paths])).cid}`;
 }
 
-function createTree() {
-  const stored = new Map<string, Uint8Array>();
-  let root: Draft = newFolder;
+function createTree(stored = new Map<string, Uint8Array>(), first: Draft = newFolder) {
+  let root = first;
   return async (...changes: TreeChange[]) => {
     const blocks = createFolderBlocks(async (cid) => stored.get(`${cid}`) ?? expect.unreachable());
     const changed = await applyChanges(blocks, root, changes);
@@ -132,4 +134,102 @@ test('a folder becomes sharded and flat again at the byte at which an import doe
     expect(cid).toBe(await importedCid(paths));
     if (adds === 1) expect(written, 'only the shards on the way').toBeLessThan(8);
   }
+});
+
+/** Enough entries to shard their folder. */
+const many = Array.from({ length: 900 }, (_, n) => `${n}`.padEnd(250, '-'));
+
+/** A tree that begins as a flat folder. In a name, `{` and `}` stand for the bytes E4 and E9. */
+async function treeWith(entries: [string, CID][]) {
+  const Links = entries.map(([Name, Hash]) => ({ Name, Hash, Tsize: 1 }));
+  const block = Buffer.from(dagPb.encode({ Data: Uint8Array.of(8, 1), Links }));
+  for (const [name] of entries.filter(([one]) => /[{}]/.test(one)))
+    block.write(name.replace('{', '\xe4').replace('}', '\xe9'), block.indexOf(name), 'latin1');
+  const cid = CID.createV1(0x70, await sha256.digest(block));
+  const stored = new Map<string, Uint8Array>([[`${cid}`, block]]);
+  const load = async (one: CID) => stored.get(`${one}`) ?? expect.unreachable();
+  return { cid, stored, load, edit: createTree(stored, { cid, size: 0 }) };
+}
+
+test('names that are not UTF-8 keep their bytes, in a flat folder and in shards', async () => {
+  const { cid, stored, edit } = await treeWith([
+    ['M{ller.txt', file],
+    ['M}ller.txt', other],
+    ['M\ufffdller.txt', file],
+  ]);
+  await edit(put('new'));
+  expect((await edit({ type: 'remove', path: 'new' })).cid).toBe(`${cid}`);
+  const sharded = await edit(...many.map((path) => put(path)));
+  // Another process decodes the shards anew.
+  vi.resetModules();
+  const fresh = await import('../../../../../src/content/formats/tree-edit/folder-blocks.ts');
+  const blocks = fresh.createFolderBlocks(async (one) => stored.get(`${one}`) ?? expect.fail());
+  const removals = many.map((path): TreeChange => ({ type: 'remove', path }));
+  const { root } = await applyChanges(blocks, { cid: CID.parse(sharded.cid), size: 0 }, removals);
+  expect(`${(await writeDraft(blocks, root)).cid}`).toBe(`${cid}`);
+});
+
+test('of two entries with one name, sharding and merging keep the first', async () => {
+  const { cid, load, edit } = await treeWith([
+    ['twice', file],
+    ['twice', other],
+  ]);
+  const changed = await edit(put('d/x'), put('d', cid), ...many.map((path) => put(path)));
+  for (const path of [['twice'], ['d', 'twice']])
+    expect(`${await resolvePath(CID.parse(changed.cid), path, load)}`).toBe(`${file}`);
+});
+
+test('a sharded folder is searched for the other form of an accent', async () => {
+  const { load, edit } = await treeWith([['e\u0301', file]]);
+  const { cid } = await edit(...many.map((path) => put(path)));
+  expect(`${await resolvePath(CID.parse(cid), ['\u00e9'], load)}`).toBe(`${file}`);
+  const exact = resolvePath(CID.parse(cid), ['\u00e9'], load, { isExact: true });
+  await expect(exact).rejects.toThrow('does not exist');
+  const replaced = await edit(put('\u00e9', other));
+  expect(`${await resolvePath(CID.parse(replaced.cid), ['e\u0301'], load)}`).toBe(`${other}`);
+});
+
+test('no move, copy or folder makes a path that a listing refuses', async () => {
+  const edit = createTree();
+  const long = (length: number): string => 'x'.repeat(length).replace(/(.{99}).(?=.)/g, '$1/');
+  const { cid } = await edit(put(`a/${long(3000)}`));
+  for (const change of [
+    { type: 'move', from: 'a', to: long(1096) },
+    { type: 'copy', from: 'a', to: long(1096) },
+    put(long(1094), CID.parse(cid)),
+  ] as const)
+    await expect(edit(change)).rejects.toThrow('would have 4097 characters');
+  const deeper = edit(put(`b/${long(3000)}`), { type: 'move', from: 'b', to: long(1096) });
+  await expect(deeper).rejects.toThrow('would have 4097 characters');
+  expect((await edit({ type: 'move', from: 'a', to: long(1095) })).cid).not.toBe(cid);
+});
+
+test('copies stop before the name has more entries than a listing takes', async () => {
+  const edit = createTree();
+  const doubling = (n: number): TreeChange[] =>
+    ['a', 'b'].map((to) => ({ type: 'copy', from: `${n}`, to: `${n + 1}/${to}` }));
+  const levels = Array.from({ length: 24 }, (_, n) => doubling(n));
+  await edit(...many.map((path) => put(`0/${path}`)));
+  await expect(edit(...levels.flat())).rejects.toThrow('more than 1000000 files and folders');
+  for (const level of levels.slice(0, 9)) await edit(...level);
+  await expect(edit(...doubling(9))).rejects.toThrow('more than 1000000 files and folders');
+  await edit({ type: 'remove', path: '9', recursive: true }, ...doubling(8));
+});
+
+test('a comparison of two versions of a large folder reads only the shards that differ', async () => {
+  const numbered = Array.from({ length: 12_000 }, (_, n): [string, CID] => [`${n}`, file]);
+  const { load, edit } = await treeWith(numbered.sort(([a], [b]) => (a < b ? -1 : 1)));
+  const from = await edit(put('first'));
+  const to = await edit(put('7', other), { type: 'remove', path: '8' }, put('new'));
+  const loadOld = vi.fn(load);
+  const changes = differences(
+    { root: CID.parse(from.cid), load: loadOld },
+    { root: CID.parse(to.cid), load },
+  );
+  expect(await Array.fromAsync(changes)).toEqual([
+    { path: '7', change: 'changed' },
+    { path: '8', change: 'removed' },
+    { path: 'new', change: 'added' },
+  ]);
+  expect(loadOld.mock.calls.length).toBeLessThanOrEqual(7);
 });

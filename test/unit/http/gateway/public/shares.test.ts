@@ -1,9 +1,14 @@
 /** Shares, from the API to the public gateway and the leader's round, on a real catalog. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import * as dagPb from '@ipld/dag-pb';
+import { strFromU8, unzipSync } from 'fflate';
+import { UnixFS } from 'ipfs-unixfs';
 import { request } from 'undici';
 import { describe, expect, test } from 'vitest';
 import { AgentError } from '../../../../../src/base/error.ts';
+import { readTar } from '../../../../../src/content/formats/tar-folder.ts';
 import { openAccessLog } from '../../../../../src/http/gateway/public/access-log.ts';
 import type { PublicServerOptions } from '../../../../../src/http/gateway/public/server.ts';
 import { releaseShares } from '../../../../../src/pinset/shares/releases.ts';
@@ -11,7 +16,7 @@ import { sharesMax } from '../../../../../src/pinset/shares/rules.ts';
 import { shareRows } from '../../../../../src/wire/share.ts';
 import { scratchHome } from '../../../cli/command-line.ts';
 import { featuresOf } from '../../../features.ts';
-import { useGateways } from './gateway.ts';
+import { folderBytes, useGateways } from './gateway.ts';
 
 const gatewayOf = useGateways();
 const hourMs = 3_600_000;
@@ -56,6 +61,34 @@ describe('the link', () => {
     expect(await statusOf(`/ipfs/${cid}/a.txt`)).toBe(404);
     expect(await statusOf(`/ipfs/${cid}?format=raw`)).toBe(404);
     expect((await visit(`/routing/v1/providers/${cid}`)).json()).toEqual({ Providers: [] });
+  });
+
+  test('of a folder offers a ZIP under its name, also if it has an index', async () => {
+    const { share, visit } = await setUp();
+    const { urlPath } = await share('@family/trip');
+    expect((await visit(urlPath)).body).toContain('href="?format=zip"');
+    const { headers, rawPayload } = await visit(`${urlPath}?format=zip`);
+    expect(headers['content-disposition']).toContain('attachment; filename="trip.zip"');
+    const files = unzipSync(rawPayload);
+    expect(Object.keys(files)).toHaveLength(6);
+    expect(strFromU8(files['trip/grün & blau.css'] ?? new Uint8Array())).toBe('p {}');
+    const inner = await visit(`${urlPath}site/?format=zip`);
+    expect(Object.keys(unzipSync(inner.rawPayload))).toContain('site/index.html');
+    const tar = await visit(`${urlPath}?format=tar`);
+    expect(tar.headers['content-disposition']).toContain('filename="trip.tar"');
+  });
+
+  test('gives a tar of any depth, with modes but no setuid bit', async () => {
+    const { share, visit, put, set } = await setUp();
+    const script = new UnixFS({ type: 'file', data: Buffer.from('ls'), mode: 0o4750 });
+    let cid = await put(0x70, dagPb.encode({ Data: script.marshal(), Links: [] }));
+    for (let level = 0; level < 100; level++) cid = await put(0x70, folderBytes({ d: cid }));
+    await set('deep', `${cid}`);
+    const { rawPayload } = await visit(`${(await share('@deep')).urlPath}?format=tar`);
+    const entries = readTar(Readable.from([rawPayload]), { attributes: 'stored' });
+    expect(await Array.fromAsync(entries)).toMatchObject([
+      { path: `${cid}${'/d'.repeat(100)}`, attributes: { mode: 0o750 } },
+    ]);
   });
 
   test('of a file ends with its name, which gives its type', async () => {

@@ -4,7 +4,7 @@ import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
 import { expect, test } from 'vitest';
 import { createReadMemory } from '../../../../../src/content/formats/read-memory.ts';
-import { tarOf } from '../../../../../src/http/gateway/tar-archive.ts';
+import { tarOf } from '../../../../../src/http/gateway/archives.ts';
 import { folderBytes, useGateways } from './gateway.ts';
 
 const gatewayOf = useGateways();
