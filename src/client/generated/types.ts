@@ -1327,7 +1327,10 @@ export interface Operations {
   getGatewayContent: {
     input: {
       cid: string;
-      /** raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record */
+      /**
+       * raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record; zip in place of a
+       * listing
+       */
       format?: string;
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;
@@ -1344,7 +1347,10 @@ export interface Operations {
     input: {
       cid: string;
       path: string;
-      /** raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record */
+      /**
+       * raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record; zip in place of a
+       * listing
+       */
       format?: string;
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;
@@ -1361,7 +1367,10 @@ export interface Operations {
     input: {
       grant: string;
       cid: string;
-      /** raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record */
+      /**
+       * raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record; zip in place of a
+       * listing
+       */
       format?: string;
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;
@@ -1379,7 +1388,10 @@ export interface Operations {
       grant: string;
       cid: string;
       path: string;
-      /** raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record */
+      /**
+       * raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record; zip in place of a
+       * listing
+       */
       format?: string;
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;

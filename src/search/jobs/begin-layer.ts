@@ -3,7 +3,7 @@ import type { CidText } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { isName } from '../../content/formats/name-reference.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { baseFilesMin, type Layer, planLayer } from '../plan/layers.ts';
+import { type Layer, planLayer } from '../plan/layers.ts';
 import { cidIn, indexerVersion, putRow, type Row } from '../plan/rows.ts';
 import type { JobLog } from './job-log.ts';
 import { layersFrom, layersOn, setLayer } from './layer-rows.ts';
@@ -73,15 +73,15 @@ async function plan(
     'pin',
     layers.map(({ base }) => base),
   );
-  const packs = await packsOf(reader, layers.at(-1)?.base ?? top);
-  const files = packs.reduce((sum, { value }) => sum + (value.file?.count ?? 0), 0);
-  if (files < baseFilesMin || !bases.every(isIndexed)) return null;
+  // Results that fill no pack are a few lines, and the removal job expects no layer on them.
+  const isTiny = layers.length === 0 && (await packsOf(reader, top)).length === 0;
+  if (isTiny || !bases.every(isIndexed)) return null;
   const changed = await changedPaths(content, top, cid).catch((thrown: unknown) => {
     // The other version may be lost, and this one can be indexed without it.
     if (asAgentError(thrown).code === 'stopped') throw thrown;
     return null;
   });
-  const layer = changed && planLayer(changed, { cid: top, layers, files });
+  const layer = changed && planLayer(changed, { cid: top, layers });
   if (layer === null) return null;
   const markers = [nearest, ...bases];
   const at = markers.findIndex(({ key }) => cidIn(key) === layer.base);

@@ -9,41 +9,41 @@ import { cidIn, type Values } from './rows.ts';
 export type Layer = Values['layer'];
 
 /** The paths of a layer are one row, which must fit into a log entry. */
-export const layerCharactersMax = 200_000;
+export const layerBytesMax = 600_000;
 export const layerDepthMax = 32;
-/** A version with fewer files is indexed whole in a moment. */
-export const baseFilesMin = 100;
+/** Up to this many layers lie on each other before one reads the files of those below it again. */
+const unmergedMax = 8;
 
-export const fitsInLayer = (paths: readonly string[]): boolean =>
-  paths.reduce((sum, path) => sum + path.length + 3, 0) <= layerCharactersMax;
+/** What a path adds to its layer's row. */
+export const pathBytes = (path: string): number => Buffer.byteLength(JSON.stringify(path)) + 1;
+
+const fitsInLayer = (paths: readonly string[]): boolean =>
+  paths.reduce((sum, path) => sum + pathBytes(path), 0) <= layerBytesMax;
 
 export interface Below {
   /** The indexed version that the new one was compared with. */
   readonly cid: CidText;
   /** Its own layer, then that of its base, and so on. */
   readonly layers: readonly Layer[];
-  /** The files of the version at the bottom, which is indexed whole. */
-  readonly files: number;
 }
 
 /**
- * The layer for these changed paths, or null if the version should be indexed whole. It takes over
- * the layers below it that are no larger. So of n changes, each is indexed about log n times, and
- * about log n layers lie on each other.
+ * The layer for these changed paths, or null if the version must be indexed whole. It takes the
+ * place of the layers below it whose paths it has all replaced. On a deep stack it also takes over
+ * those that are no larger, so of n changes each is indexed fewer than log n times.
  */
 export function planLayer(changed: readonly string[], below: Below): Layer | null {
+  const isDeep = below.layers.length >= unmergedMax;
   let layer: Layer = { base: below.cid, paths: [...new Set(changed)] };
-  let merged = 0;
+  let depth = below.layers.length + 1;
   for (const { base, paths } of below.layers) {
     const both = [...new Set([...layer.paths, ...paths])];
-    if (paths.length > layer.paths.length || !fitsInLayer(both)) break;
+    const isReplaced = both.length === layer.paths.length;
+    if (!isReplaced && !(isDeep && paths.length <= layer.paths.length && fitsInLayer(both))) break;
     layer = { base, paths: both };
-    merged += 1;
+    depth -= 1;
   }
-  const stack = [layer, ...below.layers.slice(merged)];
-  const replaced = stack.reduce((sum, { paths }) => sum + paths.length, 0);
-  const isSmall = 2 * replaced <= below.files && fitsInLayer(layer.paths);
-  return isSmall && stack.length <= layerDepthMax ? layer : null;
+  return fitsInLayer(layer.paths) && depth <= layerDepthMax ? layer : null;
 }
 
 /** The path of the entry that a derived row was made from. */

@@ -182,27 +182,45 @@ test.each([
   await expectShown(name, cid, next);
 });
 
-test('a version is indexed whole while a member cannot search layers, or if most has changed', async () => {
+test('a version is indexed whole while a member cannot search layers', async () => {
   const name = await withFirst();
-  await name.save(without(first, 'big'));
-  await name.settle();
   name.state.mayLayer = false;
   await name.save({ ...first, 'big/7': 'all other' });
   await name.settle();
-  expect([name.state.read.length, (await name.reader.counts()).layer]).toEqual([140, 0]);
+  expect([name.state.read.length, (await name.reader.counts()).layer]).toEqual([120, 0]);
 });
 
 test('of 1,000 changes, each is indexed a few times, and few layers lie on each other', () => {
   let layers: { base: string; paths: readonly string[] }[] = [];
   let indexed = 0;
   for (let at = 0; at < 1000; at++) {
-    const layer = planLayer([`file${at}`], { cid: `v${at}`, layers, files: 100_000 });
+    const layer = planLayer([`file${at}`], { cid: `v${at}`, layers });
     if (layer === null) throw new Error('it is indexed whole');
     const merged = layers.findIndex(({ base }) => base === layer.base);
     layers = [layer, ...layers.slice(merged + 1)];
     indexed += layer.paths.length;
-    expect(layers.length).toBeLessThanOrEqual(10);
+    expect(layers.length).toBeLessThanOrEqual(12);
   }
-  expect(indexed).toBeLessThan(6000);
+  expect(indexed).toBeLessThan(4500);
   expect(layers.flatMap(({ paths }) => paths)).toHaveLength(1000);
+});
+
+test('edits of a small name read only their files, however much of it they replace', async () => {
+  const name = openName();
+  let files: Files = { a: `all ${'long '.repeat(300)}`, b: 'all b', c: 'all c' };
+  await name.save(files);
+  await name.settle();
+  for (const [at, path] of ['b', 'c', 'd', 'd', 'e', 'a', 'f'].entries()) {
+    name.state.read = [];
+    files = { ...files, [path]: `all step${at}` };
+    const cid = await name.save(files, 2);
+    await name.settle();
+    expect(name.state.read).toEqual([path]);
+    if (at >= 5) await expectShown(name, cid, files);
+  }
+});
+
+test('a layer takes the paths of 20,000 changed files', () => {
+  const paths = Array.from({ length: 20_000 }, (_, at) => `photos/IMG_${at}.jpg`);
+  expect(planLayer(paths, { cid: 'v1', layers: [] })?.paths).toHaveLength(20_000);
 });
