@@ -50,6 +50,13 @@ export function whyUnsupported({ code, multihash }: CID): string | null {
 export const inlineBytes = ({ multihash }: CID): Uint8Array | null =>
   multihash.code === identityCode ? multihash.digest : null;
 
+/** The key of the block without bytes, under SHA-256. */
+const emptyKey: BlockKey = 'BCIQOHMGEIKMPYHAUTL57JSEZN64SIJ5OIHSGJG4TJSSJLGI3PBJLQVI';
+
+/** The block that a CID implies, so that no provider is needed; null for any other CID. */
+export const impliedBytes = (cid: CID): Uint8Array | null =>
+  inlineBytes(cid) ?? (blockKey(cid) === emptyKey ? new Uint8Array() : null);
+
 function refuse(field: string, text: string, why: string): AgentError {
   const shown = text.length > 80 ? `${text.slice(0, 80)}...` : text;
   return new AgentError('bad-request', `${field} ${JSON.stringify(shown)} ${why}`);

@@ -48,8 +48,6 @@ export interface TraceOptions {
   readonly signal?: AbortSignal | undefined;
   /** @default the floor of `links` */
   readonly stamp?: number;
-  /** Does not read a block that is as large as its parent says its whole subtree is. */
-  readonly trustsSizes?: boolean;
 }
 
 /** A node whose children are being visited. */
@@ -75,7 +73,7 @@ export async function traceDag(
   root: CID,
   options: TraceOptions,
 ): Promise<DagTrace> {
-  const { gcLease, skipped, stamp = links.floor(), trustsSizes = false } = options;
+  const { gcLease, skipped, stamp = links.floor() } = options;
   const pace = createPace(options.signal);
   const nodes: NewNode[] = [];
   const path: Frame[] = [];
@@ -108,8 +106,7 @@ export async function traceDag(
     const key = blockKey(cid);
     const mustHash = parent?.mustHash === true || skipped?.has(node.id) === true;
     if (mustHash) store.hold(gcLease, key);
-    const isLeaf =
-      kindOf(cid) === 0 || store.isLeaf?.(key) || (trustsSizes && link.bytes === node.bytes);
+    const isLeaf = kindOf(cid) === 0 || store.isLeaf?.(key);
     if (isLeaf && !mustHash) {
       nodes.push({ id: node.id, key, children: noChildren });
       return node.id;

@@ -65,7 +65,7 @@ export function createVerify(deps: VerificationDeps): PlainOperations['verify'] 
   /** `stamp` is that of the scrub's pass, or null to read every block. */
   async function reread(row: PinRow, stamp: number | null): Promise<BlockCount> {
     const walk = createDagWalk(parseCid(row.cid, 'cid'));
-    const isLinked = table.linkedRoot(row.id) !== null;
+    const isLinked = table.linkedRoot(row.id) !== null && !table.lists.mayHaveFalseLeaves();
     const defects: string[] = [];
     const keys = new Set<string>();
     const read: NodeId[] = [];

@@ -117,6 +117,12 @@ function prepareAll({ sql }: ContentDb) {
        OR EXISTS (SELECT 1 FROM blocks WHERE id = ?1 >> 2 AND bytes >= 0)
        ON CONFLICT DO UPDATE SET stamp = max(stamp, ?4)`,
     ),
+    mendLeaf: sql.prepare('UPDATE nodes SET links = ?2, weight = ?3 WHERE id = ?1 AND links = 0'),
+    reweigh: sql.prepare(
+      `UPDATE nodes SET weight = due FROM (SELECT min(${weightMax}, (?1 < ${firstSpan}) + sum(weight))
+       AS due FROM links CROSS JOIN nodes ON id = child WHERE parent = ?1)
+       WHERE id = ?1 AND weight <> due`,
+    ),
     tighten: sql.prepare('DELETE FROM loose WHERE block = ? >> 2'),
     attach: sql.prepare(
       `INSERT INTO links SELECT ?1, key + 1 + (SELECT ifnull(max(seq), 0) FROM links
@@ -201,6 +207,17 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       }
   }
 
+  const parentsOf = (node: NodeId): NodeId[] => parsed(q.parents.get(node));
+
+  /** Corrects the weights above a node that was recorded as a leaf (false-leaves.ts). */
+  function reweighAbove(node: NodeId): void {
+    wholeNodes.forget();
+    const heavier = [node];
+    for (const child of heavier)
+      for (const parent of parentsOf(child))
+        if (q.reweigh.run(parent).changes === 1) heavier.push(parent);
+  }
+
   function record(node: NodeId, parts: readonly NodeId[], stamp: number): void {
     let weight = isSpan(node) ? 0 : 1;
     if (parts.length > 0) {
@@ -208,6 +225,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       const whole = q.wholeChildren.get(node, stamp) as { count: number; weight: number };
       if (whole.count !== parts.length) throw changed();
       weight = Math.min(weightMax, weight + whole.weight);
+      if (q.mendLeaf.run(node, parts.length, weight).changes === 1) reweighAbove(node);
     }
     if (q.addNode.run(node, parts.length, weight, stamp).changes !== 1) throw changed();
   }
@@ -291,7 +309,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     partsOf,
     partIdsOf,
     blockAt: (node) => q.block.get(node) as ReturnType<BlockLinks['blockAt']>,
-    parentsOf: (node) => parsed(q.parents.get(node)),
+    parentsOf,
     nodesOfBlock: (block) => Number(q.nodesOfBlock.get(block * 4)?.n),
     below,
     add,

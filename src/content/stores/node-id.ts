@@ -1,6 +1,6 @@
 /** How the table of links numbers its nodes. block-links.ts explains what a node is. */
 import type { CID } from 'multiformats/cid';
-import { dagCborCode, dagJsonCode, dagPbCode } from '../formats/cid-text.ts';
+import { dagCborCode, dagJsonCode, dagPbCode, rawCode } from '../formats/cid-text.ts';
 
 /** Four times the block's row number, plus its kind. A pin is a parent under its negated id. */
 export type NodeId = number;
@@ -12,6 +12,7 @@ export const isSpan = (node: NodeId): boolean => node >= firstSpan;
 /** Kind 0 is a block that is read as bytes. */
 const codecsWithLinks = [dagPbCode, dagCborCode, dagJsonCode];
 export const kindOf = (cid: Pick<CID, 'code'>): number => codecsWithLinks.indexOf(cid.code) + 1;
+export const codecOf = (node: NodeId): number => codecsWithLinks[(node % 4) - 1] ?? rawCode;
 export const blockOf = (node: NodeId): number => Math.floor(node / 4);
 export const parentOfPin = (id: number): NodeId => -id;
 

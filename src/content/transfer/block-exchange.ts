@@ -13,7 +13,7 @@ import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Provider } from '../api.ts';
-import { type BlockKey, blockKey, cidText, inlineBytes, rawCode } from '../formats/cid-text.ts';
+import { type BlockKey, blockKey, cidText, impliedBytes, rawCode } from '../formats/cid-text.ts';
 import type { ContentHost } from './content-host.ts';
 import { createLookups, type FetchSession, type Lookups } from './lookups.ts';
 import { createProviderLinks, type ProviderLinks } from './provider-links.ts';
@@ -315,8 +315,8 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
 
   function fetch(session: FetchSession, cid: CID, options: FetchOptions): Promise<Uint8Array> {
     const { signal } = options;
-    const inline = inlineBytes(cid);
-    if (inline !== null) return Promise.resolve(inline);
+    const implied = impliedBytes(cid);
+    if (implied !== null) return Promise.resolve(implied);
     if (wants.size >= queueMax)
       return Promise.reject(new AgentError('overloaded', `${queueMax} blocks are being fetched`));
     const want = wants.get(blockKey(cid)) ?? begin(session, cid, options);
@@ -332,7 +332,9 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   return {
     setProviders: (providers) => links.set(providers),
     lookup: (cid, signal) =>
-      inlineBytes(cid) === null ? lookups.find(cid, signal) : Promise.resolve({ peers: new Set() }),
+      impliedBytes(cid) === null
+        ? lookups.find(cid, signal)
+        : Promise.resolve({ peers: new Set() }),
     fetch,
     connect: links.connectAll,
     handlers,

@@ -24,17 +24,25 @@ const number = (value: number): number[] => [
   ...varint.encodeTo(value, new Uint8Array(varint.encodingLength(value))),
 ];
 
-function node(data: readonly number[], links: readonly (readonly [string, Block])[]): Block {
+function node(
+  data: readonly number[],
+  links: readonly (readonly [string, Block])[],
+  below = 1,
+): Block {
   const Links = links.map(([Name, { cid, bytes }]) => ({
     Name,
     Hash: cid,
-    Tsize: bytes.length + 1,
+    Tsize: bytes.length + below,
   }));
   return blockOf(dagPbCode, encode(prepare({ Data: Uint8Array.from(data), Links })));
 }
 
 export const folderBlock = (entries: Readonly<Record<string, Block>>): Block =>
   node([0x08, 1], Object.entries(entries));
+
+/** Its links claim that no bytes lie below the entries, as is true of a folder of empty files. */
+export const flatFolderBlock = (entries: Readonly<Record<string, Block>>): Block =>
+  node([0x08, 1], Object.entries(entries), 0);
 
 /** A node of a sharded folder with 256 buckets. */
 export const shardBlock = (links: Readonly<Record<string, Block>>): Block =>

@@ -1,6 +1,6 @@
 /**
- * Records the links of the pins for which an older release stored a block list. It reads only the
- * blocks that have links.
+ * Records the links of the pins for which an older release stored a block list. It reads every
+ * block whose codec allows links, because the size in a link does not show that a block has none.
  *
  * Releases up to 0.2.0 skipped a block whose bytes had occurred under another codec, so their lists
  * may omit everything below it. A pin with a short list is requeued, which fetches what is missing.
@@ -8,20 +8,16 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CID } from 'multiformats/cid';
-import { AgentError } from '../../../base/error.ts';
 import { wantedCid } from '../../formats/cid-text.ts';
-import type { BlockLinks } from '../../stores/block-links.ts';
 import { traceAndRecord } from '../dag-trace.ts';
 import { holdPart } from '../hold-part.ts';
 import { type PinRow, statusOf } from '../pin-table.ts';
-import type { VerifiedBlocks, VerifiedBlocksDeps } from '../verified-blocks.ts';
+import { type FalseLeavesDeps, isDagDefect, mendFalseLeaves } from './false-leaves.ts';
 import { listDag } from './list-dag.ts';
 
 const pageLimit = 500;
 /** The stamp of the blocks that the lists of pinned pins name. */
 const listedStamp = 1;
-/** These errors concern the DAG. Any other says nothing about the list. */
-const defectCodes = new Set(['not-found', 'bad-request', 'too-large']);
 
 export interface ListConversion {
   isDone(): boolean;
@@ -29,27 +25,20 @@ export interface ListConversion {
   run(): Promise<void>;
 }
 
-export interface ListConversionDeps extends VerifiedBlocksDeps {
-  readonly links: BlockLinks;
-  readonly verifiedBlocks: VerifiedBlocks;
-  readonly newGcLease: () => number;
-  readonly signal: AbortSignal;
-}
-
-export function createListConversion(deps: ListConversionDeps): ListConversion {
+export function createListConversion(deps: FalseLeavesDeps): ListConversion {
   const { table, store, signal } = deps;
-  let isDone = table.unlinked(1).length === 0;
+  const hasFalseLeaves = table.lists.mayHaveFalseLeaves();
+  let isDone = table.unlinked(1).length === 0 && !hasFalseLeaves;
   let running: Promise<void> | null = null;
 
   /** Returns false if the list is short. */
   async function record(row: PinRow, root: CID, gcLease: number): Promise<boolean> {
-    for (const trustsSizes of [true, false]) {
-      if ((await listDag(root, deps, { signal, trustsSizes })).length !== row.blocks) continue;
-      const how = { gcLease, signal, trustsSizes, stamp: listedStamp };
-      await traceAndRecord(deps, root, how, (trace) => table.relink(row, trace));
-      return true;
-    }
-    return false;
+    const how = { gcLease, signal, stamp: listedStamp };
+    return traceAndRecord(deps, root, how, async (trace) => {
+      const blocks = trace.count?.blocks ?? (await listDag(root, deps, { signal })).length;
+      if (blocks === row.blocks) await table.relink(row, trace);
+      return blocks === row.blocks;
+    });
   }
 
   async function requeue(row: PinRow, root: CID): Promise<void> {
@@ -70,7 +59,7 @@ export function createListConversion(deps: ListConversionDeps): ListConversion {
     try {
       if (await record(row, root, gcLease)) return;
     } catch (thrown) {
-      if (!(thrown instanceof AgentError && defectCodes.has(thrown.code))) throw thrown;
+      if (!isDagDefect(thrown)) throw thrown;
     } finally {
       store.endGcLease(gcLease);
     }
@@ -78,13 +67,15 @@ export function createListConversion(deps: ListConversionDeps): ListConversion {
   }
 
   async function convertAll(): Promise<void> {
-    while (!isDone) {
-      const page = table.unlinked(pageLimit);
+    if (isDone) return;
+    for (let page = table.unlinked(pageLimit); page.length > 0; page = table.unlinked(pageLimit)) {
       for (const row of page) await convert(row);
-      isDone = page.length === 0;
       await nextTurn();
       signal.throwIfAborted();
     }
+    if (hasFalseLeaves) await mendFalseLeaves(deps);
+    table.lists.markLeavesChecked();
+    isDone = true;
   }
 
   return {

@@ -17,8 +17,6 @@ export interface ListDeps {
 
 export interface ListOptions {
   readonly signal?: AbortSignal;
-  /** Does not read a block that is as large as its parent says its whole subtree is. */
-  readonly trustsSizes?: boolean;
 }
 
 /**
@@ -30,7 +28,7 @@ export interface ListOptions {
 export async function listDag(
   root: CID,
   { store, verifiedBlocks }: ListDeps,
-  { signal, trustsSizes = false }: ListOptions = {},
+  { signal }: ListOptions = {},
 ): Promise<BlockKey[]> {
   const keys = new Set<BlockKey>();
   const walk = createDagWalk(root);
@@ -55,7 +53,7 @@ export async function listDag(
       const size = store.bytesOf(key);
       if (size === null) throw notHere(link.cid);
       keys.add(key);
-      const isLeaf = isRaw || store.isLeaf?.(key) || (trustsSizes && link.bytes === size);
+      const isLeaf = isRaw || store.isLeaf?.(key);
       if (!isLeaf) await descend(link.cid, key);
     }
     const late = postponed.pop();

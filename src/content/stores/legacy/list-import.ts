@@ -21,6 +21,11 @@ CREATE INDEX IF NOT EXISTS pin_blocks_block ON pin_blocks (block);`;
 /** No add has this GC lease. */
 export const noListsLease = -(2 ** 52);
 export const hasNoLists = `SELECT 1 FROM holds WHERE holder = ${noListsLease}`;
+/**
+ * The `block` of that hold, which names no block. Release 0.4.0 wrote 0, and may have recorded
+ * blocks with links as leaves (false-leaves.ts). It may also finish a conversion that is under way.
+ */
+export const leavesMark = { unchecked: 0, checked: -1 } as const;
 export const endLists = `
 DELETE FROM pin_blocks;
 CREATE TRIGGER IF NOT EXISTS older_release AFTER DELETE ON holds WHEN old.holder = ${noListsLease}
@@ -28,7 +33,9 @@ BEGIN
   UPDATE pins SET state = 'queued', next_try_ms = 0 WHERE state = 'pinned';
   INSERT OR IGNORE INTO holds SELECT 0, id FROM blocks;
 END;
-INSERT INTO holds VALUES (${noListsLease}, 0);`;
+INSERT INTO holds VALUES (${noListsLease}, iif(
+  EXISTS (SELECT 1 FROM pins WHERE state = 'pinned' AND next_try_ms > ${linkedMark}),
+  ${leavesMark.unchecked}, ${leavesMark.checked}));`;
 
 /**
  * Makes each pin the parent of all its blocks, read as bytes. That is final for a CID without

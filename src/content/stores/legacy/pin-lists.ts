@@ -2,9 +2,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import type { ContentDb } from '../content-db.ts';
-import { endLists, hasNoLists } from './list-import.ts';
+import { firstSpan, type NodeId } from '../node-id.ts';
+import { endLists, hasNoLists, leavesMark, noListsLease } from './list-import.ts';
 
 const keysAtOnce = 2000;
+
+export interface RecordedLeaf {
+  readonly id: NodeId;
+  readonly key: BlockKey;
+}
 
 export interface PinLists {
   areKept(): boolean;
@@ -15,6 +21,11 @@ export interface PinLists {
   blockAt(id: number, seq: number): BlockKey | null;
   /** Deletes all lists. */
   end(): Promise<void>;
+  /** Whether release 0.4.0 may have converted lists here, and its links are not checked yet. */
+  mayHaveFalseLeaves(): boolean;
+  /** Pages through the nodes that have no recorded links, although their codec allows some. */
+  leavesAfter(node: NodeId): { leaves: RecordedLeaf[]; next: NodeId | null };
+  markLeavesChecked(): void;
 }
 
 export function createPinLists(db: ContentDb): PinLists {
@@ -27,6 +38,19 @@ export function createPinLists(db: ContentDb): PinLists {
     ),
   });
   let q = sql.prepare(hasNoLists).get() === undefined ? prepareAll() : null;
+  const unchecked = `holder = ${noListsLease} AND block = ${leavesMark.unchecked}`;
+  const isUnchecked = sql.prepare(`SELECT 1 FROM holds WHERE ${unchecked}`);
+  const markChecked = sql.prepare(
+    `UPDATE holds SET block = ${leavesMark.checked} WHERE ${unchecked}`,
+  );
+  const pageEnd = sql.prepare(
+    `SELECT max(id) AS id FROM
+     (SELECT id FROM nodes WHERE id > ? AND id < ${firstSpan} ORDER BY id LIMIT ${keysAtOnce})`,
+  );
+  const leaves = sql.prepare(
+    `SELECT n.id, key FROM nodes n CROSS JOIN blocks b ON b.id = n.id >> 2
+     WHERE n.id > ? AND n.id <= ? AND n.id % 4 > 0 AND links = 0`,
+  );
 
   async function write(id: number, keys: readonly BlockKey[]): Promise<void> {
     for (let from = 0; from < keys.length; from += keysAtOnce) {
@@ -44,6 +68,12 @@ export function createPinLists(db: ContentDb): PinLists {
     write,
     remove: (id) => void q?.remove.run(id),
     blockAt: (id, seq) => (q?.blockAt.get(id, seq)?.key as BlockKey | undefined) ?? null,
+    mayHaveFalseLeaves: () => isUnchecked.get() !== undefined,
+    leavesAfter: (node) => {
+      const next = pageEnd.get(node)?.id as NodeId | null;
+      return { leaves: leaves.all(node, next) as unknown as RecordedLeaf[], next };
+    },
+    markLeavesChecked: () => void markChecked.run(),
     end: async () => {
       // The links were made from the lists, so damage in those must be found first.
       if (q !== null) await db.check.passed();
