@@ -11,8 +11,8 @@ import { create as createDigest } from 'multiformats/hashes/digest';
 import { openCatalog } from '../../src/catalog/catalog.ts';
 import { createTables } from '../../src/catalog/tables.ts';
 import { blockKey, cidText, rawCode } from '../../src/content/formats/cid-text.ts';
-import { linkedMark } from '../../src/content/stores/content-schema.ts';
 import { endLists, hasNoLists } from '../../src/content/stores/legacy/list-import.ts';
+import { linkedMark } from '../../src/content/stores/stored-states.ts';
 
 export const blockBytes = 16;
 const fastWrites = 'PRAGMA synchronous = OFF; PRAGMA cache_size = -500000; BEGIN';

@@ -6,7 +6,8 @@
 import type { BlockCount } from '../api.ts';
 import { createPace } from '../formats/pace.ts';
 import type { BlockLinks, StoredNode } from '../stores/block-links.ts';
-import { blockOf, isSpan, type NodeId } from '../stores/node-id.ts';
+import type { NodeId } from '../stores/node-id.ts';
+import { blockOf, isPin, isSpan, nodeOf } from '../stores/stored-states.ts';
 
 /** The search for the copies above a node climbs at most this far. */
 const depthMax = 256;
@@ -34,7 +35,7 @@ export function pinsAbove(links: BlockLinks, node: NodeId): NodeId[] {
     if (met.size >= climbedMax) break;
     if (one > 0) for (const parent of links.parentsOf(one)) met.add(parent);
   }
-  return [...met].filter((id) => id < 0).sort((a, b) => a - b);
+  return [...met].filter(isPin).sort((a, b) => a - b);
 }
 
 async function countOf(nodes: AsyncIterable<StoredNode>): Promise<BlockCount> {
@@ -109,7 +110,7 @@ async function countDifference(
       if (isSpan(node)) continue;
       const block = blockOf(node);
       const kinds = links.nodesOfBlock(block) === 1 ? [] : [0, 1, 2, 3];
-      const isShared = kinds.some((kind) => isIn(rival, block * 4 + kind));
+      const isShared = kinds.some((kind) => isIn(rival, nodeOf(block, kind)));
       if (!isShared) side.own.set(block, links.blockAt(node)?.bytes ?? 0);
     }
   }

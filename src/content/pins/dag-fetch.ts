@@ -88,7 +88,7 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   const active = new Set<Promise<void>>();
   /** The blocks that were fetched for the estimate, until the walk reaches them. */
   const early = new Map<BlockKey, Uint8Array>();
-  /** These two leave out the whole nodes. */
+  /** `bytesDone` and `blocks` leave out the whole nodes. */
   let bytesDone = 0;
   let blocks = 0;
   let skippedBytes = 0;

@@ -11,7 +11,8 @@ import { blocksMax, type DagLink } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
 import type { BlockStore } from '../stores/block-store.ts';
-import { blockOf, kindOf, type NodeFigures, type NodeId } from '../stores/node-id.ts';
+import type { NodeFigures, NodeId } from '../stores/node-id.ts';
+import { blockOf, isLost, kindOf, kindOfNode, wholenessOf } from '../stores/stored-states.ts';
 
 export interface NewNode {
   readonly id: NodeId;
@@ -56,7 +57,7 @@ interface Frame {
   readonly key: BlockKey;
   /** The next is the last. */
   readonly waiting: DagLink[];
-  /** Some of those that are whole. They are held. */
+  /** Some of the children that are whole. They are held. */
   readonly whole: ReadonlyMap<DagLink, NodeFigures>;
   readonly children: Set<NodeId>;
   readonly mustHash: boolean;
@@ -88,14 +89,14 @@ export async function traceDag(
   async function visit(link: DagLink, parent: Frame | null): Promise<NodeId> {
     const held = parent?.whole.get(link);
     const node = held ?? links.find(link.cid, blockKey(link.cid));
-    if (node === null || node.bytes < 0) throw notHere(link.cid);
+    if (node === null || isLost(node)) throw notHere(link.cid);
     const kinds = met.get(blockOf(node.id)) ?? 0;
-    const kind = 1 << (node.id % 4);
+    const kind = 1 << kindOfNode(node.id);
     if ((kinds & kind) !== 0) return node.id;
     if (met.size >= blocksMax) throw tooManyBlocks(root);
     met.set(blockOf(node.id), kinds | kind);
     if (kinds === 0) bytes += node.bytes;
-    if (node.stamp >= stamp) {
+    if (wholenessOf(node, stamp) === 'whole') {
       // The number of a deleted block is given to another one, and the caller holds the new blocks.
       if (held === undefined) store.holdNodes(gcLease, [node]);
       skipped?.add(node.id);

@@ -8,7 +8,8 @@ import { LRUCache } from 'lru-cache';
 import type { CidText } from '../../base/brand.ts';
 import type { DistinctBytes } from '../api.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
-import { type NodeId, parentOfPin } from '../stores/node-id.ts';
+import type { NodeId } from '../stores/node-id.ts';
+import { parentOfPin } from '../stores/stored-states.ts';
 import type { PinRow, PinTable } from './pin-table.ts';
 
 /** The nodes that one count may look at. A copy may take half of what is left. */

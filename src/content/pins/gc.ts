@@ -53,7 +53,7 @@ export interface CollectorDeps extends GarbageDeps {
 export interface Collector {
   /** Protects pins that were just added or damaged from a collection in progress. */
   arrived(cids: readonly CidText[]): void;
-  /** The same for a pin that is about to be removed. */
+  /** Protects a pin that is about to be removed from a collection in progress. */
   leaving(pin: Pick<PinRow, 'id' | 'cid'>): void;
   /** Keeps the DAGs of `spared`, and may keep what was removed after the first of them. */
   collect(spared: readonly CidText[]): Promise<BlockCount>;
@@ -111,7 +111,7 @@ export function createCollector(deps: CollectorDeps): Collector {
     else removalTags.set(cid, links.newTag());
   }
 
-  /** Of the pins that are spared or were removed after `begun`. Forgets the earlier removals. */
+  /** The oldest tag of a pin that is spared or was removed after `begun`. Forgets earlier tags. */
   function firstTagKept(spared: ReadonlySet<CidText>, begun: number): number {
     for (const [cid, tag] of removalTags) {
       if (tag > begun || spared.has(cid)) return tag;
@@ -122,8 +122,8 @@ export function createCollector(deps: CollectorDeps): Collector {
 
   async function collect(spared: readonly CidText[]): Promise<BlockCount> {
     const gcLease = deps.newGcLease();
-    const come = spared.filter((cid) => !removalTags.has(cid));
-    changedPins = come;
+    const toHold = spared.filter((cid) => !removalTags.has(cid));
+    changedPins = toHold;
     const begun = links.tag();
     try {
       await links.released();
@@ -134,7 +134,7 @@ export function createCollector(deps: CollectorDeps): Collector {
         await nextTurn();
       }
       const before = async (): Promise<void> => {
-        while (come.length > 0) await holdAll(come.splice(0), gcLease);
+        while (toHold.length > 0) await holdAll(toHold.splice(0), gcLease);
       };
       return await collectGarbage(deps, { before, since });
     } catch (thrown) {
@@ -162,7 +162,7 @@ export function createCollector(deps: CollectorDeps): Collector {
   };
 }
 
-/** Deletes those of the blocks that are still garbage. `before` may hold more of them. */
+/** Deletes the candidates that are still garbage (decision 37). `before` may hold some. */
 async function removeGarbage(
   { table, store }: GarbageDeps,
   candidates: readonly BlockKey[],

@@ -15,7 +15,7 @@ import type { BlockStore } from '../stores/block-store.ts';
 import type { ContentDb } from '../stores/content-db.ts';
 import type { BlockFiles } from '../stores/embedded/block-files.ts';
 import type { Generation } from '../stores/generation.ts';
-import { orphansGcLease } from './pin-table.ts';
+import { orphansGcLease } from '../stores/stored-states.ts';
 
 const batchMax = 1000;
 const unlistedMsMax: Ms = 7 * 86_400_000;

@@ -18,21 +18,24 @@ import { type BlockKey, cidText, parseCid, rawCode } from '../formats/cid-text.t
 import { blocksMax } from '../formats/dag-walk.ts';
 import { type BlockLinks, rowsAtOnce, type StoredNode } from '../stores/block-links.ts';
 import type { ContentDb, Statement } from '../stores/content-db.ts';
-import { belowParent, isLinked, linkedMark } from '../stores/content-schema.ts';
+import { belowParent, isLinked } from '../stores/content-schema.ts';
 import { createPinLists, type PinLists } from '../stores/legacy/pin-lists.ts';
-import { firstSpan, parentOfPin } from '../stores/node-id.ts';
+import {
+  hasUncheckedListSql,
+  isBlockSql,
+  isLostSql,
+  isUnlinkedSql,
+  linkedMark,
+  orphansGcLease,
+  parentOfPin,
+  pinOfParent,
+} from '../stores/stored-states.ts';
 import { type CountedCopy, countCopy, ownBytesOf, pinsAbove } from './copy-sizes.ts';
 import { type DagTrace, type NewNode, tooManyBlocks } from './dag-trace.ts';
 
 /** A page of unreferenced blocks has at most this many, and reads at most this many rows. */
 const looseMax = 250;
 const scannedMax = 20_000;
-
-/**
- * The GC lease of orphan blocks (orphan-blocks.ts). Once every pin is complete, it gives up the
- * blocks that a pin needs. The others stay for a week.
- */
-export const orphansGcLease = 0;
 
 export interface PinRow extends PinStatus {
   readonly id: number;
@@ -74,7 +77,7 @@ export interface PinTable {
   readonly lists: PinLists;
   /** Returns pinned pins that an older release stored, and whose links are not recorded yet. */
   unlinked(limit: number): PinRow[];
-  /** Whether one of those has a list of release 0.2.0 or older, which may be short. */
+  /** Whether an unlinked pin has a list of release 0.2.0 or older, which may be short. */
   hasUncheckedList(): boolean;
   /** Records the links of such a pin. Throws `not-found` if the pin has changed. */
   relink(row: PinRow, trace: DagTrace): Promise<void>;
@@ -126,7 +129,10 @@ const dueOf = (states: readonly PinState[], attempts: string): string =>
     )
     .join(' UNION ALL ')} ORDER BY 2, 3 LIMIT ?2`;
 
-/** Of the loose block `b`. A tag above `?2` is from a process whose clock was ahead. */
+/**
+ * The table's conditions for deleting the loose block `b` (decision 37). The tags from `?1` to `?2`
+ * are spared. A higher one is from a process whose clock was ahead.
+ */
 const isGarbage = `collection NOT BETWEEN ?1 AND ?2 AND NOT ${isLinked('b.id')}
   AND NOT EXISTS (SELECT 1 FROM holds WHERE block = b.id)`;
 
@@ -200,25 +206,21 @@ function prepareAll({ sql }: ContentDb) {
       `UPDATE pins SET state = 'pinned', since_ms = ?, bytes_done = ?, bytes_total = ?, blocks = ?,
        last_error = NULL, next_try_ms = ${linkedMark} WHERE id = ?`,
     ),
-    unlinked: sql.prepare(
-      `SELECT ${columns} FROM pins WHERE state = 'pinned' AND next_try_ms > ${linkedMark} LIMIT ?`,
-    ),
-    unchecked: sql.prepare(
-      "SELECT 1 FROM pins WHERE state = 'pinned' AND next_try_ms > -1 LIMIT 1",
-    ),
+    unlinked: sql.prepare(`SELECT ${columns} FROM pins WHERE ${isUnlinkedSql} LIMIT ?`),
+    unchecked: sql.prepare(`SELECT 1 FROM pins WHERE ${hasUncheckedListSql} LIMIT 1`),
     markLinked: sql.prepare(
       `UPDATE pins SET next_try_ms = ${linkedMark} WHERE id = ? AND state = 'pinned'`,
     ),
     isLinked: sql.prepare(`SELECT 1 FROM pins WHERE id = ? AND next_try_ms = ${linkedMark}`),
     hasRoot: sql.prepare('SELECT 1 FROM links WHERE parent = ? AND seq = 0'),
     anyLostBlock: sql.prepare(
-      `SELECT key FROM blocks b WHERE bytes < 0 AND ${isLinked('b.id')} LIMIT 1`,
+      `SELECT key FROM blocks b WHERE ${isLostSql} AND ${isLinked('b.id')} LIMIT 1`,
     ),
     dropPin: sql.prepare('DELETE FROM pins WHERE id = ?'),
     dropHolds: sql.prepare('DELETE FROM holds WHERE holder = ?'),
     holdBlocks: sql.prepare(
       `${belowParent()} INSERT OR IGNORE INTO holds SELECT ?2, id >> 2 FROM below
-       WHERE id > 0 AND id < ${firstSpan}`,
+       WHERE ${isBlockSql('id')}`,
     ),
     hasFound: sql.prepare(`SELECT 1 FROM holds WHERE holder = ${orphansGcLease} LIMIT 1`),
     unfinished: sql.prepare(`SELECT 1 FROM pins WHERE ${isUnfinished} LIMIT 1`),
@@ -323,7 +325,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     if (first === undefined) return null;
     const largest = whole.reduce((one, other) => (other.weight > one.weight ? other : one), first);
     for (const parent of pinsAbove(links, largest.id)) {
-      const row = byId(-parent);
+      const row = byId(pinOfParent(parent));
       if (row?.state === 'pinned') return row;
     }
     return null;

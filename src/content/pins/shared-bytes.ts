@@ -5,7 +5,7 @@ import { blockKey } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
 import type { DagLink } from '../formats/dag-walk.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
-import { kindOf } from '../stores/node-id.ts';
+import { kindOf } from '../stores/stored-states.ts';
 
 const depthMax = 8;
 /** A smaller part makes no difference to how a DAG is fetched. */

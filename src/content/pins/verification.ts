@@ -10,7 +10,8 @@ import { linksOf } from '../formats/dag.ts';
 import { createDagWalk, type DagLink } from '../formats/dag-walk.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
 import type { ContentDb } from '../stores/content-db.ts';
-import { kindOf, type NodeId } from '../stores/node-id.ts';
+import type { NodeId } from '../stores/node-id.ts';
+import { kindOf, kindOfNode } from '../stores/stored-states.ts';
 import { type PinRow, pinnedRow, statusOf } from './pin-table.ts';
 import type { VerifiedBlocks, VerifiedBlocksDeps } from './verified-blocks.ts';
 
@@ -29,7 +30,7 @@ export interface VerificationDeps extends VerifiedBlocksDeps {
 /** Whether the table has these links, and no others, for the node. */
 function hasLinks(links: BlockLinks, node: NodeId, below: readonly DagLink[]): boolean {
   const wanted = new Set(below.map(({ cid }) => `${kindOf(cid)} ${blockKey(cid)}`));
-  const stored = [...links.childrenOf(node)].map(({ id, key }) => `${id % 4} ${key}`);
+  const stored = [...links.childrenOf(node)].map(({ id, key }) => `${kindOfNode(id)} ${key}`);
   return stored.join() === [...wanted].join();
 }
 

@@ -20,11 +20,26 @@ import { createPace } from '../formats/pace.ts';
 import type { ContentDb } from './content-db.ts';
 import { aboveBlock, belowParent, isLinked, weightMax } from './content-schema.ts';
 import { createSpanFinder, cutIntoSpans, spannedMin } from './link-spans.ts';
-import { blockOf, firstSpan, isSpan, kindOf, type NodeFigures, type NodeId } from './node-id.ts';
+import type { NodeFigures, NodeId } from './node-id.ts';
+import {
+  blockOf,
+  brokenStamp,
+  doubtedStamp,
+  firstSpan,
+  firstStamp,
+  isLostSql,
+  isPin,
+  isSpan,
+  isSpanSql,
+  isStoredSql,
+  kindOf,
+  nodeOf,
+  pinOfParent,
+  releasingParent,
+  wholenessOf,
+} from './stored-states.ts';
 import { createWholeNodes } from './whole-nodes.ts';
 
-/** Holds the nodes that a large removal has yet to release. */
-const pendingParent = 0;
 /** The most rows that one transaction or query handles, so that other work goes on in between. */
 export const rowsAtOnce = 5000;
 
@@ -41,7 +56,7 @@ export interface BlockLinks {
   /** The lowest stamp of a whole node. */
   floor(): number;
   childrenOf(parent: NodeId): Iterable<StoredNode>;
-  /** These three give the links as they are stored, with spans. A span has no key and no bytes. */
+  /** `partsOf`, `partIdsOf` and `parentsOf` include spans. A span has no key and no bytes. */
   partsOf(parent: NodeId): Iterable<StoredNode>;
   partIdsOf(parent: NodeId): NodeId[];
   parentsOf(node: NodeId): NodeId[];
@@ -89,7 +104,7 @@ interface Stamps {
 function prepareAll({ sql }: ContentDb) {
   return {
     find: sql.prepare(
-      `SELECT b.id * 4 + ?2 AS id, key, bytes, ifnull(stamp, 0) AS stamp,
+      `SELECT b.id * 4 + ?2 AS id, key, bytes, ifnull(stamp, ${doubtedStamp}) AS stamp,
        ifnull(weight, 0) AS weight
        FROM blocks b LEFT JOIN nodes n ON n.id = b.id * 4 + ?2 WHERE key = ?1`,
     ),
@@ -102,7 +117,7 @@ function prepareAll({ sql }: ContentDb) {
     parts: sql.prepare(
       `SELECT seq, child AS id, key, bytes, stamp, weight FROM links
        CROSS JOIN nodes n ON n.id = child LEFT JOIN blocks b ON b.id = child >> 2
-       WHERE parent = ? AND seq > ? AND (key IS NOT NULL OR child >= ${firstSpan})
+       WHERE parent = ? AND seq > ? AND (key IS NOT NULL OR ${isSpanSql('child')})
        ORDER BY seq LIMIT ${rowsAtOnce}`,
     ),
     parents: sql.prepare('SELECT json_group_array(parent) AS json FROM links WHERE child = ?'),
@@ -110,17 +125,18 @@ function prepareAll({ sql }: ContentDb) {
     wholeChildren: sql.prepare(
       `SELECT count(*) AS count, total(weight) AS weight FROM links CROSS JOIN nodes ON id = child
        WHERE parent = ? AND stamp >= ?
-       AND child >> 2 NOT IN (SELECT id FROM blocks WHERE bytes < 0)`,
+       AND child >> 2 NOT IN (SELECT id FROM blocks WHERE ${isLostSql})`,
     ),
     addNode: sql.prepare(
-      `INSERT INTO nodes SELECT ?1, ?2, ?3, ?4 WHERE ?1 >= ${firstSpan}
-       OR EXISTS (SELECT 1 FROM blocks WHERE id = ?1 >> 2 AND bytes >= 0)
+      `INSERT INTO nodes SELECT ?1, ?2, ?3, ?4 WHERE ${isSpanSql('?1')}
+       OR EXISTS (SELECT 1 FROM blocks WHERE id = ?1 >> 2 AND ${isStoredSql})
        ON CONFLICT DO UPDATE SET stamp = max(stamp, ?4)`,
     ),
     mendLeaf: sql.prepare('UPDATE nodes SET links = ?2, weight = ?3 WHERE id = ?1 AND links = 0'),
     reweigh: sql.prepare(
-      `UPDATE nodes SET weight = due FROM (SELECT min(${weightMax}, (?1 < ${firstSpan}) + sum(weight))
-       AS due FROM links CROSS JOIN nodes ON id = child WHERE parent = ?1)
+      `UPDATE nodes SET weight = due FROM
+       (SELECT min(${weightMax}, (?1 < ${firstSpan}) + sum(weight)) AS due
+       FROM links CROSS JOIN nodes ON id = child WHERE parent = ?1)
        WHERE id = ?1 AND weight <> due`,
     ),
     tighten: sql.prepare('DELETE FROM loose WHERE block = ? >> 2'),
@@ -135,24 +151,24 @@ function prepareAll({ sql }: ContentDb) {
     unlink: sql.prepare('DELETE FROM links WHERE parent = ? RETURNING child'),
     dropLinks: sql.prepare('DELETE FROM links WHERE parent = ?'),
     takePending: sql.prepare(
-      `DELETE FROM links WHERE parent = ${pendingParent} AND seq IN (SELECT seq FROM links
-       WHERE parent = ${pendingParent} ORDER BY seq DESC LIMIT ${rowsAtOnce}) RETURNING child`,
+      `DELETE FROM links WHERE parent = ${releasingParent} AND seq IN (SELECT seq FROM links
+       WHERE parent = ${releasingParent} ORDER BY seq DESC LIMIT ${rowsAtOnce}) RETURNING child`,
     ),
     dropNode: sql.prepare(
       `DELETE FROM nodes WHERE id = ?1 AND NOT EXISTS (SELECT 1 FROM links WHERE child = ?1)
        RETURNING links`,
     ),
     loosen: sql.prepare(`INSERT OR REPLACE INTO loose SELECT ?1, ?2 WHERE NOT ${isLinked('?1')}`),
-    above: sql.prepare(`${aboveBlock('stamp >= 0')} SELECT id FROM above`),
-    breakNode: sql.prepare('UPDATE nodes SET stamp = -1 WHERE id = ?'),
+    above: sql.prepare(`${aboveBlock(`stamp <> ${brokenStamp}`)} SELECT id FROM above`),
+    breakNode: sql.prepare(`UPDATE nodes SET stamp = ${brokenStamp} WHERE id = ?`),
     doubtBelow: sql.prepare(
-      `${belowParent(`stamp <> 0 OR child >= ${firstSpan}`)}
-       UPDATE nodes SET stamp = 0 WHERE id IN below AND stamp > 0`,
+      `${belowParent(`stamp <> ${doubtedStamp} OR ${isSpanSql('child')}`)}
+       UPDATE nodes SET stamp = ${doubtedStamp} WHERE id IN below AND stamp >= ${firstStamp}`,
     ),
     nodesOfBlock: sql.prepare('SELECT count(*) AS n FROM nodes WHERE id BETWEEN ?1 AND ?1 + 3'),
     restamp: sql.prepare(
       `UPDATE nodes SET stamp = ?1 WHERE id IN (SELECT value FROM json_each(?2))
-       AND stamp BETWEEN 1 AND ?1`,
+       AND stamp BETWEEN ${firstStamp} AND ?1`,
     ),
     stamps: sql.prepare('SELECT floor, pass, pass_id AS passId FROM stamps'),
     setStamps: sql.prepare('INSERT OR REPLACE INTO stamps VALUES (1, ?, ?, ?)'),
@@ -163,7 +179,11 @@ const parsed = <T>(row: Record<string, unknown> | undefined): T[] => JSON.parse(
 
 export function createBlockLinks(db: ContentDb): BlockLinks {
   const q = prepareAll(db);
-  let stamps = (q.stamps.get() as Stamps | undefined) ?? { floor: 1, pass: 1, passId: '' };
+  let stamps = (q.stamps.get() as Stamps | undefined) ?? {
+    floor: firstStamp,
+    pass: firstStamp,
+    passId: '',
+  };
   const wholeNodes = createWholeNodes(db);
   const findSpan = createSpanFinder(db);
   let tag = 0;
@@ -256,7 +276,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
   const childrenIn = (rows: readonly Record<string, unknown>[]): NodeId[] =>
     rows.map(({ child }) => child as NodeId);
 
-  /** Drops those of the nodes that have no parent, and so on below them. */
+  /** Drops each node that has no parent, and then its children in the same way. */
   function dropUnlinked(nodes: NodeId[]): void {
     for (let work = 0; work < rowsAtOnce && nodes.length > 0; work++) {
       const node = nodes.pop() as NodeId;
@@ -271,14 +291,14 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       work += Number(q.dropLinks.run(node).changes);
     }
     if (nodes.length === 0) return;
-    q.attach.run(pendingParent, JSON.stringify(nodes));
+    q.attach.run(releasingParent, JSON.stringify(nodes));
     // If it fails, the next collection goes on with it, and reports the cause.
     released().catch(() => undefined);
   }
 
   async function releaseAll(): Promise<void> {
     await nextTurn(); // the caller may be inside a transaction
-    while (q.hasChild.get(pendingParent) !== undefined) {
+    while (q.hasChild.get(releasingParent) !== undefined) {
       db.together(() => dropUnlinked(childrenIn(q.takePending.all())));
       await nextTurn();
     }
@@ -302,7 +322,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
 
   return {
     find: (cid, key) => (q.find.get(key, kindOf(cid)) as StoredNode | undefined) ?? null,
-    isWhole: ({ stamp, bytes }) => stamp >= stamps.floor && bytes >= 0,
+    isWhole: (node) => wholenessOf(node, stamps.floor) === 'whole',
     findWhole: (below) => wholeNodes.find(below, stamps.floor),
     floor: () => stamps.floor,
     childrenOf,
@@ -310,7 +330,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     partIdsOf,
     blockAt: (node) => q.block.get(node) as ReturnType<BlockLinks['blockAt']>,
     parentsOf,
-    nodesOfBlock: (block) => Number(q.nodesOfBlock.get(block * 4)?.n),
+    nodesOfBlock: (block) => Number(q.nodesOfBlock.get(nodeOf(block, 0))?.n),
     below,
     add,
     attach,
@@ -330,8 +350,8 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     breakAbove: (key) => {
       wholeNodes.forget();
       const ids = q.above.all(key).map(({ id }) => id as NodeId);
-      for (const id of ids) if (id > 0) q.breakNode.run(id);
-      return ids.flatMap((id) => (id < 0 ? -id : []));
+      for (const id of ids) if (!isPin(id)) q.breakNode.run(id);
+      return ids.filter(isPin).map(pinOfParent);
     },
     doubtBelow: (parent) => {
       wholeNodes.forget();

@@ -14,7 +14,8 @@ import { isLinked } from './content-schema.ts';
 import { createDiskQuota, type DiskQuotaDeps, type DiskQuotaOptions } from './disk-quota.ts';
 import type { BlockFiles } from './embedded/block-files.ts';
 import type { Generation } from './generation.ts';
-import { blockOf, type NodeId } from './node-id.ts';
+import type { NodeId } from './node-id.ts';
+import { blockOf, isLost, isStoredSql, lostBytes, neverLinkedTag } from './stored-states.ts';
 
 const writingBytesMax = 8 * 1024 * 1024;
 const freshBlocksMax = 1024;
@@ -79,20 +80,20 @@ export function createBlockStore(
      ON CONFLICT (key) DO UPDATE SET bytes = excluded.bytes`,
   );
   const insertLoose = sql.prepare(
-    `INSERT OR IGNORE INTO loose SELECT id, 0 FROM blocks b
+    `INSERT OR IGNORE INTO loose SELECT id, ${neverLinkedTag} FROM blocks b
      WHERE key = ? AND NOT ${isLinked('b.id')}`,
   );
   const deleteLoose = sql.prepare(
     'DELETE FROM loose WHERE block = (SELECT id FROM blocks WHERE key = ?)',
   );
-  const loseBlock = sql.prepare('UPDATE blocks SET bytes = -1 WHERE key = ?');
+  const loseBlock = sql.prepare(`UPDATE blocks SET bytes = ${lostBytes} WHERE key = ?`);
   const deleteBlock = sql.prepare('DELETE FROM blocks WHERE key = ?');
   const insertHold = sql.prepare(
     'INSERT OR IGNORE INTO holds (holder, block) SELECT ?, id FROM blocks WHERE key = ?',
   );
   const deleteHolds = sql.prepare('DELETE FROM holds WHERE holder = ?');
   const totalsRow = sql.prepare(
-    'SELECT count(*) AS n, ifnull(sum(bytes), 0) AS s FROM blocks WHERE bytes >= 0',
+    `SELECT count(*) AS n, ifnull(sum(bytes), 0) AS s FROM blocks WHERE ${isStoredSql}`,
   );
 
   const fresh = new Map<BlockKey, Fresh>();
@@ -118,7 +119,7 @@ export function createBlockStore(
     const waiting = fresh.get(key);
     if (waiting !== undefined) return waiting.bytes;
     const row = selectBlock.get(key) as { bytes: number } | undefined;
-    return row === undefined || row.bytes < 0 ? null : row.bytes;
+    return row === undefined || isLost(row) ? null : row.bytes;
   }
 
   async function get(key: BlockKey, allocate?: Allocate): Promise<Uint8Array> {
@@ -271,7 +272,7 @@ export function createBlockStore(
     deleteHolds.run(gcLease);
   }
 
-  /** The record stays because links refer to it. A negative size marks the block as lost. */
+  /** The record stays because links refer to it. It marks the block as lost. */
   async function forget(key: BlockKey): Promise<void> {
     const bytes = bytesOf(key);
     if (bytes === null || fresh.has(key)) return;

@@ -22,8 +22,9 @@ import {
 import { findDefect, isSmallDatabase } from '../../system/sqlite-defect.ts';
 import { contradictions, hasOwnColumns, schema } from './content-schema.ts';
 import { createDatabaseCheck, type DatabaseCheck } from './database-check.ts';
-import { importLists, noListsLease } from './legacy/list-import.ts';
+import { importLists } from './legacy/list-import.ts';
 import { storeError } from './store-error.ts';
+import { isWorkLeaseSql } from './stored-states.ts';
 
 /** The rows of an intact file break no constraint. */
 const constraintCode = 19;
@@ -71,9 +72,8 @@ function connect(path: string, keepsLists: boolean): DatabaseSync | string {
     if (hasOwnColumns(file)) importLists(file, keepsLists);
     else defect = 'its tables have other columns';
     if (isSmallDatabase(path)) defect ??= findDefect({ path, contradictions });
-    // Holds of adds (negative GC leases) ended with the previous process. Holds of pins persist.
-    if (defect === null)
-      file.exec(`DELETE FROM holds WHERE holder < 0 AND holder > ${noListsLease}`);
+    // Holds of work ended with the previous process. Holds of pins persist.
+    if (defect === null) file.exec(`DELETE FROM holds WHERE ${isWorkLeaseSql}`);
   } catch (thrown) {
     defect = errorText(thrown);
     if (!isSqliteMisfit(thrown) && (sqliteCode(thrown) & 0xff) !== constraintCode) {

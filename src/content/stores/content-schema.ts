@@ -1,15 +1,15 @@
 /** The tables of content.sqlite, and what makes a file differ from them. */
 import { DatabaseSync } from 'node:sqlite';
-import { firstSpan } from './node-id.ts';
+import { firstSpan, isLostSql } from './stored-states.ts';
 
-/** block-links.ts explains `nodes`, `links`, `loose` and `stamps`. */
+/** block-links.ts explains the tables of links, and stored-states.ts decodes the numbers. */
 export const schema = `
 CREATE TABLE IF NOT EXISTS blocks (
   id INTEGER PRIMARY KEY,
   key TEXT NOT NULL UNIQUE,
   bytes INTEGER NOT NULL
 ) STRICT;
-CREATE INDEX IF NOT EXISTS blocks_lost ON blocks (id) WHERE bytes < 0;
+CREATE INDEX IF NOT EXISTS blocks_lost ON blocks (id) WHERE ${isLostSql};
 CREATE TABLE IF NOT EXISTS pins (
   id INTEGER PRIMARY KEY,
   cid TEXT NOT NULL UNIQUE,
@@ -54,12 +54,6 @@ CREATE TABLE IF NOT EXISTS found (one INTEGER PRIMARY KEY, since_ms REAL NOT NUL
 
 /** Repeats can make a small DAG's tree larger than any number. No challenge picks beyond this. */
 export const weightMax = 2 ** 40;
-
-/**
- * The `next_try_ms` of a pinned row whose links are recorded (legacy/list-conversion.ts). A pinned
- * row has no other use for that column, and every release resets it when it requeues the pin.
- */
-export const linkedMark = -2;
 
 /** The condition that a pin needs the block with this row number. */
 export const isLinked = (block: string): string =>

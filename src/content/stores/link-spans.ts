@@ -4,7 +4,8 @@
  * the next version of a large folder shares most spans, and adds only a few rows.
  */
 import type { ContentDb } from './content-db.ts';
-import { blockOf, firstSpan, type NodeFigures, type NodeId } from './node-id.ts';
+import type { NodeFigures, NodeId } from './node-id.ts';
+import { blockOf, doubtedStamp, firstSpan, isLostSql, isSpanSql } from './stored-states.ts';
 
 /** Fewer children are linked directly. */
 export const spannedMin = 32;
@@ -26,20 +27,20 @@ export function cutIntoSpans(children: readonly NodeId[]): NodeId[][] {
 }
 
 /**
- * Gives the stored span with exactly these children, or else an unused number with stamp 0. While
- * any block is lost, every stamp is given as 0, since the loss may not have reached it yet.
+ * Gives the stored span with exactly these children, or else an unused number as doubted. While
+ * any block is lost, every span is given as doubted, since the loss may not have reached it yet.
  */
 export type SpanFinder = (children: readonly NodeId[]) => Pick<NodeFigures, 'id' | 'stamp'>;
 
 export function createSpanFinder({ sql }: ContentDb): SpanFinder {
   const stored = sql.prepare(
-    `SELECT id, iif(EXISTS (SELECT 1 FROM blocks WHERE bytes < 0), 0, stamp) AS stamp
-     FROM (SELECT parent FROM links WHERE child = ?1 AND parent >= ${firstSpan}
+    `SELECT id, iif(EXISTS (SELECT 1 FROM blocks WHERE ${isLostSql}), ${doubtedStamp}, stamp) stamp
+     FROM (SELECT parent FROM links WHERE child = ?1 AND ${isSpanSql('parent')}
      ORDER BY parent DESC LIMIT ${comparedMax}) CROSS JOIN nodes ON id = parent
      WHERE ?2 = (SELECT json_group_array(child) FROM links WHERE parent = id) LIMIT 1`,
   );
   const unused = sql.prepare(
-    `SELECT max(${firstSpan}, ifnull(max(id), 0) + 1) AS id, 0 AS stamp FROM nodes`,
+    `SELECT max(${firstSpan}, ifnull(max(id), 0) + 1) AS id, ${doubtedStamp} AS stamp FROM nodes`,
   );
   return (children) =>
     (stored.get(children[0] ?? 0, JSON.stringify(children)) ??

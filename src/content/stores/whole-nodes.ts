@@ -8,7 +8,8 @@ import type { Ms } from '../../base/brand.ts';
 import { blockKey } from '../formats/cid-text.ts';
 import { type DagLink, keyOfLink, type WalkKey } from '../formats/dag-walk.ts';
 import type { ContentDb } from './content-db.ts';
-import { kindOf, type NodeFigures, type NodeId } from './node-id.ts';
+import type { NodeFigures, NodeId } from './node-id.ts';
+import { isStoredSql, kindOf, wholenessOf } from './stored-states.ts';
 
 /** Fewer links are looked up one by one. More would keep other work waiting. */
 const together = { min: 8, max: 10_000 };
@@ -32,7 +33,7 @@ export function createWholeNodes({ sql }: ContentDb): WholeNodes {
     `SELECT json_group_array(json_array(e.key, n.id, bytes, stamp, weight)) AS json
      FROM json_each(?1) e CROSS JOIN blocks b ON b.key = substr(e.value, 2)
      CROSS JOIN nodes n ON n.id = b.id * 4 + substr(e.value, 1, 1)
-     WHERE stamp >= ?2 AND bytes >= 0`,
+     WHERE stamp >= ?2 AND ${isStoredSql}`,
   );
   const remembered = new Map<WalkKey, NodeFigures>();
   const gone = new Set<NodeId>();
@@ -51,7 +52,8 @@ export function createWholeNodes({ sql }: ContentDb): WholeNodes {
     const asked: DagLink[] = [];
     for (const link of below) {
       const node = remembered.get(keyOfLink(link));
-      if (node !== undefined && node.stamp >= floor && !gone.has(node.id)) whole.set(link, node);
+      const isWhole = node !== undefined && wholenessOf(node, floor) === 'whole';
+      if (isWhole && !gone.has(node.id)) whole.set(link, node);
       else if (asked.length < together.max) asked.push(link);
     }
     if (asked.length === 0) return whole;

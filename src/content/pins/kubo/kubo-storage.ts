@@ -26,8 +26,8 @@ import { createKuboSpace } from '../../stores/kubo/kubo-space.ts';
 import { createKuboSweeper } from '../../stores/kubo/kubo-sweeper.ts';
 import { createClusterKeeper, createPinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import { createTableQueries, type KeyPages, keyPagesOf } from '../../stores/kubo/table-queries.ts';
-import { parentOfPin } from '../../stores/node-id.ts';
 import type { EmbeddedOptions } from '../../stores/options.ts';
+import { gcLeaseKindOf, parentOfPin } from '../../stores/stored-states.ts';
 import { openStorage, type StorageDeps } from '../content-storage.ts';
 import { ownNodes } from '../copy-sizes.ts';
 import type { Shortcuts } from '../dag-fetch.ts';
@@ -139,7 +139,7 @@ export function openKuboStorage(
       if (!space.isMeasured()) await space.measure();
       if (ended.has(gcLease)) return;
       // Adds have negative GC leases. Unlike a pin, an add can't fetch its blocks again.
-      if (gcLease < 0) holds.noteAdded(gcLease, key);
+      if (gcLeaseKindOf(gcLease) === 'work') holds.noteAdded(gcLease, key);
       const { storeBytesMax = null } = options;
       const fits = inner.store.totals().bytes + bytes.length <= (storeBytesMax ?? Infinity);
       if (fits && isInStore(bytes) && !hasWaited) return adopt(gcLease, key, bytes.length);
@@ -181,7 +181,7 @@ export function openKuboStorage(
     },
     endGcLease: (gcLease) => {
       if (ended.size >= endedMax) ended.clear();
-      if (gcLease < 0) ended.add(gcLease);
+      if (gcLeaseKindOf(gcLease) === 'work') ended.add(gcLease);
       holds.endAdd(gcLease);
       pulls.forget(gcLease);
       inner.store.endGcLease(gcLease);

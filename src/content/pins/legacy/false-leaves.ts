@@ -10,7 +10,7 @@ import { createPace } from '../../formats/pace.ts';
 import type { BlockLinks } from '../../stores/block-links.ts';
 import type { ContentDb } from '../../stores/content-db.ts';
 import type { RecordedLeaf } from '../../stores/legacy/pin-lists.ts';
-import { codecOf } from '../../stores/node-id.ts';
+import { codecOf, doubtedStamp } from '../../stores/stored-states.ts';
 import { type DagTrace, traceDag } from '../dag-trace.ts';
 import { statusOf } from '../pin-table.ts';
 import type { VerifiedBlocks, VerifiedBlocksDeps } from '../verified-blocks.ts';
@@ -49,7 +49,7 @@ async function addLinks(deps: FalseLeavesDeps, leaf: RecordedLeaf, gcLease: numb
     for (const { id, children } of traces.flatMap(({ nodes }) => nodes))
       links.add(id, children, links.floor());
     // A stamp never falls, so the leaf keeps its own.
-    links.add(leaf.id, [...new Set(traces.map(({ rootId }) => rootId))], 0);
+    links.add(leaf.id, [...new Set(traces.map(({ rootId }) => rootId))], doubtedStamp);
   });
 }
 

@@ -9,6 +9,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CID } from 'multiformats/cid';
 import { wantedCid } from '../../formats/cid-text.ts';
+import { firstStamp } from '../../stores/stored-states.ts';
 import { traceAndRecord } from '../dag-trace.ts';
 import { holdPart } from '../hold-part.ts';
 import { type PinRow, statusOf } from '../pin-table.ts';
@@ -16,8 +17,6 @@ import { type FalseLeavesDeps, isDagDefect, mendFalseLeaves } from './false-leav
 import { listDag } from './list-dag.ts';
 
 const pageLimit = 500;
-/** The stamp of the blocks that the lists of pinned pins name. */
-const listedStamp = 1;
 
 export interface ListConversion {
   isDone(): boolean;
@@ -33,7 +32,8 @@ export function createListConversion(deps: FalseLeavesDeps): ListConversion {
 
   /** Returns false if the list is short. */
   async function record(row: PinRow, root: CID, gcLease: number): Promise<boolean> {
-    const how = { gcLease, signal, stamp: listedStamp };
+    // list-import.ts has given this stamp to the blocks that the lists of pinned pins name.
+    const how = { gcLease, signal, stamp: firstStamp };
     return traceAndRecord(deps, root, how, async (trace) => {
       const blocks = trace.count?.blocks ?? (await listDag(root, deps, { signal })).length;
       if (blocks === row.blocks) await table.relink(row, trace);

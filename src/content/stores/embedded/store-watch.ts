@@ -8,7 +8,7 @@ import { AgentError } from '../../../base/error.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import { createBlockLinks } from '../block-links.ts';
 import type { ContentDb } from '../content-db.ts';
-import { parentOfPin } from '../node-id.ts';
+import { isLost, isLostSql, parentOfPin } from '../stored-states.ts';
 import { blockFoldersOf } from './block-files.ts';
 import { rowBytesMax } from './block-rows.ts';
 import type { LocalBlocks } from './local-blocks.ts';
@@ -85,7 +85,7 @@ export function matchBlocks(
 ): LostBlocks {
   const { sql } = db;
   const page = sql.prepare(
-    `SELECT id, key, bytes FROM blocks WHERE id > ? ${isSuspect ? '' : 'AND bytes < 0'}
+    `SELECT id, key, bytes FROM blocks WHERE id > ? ${isSuspect ? '' : `AND ${isLostSql}`}
      ORDER BY id LIMIT ${pageLimit}`,
   );
   const setBytes = sql.prepare('UPDATE blocks SET bytes = ? WHERE id = ?');
@@ -101,7 +101,7 @@ export function matchBlocks(
     db.together(() => {
       for (const { id, key, bytes } of rows) {
         const size = sizeOf(key);
-        if ((size === null) === bytes < 0) continue;
+        if ((size === null) === isLost({ bytes })) continue;
         setBytes.run(size ?? -1, id);
         for (const pin of links.breakAbove(key))
           if (requeue.run(nowMs, `damaged: block ${key} was gone`, pin).changes > 0)

@@ -6,7 +6,7 @@ import type { BlockKey } from '../../formats/cid-text.ts';
 import type { BlockLinks, StoredNode } from '../block-links.ts';
 import type { ContentDb, Statement } from '../content-db.ts';
 import { aboveBlock } from '../content-schema.ts';
-import { parentOfPin } from '../node-id.ts';
+import { isLostSql, parentOfPin } from '../stored-states.ts';
 
 /** A list of this many links stays below 1 MiB. */
 export const keysPerPage = 10_000;
@@ -25,7 +25,7 @@ export async function* keyPagesOf(nodes: AsyncIterable<StoredNode>): AsyncGenera
 
 export function createTableQueries({ sql }: ContentDb, links: BlockLinks) {
   const pinOf = sql.prepare('SELECT cid, blocks FROM pins WHERE id = ?');
-  const lost = sql.prepare('SELECT 1 FROM blocks WHERE key = ? AND bytes < 0');
+  const lost = sql.prepare(`SELECT 1 FROM blocks WHERE key = ? AND ${isLostSql}`);
   const copies = sql.prepare(
     `${aboveBlock()} SELECT cid FROM above CROSS JOIN pins ON pins.id = -above.id
      WHERE +state = 'pinned' LIMIT ${pinsAskedMax}`,

@@ -8,7 +8,18 @@
  * holds all blocks. So it hashes the copies again, and lists them.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import { isLinked, linkedMark } from '../content-schema.ts';
+import { isLinked } from '../content-schema.ts';
+import {
+  doubtedStamp,
+  firstStamp,
+  isUnlinkedSql,
+  leavesMark,
+  linkedMark,
+  listedMark,
+  neverLinkedTag,
+  noListsLease,
+  orphansGcLease,
+} from '../stored-states.ts';
 
 const listSchema = `
 CREATE TABLE IF NOT EXISTS pin_blocks (
@@ -18,23 +29,17 @@ CREATE TABLE IF NOT EXISTS pin_blocks (
   PRIMARY KEY (pin, seq)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS pin_blocks_block ON pin_blocks (block);`;
-/** No add has this GC lease. */
-export const noListsLease = -(2 ** 52);
 export const hasNoLists = `SELECT 1 FROM holds WHERE holder = ${noListsLease}`;
-/**
- * The `block` of that hold, which names no block. Release 0.4.0 wrote 0, and may have recorded
- * blocks with links as leaves (false-leaves.ts). It may also finish a conversion that is under way.
- */
-export const leavesMark = { unchecked: 0, checked: -1 } as const;
+/** Release 0.4.0 may finish a conversion that is under way, so its leaves stay unchecked. */
 export const endLists = `
 DELETE FROM pin_blocks;
 CREATE TRIGGER IF NOT EXISTS older_release AFTER DELETE ON holds WHEN old.holder = ${noListsLease}
 BEGIN
   UPDATE pins SET state = 'queued', next_try_ms = 0 WHERE state = 'pinned';
-  INSERT OR IGNORE INTO holds SELECT 0, id FROM blocks;
+  INSERT OR IGNORE INTO holds SELECT ${orphansGcLease}, id FROM blocks;
 END;
 INSERT INTO holds VALUES (${noListsLease}, iif(
-  EXISTS (SELECT 1 FROM pins WHERE state = 'pinned' AND next_try_ms > ${linkedMark}),
+  EXISTS (SELECT 1 FROM pins WHERE ${isUnlinkedSql}),
   ${leavesMark.unchecked}, ${leavesMark.checked}));`;
 
 /**
@@ -47,10 +52,10 @@ DELETE FROM nodes;
 DELETE FROM loose;
 INSERT INTO links SELECT -pin, seq, block * 4 FROM pin_blocks
   WHERE pin IN (SELECT id FROM pins) AND block IN (SELECT id FROM blocks);
-INSERT INTO nodes SELECT child, 0, 1, max(state = 'pinned')
+INSERT INTO nodes SELECT child, 0, 1, max(iif(state = 'pinned', ${firstStamp}, ${doubtedStamp}))
   FROM links CROSS JOIN pins ON id = -parent GROUP BY child;
-INSERT INTO loose SELECT id, 0 FROM blocks b WHERE NOT ${isLinked('b.id')};
-UPDATE pins SET next_try_ms = iif(cid GLOB 'bafk*', ${linkedMark}, -1)
+INSERT INTO loose SELECT id, ${neverLinkedTag} FROM blocks b WHERE NOT ${isLinked('b.id')};
+UPDATE pins SET next_try_ms = iif(cid GLOB 'bafk*', ${linkedMark}, ${listedMark})
   WHERE state = 'pinned' AND (cid GLOB 'bafk*') <> (next_try_ms = ${linkedMark});`;
 
 /** Prepares a file that was just opened. `keepsLists` matters only to a new one. */

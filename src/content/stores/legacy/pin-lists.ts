@@ -2,8 +2,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import type { ContentDb } from '../content-db.ts';
-import { firstSpan, type NodeId } from '../node-id.ts';
-import { endLists, hasNoLists, leavesMark, noListsLease } from './list-import.ts';
+import type { NodeId } from '../node-id.ts';
+import { firstSpan, leavesMark, noListsLease } from '../stored-states.ts';
+import { endLists, hasNoLists } from './list-import.ts';
 
 const keysAtOnce = 2000;
 

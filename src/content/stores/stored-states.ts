@@ -1,0 +1,118 @@
+/**
+ * Names the states that content.sqlite stores as signs and ranges of numbers. The numbers are a
+ * stored format and never change. A constant whose name ends in `Sql` is a condition for a query.
+ */
+import type { CID } from 'multiformats/cid';
+import { dagCborCode, dagJsonCode, dagPbCode, rawCode } from '../formats/cid-text.ts';
+import type { NodeFigures, NodeId } from './node-id.ts';
+
+// blocks.bytes
+
+/** The size of a block that was missing or corrupt. Its row stays, because links refer to it. */
+export const lostBytes = -1;
+export const isLost = ({ bytes }: { readonly bytes: number }): boolean => bytes < 0;
+/** The index `blocks_lost` serves exactly this text. */
+export const isLostSql = 'bytes < 0';
+export const isStoredSql = 'bytes >= 0';
+
+// links.parent, links.child and nodes.id
+
+/**
+ * - `pin`: the pin's negated row number. It is the parent of its root, and has no row in `nodes`.
+ * - `releasing`: 0. It keeps the nodes that a large removal has yet to release.
+ * - `block`: four times the block's row number, plus its kind. Queries get the row with `>> 2`.
+ * - `span`: from `firstSpan` on. It stands for neighbouring children (link-spans.ts).
+ */
+export type ParentKind = 'pin' | 'releasing' | 'block' | 'span';
+
+export const releasingParent: NodeId = 0;
+export const firstSpan: NodeId = 2 ** 40;
+
+export function parentKindOf(parent: NodeId): ParentKind {
+  if (parent < releasingParent) return 'pin';
+  if (parent === releasingParent) return 'releasing';
+  return parent < firstSpan ? 'block' : 'span';
+}
+
+export const isSpan = (node: NodeId): boolean => parentKindOf(node) === 'span';
+export const isPin = (parent: NodeId): boolean => parentKindOf(parent) === 'pin';
+export const isSpanSql = (column: string): string => `${column} >= ${firstSpan}`;
+export const isBlockSql = (column: string): string =>
+  `${column} > ${releasingParent} AND ${column} < ${firstSpan}`;
+
+export const parentOfPin = (pin: number): NodeId => -pin;
+export const pinOfParent = (parent: NodeId): number => -parent;
+
+/** A node's kind is its codec's position here, from 1. Kind 0 is a block that is read as bytes. */
+const codecsWithLinks = [dagPbCode, dagCborCode, dagJsonCode];
+export const kindOf = (cid: Pick<CID, 'code'>): number => codecsWithLinks.indexOf(cid.code) + 1;
+export const nodeOf = (block: number, kind: number): NodeId => block * 4 + kind;
+export const blockOf = (node: NodeId): number => Math.floor(node / 4);
+export const kindOfNode = (node: NodeId): number => node % 4;
+export const codecOf = (node: NodeId): number => codecsWithLinks[kindOfNode(node) - 1] ?? rawCode;
+
+// nodes.stamp
+
+/**
+ * - `lost`: its own block is lost, whatever its stamp says.
+ * - `broken`: a block below it was damaged. The nodes above it are marked too.
+ * - `doubted`: it was never hashed, or not since its pin or the whole store was doubted.
+ * - `whole`: everything below it is stored and hashed, so a walk may stop here.
+ */
+export type Wholeness = 'lost' | 'broken' | 'doubted' | 'whole';
+
+export const brokenStamp = -1;
+export const doubtedStamp = 0;
+/** The floor of a new store. A scrub's passes stamp higher, and an urgent one raises the floor. */
+export const firstStamp = 1;
+
+/** `floor` is the lowest stamp of a whole node. */
+export function wholenessOf(node: Pick<NodeFigures, 'bytes' | 'stamp'>, floor: number): Wholeness {
+  if (isLost(node)) return 'lost';
+  if (node.stamp >= floor) return 'whole';
+  return node.stamp === brokenStamp ? 'broken' : 'doubted';
+}
+
+// pins.next_try_ms
+
+/**
+ * An unfinished pin has the time of its next attempt here. A pinned row has its step in the
+ * conversion of block lists (list-conversion.ts). Every release resets that when it requeues a pin.
+ *
+ * - From 0 on: its list is of release 0.2.0 or older, and may be short.
+ * - `listedMark`: its list is complete, and its links are not recorded yet.
+ * - `linkedMark`: its links are recorded.
+ */
+export const listedMark = -1;
+export const linkedMark = -2;
+export const hasUncheckedListSql = `state = 'pinned' AND next_try_ms > ${listedMark}`;
+export const isUnlinkedSql = `state = 'pinned' AND next_try_ms > ${linkedMark}`;
+
+// holds.holder
+
+/**
+ * - `pin`: the row number of an unfinished pin. Its holds outlast a restart.
+ * - `orphans`: 0, for the blocks that a new or outdated table has found (orphan-blocks.ts). Once
+ *   every pin is complete, it gives up the blocks that a pin needs. The others stay for a week.
+ * - `work`: a negative number, for an add, a push, an export or a collection of this process.
+ * - `no-lists`: holds no block, and marks a store whose block lists have ended (list-import.ts).
+ */
+export type GcLeaseKind = 'pin' | 'orphans' | 'work' | 'no-lists';
+
+export const orphansGcLease = 0;
+export const noListsLease = -(2 ** 52);
+export const isWorkLeaseSql = `holder < ${orphansGcLease} AND holder > ${noListsLease}`;
+
+export function gcLeaseKindOf(gcLease: number): GcLeaseKind {
+  if (gcLease === noListsLease) return 'no-lists';
+  if (gcLease === orphansGcLease) return 'orphans';
+  return gcLease > orphansGcLease ? 'pin' : 'work';
+}
+
+/** The `block` of the `no-lists` hold: whether release 0.4.0 may have left false leaves. */
+export const leavesMark = { unchecked: 0, checked: -1 } as const;
+
+// loose.collection
+
+/** The tag of a block that no pin has needed yet. See `BlockLinks.newTag` for the others. */
+export const neverLinkedTag = 0;
