@@ -57,6 +57,12 @@ summary_lines='^(seeds|cuts|bugs?|planted|failover|chaos|testbed|kills|note:|lef
 failure_lines='^ *(FAIL|×|[A-Za-z]*Error:) ?|violation|NOT CAUGHT|^(seed|scenario) .* failed'
 failure_lines+='|^ *(repeat|again|not so|not as claimed): |Check failed|two acted|unexpectedly'
 
+# file_times LOG: prints the time of each test file in vitest's output that took 2 s or more.
+file_times() {
+  sed -nE 's/^ *[^ ]+ .*(test\/[^ ]+\.test\.ts) \([0-9]+ tests?[^)]*\) ([0-9]+)ms.*/\2 \1/p' "$1" |
+    sort -rn | awk '$1 >= 2000 { printf "        %5.0f s %s\n", $1 / 1000, $2 }'
+}
+
 list_stages() {
   local name
   for name in "${names[@]}"; do printf '%-18s %s\n' "$name" "${descriptions[$name]}"; done
@@ -79,6 +85,7 @@ run_stage() {
     passed=$((passed + 1))
     echo "ok      $name ($((SECONDS - start)) s)"
     grep -aE "$summary_lines" "$log" | sed 's/^ */          /'
+    file_times "$log"
   else
     failed=$((failed + 1))
     echo "FAILED  $name ($((SECONDS - start)) s)"

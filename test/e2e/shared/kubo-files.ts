@@ -1,29 +1,19 @@
 /** kubo's `files` and `name` commands on real agents: what they delete, and what stays private. */
 import { text } from 'node:stream/consumers';
 import { create } from 'kubo-rpc-client';
-import { afterAll, expect, test } from 'vitest';
-import { createCluster, freePorts, until } from './cluster.ts';
+import { expect, test } from 'vitest';
+import { until } from '../ask.ts';
+import { cluster, gatewayPorts, kuboPorts, names } from './cluster.ts';
 
-const names = ['master-1', 'worker-1'];
-const [gateway = 0, ...rpcPorts] = await freePorts(1 + names.length);
-const cluster = await createCluster({
-  names,
-  configOf: (name) => ({
-    clusterApi: { proxyPort: rpcPorts[names.indexOf(name)] },
-    ...(name === 'master-1' && { gateway: { port: gateway, host: '127.0.0.1' } }),
-  }),
-});
-afterAll(() => cluster.stop());
+const [gateway] = gatewayPorts;
 
 const clientOf = (name: string) =>
   create({
-    url: `http://127.0.0.1:${rpcPorts[names.indexOf(name)]}`,
+    url: `http://127.0.0.1:${kuboPorts[names.indexOf(name)]}`,
     headers: { authorization: `Bearer ${cluster.token(name)}` },
   });
 
 test('files are the same on every node, and publishing their record opens none', async () => {
-  cluster.startAll();
-  await cluster.leader();
   const master = clientOf('master-1');
   const worker = clientOf('worker-1');
   // A name can be edited once the node knows the release of each member.

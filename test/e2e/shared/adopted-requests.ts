@@ -5,9 +5,9 @@ import type { AddressInfo } from 'node:net';
 import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
 import { expect, onTestFinished, test } from 'vitest';
-import { createClient } from '../../src/client/index.ts';
-import { createCluster } from './cluster.ts';
-import { runCommand } from './command.ts';
+import { createClient } from '../../../src/client/index.ts';
+import { runCommand } from '../command.ts';
+import { cluster } from './cluster.ts';
 
 /** Its block is inside its CID, so no peer has to have it. */
 const cidOf = (text: string): string => `${CID.createV1(0x55, identity.digest(Buffer.from(text)))}`;
@@ -26,10 +26,6 @@ async function servePins(cids: readonly string[]): Promise<string> {
 }
 
 test('removing the requests leaves the pin that a user made here', async () => {
-  const cluster = await createCluster({ names: ['master-1'] });
-  onTestFinished(cluster.stop);
-  cluster.startAll();
-  await cluster.leader();
   const { url } = cluster.node('master-1');
   const token = cluster.token('master-1');
   const client = createClient({ urls: url, token });
@@ -45,5 +41,7 @@ test('removing the requests leaves the pin that a user made here', async () => {
   const finish = () => run('adopt', 'ipfs-cluster', '--finish');
   await expect.poll(finish, { timeout: 60_000, interval: 500 }).toMatchObject({ exit: 0 });
   for (const requestid of [theirs, ours]) await client.deletePinRequest({ requestid });
-  expect((await client.listPins()).pins.map(({ cid }) => cid)).toEqual([ours]);
+  const pinned = (await client.listPins()).pins.map(({ cid }) => cid);
+  expect(pinned).toContain(ours);
+  expect(pinned).not.toContain(theirs);
 });

@@ -1,18 +1,13 @@
 /** Shares and tokens for one name on real agents: what they open, and what a share keeps. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { ShareCreated } from '../../src/client/index.ts';
-import { createCluster, freePorts, until } from './cluster.ts';
-import { type Ended, jsonOf, runCommand } from './command.ts';
+import { expect, test } from 'vitest';
+import type { ShareCreated } from '../../../src/client/index.ts';
+import { until } from '../ask.ts';
+import { type Ended, jsonOf, runCommand } from '../command.ts';
+import { cluster, gatewayPorts } from './cluster.ts';
 
 const deadline = { timeout: 60_000, interval: 100 };
-const names = ['master-1', 'worker-1'];
-const ports = await freePorts(names.length);
-const cluster = await createCluster({
-  names,
-  configOf: (name) => ({ gateway: { port: ports[names.indexOf(name)], host: '127.0.0.1' } }),
-});
 const { url, data } = cluster.node('master-1');
 const env = { XDG_CACHE_HOME: cluster.dir };
 
@@ -34,7 +29,7 @@ const share = async (path: string, time: string): Promise<ShareCreated> =>
 /** What a visitor gets from each gateway: the text, or the status of a failure. */
 const visit = (path: string): Promise<(string | number)[]> =>
   Promise.all(
-    ports.map(async (port) => {
+    gatewayPorts.map(async (port) => {
       const response = await fetch(`http://127.0.0.1:${port}${path}`);
       const text = await response.text();
       return response.ok ? text : response.status;
@@ -51,12 +46,6 @@ async function sync(name: string): Promise<string> {
   writeFileSync(join(folder, 'trip/a.txt'), `trip of ${name}`);
   return jsonOf<{ cid: string }>(await onceMade('sync', folder, name, '--wait', '--json')).cid;
 }
-
-beforeAll(async () => {
-  cluster.startAll();
-  await cluster.leader();
-});
-afterAll(cluster.stop);
 
 test('a share outlasts its name on every gateway, and its removal ends it at once', async () => {
   const root = await sync('family');

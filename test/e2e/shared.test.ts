@@ -1,0 +1,16 @@
+/**
+ * Runs the suites in `shared/` on one cluster. A suite belongs there if it stops no node, damages
+ * nothing, and does not mind the pins and names that the others leave.
+ */
+import { afterAll, beforeAll, describe } from 'vitest';
+import { cluster } from './shared/cluster.ts';
+
+beforeAll(async () => {
+  cluster.startAll();
+  await cluster.leader();
+});
+afterAll(cluster.stop);
+
+describe('adopted requests', async () => void (await import('./shared/adopted-requests.ts')));
+describe("kubo's files", async () => void (await import('./shared/kubo-files.ts')));
+describe('share links', async () => void (await import('./shared/share-links.ts')));
