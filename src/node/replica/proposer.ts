@@ -253,7 +253,7 @@ function resultOf(outcome: Outcome): CommandResult {
     case 'unknown':
       throw new AgentError(
         'outcome-unknown',
-        'no answer came: the command may have been committed, or may still be',
+        'no quorum has confirmed the command: it may have been committed, or may still be',
       );
   }
 }

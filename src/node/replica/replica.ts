@@ -116,7 +116,7 @@ function mustApply(outcome: Outcome): void {
   if (outcome.type === 'unknown')
     throw new AgentError(
       'outcome-unknown',
-      'no answer came: the change may have been committed, or may still be',
+      'no quorum has confirmed the change: it may have been committed, or may still be',
     );
 }
 
