@@ -23,6 +23,7 @@ const pureLayers: Record<string, readonly string[]> = {
   'replication/leader': ['base', 'wire', 'catalog', 'replication/machine', 'replication/plan'],
   'daemons/supervise': ['base', 'wire'],
   'search/plan': ['base', 'wire', 'search'],
+  edits: ['base', 'wire', 'catalog', 'replication/machine', 'replication/plan', 'search/plan'],
   'monitoring/rules': ['base', 'wire'],
 };
 const pure = Object.keys(pureLayers);
@@ -58,7 +59,7 @@ const layers: Record<string, readonly string[]> = {
   client: ['base'],
   mcp: ['base', 'wire', 'system', 'daemons', 'search', 'client'],
   status: [...belowNode, ...features],
-  pinset: [...belowNode, ...features, 'status'],
+  pinset: [...belowNode, ...features, 'status', 'edits'],
   http: [...belowDoors, 'mcp', 'client'],
   agent: [...belowDoors, 'store', 'consensus', 'http', 'client'],
   cli: [

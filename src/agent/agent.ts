@@ -63,7 +63,10 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
       // The work of these parts may wait for content or a commit, and ends when those stop.
       { ...services.search, stopsInBackground: true },
       { ...loops, stopsInBackground: true },
-      { start: () => serveEdits(started(services.node), agent.pinset.names.takeEdits) },
+      {
+        start: () =>
+          serveEdits(started(services.node), agent.pinset.names, started(services.replication)),
+      },
       services.whatIf,
       lastHealthRecord(context, services),
       leadershipTransfer(context, services),
@@ -167,6 +170,8 @@ export function createAgent(config: Config, options: AgentOptions = {}): Running
 
   async function stop(reason: string): Promise<void> {
     context.event('stopping', { reason });
+    const edits = loops.finishEdits();
+    if (edits !== undefined) await edits;
     aborter.abort();
     // The caller of `start` handles its result. Here it only has to be finished.
     await Promise.allSettled([starting]);

@@ -6,6 +6,7 @@ import type { Readiness } from '../status/mode.ts';
 import type { NodeView } from '../status/node-view.ts';
 import type { Facade } from './api.ts';
 import type { Context } from './context.ts';
+import { editPortsOf } from './edit-ports.ts';
 import { ownProposalTimeoutMs, type Services } from './services.ts';
 
 const notJoined: Readiness = {
@@ -33,6 +34,7 @@ export function createFacade(context: Context, services: Services): Facade {
     add: async (entries, how, plan) => content().add(entries, how, plan),
     addCar: async (car, how, plan) => content().addCar(car, how, plan),
     waitForCopies: async (wanted) => content().waitForCopies(wanted),
+    editPorts: () => editPortsOf(context, services),
     passEdits: async (to, request, timeoutMs) => passEdits(joined(node), to, request, timeoutMs),
     block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),

@@ -8,6 +8,7 @@ import { unreachable } from '../base/assert.ts';
 import type { Command, CommandOf, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { IndexWrite, IndexWrites } from '../wire/index-write.ts';
 import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
+import { applyEditClaim, applyEditFence, applyEditSettle } from './apply-edits.ts';
 import {
   applyAuthority,
   applyCertificate,
@@ -61,7 +62,7 @@ function applyFederationPeer(
 
 /** Whether the leader issued the command by itself. A pause refuses these on every replica. */
 const isAutomatic = (command: SimpleCommand): boolean =>
-  command.type === 'allocation.set' ||
+  (command.type === 'allocation.set' && command.isOfEdit !== true) ||
   ((command.type === 'pin.rm' || command.type === 'network-key.send') &&
     command.automatic === true);
 
@@ -117,6 +118,12 @@ function applySimple(context: ApplyContext, command: SimpleCommand): CommandResu
       return applyFederation(context, command);
     case 'federation-peer.put':
       return applyFederationPeer(context, command);
+    case 'edit.claim':
+      return applyEditClaim(context, command);
+    case 'edit.settle':
+      return applyEditSettle(context, command);
+    case 'edit.fence':
+      return applyEditFence(context, command);
     default:
       return unreachable(command);
   }

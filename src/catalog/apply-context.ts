@@ -6,12 +6,14 @@
 import type { LogIndex } from '../base/brand.ts';
 import type { ErrorCode } from '../base/error.ts';
 import type { CommandResult } from '../wire/command.ts';
+import type { Idempotency } from './idempotency.ts';
 import type { CatalogLimits } from './limits.ts';
 import type { Tables } from './tables.ts';
 
 export interface ApplyContext {
   readonly tables: Tables;
   readonly limits: CatalogLimits;
+  readonly idempotency: Idempotency;
   readonly index: LogIndex;
   /** Wall time that the entry carries. */
   readonly atMs: number;

@@ -5,7 +5,7 @@
 import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';
 import type { CommandOf, CommandResult } from '../wire/command.ts';
 import type { IndexWrite } from '../wire/index-write.ts';
-import { isReserved, kindOf } from '../wire/reserved-keys.ts';
+import { isReserved, kindOf, prefixOf } from '../wire/reserved-keys.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
 import { rowsInPack } from './packs.ts';
 import type { IndexRow } from './schema.ts';
@@ -89,4 +89,12 @@ export function dropAddedMetadata(context: ApplyContext, cid: string): void {
   const row = context.tables.index.get('content_metadata', cid);
   if (row !== null && Object.hasOwn(decodeCbor(row.value) as object, 'addedAtMs'))
     drop(context, row);
+}
+
+/** Has search remove its rows of a pin that leaves no tombstone, if it has any. */
+export function queueIndexedPin(context: ApplyContext, cid: string): void {
+  const index = 'content_metadata';
+  if (context.tables.index.get(index, prefixOf('pin') + cid) === null) return;
+  const key = prefixOf('queue') + cid;
+  put(context, { index, key, value: encodeCbor({}), expectedVersion: null });
 }

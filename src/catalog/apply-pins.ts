@@ -8,11 +8,12 @@
  *   allocation may drop its copy only while that record names enough others: a node that has just
  *   added content holds the only copy and is not allocated yet.
  * - A removed pin leaves a tombstone, because absence alone does not prove that a node may delete.
+ *   The state of a name needs none: its holders have it on a lease (replication/holder/leases.ts).
  */
 import type { CommandOf, CommandResult } from '../wire/command.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
-import { dropAddedMetadata } from './apply-index.ts';
+import { dropAddedMetadata, queueIndexedPin } from './apply-index.ts';
 import { isOver } from './apply-operations.ts';
 import { labelsText, parseLabels, replacesLabel } from './pin-labels.ts';
 import { type PinPolicy, type PinPut, withKept } from './pin-request.ts';
@@ -37,7 +38,7 @@ export function applyPinPut(context: ApplyContext, asked: PinPut): CommandResult
     blocks: command.blocks ?? old?.blocks ?? null,
     copies_min: command.min,
     copies_max: command.max,
-    labels: labelsText(command.labels, command.on ?? []),
+    labels: labelsText(command.labels, command.on ?? [], command.kind),
     expires_at_ms: command.expiresAtMs,
     version: index,
     created_index: old?.created_index ?? index,
@@ -81,6 +82,11 @@ export function applyPinRemove(context: ApplyContext, command: CommandOf<'pin.rm
   tables.pins.remove(old);
   for (const peer of peersOf(old)) tables.deallocate(peer, old.cid);
   dropAddedMetadata(context, old.cid);
+  // The mirror in an ipfs-cluster has no leases, and removes a pin only for its tombstone.
+  if (parseLabels(old.labels).kind === 'state' && tables.federation.get(1) === null) {
+    queueIndexedPin(context, old.cid);
+    return done(context, null);
+  }
   tables.tombstones.put(
     { cid: old.cid, removed_index: index, removed_at_ms: context.atMs },
     null, // pin.put removed any tombstone of this CID

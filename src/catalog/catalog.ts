@@ -32,11 +32,11 @@ import { applyConfiguration } from './apply-records.ts';
 import { emptyDigest } from './digest.ts';
 import type { Meta } from './dump.ts';
 import { dumpState, restoreState } from './dump.ts';
+import { createIdempotency } from './idempotency.ts';
 import { type CatalogLimits, catalogLimits } from './limits.ts';
 import { packPinIndex } from './packs.ts';
 import { versionIndex } from './query-fleet.ts';
 import { fixUpAfterRestore } from './restore-fixup.ts';
-import type { IdempotencyRow } from './schema.ts';
 import { ensureSchema } from './schema.ts';
 import { createSessions } from './sessions.ts';
 import { createTables, recomputeDigest, type Tables } from './tables.ts';
@@ -178,43 +178,12 @@ function decodeData(entry: Entry): Decoded {
   }
 }
 
-const contentTypes = new Set(['pin.put', 'pin.rm', 'allocation.set', 'index.put', 'index.rm']);
+const contentTypes = /^(pin|allocation|index|edit)\./;
 
 /** Whether the entry concerns more than pins and the shared index. */
 function isControl(decoded: Decoded): boolean {
   if (decoded.type !== 'command') return decoded.type !== 'writes';
-  return partsOf(decoded.envelope.command).some(({ type }) => !contentTypes.has(type));
-}
-
-const droppedPerSweepMax = 256;
-
-/**
- * One cluster-wide table of HTTP idempotency keys, so that a request repeated through another node
- * gets its first answer. The same key with another request is a conflict. Bounded, evicted by log
- * index.
- */
-function createIdempotency(tables: Tables, limits: CatalogLimits) {
-  const { idempotency, counters } = tables;
-  const oldest = idempotency.select('ORDER BY at_index, key LIMIT 1');
-  const old = idempotency.select('WHERE at_index < ? ORDER BY at_index, key LIMIT ?');
-  const drop = (row: IdempotencyRow): void => {
-    idempotency.remove(row);
-    counters.add('idempotency', -1);
-  };
-  return {
-    find: (key: string) => idempotency.get(key),
-    keep: (row: IdempotencyRow) => {
-      idempotency.put(row, null);
-      counters.add('idempotency', 1);
-      if (counters.get('idempotency') > limits.idempotencyKeysMax)
-        drop(oldest.get() as IdempotencyRow);
-    },
-    sweep: (index: LogIndex) => {
-      if (index <= limits.idempotencyEntriesMax) return;
-      const rows = old.all(index - limits.idempotencyEntriesMax, droppedPerSweepMax);
-      for (const row of rows) drop(row as IdempotencyRow);
-    },
-  };
+  return partsOf(decoded.envelope.command).some(({ type }) => !contentTypes.test(type));
 }
 
 function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimits) {
@@ -285,7 +254,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
   };
 
   const applyData = (entry: Entry): Uint8Array => {
-    const context = { tables, limits, index: entry.index, atMs: 0 };
+    const context = { tables, limits, idempotency, index: entry.index, atMs: 0 };
     const decoded = decodeData(entry);
     if (decoded.type !== 'writes') changedIndex = entry.index;
     if (isControl(decoded)) controlIndex = entry.index;

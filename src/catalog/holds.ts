@@ -11,9 +11,10 @@ import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, LogIndex } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
+import { isSameRule } from '../wire/pin-rule.ts';
 import { above, privatePrefixes, reservedPrefix } from '../wire/reserved-keys.ts';
 import { anyValue, defineRow } from '../wire/row.ts';
-import { type PinPut, pinPut } from './pin-request.ts';
+import { type PinPut, type PinRequest, pinPut } from './pin-request.ts';
 import { defineQuery, pageLimitMax } from './query.ts';
 import { readRow } from './query-index.ts';
 import { type PinRecord, pinsGet } from './query-pins.ts';
@@ -101,23 +102,46 @@ export const holdForRequest = (holds: Holds, put: PinPut, added: 0 | 1): SimpleC
  * `put` makes the pin if there is none. An existing pin is written again as it is, so that this
  * batch and a concurrent removal of the pin cannot both succeed.
  */
-function holdFirmly(holds: Holds, put: PinPut, shares: number): SimpleCommand[] {
-  const counts = { requests: holds.count + 1, shares };
-  if (holds.pin === null) return hold(holds, put, counts);
+function holdFirmly(
+  holds: Holds,
+  put: PinPut,
+  change: Partial<Stored>,
+  request: PinRequest = {},
+): SimpleCommand[] {
+  if (holds.pin === null) return hold(holds, put, change);
   return [
-    pinPut(holds.cid, {}, { expectedVersion: holds.pin.version }),
-    write(holds, { ...counts, pinVersion: belongsToHolders(holds) ? 'same' : 0 }),
+    pinPut(holds.cid, request, { expectedVersion: holds.pin.version }),
+    write(holds, { ...change, pinVersion: belongsToHolders(holds) ? 'same' : 0 }),
   ];
 }
 
+/**
+ * What must change of the pin, so that it has the copies that `put` asks for a name. A pin that
+ * others want too gets the most that any of them asks for, and keeps its rule if it has one.
+ */
+function changeFor({ pin, ...holds }: Holds, put: PinPut, name: string): PinRequest | null {
+  if (pin === null) return null;
+  const { on = [] } = pin;
+  const isAlone =
+    holds.count === 1 && holds.names.includes(name) && pin.version === holds.pinVersion;
+  const min = isAlone ? put.min : Math.max(pin.min, put.min);
+  const max = isAlone ? put.max : Math.max(pin.max, put.max);
+  const takesRule = (isAlone || on.length === 0) && !isSameRule(on, put.on);
+  if (min === pin.min && max === pin.max && !takesRule) return null;
+  return { min, max, ...(takesRule && { on: put.on ?? [] }) };
+}
+
+/** Gives no commands if the name holds the pin already, as it wants it. */
 export function holdForName(holds: Holds, put: PinPut, name: string): SimpleCommand[] {
-  if (holds.names.includes(name)) return hold(holds, put, {});
+  const request = changeFor(holds, put, name);
+  if (holds.names.includes(name))
+    return holds.pin !== null && request === null ? [] : holdFirmly(holds, put, {}, request ?? {});
   const listed = writeNames(holds, [...holds.names, name].sort());
-  return [...holdFirmly(holds, put, holds.shares), listed];
+  return [...holdFirmly(holds, put, { requests: holds.count + 1 }, request ?? {}), listed];
 }
 
 export const holdForShare = (holds: Holds, put: PinPut): SimpleCommand[] =>
-  holdFirmly(holds, put, holds.shares + 1);
+  holdFirmly(holds, put, { requests: holds.count + 1, shares: holds.shares + 1 });
 
 /** A temporary pin is nobody's, so the name takes it over with the fields of `put`. */
 export function holdTemporary(holds: Holds, put: PinPut, name: string): SimpleCommand[] {

@@ -10,8 +10,10 @@ import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
+import type { Rule } from '../wire/pin-rule.ts';
 import { prefixOf, reservedPrefix } from '../wire/reserved-keys.ts';
 import { anyValue, defineRow, type Row } from '../wire/row.ts';
+import type { Copies } from './pin-request.ts';
 import { allPages, defineQuery, pageArgs } from './query.ts';
 import { type IndexRecord, indexGet, indexKeys, indexList, readRow } from './query-index.ts';
 
@@ -29,7 +31,7 @@ export interface NameVersion {
   readonly key?: string;
   /** Set if the version before it was public until this move, and may lend it its files. */
   readonly hasPreviousFiles?: true;
-  /** Set if an edit made it: the end of a run of edits, or a state within one (names/runs.ts). */
+  /** Set if an edit made it: the end of a run of edits, or a state within one (edits/runs.ts). */
   readonly edit?: 'last' | 'step' | 'passed';
   /** Set on the newest state of a run until the leader has it indexed. */
   readonly awaitsIndexing?: true;
@@ -71,6 +73,11 @@ export interface Follow {
   readonly error: string | null;
 }
 
+/** The copies and the rule that every new version of a name gets. */
+export interface NamePolicy extends Copies {
+  readonly on: Rule;
+}
+
 /** Fields that a later release adds here are kept by every change. */
 export interface NameSettings {
   /** The number of versions that stay pinned, the current one included. */
@@ -89,6 +96,8 @@ export interface NameSettings {
   readonly follow: Follow | null;
   /** The last version whose record was asked for, and the path that named it. */
   readonly published?: { readonly cid: CidText; readonly path: string };
+  /** Missing until the name's first move in a cluster of release 0.5. */
+  readonly copies?: NamePolicy;
 }
 
 export const settingsDefault: NameSettings = {
@@ -126,6 +135,16 @@ export const furtherDomainsOf = ({ domain, furtherDomains }: NameSettings): read
 /** The first is the one that the others redirect to. */
 export const domainsOf = (settings: NameSettings): string[] =>
   settings.domain === null ? [] : [settings.domain, ...furtherDomainsOf(settings)];
+
+/** A name that has no policy yet takes that of `pin`, the pin of its current version. */
+export function policyOf(
+  record: NameRecord | null,
+  pin: (Copies & { readonly on?: Rule }) | null,
+  usual: Copies,
+): NamePolicy {
+  const { min, max, on = [] } = record?.settings.copies ?? pin ?? { ...usual, on: [] };
+  return { min, max, on };
+}
 
 /** A previous version whose files a public name serves for a while. */
 export interface Lending {

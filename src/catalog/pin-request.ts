@@ -34,6 +34,10 @@ export function copiesOf(given: Pick<PinRequest, 'min' | 'max'>, usual: Copies):
   return { min, max: given.max ?? Math.max(min, usual.max) };
 }
 
+/** The copies that are enough for a pin. If fewer than `min` are possible, those must do. */
+export const copiesNeeded = (min: number, possible: number): number =>
+  Math.min(min, Math.max(1, possible));
+
 const fields = ['name', 'min', 'max', 'labels', 'expiresAtMs'] as const;
 
 /** Builds the command for a request. At apply time, `withKept` fills in the omitted fields. */

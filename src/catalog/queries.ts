@@ -21,6 +21,7 @@ import {
 import { sizesMissing, sizesUnused } from './pin-sizes.ts';
 import { publicAmong, publicByCid, publicHas, publicList } from './public.ts';
 import type { Query } from './query.ts';
+import { editsBase, editsOldestTicket, editsRows, leasesFacts } from './query-edits.ts';
 import { federationGet } from './query-federation.ts';
 import { pinsSorted, treeSorted } from './query-files.ts';
 import { allocationsCounts, nodesTags, pinsByLabel, pinsPredecessors } from './query-fleet.ts';
@@ -114,6 +115,10 @@ const table = {
   'names.withSurplus': namesWithSurplus,
   'names.indexing': namesIndexing,
   'names.searched': namesSearched,
+  'edits.base': editsBase,
+  'edits.rows': editsRows,
+  'edits.oldestTicket': editsOldestTicket,
+  'leases.facts': leasesFacts,
   'tree.sorted': treeSorted,
   'tree.searched': treeSearched,
   'public.has': publicHas,

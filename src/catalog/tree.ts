@@ -9,12 +9,13 @@ import { temporaryName } from '../wire/reserved-keys.ts';
 import { shareRows } from '../wire/share.ts';
 import { belongsToHolders, holdsGet, isHeldByNameSql } from './holds.ts';
 import { allNames, searchedOf } from './names.ts';
+import { hasKindSql } from './pin-labels.ts';
 import { allPages, defineQuery } from './query.ts';
 import { indexList } from './query-index.ts';
 
 /** Whether a row of `pins` is loose. `:shared` is the result of `pinsOfShares` as JSON. */
 export const isLooseSql = `NOT (${isHeldByNameSql})
-  AND NOT (name = '${temporaryName}' AND expires_at_ms IS NOT NULL)
+  AND NOT (name = '${temporaryName}' AND expires_at_ms IS NOT NULL AND NOT ${hasKindSql})
   AND cid NOT IN (SELECT value FROM json_each(:shared))`;
 
 /** The pins that go with their last share. A pin that a user made and then shared is not one. */

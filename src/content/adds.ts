@@ -5,16 +5,26 @@
 
 import type { CID } from 'multiformats/cid';
 import { present } from '../base/assert.ts';
-import type { ContentEngine, CopyTo, PinStatus, SmallFile, StoredItem } from './api.ts';
+import type { CidText } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { ContentEngine, CopyTo, LeasedDag, PinStatus, SmallFile, StoredItem } from './api.ts';
 import type { BlockLoader, Supply } from './formats/car-file.ts';
 import { readWholeCar } from './formats/car-import.ts';
-import { type BlockKey, blockKey, cidOfKey, cidText, parseCid } from './formats/cid-text.ts';
+import {
+  type BlockKey,
+  blockKey,
+  cidOfKey,
+  cidText,
+  matchesKey,
+  parseCid,
+} from './formats/cid-text.ts';
 import type { PutBlock } from './formats/file-nodes.ts';
 import { type ImportProfile, isOneRawBlock } from './formats/import-profile.ts';
 import { type Imported, importSmallFile, importUnixfs } from './formats/unixfs-import.ts';
 import type { AddedRoots } from './pins/added-roots.ts';
 import { completePin } from './pins/complete-pin.ts';
 import { type DagTrace, traceAndRecord } from './pins/dag-trace.ts';
+import type { LeaseTable } from './pins/lease-table.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import { type PinRow, type PinTable, statusOf } from './pins/pin-table.ts';
 import type { SmallPins } from './pins/small-pins.ts';
@@ -26,7 +36,7 @@ import type { NodeId } from './stores/node-id.ts';
 import type { ContentHost } from './transfer/content-host.ts';
 import { smallFileAdd } from './transfer/transport.ts';
 
-export interface Adds extends Pick<ContentEngine, 'add' | 'addCar'> {
+export interface Adds extends Pick<ContentEngine, 'add' | 'addCar' | 'prepare'> {
   addSmall(file: SmallFile, profile?: ImportProfile, copyTo?: CopyTo): Promise<StoredItem>;
 }
 
@@ -35,7 +45,10 @@ export interface AddsDeps {
   readonly links: BlockLinks;
   readonly verifiedBlocks: VerifiedBlocks;
   readonly table: PinTable;
+  readonly leases: LeaseTable;
   readonly runner: PinRunner;
+  /** Has the runner fetch what a pin lacks. */
+  readonly fetch: (cid: CidText) => void;
   readonly smallPins: SmallPins;
   readonly addedRoots: AddedRoots;
   readonly host: Pick<ContentHost, 'connected' | 'push'>;
@@ -59,7 +72,8 @@ interface Stored {
 }
 
 export function createAdds(deps: AddsDeps): Adds {
-  const { store, links, verifiedBlocks, table, runner, addedRoots, host, watch, signal } = deps;
+  const { store, links, verifiedBlocks, table, leases, runner, addedRoots, host, watch, signal } =
+    deps;
 
   /** Claims and pins roots whose blocks are stored and held. If that fails, none stays claimed. */
   async function pinStored(roots: readonly CID[], how: Stored): Promise<StoredItem[]> {
@@ -82,6 +96,8 @@ export function createAdds(deps: AddsDeps): Adds {
     const known = table.find(cid);
     const isNew = known === null;
     if (known?.state === 'pinned') return { row: known, isNew };
+    // If the process ends before the add's entry, only the lease lets this copy go.
+    if (isNew) leases.putForAdd(cid);
     const { id } = known ?? present(table.ensure([cid], Date.now())[0], 'the new pin');
     await completePin(deps, id, trace, Date.now()).catch(async (thrown: unknown) => {
       if (isNew) await table.remove(id);
@@ -193,6 +209,38 @@ export function createAdds(deps: AddsDeps): Adds {
       return pinStored(roots, how);
     });
 
+  async function putChecked(gcLease: number, block: LeasedDag['blocks'][number]): Promise<void> {
+    const key = blockKey(parseCid(block.cid, 'cid'));
+    if (!(await matchesKey(key, block.bytes)))
+      throw new AgentError('bad-request', `block ${block.cid} does not match its hash`);
+    await verifiedBlocks.put(gcLease, key, block.bytes);
+  }
+
+  /** Pins the root if all its blocks are here. Nobody has hashed those that are not whole. */
+  async function pinIfStored(root: CID, gcLease: number): Promise<void> {
+    const node = links.find(root, blockKey(root));
+    if (node === null) return;
+    await pinRoot(root, { gcLease, skipped: new Set([node.id]) }).catch((thrown: unknown) => {
+      if (!(thrown instanceof AgentError) || thrown.code !== 'not-found') throw thrown;
+    });
+  }
+
+  const prepare: Adds['prepare'] = ({ cid: text, blocks, lease }) =>
+    holding(async (gcLease) => {
+      const root = parseCid(text, 'cid');
+      const cid = cidText(root);
+      await Promise.all(blocks.map((block) => putChecked(gcLease, block)));
+      if (blocks.length > 0) await store.flush(gcLease);
+      watch.checkOpenFiles();
+      const known = table.find(cid);
+      // The commit that completes a new pin syncs its lease too.
+      leases.put(cid, lease, known === null ? 'together' : 'durably');
+      const isWorthTrying = known === null || (known.state !== 'pinned' && blocks.length > 0);
+      if (isWorthTrying) await pinIfStored(root, gcLease);
+      if (table.find(cid)?.state !== 'pinned') deps.fetch(cid);
+      return statusOf(present(table.find(cid), 'the prepared pin'));
+    });
+
   /** Runs an import under a GC lease of its own. If it fails, its blocks are discarded. */
   async function holding<T>(work: (gcLease: number) => Promise<T>): Promise<T> {
     await deps.ready();
@@ -208,5 +256,5 @@ export function createAdds(deps: AddsDeps): Adds {
     }
   }
 
-  return { add, addSmall, addCar };
+  return { add, addSmall, addCar, prepare };
 }

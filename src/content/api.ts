@@ -4,7 +4,7 @@
  * with its own host, and the node gossips that host's key and addresses.
  */
 
-import type { CidText, Ms } from '../base/brand.ts';
+import type { CidText, EpochId, LogIndex, Ms } from '../base/brand.ts';
 import type { Remote } from '../system/call-protocol.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { CopySize } from '../wire/node-message.ts';
@@ -140,6 +140,27 @@ export interface PinStatus {
   readonly lastError: string | null;
 }
 
+/**
+ * The terms on which a copy is kept without a tombstone to end it: replication/holder/leases.ts.
+ */
+export interface Lease {
+  readonly name: string;
+  readonly index: LogIndex;
+}
+
+export interface StoredLease extends Lease {
+  readonly cid: CidText;
+  /** Whether it was recorded in the epoch that was asked for. */
+  readonly isOfEpoch: boolean;
+}
+
+/** A DAG to be stored on a lease, with those of its blocks that are at hand. */
+export interface LeasedDag {
+  readonly cid: CidText;
+  readonly blocks: readonly { readonly cid: string; readonly bytes: Uint8Array }[];
+  readonly lease: Lease;
+}
+
 export interface LooseRoots {
   readonly cids: readonly CidText[];
   readonly next: number | null;
@@ -213,6 +234,18 @@ export interface PlainOperations {
    * Makes complete pins of those CIDs that were sent ahead as small files, and skips the others.
    */
   pinPushed(cids: readonly CidText[]): Promise<void>;
+  /**
+   * Stores the blocks, which also mends damaged ones, records the lease and pins the root. The copy
+   * is `pinned` at once if no other block is missing, and is fetched otherwise. Must not be called
+   * during an `unpin` of the same root.
+   */
+  prepare(dag: LeasedDag): Promise<PinStatus>;
+  /** Lists the leases. Those that are recorded from now on belong to this epoch. */
+  leases(epoch: EpochId): StoredLease[];
+  /** Forgets these leases, and leaves their copies. `unpin` forgets a lease too. */
+  endLeases(cids: readonly CidText[]): void;
+  /** Forgets the leases that `add` and `addCar` have recorded for these roots. */
+  endLeasesOfAdds(cids: readonly CidText[]): void;
   /**
    * Returns those CIDs whose root block is stored here although no local pin needs it. The next
    * garbage collection would delete them.

@@ -15,6 +15,7 @@ import { createAddedRoots } from './pins/added-roots.ts';
 import { createChallenges } from './pins/challenges.ts';
 import { createDistinctBytes } from './pins/distinct-bytes.ts';
 import { createCollector, discardGcLease } from './pins/gc.ts';
+import { createLeaseTable } from './pins/lease-table.ts';
 import { createListConversion } from './pins/legacy/list-conversion.ts';
 import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
 import { createPinRunner } from './pins/pin-runner.ts';
@@ -226,7 +227,20 @@ export async function openContentService(
     ...createSharedByReads(),
   };
   const addedRoots = createAddedRoots();
+  const leases = createLeaseTable(db);
+
+  function pin(cids: readonly CidText[]): void {
+    const texts = cids.map((cid) => cidText(parseCid(cid, 'cid')));
+    runner.pin(texts);
+    collector.arrived(texts);
+  }
+
   const adds = createAdds({
+    leases,
+    fetch: (cid) => {
+      table.retry(cid);
+      pin([cid]);
+    },
     store,
     links,
     verifiedBlocks,
@@ -258,6 +272,7 @@ export async function openContentService(
       store.endGcLease(row.id);
       collector.leaving(row);
       await table.remove(row.id);
+      leases.remove([text]);
     });
   }
 
@@ -310,11 +325,10 @@ export async function openContentService(
     sortedPage: (folder, order, read) =>
       readSortedPage({ ...reading, table, local }, folder, order, read),
     exportCar: exportPins,
-    pin: (cids) => {
-      const texts = cids.map((cid) => cidText(parseCid(cid, 'cid')));
-      runner.pin(texts);
-      collector.arrived(texts);
-    },
+    pin,
+    leases: leases.open,
+    endLeases: leases.remove,
+    endLeasesOfAdds: leases.removeOfAdds,
     pinPushed: smallPins.pinPushed,
     unpin,
     pins: (after = null, limit = pinPageMax) => table.page(after, limit),

@@ -123,6 +123,10 @@ export function withKubo(
     add: (...how) => service.add(...how).catch(explainLoss),
     addSmall: (...how) => service.addSmall(...how).catch(explainLoss),
     addCar: (...how) => service.addCar(...how).catch(explainLoss),
+    prepare: async (dag) => {
+      kubo.assertUp();
+      return shown(await service.prepare(dag));
+    },
     unpin: async (cid) => {
       const root = parseCid(cid, 'cid');
       kubo.assertUp();

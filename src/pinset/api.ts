@@ -1,8 +1,10 @@
 /** What the operations on content need from the layers below, and what their callers can choose. */
 import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
 import type { Copies } from '../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
 import type { BlockPlace, DistinctBytes } from '../content/api.ts';
+import type { EditCalls, EditView } from '../edits/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { Features } from '../node/features.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
@@ -13,6 +15,7 @@ import type { DaemonServices } from '../operations/daemons/daemon-services.ts';
 import type { Adding } from '../replication/add.ts';
 import type { Replication, ReplicationSummary } from '../replication/api.ts';
 import type { WaitForCopies } from '../replication/copy-waits.ts';
+import type { Handlers } from '../replication/drivers/driver.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { SearchApi } from '../search/api.ts';
 import type { StatusPage } from '../status/status-document.ts';
@@ -70,6 +73,14 @@ export interface CatalogReader {
   freshness(): Freshness;
 }
 
+/** The parts of a node that the step machine of edits needs besides the catalog and the blocks. */
+export interface EditPorts {
+  readonly clock: Clock;
+  readonly view: Omit<EditView, 'copiesDefault' | 'wallMs'>;
+  readonly calls: Omit<Handlers<EditCalls>, 'query' | 'propose' | 'tree.apply'>;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
 export interface PinsetDeps extends CatalogReader, Adding {
   /** Proposes through the leader; resolves with the result of applying it. */
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
@@ -98,7 +109,9 @@ export interface PinsetDeps extends CatalogReader, Adding {
   readonly role: Role;
   /** null until this node has joined. */
   peerId(): PeerId | null;
-  /** Has another member apply edits of a name, and gives the outcome of each. */
+  /** Throws `unavailable` before this node has joined. */
+  editPorts(): EditPorts;
+  /** Has another member apply edits as release 0.4 does, and gives the outcome of each. */
   passEdits(to: PeerId, request: EditRequest, timeoutMs: Ms): Promise<EditOutcome[]>;
   leader(): LeaderAnswer;
   status(): Promise<StatusPage>;

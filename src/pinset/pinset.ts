@@ -11,9 +11,10 @@ import type { PinsetDeps } from './api.ts';
 import { writeEntries } from './index-entries.ts';
 import { addVersion, moveName, type NameChange, removeName, unfollow } from './names/changes.ts';
 import type { Edits } from './names/edits.ts';
-import { diffOf, historyOf } from './names/history.ts';
+import { diffOf, historyOf, ruleConflictOf } from './names/history.ts';
 import type { Publication } from './names/ipns-publish.ts';
 import { createSources } from './names/ipns-sources.ts';
+import { createTicketExpiry } from './names/ticket-expiry.ts';
 import { createNameUpkeep } from './names/upkeep.ts';
 import { addContent } from './pins/adds.ts';
 import { changePins, unpinReplaced } from './pins/changes.ts';
@@ -110,6 +111,7 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
     loopOf(() => releaseReplacedPins(deps), releaseEveryMs),
     loopOf(() => releaseOldVersions(deps), releaseEveryMs),
     loopOf(() => releaseShares(deps), releaseEveryMs),
+    loopOf(createTicketExpiry(deps), exchangeEveryMs),
     loopOf(upkeep.sign, signEveryMs),
     loopOf(upkeep.hand, exchangeEveryMs),
     loopOf(upkeep.follow, exchangeEveryMs),
@@ -139,6 +141,7 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       ...bound(deps, {
         history: historyOf,
         diff: diffOf,
+        ruleConflict: ruleConflictOf,
         move: moveName,
         addVersion,
         remove: removeName,
@@ -146,6 +149,8 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       }),
       edit: (async (...given) => (await edits()).edit(...given)) as Edits['edit'],
       takeEdits: (async (request) => (await edits()).take(request)) as Edits['take'],
+      takeLegacyEdits: (async (request) =>
+        (await edits()).takeLegacy(request)) as Edits['takeLegacy'],
       follow: async (change: NameChange & { readonly source: string }) =>
         (await import('./names/follow.ts')).followName(deps, sources, change),
       importKey: async (change: NameChange, key: { file: Uint8Array; replaces: boolean }) =>
@@ -186,6 +191,8 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       start: (): void => {
         for (const loop of loops) loop.start();
       },
+      /** Lets the edits that are under way end, while the node can still commit. */
+      finishEdits: (): Promise<void> | undefined => editing?.then((loaded) => loaded.finish()),
       stop: async (): Promise<void> => {
         stopped.abort();
         await Promise.all(loops.map((loop) => loop.stop()));

@@ -6,6 +6,7 @@
 import type { LogIndex } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import { keptCount, type NameRecord, type NameVersion } from '../catalog/names.ts';
+import { type Held, planFold, versionsInUse } from '../edits/runs.ts';
 import { commit } from '../node/replica/commit.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
@@ -13,7 +14,6 @@ import type { Row } from '../wire/row.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite } from './api.ts';
 import { planTrim } from './names/changes.ts';
 import { versionsNeeded } from './names/rules.ts';
-import { type Held, planFold, versionsInUse } from './names/runs.ts';
 import { proposerOf } from './pins/changes.ts';
 import { pinNow, type ShownPin } from './pins/listing.ts';
 import { supersedes } from './pins/rules.ts';

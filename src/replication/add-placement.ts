@@ -3,31 +3,22 @@
  * at once, and again when its size is known. All adds of a node share the leader's list of takers.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Ms, PeerId, Term } from '../base/brand.ts';
+import type { PeerId, Term } from '../base/brand.ts';
 import type { Copies } from '../catalog/pin-request.ts';
 import type { Predecessor } from '../catalog/query-fleet.ts';
 import type { AddedItem } from '../content/api.ts';
-import type { Taker, TakersAnswer } from '../wire/node-message.ts';
+import type { Taker } from '../wire/node-message.ts';
 import type { Rule, Tagged } from '../wire/pin-rule.ts';
 import { createAddShares } from './plan/add-shares.ts';
 import { firstPeersOf } from './plan/first-allocation.ts';
 import { bytesOn } from './plan/placement.ts';
+import { createTakerList, type TakerListDeps } from './taker-list.ts';
 
-/** A list is used for this long, and renewed in the background after half of that. */
-const listLastsMs: Ms = 1000;
-/** An add goes on without a list if the leader does not answer within this time. */
-const patienceMs: Ms = 100;
 /** Content of this size is usually one block, and the search for an earlier version can wait. */
 const smallBytesMax = 64 * 1024;
-const noTakers: TakersAnswer = { term: 0, takers: [] };
 
-export interface AddPlacementDeps {
+export interface AddPlacementDeps extends TakerListDeps {
   readonly self: PeerId;
-  /** Gives null if no leader answers. One of an older release never does. */
-  readonly askLeader: () => Promise<TakersAnswer | null>;
-  /** Reads the local catalog, which may be newer than the leader's list. */
-  readonly isDraining: (peer: PeerId) => boolean;
   readonly members: () => Promise<readonly (Tagged & { readonly peerId: PeerId })[]>;
   /** The pin that a new one of this name replaces, or null. */
   readonly predecessorOf: (name: string) => Promise<Predecessor | null>;
@@ -56,28 +47,9 @@ export interface AddRequest extends Copies {
 export type PlaceAdd = (request: AddRequest) => Promise<AddPlacement>;
 
 export function createAddPlacer(deps: AddPlacementDeps): PlaceAdd {
-  const { self, askLeader, isDraining } = deps;
+  const { self } = deps;
   const shares = createAddShares(self);
-  let list = noTakers;
-  let listedMs: Ms = -Infinity;
-  /** Resolves with the answer, or when patience ends. */
-  let renewal: Promise<unknown> | null = null;
-
-  async function renew(): Promise<void> {
-    list = (await askLeader()) ?? noTakers;
-    shares.setTakers(list.takers);
-    listedMs = performance.now();
-    renewal = null;
-  }
-
-  async function currentList(): Promise<TakersAnswer> {
-    const ageMs = (): Ms => performance.now() - listedMs;
-    if (ageMs() >= listLastsMs / 2)
-      renewal ??= Promise.race([renew(), sleep(patienceMs, undefined, { ref: false })]);
-    if (ageMs() >= listLastsMs) await renewal;
-    if (ageMs() >= listLastsMs) return noTakers;
-    return { term: list.term, takers: list.takers.filter(({ peer }) => !isDraining(peer)) };
-  }
+  const currentList = createTakerList(deps, ({ takers }) => shares.setTakers(takers));
 
   /** Only a rule needs the takers' names and tags. */
   async function taggedOf(on: Rule | undefined): Promise<(taker: Taker) => Taker & Tagged> {

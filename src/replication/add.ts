@@ -3,9 +3,9 @@
  * are cut. Then one log entry, which the caller plans, creates the pin with its metadata and its
  * allocation. Success means that the blocks are here and the entry is committed.
  *
- * If the outcome of the entry is unknown, the caller gets an error and the blocks stay, because
- * nothing permits their deletion. They may be deleted if only this add needed them, and either its
- * refusal was committed or its entry certainly never reached a log.
+ * If the outcome of the entry is unknown, the caller gets an error and the blocks stay. They may be
+ * deleted if only this add needed them, and either its refusal was committed or its entry certainly
+ * never reached a log. If the process ends first, the copy's lease decides (holder/leases.ts).
  */
 
 import { hash } from 'node:crypto';
@@ -219,6 +219,9 @@ export function createAdding(deps: AddingDeps): Adding {
     } finally {
       deps.onAdd({ type: 'add-ended', cids, end });
     }
+    // Small files have no lease. The holder ends any that is left over after its next start.
+    const leased = items.flatMap(({ cid, isNew, blocks }) => (isNew && blocks > 1 ? cid : []));
+    if (isProposed && leased.length > 0) engine.endLeasesOfAdds(leased).catch(() => undefined);
     // A reused key gets its old result, although the pin may have been removed since.
     for (const cid of cids)
       if (isProposed && entry.index <= above && !(await deps.isPinned(cid)))

@@ -12,7 +12,8 @@ import type {
   Span,
 } from '../content/api.ts';
 import type { Answer } from '../wire/answers/answer.ts';
-import type { GapsAnswer } from '../wire/node-message.ts';
+import type { EndUpload, Prepare } from '../wire/edit-protocol.ts';
+import type { CopyStatus, GapsAnswer, TakersAnswer } from '../wire/node-message.ts';
 import type { Adding } from './add.ts';
 import type { WaitForCopies } from './copy-waits.ts';
 import type { StopImpact } from './leader/api.ts';
@@ -30,6 +31,11 @@ export interface Replication {
   readonly add: Adding['add'];
   readonly addCar: Adding['addCar'];
   readonly waitForCopies: WaitForCopies;
+  /** The nodes that take new copies, as the leader said a moment ago. */
+  takers(): Promise<TakersAnswer>;
+  /** Stores a name's new state or an upload here, on a lease (holder/leases.ts). */
+  prepare(request: Prepare): Promise<CopyStatus>;
+  endUpload(upload: EndUpload): Promise<unknown>;
   readonly taggedMembers: Rules['members'];
   readonly upkeep: Upkeep['ask'];
   block(where: BlockPlace): Promise<Uint8Array>;

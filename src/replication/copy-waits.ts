@@ -36,7 +36,16 @@ export interface WantedCopies {
   readonly signal: AbortSignal;
 }
 
-/** Rejects with `timeout`, or with the signal's reason. */
+export class CopiesTimeout extends AgentError {
+  /** What the pin lacks. */
+  readonly why: string;
+  constructor(cid: CidText, why: string) {
+    super('timeout', `${cid} is stored and pinned, but ${why}`);
+    this.why = why;
+  }
+}
+
+/** Rejects with a `CopiesTimeout`, or with the signal's reason. */
 export type WaitForCopies = (wanted: WantedCopies) => Promise<void>;
 
 interface Wait extends WantedCopies {
@@ -84,7 +93,7 @@ export function createCopyWaits(
       const limitMs = Math.round(wait.timeoutMs);
       const count = `after ${limitMs} ms, ${seen} of its ${wait.min} copies are verified`;
       const why = [count, ...(pin ? causesOf(pin, wait.min, isPaused()) : [])].join('; ');
-      wait.ended.reject(new AgentError('timeout', `${wait.cid} is stored and pinned, but ${why}`));
+      wait.ended.reject(new CopiesTimeout(wait.cid, why));
     }
     return true;
   }
@@ -131,7 +140,7 @@ export function createCopyWaits(
   return async (wanted) => {
     if (waits.size >= waitsMax) {
       const why = `${waitsMax} adds wait for their copies already`;
-      throw new AgentError('timeout', `${wanted.cid} is stored and pinned, but ${why}`);
+      throw new CopiesTimeout(wanted.cid, why);
     }
     const ended = Promise.withResolvers<void>();
     const wait = { ...wanted, ended, begunMs: performance.now(), dueMs: Infinity };

@@ -32,6 +32,7 @@ import { isStoring } from './plan/observed.ts';
 import { createRules } from './rules.ts';
 import { createSizeRecorder } from './size-recorder.ts';
 import { createStoreConditions } from './store-conditions.ts';
+import { createTakerList } from './taker-list.ts';
 import { createTasks } from './tasks.ts';
 import { createUpkeep } from './upkeep.ts';
 
@@ -292,6 +293,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
     add: (entries, options, plan) => started().then(() => adding.add(entries, options, plan)),
     addCar: (car, options, plan) => started().then(() => adding.addCar(car, options, plan)),
     waitForCopies: createCopyWaits(requests.copies, deps.paused),
+    takers: createTakerList({ askLeader: requests.takers, isDraining: deps.isDraining }),
+    prepare: (request) => started().then(() => holder.request('prepare', request)),
+    endUpload: (upload) => holder.request('endUpload', upload),
     taggedMembers: rules.members,
     upkeep: upkeep.ask,
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),

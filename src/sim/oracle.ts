@@ -46,6 +46,7 @@ export const contentPrefix = 'bafycontent';
 const isAboutContent = (command: Command): boolean =>
   command.type === 'batch' ||
   command.type === 'adds' ||
+  command.type.startsWith('edit.') ||
   ('cid' in command && String(command.cid).startsWith(contentPrefix));
 
 export const keyOf = (type: string, key: string): string => `${type}/${key}`;

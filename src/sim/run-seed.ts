@@ -38,8 +38,10 @@ export interface SeedReport {
   readonly damaged: number;
   readonly newEpochs: number;
   readonly restored: number;
-  /** In a seed of replication: acknowledged adds, and the checked deletions and copies. */
-  readonly copies?: Readonly<Record<'adds' | 'drops' | 'releases' | 'shown', number>>;
+  /**
+   * In a seed of replication: acknowledged adds and edits, and the checked deletions and copies.
+   */
+  readonly copies?: Readonly<Record<'adds' | 'edits' | 'drops' | 'releases' | 'shown', number>>;
   readonly trace: readonly string[];
 }
 

@@ -10,11 +10,13 @@ import { argumentEnd, matchesAt, readArgument } from './canonical-scan.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { nestingOf } from './cbor-items.ts';
 import { briefly, checked, firstIssues, fromCbor } from './decode-checked.ts';
+import { editCommands, requestKeySchema } from './edit-command.ts';
 import { entryBytesMax } from './entry.ts';
 import { clusterDaemonSchema } from './federation-message.ts';
 import { cid, fingerprintSchema, hex32, indexTypes, networkKeyHex, peerId } from './fields.ts';
 import { identityCommands } from './identity-command.ts';
 import { operationCommands } from './operation-command.ts';
+import { storedKinds } from './pin-kind.ts';
 import { ruleSchema } from './pin-rule.ts';
 
 const key = z.string().min(1).max(512);
@@ -40,6 +42,8 @@ const pinPut = z.looseObject({
    * store it, so it is sent only when no member runs one.
    */
   on: ruleSchema.optional(),
+  /** Needs state version 3. Unlike the other fields, it lasts only until the pin's next change. */
+  kind: z.enum(storedKinds).optional(),
   /** As with `pin.rm`: the pin is there, and this brings its end forward to soon. */
   ofPins: z.int().min(0).optional(),
   expectedVersion,
@@ -69,6 +73,10 @@ const allocationSet = z.looseObject({
   reliesOn: z.array(peerId).max(100),
   term: z.int().min(0),
   reason: z.string().max(200),
+  /**
+   * Needs state version 3. An edit has stored the copies already, so a pause does not refuse it.
+   */
+  isOfEdit: z.boolean().optional(),
 });
 
 const indexPut = z.looseObject({
@@ -168,6 +176,7 @@ export const simpleCommandSchema = z.discriminatedUnion('type', [
   ...identityCommands,
   ...networkKeyCommands,
   ...federationCommands,
+  ...editCommands,
 ]);
 export type SimpleCommand = z.infer<typeof simpleCommandSchema>;
 
@@ -177,9 +186,7 @@ const batch = z.looseObject({
   commands: z.array(simpleCommandSchema).min(1).max(1000),
 });
 
-const idempotency = z
-  .looseObject({ key: z.string().min(1).max(255), requestHash: z.string().length(64) })
-  .nullable();
+const idempotency = requestKeySchema.nullable();
 
 export const addsMax = 256;
 

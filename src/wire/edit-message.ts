@@ -1,9 +1,10 @@
-/** The edits of a name, as a node passes them to the holder that applies them. */
+/** The edits of a name and their outcomes, and the request in which release 0.4 passes them on. */
 import { z } from 'zod';
+import { editsMax } from './edit-command.ts';
 
 export const editRequest = 'edit';
 export const changesMax = 1000;
-export const editsMax = 256;
+export const blocksMax = 4000;
 
 /** Relative to the name, with `/` between the names. Empty for the name's own folder. */
 const path = z.string().max(4096);
@@ -50,12 +51,14 @@ const askedChange = z.discriminatedUnion('type', [
 export type AskedChange = z.infer<typeof askedChange>;
 export const askedChanges = z.array(askedChange).min(1).max(changesMax);
 
-const editSchema = z.object({
+export const blocksSchema = z
+  .array(z.object({ cid, bytes: z.instanceof(Uint8Array) as z.ZodType<Uint8Array> }))
+  .max(blocksMax);
+
+export const editSchema = z.object({
   changes: z.array(treeChange).max(changesMax),
   /** The blocks of its small files. Larger content is stored on the holders already. */
-  blocks: z
-    .array(z.object({ cid, bytes: z.instanceof(Uint8Array) as z.ZodType<Uint8Array> }))
-    .max(changesMax),
+  blocks: blocksSchema,
   expectedVersion: z.int().min(0).nullable(),
   /** It links content from outside the name, and nobody has agreed to make that public. */
   mustStayPrivate: z.boolean(),
@@ -68,9 +71,16 @@ export const editRequestSchema = z.looseObject({
 });
 export type EditRequest = z.infer<typeof editRequestSchema>;
 
-const outcomeSchema = z.union([
+const refusalSchema = z.object({
+  code: z.string(),
+  message: z.string(),
+  members: z.record(z.string(), z.unknown()),
+});
+export type Refusal = z.infer<typeof refusalSchema>;
+
+export const outcomeSchema = z.union([
   z.object({ cid, version: z.int().min(0), moved: z.boolean() }),
-  z.object({ code: z.string(), message: z.string(), members: z.record(z.string(), z.unknown()) }),
+  refusalSchema,
 ]);
 export type EditOutcome = z.infer<typeof outcomeSchema>;
 

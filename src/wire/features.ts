@@ -33,6 +33,10 @@ const features = {
   shares: { release: '0.4', what: 'a share can be made' },
   // Report the version on trial, and not the one that a rollback would restore.
   'fallback-reports': { release: '0.5', what: 'members report their trials' },
+  // Change a name's copies without its row.
+  'name-policies': { release: '0.5', what: 'a name has its own copies and rule' },
+  // Store the pin without its kind.
+  'pin-kinds': { release: '0.5', what: 'a pin has its kind stored' },
   // Stop applying the log, and refuse the peer requests of an edit.
   'edit-entries': { release: '0.5', what: 'an edit takes one log entry' },
 } as const satisfies Record<string, { release: Release; what: string }>;

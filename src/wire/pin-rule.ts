@@ -60,3 +60,6 @@ export function fitOf(rule: Rule | undefined, { name, tags }: Tagged): Fit {
 
 export const matches = (rule: Rule | undefined, node: Tagged): boolean =>
   fitOf(rule, node) !== fits.outside;
+
+export const isSameRule = (one: Rule = [], other: Rule = []): boolean =>
+  one.every((term) => other.includes(term)) && other.every((term) => one.includes(term));

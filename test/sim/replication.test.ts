@@ -12,7 +12,7 @@ test('20 fixed seeds find nothing, although they add, show and delete copies', (
   const reports = Array.from({ length: 20 }, (_, i) => runReplicationSeed(1 + i));
   const failed = reports.flatMap(({ seed, failure }) => (failure ? `${seed}: ${failure}` : []));
   expect(failed, 'repeat: npm run sim -- --replication --seed N').toEqual([]);
-  for (const key of ['adds', 'drops', 'releases', 'shown'] as const)
+  for (const key of ['adds', 'edits', 'drops', 'releases', 'shown'] as const)
     expect(reports.reduce((sum, { copies }) => sum + (copies?.[key] ?? 0), 0)).toBeGreaterThan(200);
 });
 

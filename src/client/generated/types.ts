@@ -1077,6 +1077,7 @@ export interface Operations {
     input: {
       name: string;
       path: string;
+      /** Counts from the end of the body; 60 s by default */
       timeoutMs?: number;
       expectedVersion?: number;
       contentType?: 'application/octet-stream' | 'application/x-tar';
@@ -1089,6 +1090,7 @@ export interface Operations {
     input: {
       name: string;
       path: string;
+      /** Counts from the end of the body; 60 s by default */
       timeoutMs?: number;
       expectedVersion?: number;
       recursive?: boolean;
@@ -1099,6 +1101,7 @@ export interface Operations {
   editNameFiles: {
     input: {
       name: string;
+      /** Counts from the end of the body; 60 s by default */
       timeoutMs?: number;
       expectedVersion?: number;
       confirmPublic?: boolean;
@@ -3086,7 +3089,7 @@ export interface NameWritten {
   keep: number;
   /** False if the name pointed to this CID already */
   moved: boolean;
-  /** The lines of its _redirects and _headers that are not honoured */
+  /** What is not honoured: lines of its _redirects and _headers, or its rule */
   warnings: string[];
 }
 export interface NamePage {
@@ -3142,6 +3145,11 @@ export interface FreshName extends Name {
       [k: string]: number;
     };
   } | null;
+  /**
+   * Set if the current version's pin, which others hold too, has another rule than the
+   * name
+   */
+  ruleConflict: string | null;
   /** The last log entry that this node has applied */
   appliedIndex: number;
   /** Time since this node was known to have every entry */
@@ -3234,7 +3242,7 @@ export interface PublicWritten {
   public: boolean;
   /** At this node's public gateway, if it has one and this is public */
   url: string | null;
-  /** The lines of its _redirects and _headers that are not honoured */
+  /** What is not honoured: lines of its _redirects and _headers, or its rule */
   warnings: string[];
 }
 export interface ShareCreated extends Share {

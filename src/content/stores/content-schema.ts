@@ -49,6 +49,12 @@ CREATE TABLE IF NOT EXISTS holds (
   PRIMARY KEY (holder, block)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS holds_block ON holds (block);
+CREATE TABLE IF NOT EXISTS leases (
+  cid TEXT PRIMARY KEY,
+  name TEXT NOT NULL,
+  at_index INTEGER NOT NULL,
+  epoch TEXT NOT NULL
+) STRICT, WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS found (one INTEGER PRIMARY KEY, since_ms REAL NOT NULL) STRICT;
 `;
 
@@ -88,7 +94,8 @@ const columnsOf = (db: DatabaseSync): string =>
       .prepare(
         `SELECT list.name AS "table", wr, strict, info.* FROM pragma_table_list AS list,
          pragma_table_info(list.name) AS info WHERE list.schema = 'main' AND list.name IN
-         ('blocks', 'pins', 'nodes', 'links', 'loose', 'stamps', 'holds', 'found') ORDER BY 1, cid`,
+         ('blocks', 'pins', 'nodes', 'links', 'loose', 'stamps', 'holds', 'found', 'leases')
+         ORDER BY 1, cid`,
       )
       .all(),
   );

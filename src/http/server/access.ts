@@ -14,7 +14,7 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
 import { isNameReference } from '../../content/formats/name-reference.ts';
-import type { AccessServices, Caller } from '../../node/access/api.ts';
+import { type AccessServices, beyondName, type Caller } from '../../node/access/api.ts';
 import { withCallerCheck } from '../../node/access/caller-check.ts';
 import { isLoopback } from '../../system/loopback.ts';
 import { apiTokenPrefix, covers, type Scope } from '../../wire/api-token.ts';
@@ -79,13 +79,6 @@ export const hasScope = (request: FastifyRequest, scope: Scope): boolean =>
 /** The one name that the request's token reaches, or null if it is not limited to one. */
 export const onlyNameOf = (request: FastifyRequest): string | null =>
   callers.get(request)?.only ?? null;
-
-export const beyondName = ({ id, only }: Caller): AgentError =>
-  new AgentError(
-    'forbidden',
-    `the API token ${id} reaches only the files of @${only}, and only by their paths. ` +
-      `It reads a file at /v1/content/@${only}/PATH`,
-  );
 
 const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
 

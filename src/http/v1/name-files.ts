@@ -7,13 +7,19 @@ import { wrongField } from '../../base/problem-error.ts';
 import { unescaped } from '../../content/formats/cid-reference.ts';
 import { nameField } from '../../content/formats/name-reference.ts';
 import { readTar } from '../../content/formats/tar-folder.ts';
+import { timeoutMsDefault } from '../../pinset/api.ts';
 import type { Moved } from '../../pinset/names/changes.ts';
 import type { EditContent } from '../../pinset/names/edit-content.ts';
-import type { FileChange } from '../../pinset/names/edits.ts';
+import type { FileChange, NameEdit } from '../../pinset/names/edits.ts';
 import { type AskedChange, askedChanges } from '../../wire/edit-message.ts';
 import type { Agent } from '../agent.ts';
-import { beyondName, callerOf } from '../server/access.ts';
-import { expectedVersion, expectedVersionOf, timeoutMs } from '../server/fields.ts';
+import { callerOf } from '../server/access.ts';
+import {
+  expectedVersion,
+  expectedVersionOf,
+  idempotencyKeyOf,
+  timeoutMs,
+} from '../server/fields.ts';
 import { byNameParam } from '../server/name-tokens.ts';
 import { reading, whenGone, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
@@ -23,7 +29,15 @@ const tarType = 'application/x-tar';
 const bodyTypes = ['application/octet-stream', tarType];
 
 const params = z.object({ name: nameField, '*': z.string().max(4096) });
-const query = z.strictObject({ timeoutMs, expectedVersion });
+const query = z.strictObject({
+  timeoutMs: timeoutMs
+    .unwrap()
+    .optional()
+    .describe('Counts from the end of the body; 60 s by default'),
+  expectedVersion,
+});
+// `Idempotency-Key` is honoured but not listed. The client would repeat an edit by itself, and a
+// node of release 0.4 would make it twice.
 const conditions = {
   'If-Match': "In quotes, the name's version, the file's CID or a read's ETag; * for any file",
 };
@@ -90,15 +104,25 @@ function changeOf(asked: AskedChange, at: number): FileChange {
   return { ...put, content: { file: Readable.from([bytes]) } };
 }
 
-const hasSource = (asked: AskedChange): boolean =>
-  asked.type === 'put' && asked.source !== undefined;
-
 const withoutEndSlash = (path: string): string => path.replace(/\/$/, '');
 
 export function createNameFileRoutes(
   { names, references }: Pick<Agent['pinset'], 'names' | 'references'>,
   written: (name: string, done: Moved, exchange: Exchange) => Promise<Sent<'NameWritten'>>,
 ): Route[] {
+  function edit(
+    { request, reply }: Exchange,
+    how: NameEdit,
+    changes: readonly FileChange[],
+  ): Promise<Moved> {
+    const idempotencyKey = idempotencyKeyOf(request);
+    return names.edit(
+      callerOf(request),
+      { ...how, idempotencyKey, signal: whenGone(reply) },
+      changes,
+    );
+  }
+
   return [
     route({
       operationId: 'putNameFile',
@@ -114,7 +138,7 @@ export function createNameFileRoutes(
       headers: { ...conditions, 'If-None-Match': '* : nothing may be at the path yet' },
       answers,
       handle: async ({ params: { name, '*': path }, query }, exchange) => {
-        const { request, reply } = exchange;
+        const { request } = exchange;
         const fromQuery = query.expectedVersion;
         const given = await conditionsOf(references, request, { name, fromQuery });
         const { expectedVersion, ...expected } = given;
@@ -122,15 +146,15 @@ export function createNameFileRoutes(
         const source = request.body ?? Readable.from([]);
         if (!(source instanceof Readable))
           throw new AgentError('bad-request', `send the file as ${bodyTypes.join(' or ')}`);
-        const how = { name, expectedVersion, timeoutMs: query.timeoutMs, signal: whenGone(reply) };
+        const how = { name, expectedVersion, timeoutMs: query.timeoutMs };
         const put = { path: isTar ? withoutEndSlash(path) : path, ...expected };
         if (checksFirst(request, given))
-          await references.checkPutCondition(name, put, query.timeoutMs);
+          await references.checkPutCondition(name, put, query.timeoutMs ?? timeoutMsDefault);
         const editing = reading(source, (body) => {
           const content: EditContent = isTar
             ? { entries: oneFolder(readTar(body)) }
             : { file: whole(body) };
-          return names.edit(how, [{ type: 'put', ...put, content }]);
+          return edit(exchange, how, [{ type: 'put', ...put, content }]);
         });
         return written(name, await editing.catch(withoutWrapper), exchange);
       },
@@ -152,7 +176,7 @@ export function createNameFileRoutes(
           fromQuery: query.expectedVersion,
         });
         const { recursive, timeoutMs } = query;
-        const done = await names.edit({ name, expectedVersion, timeoutMs }, [
+        const done = await edit(exchange, { name, expectedVersion, timeoutMs }, [
           { type: 'remove', path: withoutEndSlash(path), recursive, expectedCid },
         ]);
         return written(name, done, exchange);
@@ -171,11 +195,9 @@ export function createNameFileRoutes(
       headers: { 'If-Match': 'The version in quotes that the name must have' },
       answers: { ...answers, 404: { description: 'Nothing is at a path that a change needs' } },
       handle: async ({ params: { name }, query, body }, exchange) => {
-        const caller = callerOf(exchange.request);
-        if (caller.only !== null && body.changes.some(hasSource)) throw beyondName(caller);
         const expected = expectedVersionOf(exchange.request, query.expectedVersion);
-        const how = { ...query, name, expectedVersion: expected, signal: whenGone(exchange.reply) };
-        return written(name, await names.edit(how, body.changes.map(changeOf)), exchange);
+        const how = { ...query, name, expectedVersion: expected };
+        return written(name, await edit(exchange, how, body.changes.map(changeOf)), exchange);
       },
     }),
   ];

@@ -99,7 +99,9 @@ export function createNameRoutes(
   async function written(name: string, done: Moved): Promise<Sent<'NameWritten'>> {
     const { cid, version, settings, moved } = done;
     const cidPublic = settings.public || (await published.has(cid));
-    const warnings = settings.public ? await published.check(cid) : [];
+    const ofSite = settings.public ? await published.check(cid) : [];
+    const conflict = await names.ruleConflict({ name, cid, settings });
+    const warnings = conflict === null ? ofSite : [...ofSite, conflict];
     const outcome = { cidPublic, moved, warnings };
     return { name, cid, version, ...shownSettings(name, cid, settings), ...outcome };
   }
@@ -169,7 +171,9 @@ export function createNameRoutes(
         exchange.reply.header('etag', `"${record.versions[0].version}"`);
         const cidPublic = await published.has(record.versions[0].cid);
         const traffic = trafficOf(record.name);
-        return withFreshness(exchange.reply, fresh, { ...shown(record, cidPublic), traffic });
+        const ruleConflict = await names.ruleConflict({ ...record, cid: record.versions[0].cid });
+        const body = { ...shown(record, cidPublic), traffic, ruleConflict };
+        return withFreshness(exchange.reply, fresh, body);
       },
     }),
     route({

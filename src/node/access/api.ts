@@ -1,5 +1,6 @@
 /** Who may call the HTTP API, and the record of what they changed. */
 import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
 import type { Scope } from '../../wire/api-token.ts';
 import type { TlsCredentials } from './tls-files.ts';
 
@@ -88,3 +89,10 @@ export interface AccessServices {
   /** null without `http.tls`. */
   readonly certificate: ServedCertificate | null;
 }
+
+export const beyondName = ({ id, only }: Pick<Caller, 'id' | 'only'>): AgentError =>
+  new AgentError(
+    'forbidden',
+    `the API token ${id} reaches only the files of @${only}, and only by their paths. ` +
+      `It reads a file at /v1/content/@${only}/PATH`,
+  );

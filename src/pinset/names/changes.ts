@@ -2,32 +2,40 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { showGiven } from '../../catalog/given-cid.ts';
-import { holdTemporary } from '../../catalog/holds.ts';
+import { belongsToHolders } from '../../catalog/holds.ts';
 import {
   type Follow,
   furtherDomainsOf,
+  type NamePolicy,
   type NameRecord,
   type NameSettings,
   type NameVersion,
+  policyOf,
   settingsDefault,
   writeDomains,
   writeName,
 } from '../../catalog/names.ts';
-import { copiesOf, type PinPut, pinPut } from '../../catalog/pin-request.ts';
+import { copiesOf, type PinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import {
+  checkNameCount,
+  checkVersion,
+  checkVersionCount,
+  fenceOfRemoval,
+  holdCommands,
+  versionsMax,
+} from '../../edits/rules.ts';
 import { commit, type Plan } from '../../node/replica/commit.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
+import type { Rule } from '../../wire/pin-rule.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite } from '../api.ts';
 import { placementBeforeUpload } from '../pins/adds.ts';
 import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
-import { isUsersPin, pinNow } from '../pins/listing.ts';
-import type { PlacedPin } from '../pins/placement.ts';
-import { newPin, type Target, wantedPinOf } from '../pins/rules.ts';
+import { pinNow } from '../pins/listing.ts';
+import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
 import { resolveToText, targetOf } from '../references.ts';
 import * as rules from './rules.ts';
-import { beforeEdit } from './runs.ts';
 
 export interface NameChange {
   readonly name: string;
@@ -85,17 +93,26 @@ export async function changeName<T>(
   return appliedHere(deps, change, result);
 }
 
-async function checkNewName(deps: PinsetDeps): Promise<void> {
+export async function checkNewName(deps: PinsetDeps): Promise<void> {
   const { value: names } = await deps.query('names.count', {}, localRead);
   await deps.features.require('names');
-  rules.checkNewName(names);
+  checkNameCount(names);
 }
 
-/** The pin of the current version. A new version inherits its copies and its rule. */
+/** The pin of the name's current version. */
 export const currentPinOf = async (
   deps: PinsetDeps,
   old: NameRecord | null,
 ): Promise<PinRecord | null> => old && (await holdsOf(deps, old.versions[0].cid, localRead)).pin;
+
+/** The copies and the rule of the name's next version. */
+export async function policyOfName(deps: PinsetDeps, old: NameRecord | null): Promise<NamePolicy> {
+  const pin = old?.settings.copies === undefined ? await currentPinOf(deps, old) : null;
+  return policyOf(old, pin, deps.copiesDefault);
+}
+
+/** Releases before 0.3 take no rule, so an empty one is left out. */
+export const ruleOf = ({ on }: NamePolicy): Rule | undefined => (on.length > 0 ? on : undefined);
 
 async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | null) {
   const { name, gatewayDomain = null } = move;
@@ -124,7 +141,7 @@ async function planDomains(
   return writeDomains(name, wanted, rows);
 }
 
-/** `making` are the commands that pin the new version if it has no pin. */
+/** `making` are the commands that pin the new version if it has no pin. They have its policy. */
 async function planMove(
   deps: PinsetDeps,
   move: Move,
@@ -132,10 +149,12 @@ async function planMove(
   making: readonly [PinPut, ...SimpleCommand[]],
 ): Promise<Plan<Moved>> {
   const { name, keyed = null, isRollback } = move;
-  const [{ cid }] = making;
+  const [{ cid, min, max, on = [] }] = making;
   move.check?.(old);
-  const settings = await checkedSettings(deps, move, old);
-  const hold = rules.holdCommands(name, await holdsOf(deps, cid, localRead), making);
+  const checked = await checkedSettings(deps, move, old);
+  const hasPolicy = await deps.features.has('name-policies');
+  const settings = hasPolicy ? { ...checked, copies: { min, max, on } } : checked;
+  const hold = holdCommands(name, await holdsOf(deps, cid, localRead), making);
   const isFollowing = move.follow !== undefined;
   const wanted = { name, cid, settings, keyed, isFollowing, isRollback };
   const domains = await planDomains(deps, name, old, settings);
@@ -143,8 +162,8 @@ async function planMove(
   if (old?.versions[0].cid === cid)
     return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
   if (old === null) await checkNewName(deps);
-  else if (old.versions.length >= rules.versionsMax.unverified)
-    rules.checkRoom(old, await pinNow(deps, cid));
+  else if (old.versions.length >= versionsMax.unverified)
+    checkVersionCount(name, old.versions.length, supersedes(await pinNow(deps, cid)));
   return { commands, result: (index) => ({ cid, version: index ?? 0, settings, moved: true }) };
 }
 
@@ -159,16 +178,23 @@ async function destinationOf(
   return targetOf(rules.versionOf(old, to.version).cid);
 }
 
+/** A name that is made for a user's own pin begins with the copies and the rule of that pin. */
+async function firstPolicyOf(deps: PinsetDeps, { cid }: Target): Promise<NamePolicy> {
+  const holds = await holdsOf(deps, cid, localRead);
+  const isUsers = holds.names.length === 0 && !belongsToHolders(holds);
+  return policyOf(null, isUsers ? holds.pin : null, deps.copiesDefault);
+}
+
 export function moveName(deps: PinsetDeps, move: Move, to: Destination): Promise<Moved> {
   const { name, keyed = null, expectedVersion = null } = move;
   return changeName(deps, move, async (old) => {
     const repeated = old && keyed && rules.versionMadeBy(old, keyed);
     if (old && repeated)
       return { commands: [], result: () => ({ ...repeated, settings: old.settings, moved: true }) };
-    rules.checkVersion(name, old, expectedVersion);
+    checkVersion(name, old, expectedVersion);
     const target = await destinationOf(deps, name, to, old);
-    const before = await currentPinOf(deps, old);
-    const put = newPin(target, { name, on: before?.on }, before ?? deps.copiesDefault);
+    const policy = await (old === null ? firstPolicyOf(deps, target) : policyOfName(deps, old));
+    const put = newPin(target, { name, on: ruleOf(policy) }, policy);
     const indexing = deps.search().isEnabled ? [requestIndexing(target.cid)] : [];
     return planMove(deps, { ...move, isRollback: 'version' in to }, old, [put, ...indexing]);
   });
@@ -177,7 +203,7 @@ export function moveName(deps: PinsetDeps, move: Move, to: Destination): Promise
 export interface VersionUpload {
   /** It may leave out the blocks of the current version. */
   readonly car: AsyncIterable<Uint8Array>;
-  /** Without them, a version gets the copies of the one before it. */
+  /** Without them, a version gets the name's copies. With them, the name gets these. */
   readonly min: number | undefined;
   readonly max: number | undefined;
   readonly index: boolean;
@@ -195,88 +221,35 @@ export async function addVersion(
   const wanted = wantedPinOf({ min, max }, 'query', deps.clusterWallMs);
   // The move checks these again. Here they save an upload that would be refused.
   const known = await readName(deps, move);
-  rules.checkVersion(name, known, expectedVersion);
+  checkVersion(name, known, expectedVersion);
   await checkedSettings(deps, move, known);
   if (known === null) await checkNewName(deps);
-  const before = await currentPinOf(deps, known);
-  await placementBeforeUpload(deps, wanted, before);
-  const policy = { name, ...copiesOf(wanted, before ?? deps.copiesDefault), on: before?.on };
+  const policyFor = async (record: NameRecord | null) => {
+    const own = await policyOfName(deps, record);
+    return { name, ...copiesOf(wanted, own), on: ruleOf(own) };
+  };
+  const own = await policyOfName(deps, known);
+  await placementBeforeUpload(deps, wanted, { ...own, on: ruleOf(own) });
   const how = {
-    ...policy,
+    ...(await policyFor(known)),
     bytesTotal: bytes ?? null,
     idempotencyKey: null,
-    replaces: before?.cid,
+    replaces: (await currentPinOf(deps, known))?.cid,
     staysHere: true,
   };
   const { result } = await deps.addCar(car, how, async ([root, ...others]) => {
     if (others.length > 0)
       throw new AgentError('bad-request', 'the CAR has several roots, but a version is one CID');
     const old = await readName(deps, move);
-    rules.checkVersion(name, old, expectedVersion);
+    checkVersion(name, old, expectedVersion);
     const { cid, given = cid, blocks } = root;
+    const policy = await policyFor(old);
     const put = newPin({ cid, spelling: given }, { ...policy, expiresAtMs: null }, policy);
     const indexing = index && deps.search().isEnabled ? [requestIndexing(cid)] : [];
     const sized = { ...put, bytes: root.bytes, blocks };
     return planMove(deps, move, old, [sized, ...root.commands, ...indexing]);
   });
   return appliedHere(deps, move, result);
-}
-
-/** A state that edits have made of `base`, and that has its copies. */
-export interface EditedState {
-  readonly cid: CidText;
-  readonly base: NameRecord | null;
-  readonly policy: PlacedPin;
-  /** Whether the edits have replaced or removed something. */
-  readonly hasLoss: boolean;
-}
-
-/** Whether search has any version of the name. One that was synced without it stays out. */
-async function isIndexed(deps: PinsetDeps, old: NameRecord | null): Promise<boolean> {
-  if (old === null || !deps.search().isEnabled) return deps.search().isEnabled;
-  const cids = old.versions.map(({ cid }) => cid);
-  return (await deps.query('names.indexing', { cids }, localRead)).value.some(
-    (one) => one !== 'none',
-  );
-}
-
-/** Resolves with null if the name is no longer as the edits found it, or the state has no pin. */
-export function moveByEdit(
-  deps: PinsetDeps,
-  change: NameChange,
-  { cid, base, policy, hasLoss }: EditedState,
-): Promise<Omit<Moved, 'settings'> | null> {
-  const { name } = change;
-  const judged = (record: NameRecord | null) =>
-    record && [record.versions[0].version, record.settings.public, record.settings.follow];
-  const propose = proposerOf(deps, { ...plainWrite, timeoutMs: change.timeoutMs });
-
-  async function plan(): Promise<Plan<Omit<Moved, 'settings'> | null>> {
-    const old = await readName(deps, change);
-    const holds = await holdsOf(deps, cid, localRead);
-    if (holds.pin === null || !isDeepStrictEqual(judged(old), judged(base)))
-      return { commands: [], result: () => null };
-    if (old === null) await checkNewName(deps);
-    else rules.checkRoom(old, { min: 1, allocations: [], verified: 1 });
-    const put = pinPut(cid, { ...policy, name, labels: {}, expiresAtMs: null });
-    const hold = isUsersPin(showGiven(holds.pin))
-      ? rules.holdCommands(name, holds, [put])
-      : holdTemporary(holds, put, name);
-    const older =
-      old === null ? [] : beforeEdit(old.versions, { hasLoss, wallMs: deps.clusterWallMs() });
-    const wantsIndex = await isIndexed(deps, old);
-    // Within a run, the leader asks for one state at a time.
-    const awaitsIndexing = wantsIndex && older[0]?.edit === 'passed';
-    const newest = { cid, edit: 'last', ...(awaitsIndexing && { awaitsIndexing }) } as const;
-    const value = { versions: [newest, ...older], settings: old?.settings ?? settingsDefault };
-    const indexing = wantsIndex && !awaitsIndexing ? [requestIndexing(cid)] : [];
-    return {
-      commands: [...writeName(name, old, value), ...hold, ...indexing],
-      result: (index) => ({ cid, version: index ?? 0, moved: true }),
-    };
-  }
-
-  return commit(propose, plan, `name ${name}`);
 }
 
 /** Resolves with the current version. */
@@ -328,10 +301,11 @@ export function removeName(
 ): Promise<Removed> {
   const { name, expectedVersion = null, confirmMany } = change;
   return changeName(deps, change, async (old) => {
-    rules.checkVersion(name, old, expectedVersion);
+    checkVersion(name, old, expectedVersion);
     if (old === null) throw rules.noName(name);
     const commands = await planTrim(deps, old, { kept: [], confirmMany });
     commands.push(...(await planDomains(deps, name, old, null)));
+    if (await deps.features.has('edit-entries')) commands.push(fenceOfRemoval);
     const unpinned = commands.flatMap((one) => (one.type === 'pin.rm' ? [one.cid] : []));
     const last = { cid: old.versions[0].cid, ipns: old.settings.ipns?.id ?? null };
     return { commands, result: (index) => ({ name, index: index ?? 0, unpinned, ...last }) };

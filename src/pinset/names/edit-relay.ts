@@ -1,7 +1,12 @@
-/** Carries edits over the mesh to the holder that applies them. */
-import type { Ms, PeerId } from '../../base/brand.ts';
+/**
+ * Carries the requests of edits over the mesh: from doors to editors, and from those to holders.
+ */
+import type { PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import type { EditCalls } from '../../edits/api.ts';
 import type { Node } from '../../node/node.ts';
+import type { Replication } from '../../replication/api.ts';
+import type { Handlers } from '../../replication/drivers/driver.ts';
 import { encode } from '../../wire/cbor.ts';
 import {
   type EditOutcome,
@@ -10,24 +15,83 @@ import {
   editRequest,
   editRequestSchema,
 } from '../../wire/edit-message.ts';
+import {
+  endUploadRequest,
+  endUploadSchema,
+  preparedSchema,
+  prepareRequest,
+  prepareSchema,
+  type Take,
+  type Taken,
+  takenSchema,
+  takeRequest,
+  takeSchema,
+} from '../../wire/edit-protocol.ts';
 import { decodeNodeMessage } from '../../wire/node-message.ts';
+
+const endUploadTimeoutMs = 5000;
+
+type Holder = Pick<Replication, 'prepare' | 'endUpload'>;
+
+interface Editor {
+  takeEdits(request: Take): Promise<Taken>;
+  takeLegacyEdits(request: EditRequest): Promise<EditOutcome[]>;
+}
 
 export function serveEdits(
   { peers, trust }: Pick<Node, 'peers' | 'trust'>,
-  take: (request: EditRequest) => Promise<EditOutcome[]>,
+  editor: Editor,
+  holder: Holder,
 ): void {
-  peers.serve(editRequest, 'member', async (from, body) => {
-    if ((trust.judge(from).certificate?.role ?? 'leecher') === 'leecher')
-      throw new AgentError('forbidden', "a leecher can't edit a name");
-    return encode({ outcomes: await take(decodeNodeMessage('edits', editRequestSchema, body)) });
+  function serve(name: string, answer: (body: Uint8Array) => Promise<object>): void {
+    peers.serve(name, 'member', async (from, body) => {
+      if ((trust.judge(from).certificate?.role ?? 'leecher') === 'leecher')
+        throw new AgentError('forbidden', "a leecher can't edit a name");
+      return encode(await answer(body));
+    });
+  }
+
+  serve(takeRequest, (body) => editor.takeEdits(decodeNodeMessage('edits', takeSchema, body)));
+  serve(prepareRequest, async (body) => {
+    return { copy: await holder.prepare(decodeNodeMessage('prepare', prepareSchema, body)) };
+  });
+  serve(endUploadRequest, async (body) => {
+    await holder.endUpload(decodeNodeMessage('upload', endUploadSchema, body));
+    return {};
+  });
+  serve(editRequest, async (body) => {
+    const request = decodeNodeMessage('edits', editRequestSchema, body);
+    return { outcomes: await editor.takeLegacyEdits(request) };
   });
 }
 
+export function relayedCalls(
+  { mesh, self }: Pick<Node, 'mesh' | 'self'>,
+  holder: Holder,
+): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload'> {
+  return {
+    take: async ({ to, request, timeoutMs }) => {
+      const body = await mesh.request(to, takeRequest, encode(request), { timeoutMs });
+      return decodeNodeMessage('edit answer', takenSchema, body);
+    },
+    prepare: async ({ to, request, timeoutMs }) => {
+      if (to === self) return holder.prepare(request);
+      const body = await mesh.request(to, prepareRequest, encode(request), { timeoutMs });
+      return decodeNodeMessage('prepare answer', preparedSchema, body).copy;
+    },
+    endUpload: ({ to, request }) =>
+      to === self
+        ? holder.endUpload(request)
+        : mesh.request(to, endUploadRequest, encode(request), { timeoutMs: endUploadTimeoutMs }),
+  };
+}
+
+/** Passes edits as release 0.4 does. */
 export async function passEdits(
   { mesh }: Pick<Node, 'mesh'>,
   to: PeerId,
   request: EditRequest,
-  timeoutMs: Ms,
+  timeoutMs: number,
 ): Promise<EditOutcome[]> {
   const body = await mesh.request(to, editRequest, encode(request), { timeoutMs });
   const { outcomes } = decodeNodeMessage('edit answer', editAnswerSchema, body);

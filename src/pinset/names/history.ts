@@ -1,10 +1,16 @@
 /** Reads the versions that a name keeps, and what differs between two of them. */
 import type { CidText, LogIndex } from '../../base/brand.ts';
 import { belongsToHolders, type Holds } from '../../catalog/holds.ts';
-import { type NameRecord, type NameVersion, shownVersions } from '../../catalog/names.ts';
+import {
+  type NameRecord,
+  type NameSettings,
+  type NameVersion,
+  shownVersions,
+} from '../../catalog/names.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
 import { createPace } from '../../content/formats/pace.ts';
 import type { Difference, Tree } from '../../content/formats/tree-diff.ts';
+import { isSameRule } from '../../wire/pin-rule.ts';
 import { localRead, type PinsetDeps } from '../api.ts';
 import { blockLoader } from '../references.ts';
 import { versionOf } from './rules.ts';
@@ -58,4 +64,18 @@ export async function diffOf(
     diff.changes.push(change);
   }
   return { ...diff, truncated: false };
+}
+
+/** Says so if the pin of the name's current version does not follow the name's rule. */
+export async function ruleConflictOf(
+  deps: PinsetDeps,
+  { name, cid, settings }: { name: string; cid: CidText; settings: NameSettings },
+): Promise<string | null> {
+  const wanted = settings.copies?.on ?? [];
+  if (wanted.length === 0) return null;
+  const { value: pin } = await deps.query('pins.get', { cid }, localRead);
+  if (pin === null || isSameRule(pin.on, wanted)) return null;
+  const found = pin.on?.join(', ') ?? 'any node';
+  const own = `the rule of @${name} is ${wanted.join(', ')}`;
+  return `${own}, but this content is pinned for others too, on ${found}`;
 }

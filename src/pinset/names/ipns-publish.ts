@@ -46,7 +46,7 @@ export async function generateKey(
   if (old?.settings.ipns)
     throw new AgentError('conflict', `key with name '${name}' already exists`);
   checkMaster(deps);
-  if (old === null) await edit(change, [{ type: 'mkdir', path: '' }]);
+  if (old === null) await edit({ id: 'agent', only: null }, change, [{ type: 'mkdir', path: '' }]);
   const { secret: file } = await generateNameKey();
   return { name, id: await importKey(deps, change, { file, replaces: false }) };
 }

@@ -5,8 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { ProblemError } from '../../base/problem-error.ts';
-import { type Holds, holdForName, release } from '../../catalog/holds.ts';
+import { type Holds, release } from '../../catalog/holds.ts';
 import {
   domainsOf,
   type Follow,
@@ -16,23 +15,17 @@ import {
   type NameSettings,
   type NameVersion,
   type NewVersion,
-  namesMax,
   settingsDefault,
   shownVersions,
   writeName,
 } from '../../catalog/names.ts';
-import type { PinPut } from '../../catalog/pin-request.ts';
+import { checkUnfollowed } from '../../edits/rules.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import type { Edit } from '../../wire/edit-message.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
 import { type Replicated, supersedes } from '../pins/rules.ts';
 import { subdomainOf } from '../public/address.ts';
 
 export const keepMax = 50;
 export const domainsMax = 20;
-/** Versions pile up while none is verified. A verified one gets past the first limit. */
-export const versionsMax = { unverified: 100, verified: 200 };
-
 /** What is left out stays as it is. */
 export type WantedSettings = {
   readonly [K in 'keep' | 'public' | 'listing' | 'previousFilesMs' | 'published']?:
@@ -45,33 +38,6 @@ export type WantedSettings = {
 
 export const noName = (name: string): AgentError =>
   new AgentError('not-found', `no name ${name}; 'bellwether name ls' lists them`);
-
-/** With null any version will do. With 0 the name must not exist. */
-export function checkVersion(
-  name: string,
-  old: NameRecord | null,
-  expected: LogIndex | null,
-): void {
-  const currentVersion = old?.versions[0].version ?? 0;
-  if (expected === null || expected === currentVersion) return;
-  const state = old === null ? 'does not exist' : `is at version ${currentVersion}`;
-  throw new ProblemError('conflict', `name ${name} ${state}`, { currentVersion });
-}
-
-export function checkNewName(names: number): void {
-  if (names >= namesMax)
-    throw new AgentError('too-large', `the cluster has ${namesMax} names, which is the limit`);
-}
-
-/** Whether the name may get one more version, which is `pin`. */
-export function checkRoom({ name, versions }: NameRecord, pin: Replicated | null): void {
-  const isVerified = supersedes(pin);
-  if (versions.length < (isVerified ? versionsMax.verified : versionsMax.unverified)) return;
-  const remedy = isVerified
-    ? 'The leader releases none while the cluster is paused, or after many removals in one hour'
-    : 'Old ones go once the current one is verified; point it to content that has its copies';
-  throw new AgentError('conflict', `name ${name} has ${versions.length} versions. ${remedy}`);
-}
 
 function domainSettingsOf(
   wanted: string | readonly string[] | null,
@@ -97,27 +63,6 @@ export function settingsOf(
   if (settings.public && settings.follow !== null)
     throw new AgentError('conflict', `name ${name} cannot both be public and follow another`);
   return settings;
-}
-
-function checkUnfollowed(name: string, { follow }: NameSettings): void {
-  if (follow === null) return;
-  const text = `name ${name} follows ${follow.source}; 'bellwether name unfollow' ends that`;
-  throw new AgentError('conflict', text);
-}
-
-export function checkEdit(
-  name: string,
-  old: NameRecord | null,
-  { expectedVersion, mustStayPrivate }: Pick<Edit, 'expectedVersion' | 'mustStayPrivate'>,
-): void {
-  checkVersion(name, old, expectedVersion);
-  checkUnfollowed(name, old?.settings ?? settingsDefault);
-  if (!mustStayPrivate || !old?.settings.public) return;
-  throw new AgentError(
-    'needs-confirmation',
-    `name ${name} is public, so what is copied into it becomes public too. ` +
-      "Confirm that with 'bellwether cp --yes', or with ?confirmPublic=true",
-  );
 }
 
 export const unlessOver = (lending: Lending | null, wallMs: Ms): Lending | null =>
@@ -157,25 +102,6 @@ export function claimsOf(
       throw new AgentError('conflict', `${host} is an address of the public gateway itself`);
   }
   return claims;
-}
-
-/** The commands that keep a version pinned. `making` is used if it has no pin yet. */
-export function holdCommands(
-  name: string,
-  holds: Holds,
-  [put, ...others]: readonly [PinPut, ...SimpleCommand[]],
-): SimpleCommand[] {
-  const { cid, pin } = holds;
-  if (pin === null) return [...holdForName(holds, put, name), ...others];
-  if (isPackPin(pin))
-    throw new AgentError('bad-request', `${cid} is a stored search result, which takes no name`);
-  if (pin.expiresAtMs !== null)
-    throw new AgentError(
-      'conflict',
-      `the pin ${cid} expires, but a name's versions stay pinned; first run ` +
-        `'bellwether pin add ${cid} --expire-in never'`,
-    );
-  return holds.names.includes(name) ? [] : holdForName(holds, put, name);
 }
 
 /** The hashes by which a version remembers the request that made it. */

@@ -11,12 +11,13 @@ import type { SimpleCommand } from '../../wire/command.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
 import { temporaryName } from '../../wire/reserved-keys.ts';
 import { type PinsetDeps, plainWrite } from '../api.ts';
-import { fleetOf, orThrow, type Planned, planChanges, repeatCommand } from './changes.ts';
+import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
 import { catchUp } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
 import {
   type FieldPlace,
   type PinChange,
+  type Planned,
   planChange,
   type WantedPin,
   wantedPinOf,

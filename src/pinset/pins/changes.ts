@@ -7,16 +7,26 @@ import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Holds } from '../../catalog/holds.ts';
 import { usersPinsIn } from '../../catalog/query-records.ts';
-import { isNameReference } from '../../content/formats/name-reference.ts';
+import { isNameReference, nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { commit, idempotencyOf, type Propose } from '../../node/replica/commit.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
+import { temporaryName } from '../../wire/reserved-keys.ts';
 import { latestRead, localRead, type PinsetDeps, type Reading, type WriteOptions } from '../api.ts';
 import { resolveCid, resolveTarget } from '../references.ts';
 import { checkIndexing } from './indexing.ts';
+import { withNamePolicies } from './name-policies.ts';
 import type { Fleet } from './placement.ts';
-import { type Change, endsPin, type Kept, keptFor, planChange, wantedPinOf } from './rules.ts';
+import {
+  type Change,
+  endsPin,
+  type Kept,
+  keptFor,
+  type Planned,
+  planChange,
+  wantedPinOf,
+} from './rules.ts';
 
 /**
  * Lists create no pins while both counts are exceeded. The cluster then works on content that
@@ -53,11 +63,6 @@ export interface Changed {
   readonly results: readonly (Pick<Asked, 'action' | 'cid'> & Outcome)[];
 }
 
-export interface Planned {
-  readonly holds: Holds;
-  readonly command: SimpleCommand | AgentError;
-}
-
 /** A refusal concerns one item. Any other error fails the request. */
 function asRefusal(thrown: unknown): AgentError {
   const codes = ['bad-request', 'not-found', 'conflict'];
@@ -89,12 +94,15 @@ export const pinCountOf = async (deps: PinsetDeps, how = localRead): Promise<num
 /** `ruled` are the requests and the pins that are to be judged. */
 export async function fleetOf(
   deps: PinsetDeps,
-  ruled: readonly ({ readonly on?: unknown } | null)[],
+  ruled: readonly ({ readonly on?: unknown; readonly name?: unknown } | null)[],
 ): Promise<Fleet> {
   const usual = deps.copiesDefault;
-  if (ruled.every((one) => one?.on === undefined)) return { members: [], usual, takesRules: false };
+  const needsKind = ruled.some((one) => one?.name === temporaryName);
+  const storesKinds = needsKind && (await deps.features.has('pin-kinds'));
+  if (ruled.every((one) => one?.on === undefined))
+    return { members: [], usual, storesKinds, takesRules: false };
   const members = await deps.stores().taggedMembers();
-  return { members, usual, takesRules: await deps.features.has('rules') };
+  return { members, usual, storesKinds, takesRules: await deps.features.has('rules') };
 }
 
 /**
@@ -114,7 +122,7 @@ export async function planChanges(
     const fleet = await fleetOf(deps, [...wanted, ...value.map(({ pin }) => pin)]);
     const pinCount = isEnding && !confirmMany ? await pinCountOf(deps) : null;
     const facts = { ...fleet, pinCount, wallMs: Date.now() };
-    return changes.map((change, at) => {
+    const planned = changes.map((change, at): Planned => {
       const holds = present(value[at], 'the holds of a change');
       try {
         return { holds, command: planChange(change, holds, facts) };
@@ -122,6 +130,7 @@ export async function planChanges(
         return { holds, command: asRefusal(thrown) };
       }
     });
+    return withNamePolicies(deps, changes, planned);
   }
 
   const local = isEnding ? null : await planOn(localRead);
@@ -160,7 +169,9 @@ async function changesOf(
       return { action: 'unpin', cid: await resolveCid(deps, asked.cid, how), expectedVersion };
     const target = await resolveTarget(deps, asked.cid, how);
     const wanted = wantedPinOf(asked.fields, 'body', deps.clusterWallMs);
-    return { action: 'pin', ...target, wanted, expectedVersion };
+    const reference = nameReferenceOf(asked.cid);
+    const ofName = reference?.path === '' ? reference.name : undefined;
+    return { action: 'pin', ...target, wanted, expectedVersion, ofName };
   }
 
   const changes: (Change | AgentError)[] = [];
@@ -230,6 +241,7 @@ export async function changePins(
     const refused = planned.find(({ command }) => command instanceof AgentError);
     const repeat = refused && (await repeatCommand(deps, { key, attempt }, refused.holds.cid));
     if (refused && !repeat && !isPartial) throw refused.command;
+    const forNames = planned.flatMap(({ forName = [] }) => forName);
     const indexing = isIndexed ? changes.map(({ cid }) => requestIndexing(cid)) : [];
 
     function result(index: LogIndex | null, value: unknown): Changed {
@@ -237,7 +249,7 @@ export async function changePins(
       const { versions = index === null ? [] : [index] } = Object(value) as {
         versions?: unknown[];
       };
-      const isWhole = !isPartial || versions.length === changes.length;
+      const isWhole = !isPartial || versions.length === changes.length + forNames.length;
       if (!isWhole && versions.length < own.length)
         throw new AgentError(
           'conflict',
@@ -253,7 +265,11 @@ export async function changePins(
     }
 
     const isConditional = changes.some(({ expectedVersion = null }) => expectedVersion !== null);
-    return { commands: repeat ? [repeat] : [...own, ...indexing], isConditional, result };
+    return {
+      commands: repeat ? [repeat] : [...own, ...forNames, ...indexing],
+      isConditional,
+      result,
+    };
   });
 }
 

@@ -7,8 +7,9 @@ import { showGiven } from '../../catalog/given-cid.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { PinReport } from '../../replication/pin-reports.ts';
 import { pagesOf } from '../../system/pages.ts';
+import { pinKindOf } from '../../wire/pin-kind.ts';
 import { matches as isAllowed, type Tagged } from '../../wire/pin-rule.ts';
-import { isPackPin, temporaryName } from '../../wire/reserved-keys.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
 import { latestRead, localRead, type PinsetDeps, type Reading } from '../api.ts';
 import { resolveCid, resolvePathCid } from '../references.ts';
 
@@ -128,10 +129,12 @@ export async function latestPin(deps: PinsetDeps, text: string): Promise<StoredP
 }
 
 /** Whether a user asked for this pin. Those of search results and unpinned uploads are ours. */
-export const isUsersPin = (pin: StoredPin | ShownPin): boolean => {
-  const expiry = 'expiresAt' in pin ? pin.expiresAt : pin.expiresAtMs;
-  return !isPackPin(pin) && !(pin.name === temporaryName && expiry !== null);
-};
+export function isUsersPin(pin: StoredPin | ShownPin): boolean {
+  const expiresAtMs =
+    'expiresAt' in pin ? pin.expiresAt && Date.parse(pin.expiresAt) : pin.expiresAtMs;
+  const kind = pinKindOf({ ...pin, expiresAtMs: expiresAtMs || null });
+  return kind !== 'pack' && kind !== 'upload';
+}
 
 /** Every pin that a user asked for, after every earlier write. */
 export async function* usersPins(deps: PinsetDeps): AsyncGenerator<StoredPin> {

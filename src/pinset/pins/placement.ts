@@ -29,6 +29,8 @@ export interface Fleet {
   readonly usual: Copies;
   /** Whether every member honours a rule. */
   readonly takesRules: boolean;
+  /** Whether every member stores a pin's kind. */
+  readonly storesKinds?: boolean;
 }
 
 /** The existing pin, or the one whose copies and rule a new pin inherits. */

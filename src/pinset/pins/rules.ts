@@ -11,6 +11,7 @@ import { type Holds, handOver } from '../../catalog/holds.ts';
 import { withDateOf } from '../../catalog/pin-date.ts';
 import {
   type Copies,
+  copiesNeeded,
   type PinPut,
   type PinRequest,
   pinPut,
@@ -18,6 +19,7 @@ import {
 } from '../../catalog/pin-request.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { type PinFields, pinFieldsSchema } from '../../wire/pin-fields.ts';
+import { temporaryName } from '../../wire/reserved-keys.ts';
 import { type Fleet, placementOf, type RuleRequest } from './placement.ts';
 
 /** An expiry this soon counts as a removal for the guard against removing many pins. */
@@ -46,6 +48,8 @@ interface Conditional {
 export interface PinChange extends Conditional, Target {
   readonly action: 'pin';
   readonly wanted: WantedPin;
+  /** Set if the pin was given as `@NAME`. Its copies and its rule are then the name's too. */
+  readonly ofName?: string | undefined;
   /** Known if the content was just stored. */
   readonly size?: { readonly bytes: number; readonly blocks: number };
 }
@@ -56,6 +60,13 @@ export interface UnpinChange extends Conditional {
 }
 
 export type Change = PinChange | UnpinChange;
+
+export interface Planned {
+  readonly holds: Holds;
+  readonly command: SimpleCommand | AgentError;
+  /** Gives a name the copies and the rule of the command. */
+  readonly forName?: readonly SimpleCommand[];
+}
 
 export interface Facts extends Fleet {
   /** The number of users' pins; null if the guard is not to count these removals. */
@@ -125,7 +136,10 @@ function putOf(change: PinChange, { pin }: Holds, facts: Facts): PinPut {
   const put = pinPut(cid, request, { ...size, expectedVersion }, facts.usual);
   // New labels replace the one that holds the spelling.
   const earlier = labels === undefined ? undefined : pin?.labels[givenLabel];
-  return withGiven(keepsExisting ? unlessPinned(put) : put, earlier ?? spelling);
+  const isNamedLikeUpload = name === temporaryName && !keepsExisting && facts.storesKinds;
+  const marked =
+    isNamedLikeUpload || pin?.kind === 'user' ? { ...put, kind: 'user' as const } : put;
+  return withGiven(keepsExisting ? unlessPinned(marked) : marked, earlier ?? spelling);
 }
 
 /**
@@ -175,6 +189,6 @@ export interface Replicated {
  */
 export function supersedes(pin: Replicated | null, old: Replicated | null = pin): boolean {
   if (pin === null || pin.verified === null) return false;
-  const possible = Math.max(1, pin.allocations.length, old?.allocations.length ?? 0);
-  return pin.verified >= Math.min(pin.min, possible);
+  const possible = Math.max(pin.allocations.length, old?.allocations.length ?? 0);
+  return pin.verified >= copiesNeeded(pin.min, possible);
 }

@@ -25,7 +25,7 @@ import { limits } from '../machine/limits.ts';
 import { isStoring } from '../plan/observed.ts';
 import { type Driver, type Handlers, noticesTo, startDriver } from './driver.ts';
 
-const readIndexTimeoutMs: Ms = 5000;
+const logTimeoutMs: Ms = 5000;
 
 export interface HolderPorts {
   readonly engine: ContentEngine;
@@ -98,11 +98,16 @@ export function createHolderDriver(deps: ReplicationDeps, ports: HolderPorts): H
   const handlers: Handlers<HolderCalls> = {
     query: ({ name, args }) => ports.query(name, args),
     report: ports.report,
-    'catalog.catchUp': () => replica.read(readIndexTimeoutMs),
+    'catalog.catchUp': () => replica.read(logTimeoutMs),
+    propose: (command) =>
+      replica.proposer.propose(command, { idempotency: null, timeoutMs: logTimeoutMs }),
     'store.pins': ({ after, limit }) => engine.pins(after, limit),
     'store.pinsOf': ({ cids }) => engine.pinsOf(cids),
     'store.pinPushed': ({ cids }) => engine.pinPushed(cids),
     'store.pin': async ({ cids }) => pinAll(engine, cids),
+    'store.prepare': (dag) => engine.prepare(dag),
+    'store.leases': ({ epoch }) => engine.leases(epoch),
+    'store.endLeases': ({ cids }) => engine.endLeases(cids),
     'store.unpin': ({ cid }) => engine.unpin(cid),
     'store.verify': ({ cid, pass }) => engine.verify(cid, pass),
     'store.beginPass': (pass) => engine.beginPass(pass),

@@ -2,6 +2,8 @@
 import { z } from 'zod';
 import type { CidText, EpochId, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { CommandOf } from '../../wire/command.ts';
+import type { EndUpload, Prepare } from '../../wire/edit-protocol.ts';
 import type {
   CopySize,
   CopyStatus,
@@ -36,13 +38,18 @@ type Cids = { readonly cids: readonly CidText[] };
 
 export type Collected = Pick<UpkeepAnswers['collect'], 'blocks' | 'bytes'>;
 
-/** The `store.` calls are those of the content engine (content/api.ts). */
+interface LeaseTerms {
+  readonly name: string;
+  readonly index: LogIndex;
+}
+
 /** Tells the store one pass of the scrub from the next. */
 export interface PassName {
   readonly id: string;
   readonly isUrgent: boolean;
 }
 
+/** The `store.` calls are those of the content engine (content/api.ts). */
 export interface HolderCalls extends CatalogCalls {
   /** Ends when the local catalog has all that was committed before. Fails without a leader. */
   'catalog.catchUp'(args: null): unknown;
@@ -52,6 +59,11 @@ export interface HolderCalls extends CatalogCalls {
   'store.pinPushed'(args: Cids): unknown;
   /** Returns the CIDs that the store refuses. */
   'store.pin'(args: Cids): readonly { cid: CidText; error: string }[];
+  'store.prepare'(args: Pick<Prepare, 'cid' | 'blocks'> & { lease: LeaseTerms }): CopyStatus;
+  'store.leases'(args: {
+    epoch: EpochId;
+  }): readonly (LeaseTerms & { cid: CidText; isOfEpoch: boolean })[];
+  'store.endLeases'(args: Cids): unknown;
   /** Fails with `conflict` if an add has stored the copy and has not announced it yet. */
   'store.unpin'(args: { cid: CidText }): unknown;
   /** With a `pass`, the store skips the blocks that it has read in that pass. */
@@ -69,6 +81,7 @@ export interface HolderCalls extends CatalogCalls {
   'store.abandoned'(args: Cids): readonly CidText[];
   'store.collect'(args: { spared: readonly CidText[] }): Collected;
   'scrub.save'(args: ScrubState): unknown;
+  propose(command: CommandOf<'edit.fence'>): unknown;
   /** Sends to the leader, which may be this node. */
   report(args: { leader: PeerId; report: Report }): ReportAnswer;
 }
@@ -76,6 +89,9 @@ export interface HolderCalls extends CatalogCalls {
 export interface HolderServices {
   /** Executes an order that has passed the fence. */
   order(args: Order['order']): OrderResult;
+  /** Stores a name's new state or an upload on a lease. */
+  prepare(args: Prepare): CopyStatus;
+  endUpload(args: EndUpload): null;
   /** Drops the copies of removed pins, and collects all garbage now. */
   collect(args: null): Collected;
   /** With `begins`, the scrub first starts over and does not wait for its schedule. */

@@ -4,12 +4,13 @@
  * A copy is dropped only because of one of these:
  * - the pin's committed removal (its tombstone);
  * - the refusal of the pin that a local add stored it for;
+ * - the end of its lease, if it has no pin (leases.ts);
  * - a committed allocation that omits this node and names the proved copies that it relied on,
  *   and only while the leader confirms those copies.
  *
- * A pin's absence proves nothing. Nor does a catalog that may have missed a later pin of the same
- * content: after a partition this node may hold the last copy of something that was removed and
- * pinned again. So the catalog catches up first.
+ * Without a lease, a pin's absence proves nothing. Nor does a catalog that may have missed a later
+ * pin of the same content: after a partition this node may hold the last copy of something that was
+ * removed and pinned again. So the catalog catches up first.
  */
 import { assert } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
@@ -18,9 +19,10 @@ import { summarized } from '../machine/event-groups.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
+import type { Leases } from './leases.ts';
 import type { AddedCopies } from './uncommitted-adds.ts';
 
-type Reason = 'removed' | 'refused' | 'allocated-elsewhere';
+type Reason = 'removed' | 'refused' | 'allocated-elsewhere' | 'lease-ended';
 
 export interface Drops {
   /** The leader confirms exactly these copies as surplus, answering a report sent at `sentMs`. */
@@ -32,16 +34,26 @@ export interface Drops {
   drop(cids: readonly CidText[]): Procedure;
   /** Such a copy may go at any moment, so it proves nothing to the leader. */
   isDropping(cid: CidText): boolean;
+  /** The store has been told to remove the copy, and has not answered yet. */
+  isUnpinning(cid: CidText): boolean;
 }
 
-export function createDrops(
-  context: HolderContext,
-  { added, onDropped }: { added: AddedCopies; onDropped: (cid: CidText) => void },
-): Drops {
+interface DropsDeps {
+  readonly added: AddedCopies;
+  readonly leases: Leases;
+  readonly onDropped: (cid: CidText) => void;
+}
+
+export function createDrops(context: HolderContext, deps: DropsDeps): Drops {
+  const { added, leases, onDropped } = deps;
   const { runtime, query, self, limits } = context;
   let released: ReadonlySet<CidText> = new Set();
   let releasedUntilMs: Ms = -Infinity;
   let dropping: ReadonlySet<CidText> = new Set();
+  const unpinning = new Set<CidText>();
+
+  const isProtected = (cid: CidText, isPinned: boolean): boolean =>
+    added.isProtected(cid) || leases.protects(cid, isPinned);
 
   const isReleased = (cid: CidText): boolean =>
     released.has(cid) && runtime.nowMs() < releasedUntilMs;
@@ -53,14 +65,22 @@ export function createDrops(
     const [pin = null] = (yield* query('pins.getMany', { cids: [cid] })).pins;
     if (pin !== null) return isSurplus(pin) ? 'allocated-elsewhere' : null;
     if (added.isRefused(cid)) return 'refused';
+    if (leases.isSpent(cid)) return 'lease-ended';
     return (yield* query('tombstones.get', { cid })) === null ? null : 'removed';
   }
 
   function* dropOne(cid: CidText): Procedure<{ cid: CidText; reason: Reason } | null> {
     const reason = yield* reasonFor(cid);
-    if (reason === null || added.isProtected(cid) || context.paused()) return null;
+    if (reason === null || context.paused()) return null;
+    if (isProtected(cid, reason === 'allocated-elsewhere')) return null;
     assert(dropping.has(cid), `${cid} is marked before it is dropped`);
-    yield* runtime.call('store.unpin', { cid });
+    unpinning.add(cid);
+    try {
+      yield* runtime.call('store.unpin', { cid });
+    } finally {
+      unpinning.delete(cid);
+    }
+    leases.dropped(cid);
     if (reason === 'refused') added.forget(cid);
     onDropped(cid);
     return { cid, reason };
@@ -90,8 +110,9 @@ export function createDrops(
       }
     } finally {
       dropping = new Set();
-      for (const [first, count] of summarized(dropped, ({ reason }) => reason))
-        runtime.event('copy-forgotten', { ...first, ...count });
+      // Every edit ends a lease, and so many events would push all others out of the history.
+      for (const [{ cid, reason }, count] of summarized(dropped, (one) => one.reason))
+        if (reason !== 'lease-ended') runtime.event('copy-forgotten', { cid, reason, ...count });
     }
   }
 
@@ -103,8 +124,9 @@ export function createDrops(
     revokeReleases: () => {
       released = new Set();
     },
-    isCandidate: (cid, pin) => !added.isProtected(cid) && (pin === null || isSurplus(pin)),
+    isCandidate: (cid, pin) => !isProtected(cid, pin !== null) && (pin === null || isSurplus(pin)),
     drop,
     isDropping: (cid) => dropping.has(cid),
+    isUnpinning: (cid) => unpinning.has(cid),
   };
 }

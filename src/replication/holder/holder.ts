@@ -17,9 +17,10 @@ import type {
   HolderServices,
   HolderView,
 } from './api.ts';
-import { createDrops } from './drops.ts';
+import { createDrops, type Drops } from './drops.ts';
 import { createExceptions } from './exceptions.ts';
 import { createGarbage } from './garbage.ts';
+import { createLeases } from './leases.ts';
 import { executeOrder } from './order-execution.ts';
 import { createPinTracker } from './pin-tracker.ts';
 import { createReporter } from './reporter.ts';
@@ -46,8 +47,14 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     if (!isDown) tracker.rescan();
     reporter.hurry();
   });
-  const drops = createDrops(context, {
+  const leases = createLeases(context, {
+    isDropping: (cid) => drops.isDropping(cid),
+    isUnpinning: (cid) => drops.isUnpinning(cid),
+    recheck: (cids) => tracker.recheck(cids),
+  });
+  const drops: Drops = createDrops(context, {
     added,
+    leases,
     onDropped: (cid) => {
       exceptions.remove(cid);
       garbage.dropped(cid);
@@ -58,6 +65,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     exceptions,
     added,
     drops,
+    leases,
     onHeld: (copy) => reporter.copyChanged(copy.cid, copy),
     onVouched: () => reporter.hurry(),
   });
@@ -117,6 +125,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
         if (scrub.isUrgent()) onAdvanced();
         break;
       case 'store-restarted':
+        leases.reload();
         tracker.rescan();
         // Interrupted work may have left blocks behind.
         garbage.collectLater();
@@ -141,15 +150,21 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
 
   const machine = machineOf<HolderServices, HolderEvent>({
     start: () => {
-      for (const part of [reporter, tracker, scrub, garbage]) part.start();
+      for (const part of [leases, reporter, tracker, scrub, garbage]) part.start();
     },
     onEvent,
     onSuspended: drops.revokeReleases,
     services: {
       order: (order) => executeOrder(order, { runtime, tracker, drops }),
+      prepare: leases.prepare,
+      endUpload: (upload) => {
+        leases.endUpload(upload);
+        return immediately(null);
+      },
       *collect() {
         if (view.paused()) throw new AgentError('conflict', 'the cluster is paused');
         yield* runtime.call('catalog.catchUp', null);
+        yield* leases.judgeAll();
         yield* tracker.settled();
         return yield* garbage.collectNow();
       },

@@ -18,6 +18,7 @@ import type { Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
 import type { Drops } from './drops.ts';
 import type { Exceptions } from './exceptions.ts';
+import type { Leases } from './leases.ts';
 import { differenceOf } from './list-difference.ts';
 import type { AddedCopies } from './uncommitted-adds.ts';
 
@@ -33,6 +34,7 @@ export interface PinTrackerDeps {
   readonly exceptions: Exceptions;
   readonly added: AddedCopies;
   readonly drops: Drops;
+  readonly leases: Leases;
   /** A new or changed pin already has its copy here, which the leader may not know. */
   readonly onHeld: (copy: CopyStatus) => void;
   /** `through` has changed in a way that the leader is waiting for. */
@@ -78,7 +80,7 @@ const newScan = (isFast: boolean): Scan => ({ after: null, isFast, isFaithful: t
 
 export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): PinTracker {
   const { runtime, query, self, limits } = context;
-  const { exceptions, added, drops } = deps;
+  const { exceptions, added, drops, leases } = deps;
   const changes = createPinChanges(context);
   const rounds = createRounds(runtime, {
     periodMs,
@@ -102,6 +104,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   let slowScanAtMs: Ms = -Infinity;
   /** `caughtUp` as of the last round that has ended. */
   let carriedOut: LogIndex = 0;
+  const roundCounts = { begun: 0, ended: 0 };
 
   function withdraw(): void {
     if (through === null) return;
@@ -175,9 +178,12 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
       const wanted = pin?.allocation.peers.includes(self) ?? false;
       findings.concernsSelf ||= wanted;
       if (pin !== null) added.forget(cid);
+      const isState = pin?.kind === 'state';
+      if (isState && (wanted || copy !== undefined)) leases.adopt(pin);
       if (pin !== null && wanted && copy === undefined) {
         if (isVouchedFor(pin)) rescan();
-        missing.push(cid);
+        if (isState) listMissing(cid, null);
+        else missing.push(cid);
         continue;
       }
       const isComplete = copy?.state === 'pinned';
@@ -247,6 +253,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   function* reconcile(): Procedure<Ms> {
     const begunMs = runtime.nowMs();
     const current = scan;
+    roundCounts.begun += 1;
     const isAtEnd = yield* gather(current);
     const isBurst = open.size >= burstCopies;
     const { needless, concernsSelf } = yield* checkOpen();
@@ -261,6 +268,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
       postponed &&= !mayDropNow;
     }
     carriedOut = caughtUp ?? 0;
+    roundCounts.ended = roundCounts.begun;
     if (open.size > 0 || changes.more() || scan.isFast) rounds.trigger();
     // Most of a round is spent waiting for the catalog's and the store's threads.
     return Math.max((runtime.nowMs() - begunMs) / 8, isBurst ? burstWorkMs : 0);
@@ -273,8 +281,10 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
     *settled() {
       const index = context.appliedIndex();
       const endMs = runtime.nowMs() + periodMs;
+      const next = roundCounts.begun + 1;
+      const isSettled = (): boolean => carriedOut >= index && roundCounts.ended >= next;
       rounds.hurry();
-      while (carriedOut < index && runtime.nowMs() < endMs) yield* runtime.sleep(slowScanApartMs);
+      while (!isSettled() && runtime.nowMs() < endMs) yield* runtime.sleep(slowScanApartMs);
     },
     rescan,
     through: () => through,

@@ -21,6 +21,8 @@ export const limits = {
   drops: 64,
   /** Adds with an unknown outcome whose copies a holder protects. */
   unsettledAdds: 10_000,
+  /** Leases that one round judges. */
+  leases: 1000,
   /** Copies that an urgent scrub reads at once. */
   scrubWidth: 8,
   /** Copies that are read after one bad block. */

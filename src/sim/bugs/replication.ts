@@ -1,5 +1,6 @@
 /** Planted bugs of replication: one for each rule on deleting copies and on vouching for them. */
 
+import { editBugs } from './edits.ts';
 import { moveBugs } from './moves.ts';
 import type { PlantedBug } from './planted-bug.ts';
 import { sharingBugs } from './sharing.ts';
@@ -295,4 +296,5 @@ export const replicationBugs: readonly PlantedBug[] = [
   ...vouchingBugs,
   ...moveBugs,
   ...sharingBugs,
+  ...editBugs,
 ].map((bug) => ({ ...bug, isReplication: true }));

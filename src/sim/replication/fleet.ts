@@ -2,7 +2,8 @@
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
-import type { HolderCalls } from '../../replication/holder/api.ts';
+import type { Copies } from '../../catalog/pin-request.ts';
+import type { QueryArgs, QueryName, QueryResult } from '../../catalog/queries.ts';
 import type { Limits } from '../../replication/machine/limits.ts';
 import type { Tags } from '../../wire/pin-rule.ts';
 import type { SimNode } from '../sim-node-api.ts';
@@ -10,8 +11,11 @@ import type { World } from '../world.ts';
 import { openCatalogView } from './catalog-view.ts';
 import { type CommittedPins, followCommittedPins } from './committed-pins.ts';
 import { type CopyChecks, createCopyChecks, type Leading } from './copy-checks.ts';
+import { createEditChecks, type EditChecks } from './edit-checks.ts';
 import { createModelDisk, type ModelDisk } from './model-disk.ts';
+import { createModelFolders, type ModelFolders } from './model-folders.ts';
 import {
+  type CallName,
   type ReplicaProcess,
   type ReplicaProcessDeps,
   startReplicaProcess,
@@ -23,16 +27,21 @@ export interface Fleet {
   readonly world: World;
   readonly pins: CommittedPins;
   readonly checks: CopyChecks;
+  readonly edits: EditChecks;
+  readonly folders: ModelFolders;
+  /** The copies that a new name gets. */
+  copiesDefault: Copies;
   /** The blocks of all content that users have made. */
   readonly contents: Map<CidText, readonly CidText[]>;
   /** The nodes that run an older release, from their next start on. */
   readonly releases: Map<PeerId, ReplicaProcessDeps['release']>;
   /** As of the newest committed entry. */
   tagsOf(peer: PeerId): Tags;
+  query<Name extends QueryName>(name: Name, args: QueryArgs<Name>): QueryResult<Name>;
   diskOf(node: SimNode): ModelDisk;
   processOf(peer: PeerId): ReplicaProcess | null;
   /** Holds back the node's calls of this name, until `resume`. */
-  delay(node: SimNode, name: keyof HolderCalls): { isCalled(): boolean; resume(): void };
+  delay(node: SimNode, name: CallName): { isCalled(): boolean; resume(): void };
   /** The machines of all nodes that believe that they lead. */
   leaders(): Leading[];
   acting(): Leading | null;
@@ -50,6 +59,8 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
   const delayed = new Map<string, (() => void)[]>();
   const pins = followCommittedPins(world, catalog);
   const checks = createCopyChecks({ world, pins, disks, blocksOf, limits });
+  const folders = createModelFolders(contents);
+  const edits = createEditChecks({ world, catalog, folders, disks });
 
   function diskOf({ id }: SimNode): ModelDisk {
     if (!disks.has(id)) disks.set(id, createModelDisk(blocksOf));
@@ -63,8 +74,17 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
 
   function start(node: SimNode): ReplicaProcess {
     const own = { node, catalog, disk: diskOf(node), release: releases.get(node.id) ?? 'current' };
-    const shared = { world, blocksOf, limits, checks, processOf };
-    const onCall = (name: keyof HolderCalls, begin: () => void): void => {
+    const shared = {
+      world,
+      blocksOf,
+      limits,
+      checks,
+      edits,
+      folders,
+      processOf,
+      copiesDefault: () => fleet.copiesDefault,
+    };
+    const onCall = (name: CallName, begin: () => void): void => {
       const waiting = delayed.get(`${node.id} ${name}`);
       if (waiting === undefined) begin();
       else waiting.push(begin);
@@ -80,6 +100,7 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
 
   function syncAll(): void {
     pins.all();
+    edits.check();
     for (const node of world.nodes) sync(node);
     queue.in(syncMs, syncAll);
   }
@@ -93,10 +114,14 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
     if (type === 'applied') queue.in(0.01, () => sync(node));
   });
   queue.in(0, syncAll);
-  return {
+  const fleet: Fleet = {
     world,
     pins,
     checks,
+    edits,
+    folders,
+    copiesDefault: { min: 2, max: 2 },
+    query: (name, args) => catalog.query(world.log.history().length, name, args),
     contents,
     releases,
     tagsOf: (peer) => catalog.query(world.log.history().length, 'nodes.tags', {})[peer] ?? {},
@@ -117,4 +142,5 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
     acting: () => leaders().find(({ mayAct }) => mayAct()) ?? null,
     close: catalog.close,
   };
+  return fleet;
 }

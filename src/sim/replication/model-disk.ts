@@ -2,7 +2,7 @@
  * What a node's store keeps across restarts, and what faults do to it: blocks that are whole or
  * corrupt, and a table of copies. The checks read the truth here, and never from a report.
  */
-import type { CidText, Ms } from '../../base/brand.ts';
+import type { CidText, EpochId, LogIndex, Ms } from '../../base/brand.ts';
 import type { ScrubState } from '../../replication/holder/api.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
 
@@ -25,12 +25,15 @@ export interface Hash {
 export interface ModelDisk {
   readonly blocks: Map<CidText, 'whole' | 'corrupt'>;
   readonly rows: Map<CidText, Row>;
+  readonly leases: Map<CidText, { name: string; index: LogIndex; epoch: EpochId }>;
   /** The blocks that a new copy need not hash, as long as a complete copy has them. */
   readonly hashes: Map<CidText, Hash>;
   /** The id of the scrub's last pass. */
   pass: string | null;
   /** The last time at which the table called each copy complete, unless it does now. */
   readonly heldMs: Map<CidText, Ms>;
+  /** The copies that the holder has dropped, and not completed again. */
+  readonly unpinned: Set<CidText>;
   /** When a fault last spoilt each whole copy. */
   readonly spoiltMs: Map<CidText, Ms>;
   scrub: ScrubState | null;
@@ -57,9 +60,11 @@ export function createModelDisk(blocksOf: BlocksOf): ModelDisk {
   const disk: ModelDisk = {
     blocks: new Map(),
     rows: new Map(),
+    leases: new Map(),
     hashes: new Map(),
     pass: null,
     heldMs: new Map(),
+    unpinned: new Set(),
     spoiltMs: new Map(),
     scrub: null,
     capacity: 1e9,

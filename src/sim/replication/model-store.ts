@@ -43,6 +43,7 @@ export interface ModelStore {
   /** Stores the content, and claims it. The answer tells whether the copy is new. */
   add(cid: CidText, done: Done<boolean>): void;
   unclaimAdded(cid: CidText): void;
+  endLeaseOfAdd(cid: CidText): void;
   /** Receives some blocks of content that another node is adding. They stay for a while. */
   takePushed(cid: CidText): void;
   /** Reads a block for a peer or a user. */
@@ -53,11 +54,12 @@ export interface ModelStore {
 
 export function createModelStore(deps: ModelStoreDeps): ModelStore {
   const { queue, prng, disk, blocksOf } = deps;
-  const { rows, blocks, hashes } = disk;
+  const { rows, blocks, hashes, leases } = disk;
   const claims = new Map<CidText, number>();
   /** How many pushes hold each block against a collection. */
   const pushes = new Map<CidText, number>();
   const fetching = new Set<Row>();
+  let epoch = '';
   const toStore = createPort();
   const fromStore = createPort();
 
@@ -110,6 +112,7 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       for (const block of blocksOf(cid)) hashes.delete(block);
     row.state = state;
     if (state === 'pinned') {
+      disk.unpinned.delete(cid);
       row.hashedMs = oldestHashOf(cid);
       deps.onCopied(cid);
     }
@@ -176,6 +179,21 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
     return row;
   }
 
+  function prepare(dag: Parameters<StoreCalls['store.prepare']>[0]): CopyStatus {
+    const { cid } = dag;
+    requireUp();
+    const lacking = dag.blocks.filter((block) => !blocks.has(block.cid) || !read(block.cid));
+    if (disk.isFull && lacking.length > 0) throw new AgentError('disk-full', 'the disk is full');
+    for (const block of lacking) blocks.set(block.cid, 'whole');
+    leases.set(cid, { ...dag.lease, epoch });
+    const isNew = !rows.has(cid);
+    const row = ensure(cid);
+    const isHere = row.state !== 'pinned' && blocksOf(cid).every((block) => blocks.has(block));
+    if (isHere) setState(cid, row, fetch(cid));
+    else if (isNew) setState(cid, row, 'queued');
+    return statusOf(cid, row);
+  }
+
   function prove(cid: CidText, blockIndex: number, nonce: string): string {
     pinnedRow(cid);
     const block = blocksOf(cid)[blockIndex] ?? '';
@@ -230,11 +248,25 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
         setState(cid, ensure(cid), 'pinned');
       }
     }),
+    'store.prepare': call(prepare),
+    'store.leases': call((args) => {
+      epoch = args.epoch;
+      return [...leases].map(([cid, lease]) => ({
+        cid,
+        ...lease,
+        isOfEpoch: lease.epoch === epoch,
+      }));
+    }),
+    'store.endLeases': call(({ cids }) => {
+      for (const cid of cids) leases.delete(cid);
+    }),
     'store.unpin': call(({ cid }) => {
       requireUp();
       if (claims.get(cid)) throw new AgentError('conflict', `an add claims ${cid}`);
       if (rows.get(cid)?.state === 'pinned') disk.heldMs.set(cid, queue.nowMs());
       rows.delete(cid);
+      disk.unpinned.add(cid);
+      leases.delete(cid);
     }),
     'store.verify': (args, done) => {
       const answer = call(({ cid, pass }: typeof args) => {
@@ -295,11 +327,13 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
         blocks.set(block, 'whole');
         noteHash(block);
       }
+      if (isNew && !leases.has(cid)) leases.set(cid, { name: '', index: 0, epoch });
       claims.set(cid, (claims.get(cid) ?? 0) + 1);
       setState(cid, ensure(cid), 'pinned');
       return isNew;
     }),
     unclaimAdded: (cid) => toStore(() => claims.set(cid, (claims.get(cid) ?? 1) - 1)),
+    endLeaseOfAdd: (cid) => toStore(() => leases.get(cid)?.index === 0 && leases.delete(cid)),
     takePushed: (cid) =>
       toStore(() => {
         if (disk.isDown || disk.isFull) return;

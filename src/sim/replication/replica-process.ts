@@ -1,15 +1,18 @@
 /**
- * Replication in one simulated process: the real holder, and the real leader while the node leads,
- * on the node's consensus core, catalog and model store.
+ * Replication in one simulated process: the real holder, the real machine of edits, and the real
+ * leader while the node leads, on the node's consensus core, catalog and model store.
  */
 
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { Copies } from '../../catalog/pin-request.ts';
 import type { QueryRequest } from '../../catalog/queries.ts';
 import type { Status } from '../../consensus/api.ts';
 import { isVoteless } from '../../consensus/voter-liveness.ts';
+import type { EditCalls, EditEvent, EditServices } from '../../edits/api.ts';
+import { createEditMachine } from '../../edits/machine.ts';
 import type { HolderCalls, HolderEvent, HolderServices } from '../../replication/holder/api.ts';
 import { createHolderMachine } from '../../replication/holder/holder.ts';
 import { suspectMs } from '../../replication/holder/scrub.ts';
@@ -24,7 +27,9 @@ import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import type { CatalogView } from './catalog-view.ts';
 import type { CopyChecks, Leading } from './copy-checks.ts';
+import type { EditChecks } from './edit-checks.ts';
 import type { BlocksOf, ModelDisk } from './model-disk.ts';
+import type { ModelFolders } from './model-folders.ts';
 import { createModelStore, type ModelStore } from './model-store.ts';
 import { remoteCall } from './remote-call.ts';
 import { graceMs, scrubPeriodMs, speedUp } from './settings.ts';
@@ -32,6 +37,8 @@ import { type Done, type Handlers, type SimDriver, startSimDriver } from './sim-
 
 const reportTimeoutMs: Ms = 3000;
 const takersTimeoutMs: Ms = 100;
+
+export type CallName = keyof HolderCalls | `edit ${keyof EditCalls}`;
 
 export interface ReplicaProcessDeps {
   readonly world: World;
@@ -42,17 +49,21 @@ export interface ReplicaProcessDeps {
   readonly blocksOf: BlocksOf;
   readonly limits: Limits;
   readonly checks: CopyChecks;
+  readonly edits: EditChecks;
+  readonly folders: ModelFolders;
+  readonly copiesDefault: () => Copies;
   /** Its reports have the form of this release. */
   readonly release: '0.1.0' | '0.2.0' | 'current';
   readonly processOf: (peer: PeerId) => ReplicaProcess | null;
-  /** Begins a call of the holder, now or later. */
-  readonly onCall: (name: keyof HolderCalls, begin: () => void) => void;
+  /** Begins a call of the holder or the editor, now or later. */
+  readonly onCall: (name: CallName, begin: () => void) => void;
 }
 
 export interface ReplicaProcess {
   readonly node: SimNode;
   readonly store: ModelStore;
   readonly holder: SimDriver<HolderServices, HolderEvent>;
+  readonly editor: SimDriver<EditServices, EditEvent>;
   isEnded(): boolean;
   leading(): Leading | null;
   /** Passes on what has changed in the node's consensus, catalog and store link. */
@@ -94,6 +105,12 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
   function query({ name, args }: QueryRequest, done: Done<unknown>): void {
     const value = deps.catalog.query(node.catalog.appliedIndex(), name, args);
     queue.in(prng.range(0, node.applyMs), () => done({ ok: true, value }));
+  }
+
+  function propose(command: Command, done: Done<CommandResult>): void {
+    proposer.run(command, 1, (value) => {
+      done(value === null ? failure('outcome-unknown') : { ok: true, value });
+    });
   }
 
   /** Calls the process that the peer runs when the request arrives. */
@@ -151,6 +168,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       });
       world.clients.send(node, { type: 'read' }, { floor: world.log.acknowledged(), done: ended });
     },
+    propose,
     report: ({ leader, report }, done) => {
       const { state } = report;
       const upTo = state?.type === 'vouching' ? null : state?.rehashed?.upTo;
@@ -187,14 +205,60 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     onCall: deps.onCall,
   });
 
+  const editHandlers: Handlers<EditCalls> = {
+    query,
+    'catalog.catchUp': (_, done) => holderHandlers['catalog.catchUp'](null, done),
+    propose: ({ command }, done) => propose(command, done),
+    'tree.apply': (args, done) => {
+      queue.in(prng.range(0, 2), () => done({ ok: true, value: deps.folders.apply(args) }));
+    },
+    takers: (_, done) =>
+      askForTakers((list) => {
+        queue.in(0, () => done(list.ok ? list : { ok: true, value: { term: 0, takers: [] } }));
+      }),
+    take: (args, done) =>
+      callPeer(args, (peer, answer) => peer.editor.request('take', args.request, answer), done),
+    prepare: (args, done) =>
+      callPeer(args, (peer, answer) => peer.holder.request('prepare', args.request, answer), done),
+    endUpload: ({ to, request }, done) =>
+      callPeer(
+        { to, timeoutMs: reportTimeoutMs },
+        (peer, answer) => peer.holder.request('endUpload', request, answer),
+        done,
+      ),
+  };
+  const editMachine = createEditMachine({
+    ...shared,
+    self: node.id,
+    incarnation: Math.floor(node.startedMs() * 1000),
+    leader: () => status.leader,
+    members: () => {
+      const { members } = status.configuration;
+      deps.edits.onStoring(members.filter(({ role }) => isStoring(role)).length);
+      return members;
+    },
+    isReachable: (peer) => {
+      const other = world.node(peer);
+      return other === node || (other !== null && isLinkedTo(other));
+    },
+    isDraining: (peer) => node.catalog.maintenance().drained.includes(peer),
+    copiesDefault: deps.copiesDefault,
+    isSearchEnabled: () => false,
+  });
+  const editor = startSimDriver(editMachine, {
+    world,
+    node,
+    name: 'editor',
+    isEnded,
+    handlers: editHandlers,
+    onCall: (name, begin) => deps.onCall(`edit ${name}`, begin),
+  });
+
   function lead(term: number): Leading {
     const mayAct = (): boolean => core.mayAct(node.now())?.term === term;
     const handlers: Handlers<LeaderCalls> = {
       query,
-      propose: (command, done) =>
-        proposer.run(command, 1, (value) => {
-          done(value === null ? failure('outcome-unknown') : { ok: true, value });
-        }),
+      propose,
       order: (args, done) => {
         if (!mayAct()) return queue.in(0, () => done(failure('not-leader')));
         const { order } = args;
@@ -287,6 +351,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     node,
     store,
     holder,
+    editor,
     isEnded,
     sync,
     takeReport,

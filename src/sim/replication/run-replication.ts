@@ -1,7 +1,7 @@
 /**
- * Runs one seed of replication. A cluster forms, and users add and remove content under the faults
- * of the consensus simulation and those of the stores. Then the faults stop, except that one store
- * may stay down, and the copies must come to rest.
+ * Runs one seed of replication. A cluster forms, and users add, remove and edit content under the
+ * faults of the consensus simulation and those of the stores. Then the faults stop, except that one
+ * store may stay down, and the copies must come to rest.
  */
 import type { Ms } from '../../base/brand.ts';
 import { createPrng, type Prng } from '../../base/prng.ts';
@@ -23,6 +23,7 @@ import {
 import { createSeedPlan, type SeedPlan } from '../seed-plan.ts';
 import { createWorld } from '../world.ts';
 import { explainCopies, isStuck, workingNodes } from './convergence.ts';
+import { createEditUsers, type EditUsers } from './edit-users.ts';
 import { type Fleet, startFleet } from './fleet.ts';
 import { lowLimits } from './settings.ts';
 import { createStoreFaults } from './store-faults.ts';
@@ -41,11 +42,13 @@ interface Run {
   readonly plan: SeedPlan;
   readonly roster: Roster;
   readonly users: Users;
+  /** null in the seeds without edits. */
+  readonly editUsers: EditUsers | null;
   readonly prng: Prng;
 }
 
 /** Returns the number of fault episodes. */
-function burn({ fleet, plan, roster, users, prng }: Run, options: SeedOptions): number {
+function burn({ fleet, plan, roster, users, editUsers, prng }: Run, options: SeedOptions): number {
   const { world } = fleet;
   const only = options.faults ?? [];
   const { weather } = plan;
@@ -67,6 +70,7 @@ function burn({ fleet, plan, roster, users, prng }: Run, options: SeedOptions): 
       strike();
     });
   every(prng.pick([250, 600, 600]), users.act);
+  if (editUsers !== null) every(prng.pick([100, 400]), editUsers.act);
   every(2000, () => {
     for (const leader of fleet.leaders()) askAboutStop(fleet, leader, prng.pick(world.nodes).id);
   });
@@ -86,7 +90,7 @@ function burn({ fleet, plan, roster, users, prng }: Run, options: SeedOptions): 
   return episodes;
 }
 
-function settle({ fleet, users, prng }: Run): void {
+function settle({ fleet, users, editUsers, prng }: Run): void {
   const { world } = fleet;
   const working = workingNodes(fleet);
   if (working.length > 1 && prng.chance(0.4)) {
@@ -97,7 +101,11 @@ function settle({ fleet, users, prng }: Run): void {
   // Every pin that is stuck may be an exception for good, and the lists have room for three.
   const removeStuck = (): void => {
     const stuck = [...fleet.pins.all().values()].filter((pin) => isStuck(fleet, pin));
-    for (const { cid } of stuck.slice(1)) users.remove(cid);
+    for (const { cid } of stuck.slice(1)) {
+      const [holds] = fleet.query('holds.get', { cids: [cid] });
+      for (const name of holds?.names ?? []) editUsers?.removeName(name);
+      if (holds?.names.length === 0) users.remove(cid);
+    }
   };
   repeat(
     world,
@@ -122,9 +130,14 @@ export function runReplicationSeed(seed: number, options: SeedOptions = {}): See
   if (prng.chance(0.6))
     for (const node of world.nodes) fleet.diskOf(node).capacity = prng.pick(capacities);
   const users = createUsers(fleet, prng.fork());
-  const run = { fleet, plan, roster, users, prng };
   if (prng.chance(0.2))
     fleet.releases.set(prng.pick(world.nodes).id, prng.pick(['0.1.0', '0.2.0'] as const));
+  // Beside an older release, edits take another way.
+  const editUsers =
+    fleet.releases.size === 0 && seed % 2 === 1 ? createEditUsers(fleet, prng.fork()) : null;
+  if (editUsers !== null)
+    fleet.copiesDefault = { min: prng.pick([1, 2, 2]), max: prng.pick([2, 3]) };
+  const run = { fleet, plan, roster, users, editUsers, prng };
   let failure: SimFailure | null = null;
   let episodes = 0;
   try {
@@ -136,7 +149,7 @@ export function runReplicationSeed(seed: number, options: SeedOptions = {}): See
   } catch (thrown) {
     failure = asSimFailure(thrown, world.queue.nowMs());
   }
-  const copies = { adds: users.adds(), ...fleet.checks.tally };
+  const copies = { adds: users.adds(), edits: fleet.edits.acknowledged(), ...fleet.checks.tally };
   const report = { ...reportOf(world, world.clients, { seed, failure, episodes }), copies };
   fleet.close();
   world.close();

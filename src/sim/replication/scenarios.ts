@@ -7,6 +7,7 @@ import { broken, cutBothWays } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { createAddGroups } from './add-groups.ts';
 import { settledMs } from './copy-checks.ts';
+import { editStories } from './edit-scenarios.ts';
 import { moveStories } from './move-scenarios.ts';
 import { type Stage, staged, stageLimits } from './stage.ts';
 import { askAboutStop } from './watch-leaders.ts';
@@ -291,4 +292,5 @@ export const replicationScenarios: readonly Scenario[] = Object.entries<(stage: 
   'too many exceptions end the vouching': tooManyExceptions,
   'content that nobody has is counted and never shown': contentNobodyHas,
   ...moveStories,
+  ...editStories,
 }).map(([name, play]) => ({ name, play: staged(play) }));

@@ -49,7 +49,7 @@ export interface SimDriver<Services, Event> {
 const wakePollMs: Ms = 10;
 
 /** Calls that only read are too many for a trace. */
-const quiet = /^(query|holdings|store\.(usage|pins|pinsOf|prove|looseRoots)|scrub\.save)$/;
+const quiet = /^(query|holdings|takers|store\.(usage|pins|pinsOf|prove|looseRoots)|scrub\.save)$/;
 
 export function startSimDriver<Calls, Services, Event>(
   machine: Machine<Calls, Services, Event>,

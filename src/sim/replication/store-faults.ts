@@ -80,6 +80,7 @@ export function createStoreFaults(fleet: Fleet, prng: Prng): StoreFaults {
           if (state === 'pinned') disk.heldMs.set(cid, queue.nowMs());
         disk.spoil(queue.nowMs(), () => {
           disk.rows.clear();
+          disk.leases.clear();
           disk.blocks.clear();
         });
         disk.scrub = null;

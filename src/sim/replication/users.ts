@@ -19,6 +19,7 @@ import type { TakersAnswer } from '../../wire/node-message.ts';
 import { contentPrefix } from '../oracle.ts';
 import { createAddGroups, type Proposed } from './add-groups.ts';
 import type { Fleet } from './fleet.ts';
+import { statePrefix } from './model-folders.ts';
 import type { ReplicaProcess } from './replica-process.ts';
 import { randomRule, randomTagging } from './rule-changes.ts';
 
@@ -45,7 +46,8 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
   const proposeInGroup = createAddGroups(fleet);
   const hasRules = prng.chance(0.4);
 
-  const pinned = (): CidText[] => [...fleet.pins.all().keys()];
+  const pinned = (): CidText[] =>
+    [...fleet.pins.all().keys()].filter((cid) => !cid.startsWith(statePrefix));
   const newCid = (): CidText => `${contentPrefix}${prng.hex(1)}n${made++}`;
 
   function anyProcess(): ReplicaProcess | null {
@@ -111,6 +113,7 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
       at.holder.post({ type: 'add-ended', cids: [cid], end });
       if (!result?.ok) return;
       adds += 1;
+      at.store.endLeaseOfAdd(cid);
       checks.onAcknowledged(at.node, cid, { index: result.index, begunMs });
       if (wasSettled) unsettled.delete(cid);
     }

@@ -10,7 +10,9 @@ const follows = text.nullable().describe('The IPNS or DNSLink name that moves it
 
 const cidPublic = flag.describe('Whether its CID is public: by any name, or as a pin');
 
-const warnings = texts.describe('The lines of its _redirects and _headers that are not honoured');
+const warnings = texts.describe(
+  'What is not honoured: lines of its _redirects and _headers, or its rule',
+);
 
 const previous = z
   .object({ cid: text, until: time })
@@ -51,7 +53,12 @@ const traffic = z
   })
   .nullable()
   .describe("What this node's public gateway has answered for it; null without a gateway");
-export const FreshName = Name.extend({ traffic, ...freshness });
+const ruleConflict = text
+  .nullable()
+  .describe(
+    "Set if the current version's pin, which others hold too, has another rule than the name",
+  );
+export const FreshName = Name.extend({ traffic, ruleConflict, ...freshness });
 export const NamePage = z.object({ names: z.array(Name), next, ...freshness });
 export const NameWritten = z.object({
   ...fields,

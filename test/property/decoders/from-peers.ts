@@ -29,6 +29,13 @@ import { decodeMessage } from '../../../src/wire/consensus-message.ts';
 import { daemonRequestSchema } from '../../../src/wire/daemon-message.ts';
 import { fromCbor } from '../../../src/wire/decode-checked.ts';
 import { editAnswerSchema, editRequestSchema } from '../../../src/wire/edit-message.ts';
+import {
+  endUploadSchema,
+  preparedSchema,
+  prepareSchema,
+  takenSchema,
+  takeSchema,
+} from '../../../src/wire/edit-protocol.ts';
 import * as enrolments from '../../../src/wire/enrolment.ts';
 import * as federationMessages from '../../../src/wire/federation-message.ts';
 import { createFrameDecoder, decodeCall } from '../../../src/wire/frame.ts';
@@ -70,6 +77,11 @@ const schemas = Object.entries<unknown>({
   daemonRequestSchema,
   editRequestSchema,
   editAnswerSchema,
+  takeSchema,
+  takenSchema,
+  prepareSchema,
+  preparedSchema,
+  endUploadSchema,
   daemonListSchema: DaemonList,
   daemonLogsSchema: DaemonLogs,
   daemonViewSchema: Daemon,

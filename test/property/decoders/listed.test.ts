@@ -76,6 +76,7 @@ const fuzzed: Readonly<Record<string, string>> = {
 
 /** The others, and whose bytes they read. */
 const own: Readonly<Record<string, string>> = {
+  'catalog/apply-edits.ts': 'rows of this catalog',
   'catalog/apply-index.ts': 'rows of this catalog',
   'catalog/pin-labels.ts': 'rows of this catalog',
   'catalog/pin-sizes.ts': 'rows of this catalog',

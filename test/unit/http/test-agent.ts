@@ -15,6 +15,7 @@ import { type ApiTokenDeps, createApiTokens } from '../../../src/node/access/api
 import type { LeaderAnswer } from '../../../src/node/replica/leadership.ts';
 import { createUnpinGuard } from '../../../src/node/replica/unpin-guard.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
+import type { EditPorts } from '../../../src/pinset/api.ts';
 import { createPinset } from '../../../src/pinset/pinset.ts';
 import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
 import { createPinReports } from '../../../src/replication/pin-reports.ts';
@@ -22,6 +23,7 @@ import { createTasks, type Tasks } from '../../../src/replication/tasks.ts';
 import type { SearchApi } from '../../../src/search/api.ts';
 import type { MemberDetail, StatusPage } from '../../../src/status/status-document.ts';
 import type { CatalogQuery } from '../../../src/store/api.ts';
+import { createSystemClock } from '../../../src/system/system-clock.ts';
 import { type Command, encodeEnvelope } from '../../../src/wire/command.ts';
 import { type DaemonType, daemonTypes } from '../../../src/wire/enums.ts';
 import type { Role } from '../../../src/wire/member.ts';
@@ -109,7 +111,8 @@ const queryOf =
     (await agent().query(name, args, local)).value;
 
 function addingOf(agent: () => TestAgent, tasks: Tasks) {
-  const engine: Pick<ContentEngine, 'add' | 'addCar' | 'unclaimAdded'> = {
+  const engine: Pick<ContentEngine, 'add' | 'addCar' | 'unclaimAdded' | 'endLeasesOfAdds'> = {
+    endLeasesOfAdds: async () => undefined,
     add: (...given) => agent().engine.add(...given),
     addCar: (...given) => agent().engine.addCar(...given),
     unclaimAdded: (roots) => agent().engine.unclaimAdded(roots),
@@ -131,6 +134,34 @@ function addingOf(agent: () => TestAgent, tasks: Tasks) {
     hostsOf: () => [],
     onAdd: () => undefined,
   });
+}
+
+/** This node is the only holder. Its engine must be a real one. */
+function editPortsOf(agent: () => TestAgent): EditPorts {
+  return {
+    clock: { ...createSystemClock(), wallMs: () => agent().clusterWallMs() },
+    onFailure: (_, error) => {
+      throw error;
+    },
+    view: {
+      self: leaderNode.peerId,
+      incarnation: 1,
+      appliedIndex: () => agent().freshness().appliedIndex,
+      leader: () => leaderNode.peerId,
+      members: () => agent().members as never,
+      isReachable: () => true,
+      isDraining: () => false,
+      isSearchEnabled: () => agent().search().isEnabled,
+    },
+    calls: {
+      'catalog.catchUp': async () => undefined,
+      takers: async () => ({ term: 0, takers: [] }),
+      take: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
+      prepare: ({ request: { cid, blocks } }) =>
+        (agent().engine as ContentEngine).prepare({ cid, blocks, lease: { name: '', index: 0 } }),
+      endUpload: async () => undefined,
+    },
+  };
 }
 
 function reportsOf(agent: () => TestAgent) {
@@ -345,6 +376,7 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     scores: {},
     peerId: () => null,
     nameOf: (peer) => peer,
+    editPorts: () => editPortsOf(() => agent),
     passEdits: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     askDaemons: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     daemons: fakeDaemons as unknown as Facade['daemons'],

@@ -67,6 +67,8 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
       set('bafyadded', 'pinned');
       return { cid: 'bafyadded', bytes, blocks: 1, files, isNew };
     },
+    leases: async () => [],
+    endLeasesOfAdds: async () => undefined,
     unclaimAdded: (cids) => {
       for (const cid of cids) if (claimed.includes(cid)) claimed.splice(claimed.indexOf(cid), 1);
     },

@@ -1,7 +1,8 @@
 /** kubo's `add --to-files`, which also puts each top-level entry of an upload into a name. */
 import type { FastifyRequest } from 'fastify';
 import { treeOf } from '../../../content/formats/hash-only.ts';
-import { beyondName, callerOf, onlyNameOf } from '../../server/access.ts';
+import { beyondName } from '../../../node/access/api.ts';
+import { callerOf, onlyNameOf } from '../../server/access.ts';
 import type { Placing } from '../uploads.ts';
 import type { Call } from './command.ts';
 import {

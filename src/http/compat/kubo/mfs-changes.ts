@@ -84,15 +84,14 @@ async function cp(agent: MfsDeps, call: Call): Promise<void> {
     await checkFree(root, to).catch(within(`cp: cannot put node in path ${to}`));
   const path = relative(to);
   const removal: FileChange[] = old === null ? [] : [{ type: 'remove', path }];
-  const source = `${node.cid}`;
+  const content = { source: `${node.cid}`, isOwn: !isContent };
   const isEmpty =
     node.entry.type === 'directory' && from === '' && node.entry.node.Links.length === 0;
   // A name that does not exist yet has no root to link.
   const copy: FileChange = isEmpty
     ? { type: 'mkdir', path, parents }
-    : { type: 'put', path, parents, expectedCid: null, content: { source } };
-  // What the name has already is as public as its copy.
-  await edit(agent, call, [...removal, copy], { confirmPublic: !isContent });
+    : { type: 'put', path, parents, expectedCid: null, content };
+  await edit(agent, call, [...removal, copy]);
 }
 
 async function mv(agent: MfsDeps, call: Call): Promise<void> {

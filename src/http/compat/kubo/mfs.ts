@@ -10,11 +10,12 @@ import { parseCid } from '../../../content/formats/cid-text.ts';
 import { readNames } from '../../../content/formats/entry-path.ts';
 import { type Entry, loadEntry, resolvePath } from '../../../content/formats/resolve-path.ts';
 import { importFolderNode } from '../../../content/formats/unixfs-import.ts';
-import { latestRead, timeoutMsDefault } from '../../../pinset/api.ts';
+import { beyondName } from '../../../node/access/api.ts';
+import { latestRead } from '../../../pinset/api.ts';
 import type { FileChange, NameEdit } from '../../../pinset/names/edits.ts';
 import { blockLoader } from '../../../pinset/references.ts';
 import type { Agent } from '../../agent.ts';
-import { beyondName, callerOf, onlyNameOf } from '../../server/access.ts';
+import { callerOf, onlyNameOf } from '../../server/access.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';
 import { whenGone } from '../../server/request-body.ts';
 import type { Exchange } from '../../server/route.ts';
@@ -162,10 +163,8 @@ export async function edit(
 ): Promise<string> {
   const name = nameOf(exchange);
   const signal = whenGone(exchange.reply);
-  const { cid } = await pinset.names.edit(
-    { ...how, name, timeoutMs: timeoutMsDefault, signal },
-    changes,
-  );
+  const caller = callerOf(exchange.request);
+  const { cid } = await pinset.names.edit(caller, { ...how, name, signal }, changes);
   noteSubjects(exchange.request, [cid]);
   return cid;
 }

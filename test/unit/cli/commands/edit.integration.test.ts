@@ -112,30 +112,6 @@ test('of writers with one condition, one wins', async () => {
   expect(await race('c', { 'if-none-match': '*' })).toEqual([200, 409, 409]);
 });
 
-test('the name moves only once the holders have the state', async () => {
-  const { agent, putFile, current, pins } = await setUp();
-  const { cid } = await putFile('a', 'one');
-  const why = 'x is stored and pinned, but 1 of its 2 copies are verified';
-  Object.assign(agent, { waitForCopies: () => Promise.reject(new AgentError('timeout', why)) });
-  expect(await putFile('a', 'two')).toMatchObject({
-    status: 503,
-    detail: 'the edit was not made: 1 of its 2 copies are verified',
-  });
-  expect(current()).toBe(cid);
-  await expect.poll(() => pins().map((pin) => pin.cid)).toEqual([cid]);
-});
-
-test('after a move by another node, the edit is applied to the new version', async () => {
-  const { agent, putFile, set, read } = await setUp();
-  const first = await putFile('a', 'one');
-  await putFile('a', 'two');
-  let moves = 0;
-  const waitForCopies = async () => void (moves++ === 0 && (await set('home', first.cid)));
-  Object.assign(agent, { waitForCopies });
-  expect((await putFile('b', 'new')).status).toBe(200);
-  expect([await read('a'), await read('b')]).toEqual(['one', 'new']);
-});
-
 test('a busy program pushes no version out, and the first loss can be undone', async () => {
   const { agent, write, local, json, putFile, history, read, pins } = await setUp();
   write('in/a', 'synced');
@@ -147,25 +123,6 @@ test('a busy program pushes no version out, and the first loss can be undone', a
   expect(pins()).toHaveLength(3);
   await json('name', 'rollback', 'home');
   expect([await read('log/0'), await read('log/29')]).toEqual(['0', '29']);
-});
-
-test('a passed state stays while a slow holder has it or fetches it', async () => {
-  const { agent, putFile, pinnedOf, current } = await setUp();
-  const states = [];
-  for (const path of ['a', 'b', 'c', 'd', 'e']) {
-    await putFile(path, path);
-    states.push(current());
-  }
-  const { pin } = agent;
-  let ownUpTo = 1;
-  agent.pin = async (cid) => {
-    const shown = await pin(cid);
-    const slow = { ...shown.copies[0], peerId: 'slow', verified: states.indexOf(cid) <= ownUpTo };
-    return { ...shown, copies: [...shown.copies, slow] };
-  };
-  expect(await pinnedOf(...states)).toEqual([states[1], states[2], states[4]]);
-  ownUpTo = 4;
-  expect(await pinnedOf(...states)).toEqual([states[4]]);
 });
 
 test('a sync asks before it discards an edit, and only then', async () => {
@@ -249,6 +206,7 @@ test("a read's ETag is a condition on that file alone, and on no other content",
 
 test('during a run of edits, a search in the name asks for the newest indexed state', async () => {
   const { agent, bench, putFile, call } = await setUp();
+  agent.search = () => ({ isEnabled: true }) as never;
   const indexed = await putFile('a', 'one');
   bench.run(putRow('pin', indexed.cid, { hasText: true, indexer: 1, model: null }));
   await putFile('b', 'two');

@@ -78,7 +78,7 @@ export function useNodes() {
       /** The rows of names and holds. */
       rows: (): string[] =>
         queries['index.keys'](bench.db, { index: 'content_metadata', derived: true }).keys.filter(
-          (key) => !key.startsWith('$bw/queue/'),
+          (key) => !key.startsWith('$bw/queue/') && key !== '$bw/edit-fence',
         ),
     };
   };

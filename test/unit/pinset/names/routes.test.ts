@@ -123,7 +123,10 @@ test('a move keeps settings that a later release wrote', async () => {
   const commands = writeName('site', null, { versions: [{ cid: a }], settings });
   bench.run({ type: 'batch', commands });
   await set('site', b);
-  expect(queries['names.get'](bench.db, { name: 'site' })?.settings).toEqual(settings);
+  expect(queries['names.get'](bench.db, { name: 'site' })?.settings).toEqual({
+    ...settings,
+    copies: { min: 2, max: 3, on: [] },
+  });
 });
 
 test('names are listed in pages, and their number is limited', async () => {

@@ -7,7 +7,9 @@ import {
 } from '../../../../src/catalog/names.ts';
 import { pinPut } from '../../../../src/catalog/pin-request.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
+import * as shared from '../../../../src/edits/rules.ts';
 import * as rules from '../../../../src/pinset/names/rules.ts';
+import { supersedes } from '../../../../src/pinset/pins/rules.ts';
 import { pin } from '../../replication/plan/cluster.ts';
 
 const nameOf = (cids: string[], settings: Partial<NameSettings> = {}) =>
@@ -39,7 +41,7 @@ test.each<[string[] | null, number | null, string | null]>([
   [['b', 'a'], 2, null],
   [['b', 'a'], 0, 'is at version 2'],
 ])('versions %j, and the expected version %j', (cids, expected, text) => {
-  const check = () => rules.checkVersion('site', cids && nameOf(cids), expected);
+  const check = () => shared.checkVersion('site', cids && nameOf(cids), expected);
   expect(refusalOf(check)).toEqual(refusal(text));
 });
 
@@ -47,7 +49,7 @@ test.each<[number, string | null]>([
   [999, null],
   [1000, 'which is the limit'],
 ])('a new name beside %i names', (names, text) => {
-  expect(refusalOf(() => rules.checkNewName(names))).toEqual(refusal(text));
+  expect(refusalOf(() => shared.checkNameCount(names))).toEqual(refusal(text));
 });
 
 test.each<[number, number, string | null]>([
@@ -56,7 +58,7 @@ test.each<[number, number, string | null]>([
   [199, 2, null],
   [200, 2, 'while the cluster is paused'],
 ])('after %i versions, one with %i verified copies', (count, verified, text) => {
-  const check = () => rules.checkRoom(nameOf(Array(count).fill('a')), copies(verified));
+  const check = () => shared.checkVersionCount('site', count, supersedes(copies(verified)));
   expect(refusalOf(check)).toEqual(refusal(text));
 });
 
@@ -88,7 +90,7 @@ test.each<[Partial<PinRecord> | null, string[], number | string]>([
 ])('a version whose pin is %j, held by %j', (old, names, outcome) => {
   const holds = { cid: 'x', pin: old && pin('x', [], old), names, shares: 0, count: names.length };
   const hold = () =>
-    rules.holdCommands('site', { ...holds, pinVersion: 0, rowVersion: 0 }, [pinPut('x', {})]);
+    shared.holdCommands('site', { ...holds, pinVersion: 0, rowVersion: 0 }, [pinPut('x', {})]);
   if (typeof outcome === 'string') expect(hold).toThrow(outcome);
   else expect(hold()).toHaveLength(outcome);
 });

@@ -55,6 +55,7 @@ export function startHolder(setting: Setting = {}) {
     'store.unpin': ({ cid }) => copies.delete(cid),
     'store.verify': ({ cid }) => ({ blocks: seen.verified.push(cid) }),
     'store.challenge': ({ cid, pick, nonce }) => `${nonce} ${cid} ${pick}`,
+    'store.leases': () => [],
     'store.pinPushed': () => undefined,
     'store.beginPass': () => undefined,
     'store.prove': ({ cid, blockIndex, nonce }) => `${nonce} ${cid} ${blockIndex}`,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { type Indexing, keptCount, settingsDefault } from '../../../../src/catalog/names.ts';
-import { beforeEdit, planFold, versionsInUse } from '../../../../src/pinset/names/runs.ts';
+import { type Indexing, keptCount, settingsDefault } from '../../../src/catalog/names.ts';
+import { beforeEdit, planFold, versionsInUse } from '../../../src/edits/runs.ts';
 
 const kinds = { v: undefined, l: 'last', s: 'step', p: 'passed' } as const;
 

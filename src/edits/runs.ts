@@ -4,8 +4,8 @@
  * run of edits leaves one entry. A few states before a loss stay as steps, to undo it. Neither kind
  * counts towards `keep`, so a busy program pushes nothing out.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import { type Indexing, type NameVersion, stepsMax } from '../../catalog/names.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
+import { type Indexing, type NameVersion, stepsMax } from '../catalog/names.ts';
 
 /** A longer pause ends a run. */
 const runPauseMs: Ms = 5 * 60_000;

@@ -1,0 +1,155 @@
+/** What the editor of a name and the holder of leases need to know, each read at one index. */
+import type { DatabaseSync } from 'node:sqlite';
+import { z } from 'zod';
+import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
+import { apiTokenRows } from '../wire/api-token.ts';
+import { decodeResult } from '../wire/command.ts';
+import { ticketSchema } from '../wire/edit-command.ts';
+import {
+  type Fence,
+  fenceRow,
+  type Made,
+  noFence,
+  sinceOf,
+  type TicketRecord,
+  ticketRowId,
+  ticketRows,
+  unusedTicket,
+} from './edit-rows.ts';
+import { type Holds, holdsGet } from './holds.ts';
+import { type Indexing, type NameRecord, namesCount, namesGet, namesIndexing } from './names.ts';
+import { defineQuery, pageLimitMax, statement } from './query.ts';
+import { indexGet, indexKeys, readRow } from './query-index.ts';
+import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
+
+const fenceOf = (db: DatabaseSync): Fence => readRow(db, fenceRow, '')?.value ?? noFence;
+
+export interface UsedKey {
+  readonly requestHash: string;
+  /** null if the request was no edit. */
+  readonly made: Made | null;
+}
+
+function usedKeyOf(db: DatabaseSync, key: string): UsedKey | null {
+  const row = statement(db, 'SELECT request_hash, result FROM idempotency WHERE key = ?').get(key);
+  if (row === undefined) return null;
+  const result = decodeResult(row.result as Uint8Array);
+  const isEdit = result.ok && 'moved' in Object(result.value);
+  return { requestHash: String(row.request_hash), made: isEdit ? (result.value as Made) : null };
+}
+
+function isRevoked(db: DatabaseSync, id: string): boolean {
+  const row = indexGet(db, { index: apiTokenRows.index, key: apiTokenRows.prefix + id });
+  return typeof row?.value.revokedAtMs === 'number';
+}
+
+export interface EditBase {
+  readonly record: NameRecord | null;
+  /** That of the current version. */
+  readonly pin: PinRecord | null;
+  readonly fence: Fence;
+  /** These two lists have the order of the question. */
+  readonly tickets: readonly TicketRecord[];
+  readonly keys: readonly (UsedKey | null)[];
+  readonly revoked: readonly string[];
+}
+
+/** A name as the base of edits, and what the catalog would object to those edits. */
+export const editsBase = defineQuery(
+  z.object({
+    name: z.string(),
+    tickets: z.array(ticketSchema).default([]),
+    keys: z.array(z.string()).default([]),
+    tokens: z.array(z.string()).default([]),
+  }),
+  (db, { name, tickets, keys, tokens }): EditBase => {
+    const record = namesGet(db, { name });
+    return {
+      record,
+      pin: record && pinsGet(db, { cid: record.versions[0].cid }),
+      fence: fenceOf(db),
+      tickets: tickets.map(
+        (one) => readRow(db, ticketRows, ticketRowId(one))?.value ?? unusedTicket,
+      ),
+      keys: keys.map((key) => usedKeyOf(db, key)),
+      revoked: tokens.filter((id) => isRevoked(db, id)),
+    };
+  },
+);
+
+export interface EditRows {
+  readonly record: NameRecord | null;
+  /** Counted only if the name is new. */
+  readonly names: number;
+  /** Those of the new state, and then those of the versions that edits have made. */
+  readonly holds: readonly [Holds, ...Holds[]];
+  readonly hasTombstone: boolean;
+  /** For each version of the name. */
+  readonly indexing: readonly Indexing[];
+}
+
+/** The rows that the entry of an edit changes, if it moves the name to `cid`. */
+export const editsRows = defineQuery(
+  z.object({ name: z.string(), cid: z.string() }),
+  (db, { name, cid }): EditRows => {
+    const record = namesGet(db, { name });
+    const versions = record?.versions ?? [];
+    const edited = versions.filter(({ edit }, at) => (at === 0 ? edit : edit !== 'last' && edit));
+    const cids = [cid, ...edited.map((version) => version.cid)];
+    return {
+      record,
+      names: record === null ? namesCount(db, {}) : 0,
+      holds: holdsGet(db, { cids }) as [Holds, ...Holds[]],
+      hasTombstone: tombstonesGet(db, { cid }) !== null,
+      indexing: namesIndexing(db, { cids: versions.map((version) => version.cid) }),
+    };
+  },
+);
+
+/** The `since` of the oldest ticket that has a row, or null. */
+export const editsOldestTicket = defineQuery(z.object({}), (db): LogIndex | null => {
+  const [key] = indexKeys(db, { ...ticketRows.range, limit: 1 }).keys;
+  return key === undefined ? null : sinceOf(ticketRows.idOf(key));
+});
+
+export interface LeasedPin {
+  readonly isState: boolean;
+  readonly isAllocated: boolean;
+}
+
+export interface LeasedName {
+  readonly cid: CidText;
+  readonly version: LogIndex;
+  readonly isAllocated: boolean;
+}
+
+export interface LeaseFacts {
+  /** No entry can rely on a lease with a lower index. */
+  readonly fence: LogIndex;
+  /** These two lists have the order of the question. A name stands for its current version. */
+  readonly pins: readonly (LeasedPin | null)[];
+  readonly names: readonly (LeasedName | null)[];
+}
+
+function leasedPinOf(db: DatabaseSync, cid: CidText, peer: PeerId): LeasedPin | null {
+  const pin = pinsGet(db, { cid });
+  return pin && { isState: pin.kind === 'state', isAllocated: pin.allocation.peers.includes(peer) };
+}
+
+function leasedNameOf(db: DatabaseSync, name: string, peer: PeerId): LeasedName | null {
+  const [current] = namesGet(db, { name })?.versions ?? [];
+  if (current === undefined) return null;
+  const { cid, version } = current;
+  return { cid, version, isAllocated: leasedPinOf(db, cid, peer)?.isAllocated ?? false };
+}
+
+const page = z.array(z.string()).max(pageLimitMax);
+
+export const leasesFacts = defineQuery(
+  z.object({ peer: z.string(), cids: page, names: page }),
+  (db, { peer, cids, names }): LeaseFacts => ({
+    fence: fenceOf(db).leases,
+    pins: cids.map((cid) => leasedPinOf(db, cid, peer)),
+    names: names.map((name) => leasedNameOf(db, name, peer)),
+  }),
+);

@@ -1,0 +1,89 @@
+/** The rules that an edit shares with the other moves of a name, as pure functions. */
+import type { LogIndex } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { ProblemError } from '../base/problem-error.ts';
+import { type Holds, holdForName } from '../catalog/holds.ts';
+import { type NameRecord, type NameSettings, namesMax, settingsDefault } from '../catalog/names.ts';
+import type { PinPut } from '../catalog/pin-request.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import type { Edit } from '../wire/edit-message.ts';
+import { isPackPin } from '../wire/reserved-keys.ts';
+
+/** Versions pile up while none is verified. A verified one gets past the first limit. */
+export const versionsMax = { unverified: 100, verified: 200 };
+
+/** With null any version will do. With 0 the name must not exist. */
+export function checkVersion(
+  name: string,
+  old: NameRecord | null,
+  expected: LogIndex | null,
+): void {
+  const currentVersion = old?.versions[0].version ?? 0;
+  if (expected === null || expected === currentVersion) return;
+  const state = old === null ? 'does not exist' : `is at version ${currentVersion}`;
+  throw new ProblemError('conflict', `name ${name} ${state}`, { currentVersion });
+}
+
+export function checkNameCount(names: number): void {
+  if (names >= namesMax)
+    throw new AgentError('too-large', `the cluster has ${namesMax} names, which is the limit`);
+}
+
+/** Whether a name with `count` versions may get one more. */
+export function checkVersionCount(name: string, count: number, isVerified: boolean): void {
+  if (count < (isVerified ? versionsMax.verified : versionsMax.unverified)) return;
+  const remedy = isVerified
+    ? 'The leader releases none while the cluster is paused, or after many removals in one hour'
+    : 'Old ones go once the current one is verified; point it to content that has its copies';
+  throw new AgentError('conflict', `name ${name} has ${count} versions. ${remedy}`);
+}
+
+export function checkUnfollowed(name: string, { follow }: NameSettings): void {
+  if (follow === null) return;
+  const text = `name ${name} follows ${follow.source}; 'bellwether name unfollow' ends that`;
+  throw new AgentError('conflict', text);
+}
+
+export function checkEdit(
+  name: string,
+  old: NameRecord | null,
+  { expectedVersion, mustStayPrivate }: Pick<Edit, 'expectedVersion' | 'mustStayPrivate'>,
+): void {
+  checkVersion(name, old, expectedVersion);
+  checkUnfollowed(name, old?.settings ?? settingsDefault);
+  if (!mustStayPrivate || !old?.settings.public) return;
+  throw new AgentError(
+    'needs-confirmation',
+    `name ${name} is public, so what is copied into it becomes public too. ` +
+      "Confirm that with 'bellwether cp --yes', or with ?confirmPublic=true",
+  );
+}
+
+/** The commands that keep a version pinned. `making` is used if it has no pin yet. */
+export function holdCommands(
+  name: string,
+  holds: Holds,
+  [put, ...others]: readonly [PinPut, ...SimpleCommand[]],
+): SimpleCommand[] {
+  const { cid, pin } = holds;
+  if (pin === null) return [...holdForName(holds, put, name), ...others];
+  if (isPackPin(pin))
+    throw new AgentError('bad-request', `${cid} is a stored search result, which takes no name`);
+  if (pin.expiresAtMs !== null)
+    throw new AgentError(
+      'conflict',
+      `the pin ${cid} expires, but a name's versions stay pinned; first run ` +
+        `'bellwether pin add ${cid} --expire-in never'`,
+    );
+  return holdForName(holds, put, name);
+}
+
+/**
+ * Belongs into the entry that removes a name. A missing row has no version, so only the fence tells
+ * the holders that no entry will come for the states that they have leased.
+ */
+export const fenceOfRemoval: SimpleCommand = {
+  type: 'edit.fence',
+  leases: Number.MAX_SAFE_INTEGER,
+  tickets: 0,
+};

@@ -1,0 +1,54 @@
+/**
+ * Brings large content to a name's holders before its edit waits for its turn, so that a large or
+ * slow upload delays no other edit. The holders keep it on a lease until the edit has ended.
+ */
+import type { CidText, Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { attempt, type Procedure } from '../replication/machine/runtime.ts';
+import { errorCodeOf } from '../wire/frame.ts';
+import type { EditContext, Upload } from './api.ts';
+import type { Copying } from './copies.ts';
+import { place } from './holders.ts';
+
+const retryMs: Ms = 500;
+/** If the door dies, the lease of an upload ends this long after its own time. */
+export const uploadMarginMs: Ms = 60_000;
+
+export interface Uploads {
+  spread(upload: Upload): Procedure<null>;
+  end(id: string): void;
+}
+
+export function createUploads(context: EditContext, copying: Copying): Uploads {
+  const { runtime, query, self } = context;
+  const running = new Map<string, CidText>();
+
+  function* spread({ id, name, cid, withinMs }: Upload): Procedure<null> {
+    const deadlineMs = runtime.nowMs() + withinMs;
+    const goesOn = (): boolean => running.has(id) && runtime.nowMs() < deadlineMs;
+    const request = { cid, blocks: [], wantedBy: { upload: id, forMs: withinMs + uploadMarginMs } };
+    running.set(id, cid);
+    for (;;) {
+      const { holders } = yield* place(context, name, yield* query('edits.base', { name }));
+      if (!running.has(id)) throw new AgentError('stopped', 'the upload has ended');
+      const gathered = yield* copying.gather({ stream: id, request, holders, goesOn });
+      if ('confirmed' in gathered) return null;
+      const { code, message } = gathered.refusal;
+      if (gathered.isFinal || !goesOn()) throw new AgentError(errorCodeOf(code), message);
+      yield* runtime.sleep(Math.min(retryMs, deadlineMs - runtime.nowMs()));
+    }
+  }
+
+  function end(id: string): void {
+    const cid = running.get(id);
+    if (cid === undefined) return;
+    running.delete(id);
+    for (const to of new Set([self, ...copying.close(id)])) {
+      // A holder that misses this keeps the copy until the lease ends.
+      const call = attempt(runtime.call('endUpload', { to, request: { cid, upload: id } }));
+      runtime.spawn('the end of an upload was not sent', call);
+    }
+  }
+
+  return { spread, end };
+}

@@ -1,0 +1,66 @@
+/** Keeps the large content of an edit on leases: first on this node, then on the name's holders. */
+import { randomUUID } from 'node:crypto';
+import type { CID } from 'multiformats/cid';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { cidText, parseCid } from '../../content/formats/cid-text.ts';
+import { type Linked, linkedOf } from '../../content/formats/tree-edit/folder-blocks.ts';
+import { uploadMarginMs } from '../../edits/uploads.ts';
+import type { PinsetDeps } from '../api.ts';
+import { blockLoader } from '../references.ts';
+import { addOptionsOf, type Home, type Keeper } from './edit-content.ts';
+import type { EditDriver } from './edit-driver.ts';
+
+/** Copies get the edit's time, and what they need at this rate. */
+const bytesPerMsMin = 1000;
+
+interface Terms {
+  readonly timeoutMs: Ms;
+  readonly signal: AbortSignal;
+}
+
+export function keepOnLeases(
+  deps: PinsetDeps,
+  driver: Pick<EditDriver, 'request' | 'post'>,
+  { timeoutMs, signal }: Terms,
+): Keeper {
+  const { view, calls } = deps.editPorts();
+  const ids: string[] = [];
+  const timeFor = (bytes: number): Ms => timeoutMs + Math.ceil(bytes / bytesPerMsMin);
+
+  function end(): void {
+    for (const id of ids.splice(0)) driver.post({ type: 'upload-ended', id });
+  }
+
+  async function spread({ name }: Home, root: CID, id: string): Promise<Linked> {
+    const linked = await linkedOf(root, blockLoader(deps, root));
+    ids.push(id);
+    const copied = driver.request('spread', {
+      id,
+      name,
+      cid: cidText(root),
+      withinMs: timeFor(linked.size),
+    });
+    if (signal.aborted) end();
+    signal.addEventListener('abort', end);
+    await copied.finally(() => signal.removeEventListener('abort', end));
+    return linked;
+  }
+
+  async function leaseHere(id: string, cid: CidText, bytes: number): Promise<void> {
+    const wantedBy = { upload: id, forMs: timeFor(bytes) + uploadMarginMs };
+    await calls.prepare({ to: view.self, request: { cid, blocks: [], wantedBy }, timeoutMs });
+  }
+
+  return {
+    upload: async (home, entries) => {
+      const id = randomUUID();
+      const { item } = await deps.add(entries, addOptionsOf(home), async ([{ cid, bytes }]) => {
+        await leaseHere(id, cid, bytes);
+        return { commands: [], result: () => undefined };
+      });
+      return spread(home, parseCid(item.cid, 'cid'), id);
+    },
+    link: (home, root) => spread(home, root, randomUUID()),
+    end: async () => end(),
+  };
+}

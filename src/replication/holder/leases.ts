@@ -1,0 +1,332 @@
+/**
+ * Keeps the copies that await their log entry, and the states of names, whose pins leave no
+ * tombstone. Each has a lease, which the store records with the copy.
+ *
+ * A lease is *open* while an entry may still rely on it. An editor leases a state under the log
+ * index at which it read the name, and the catalog refuses its entry once the name has a later
+ * version, or the fence has passed that index. So no clock decides: time only tells the holder when
+ * to propose a fence. An upload holds its lease open for a time, and no entry relies on that.
+ *
+ * A copy may be dropped if one read of the catalog shows that its lease is closed and that it has
+ * no pin. A holder that is behind keeps its last complete state of a name, so that it only has to
+ * fetch the difference.
+ */
+import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { LeasedName, LeasedPin } from '../../catalog/query-edits.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { EndUpload, Prepare } from '../../wire/edit-protocol.ts';
+import type { CopyStatus } from '../../wire/node-message.ts';
+import { createRounds } from '../machine/rounds.ts';
+import { attempt, type Procedure } from '../machine/runtime.ts';
+import type { HolderContext } from './api.ts';
+
+/** A state that has no entry after this time is fenced off. */
+export const leaseMs: Ms = 60_000;
+const periodMs: Ms = 1000;
+/** The editor usually sends a state, or has passed it, before the holder would have fetched it. */
+const fetchAfterMs: Ms = 500;
+/** How long the answer to an editor waits for a copy that is being fetched. */
+const answerMsMax: Ms = 500;
+const firstPollMs: Ms = 10;
+
+interface Lease {
+  /** The name whose later versions close it; empty if only the fence does. */
+  name: string;
+  /** 0 if no entry relies on it. */
+  index: LogIndex;
+  /** The catalog has shown that no further entry can rely on `index`. */
+  isFenced: boolean;
+  /** Until when each upload needs the copy. */
+  readonly uploads: Map<string, Ms>;
+  /** The calls that are storing the copy now. */
+  storing: number;
+  /** Counts the changes, so that no verdict rests on a read from before the last one. */
+  changes: number;
+  changedMs: Ms;
+  isStored: boolean;
+  /** False for one from before a restore or a forced epoch, whose entry may have been lost. */
+  isOfEpoch: boolean;
+  /** It is closed and its copy has no pin. */
+  isSpent: boolean;
+}
+
+export interface LeasesDeps {
+  /** Whether a drop is considering the copy, and whether it has asked the store to remove it. */
+  readonly isDropping: (cid: CidText) => boolean;
+  readonly isUnpinning: (cid: CidText) => boolean;
+  /** Has the tracker check these copies. */
+  readonly recheck: (cids: readonly CidText[]) => void;
+}
+
+export interface Leases {
+  start(): void;
+  /** The store was opened again, and may have copies of interrupted work. */
+  reload(): void;
+  /** Stores a state or an upload on a lease. A copy that is `pinned` is whole and synced. */
+  prepare(request: Prepare): Procedure<CopyStatus>;
+  endUpload(upload: EndUpload): void;
+  /** This node has, or is to get, a copy of a name's state. It is fetched under its lease. */
+  adopt(pin: PinRecord): void;
+  /** Whether a lease forbids dropping the copy. `isPinned`: the catalog has a pin of it. */
+  protects(cid: CidText, isPinned: boolean): boolean;
+  /** Whether the end of a lease permits dropping the copy, if that has no pin. */
+  isSpent(cid: CidText): boolean;
+  dropped(cid: CidText): void;
+  /** Judges every lease now. */
+  judgeAll(): Procedure;
+}
+
+type Entry = readonly [CidText, Lease];
+
+/** What one read of the catalog and the store has shown of a lease. */
+interface Seen {
+  readonly cid: CidText;
+  readonly lease: Lease;
+  readonly pin: LeasedPin | null;
+  readonly copy: CopyStatus | undefined;
+}
+
+/**
+ * What is to be done about a lease: nothing for now (`keep`) or until the next round (`wait`), to
+ * record it and fetch its copy (`store`), to drop the copy (`spend`), or to forget the lease and
+ * leave any copy to the usual rules (`end`).
+ */
+type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'end';
+
+const isComing = ({ state }: CopyStatus): boolean => state === 'queued' || state === 'fetching';
+
+/** The copy that a holder needs in order to catch up with the name, if it is behind. */
+function lastStateOf(
+  ofName: readonly Seen[],
+  current: LeasedName | null,
+  copies: ReadonlyMap<CidText, CopyStatus>,
+): Seen | undefined {
+  const state = current?.isAllocated ? copies.get(current.cid)?.state : 'pinned';
+  // A holder that has no room for the difference must be able to make room.
+  if (state === 'pinned' || state === 'failed') return undefined;
+  const complete = ofName.filter(({ copy }) => copy?.state === 'pinned');
+  return complete.sort((a, b) => b.lease.index - a.lease.index)[0];
+}
+
+export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
+  const { runtime, query, self, limits } = context;
+  const leases = new Map<CidText, Lease>();
+  const rounds = createRounds(runtime, {
+    periodMs,
+    run: round,
+    failureText: 'the leases were not judged',
+  });
+  let isLoaded = false;
+  let waiting: Entry[][] = [];
+  /** The applied index at which the last pass over all leases began; null if one needs another. */
+  let restsAt: LogIndex | null = null;
+
+  function changed(cid: CidText): Lease {
+    const lease = leases.get(cid) ?? {
+      name: '',
+      index: 0,
+      isFenced: true,
+      uploads: new Map(),
+      storing: 0,
+      changes: 0,
+      changedMs: 0,
+      isStored: false,
+      isOfEpoch: true,
+      isSpent: false,
+    };
+    leases.set(cid, lease);
+    lease.changes += 1;
+    lease.changedMs = runtime.nowMs();
+    lease.isSpent = false;
+    restsAt = null;
+    return lease;
+  }
+
+  function isOpen({ isFenced, storing, uploads }: Lease): boolean {
+    for (const [id, untilMs] of uploads) if (untilMs <= runtime.nowMs()) uploads.delete(id);
+    return !isFenced || storing > 0 || uploads.size > 0;
+  }
+
+  /** An entry may now rely on the lease, besides any that could before. */
+  function relyOn(lease: Lease, name: string, index: LogIndex): void {
+    const isAlone = lease.isFenced || !lease.isOfEpoch;
+    lease.name = isAlone || lease.name === name ? name : '';
+    lease.index = isAlone ? index : Math.max(lease.index, index);
+    lease.isFenced = false;
+    lease.isOfEpoch = true;
+  }
+
+  function* load(): Procedure {
+    for (const stored of yield* runtime.call('store.leases', { epoch: context.epoch() })) {
+      if (leases.get(stored.cid)?.isStored) continue;
+      const lease = changed(stored.cid);
+      if (stored.index > 0) relyOn(lease, stored.name, stored.index);
+      // The entry of an interrupted add may still be on its way.
+      else lease.uploads.set('', runtime.nowMs() + leaseMs);
+      lease.isStored = true;
+      lease.isOfEpoch = stored.isOfEpoch;
+    }
+    isLoaded = true;
+  }
+
+  function* store(cid: CidText, lease: Lease, blocks: Prepare['blocks']): Procedure<CopyStatus> {
+    const { name, index } = lease;
+    lease.storing += 1;
+    try {
+      const copy = yield* runtime.call('store.prepare', { cid, blocks, lease: { name, index } });
+      lease.isStored = true;
+      return copy;
+    } finally {
+      lease.storing -= 1;
+      lease.changes += 1;
+    }
+  }
+
+  function* prepare({ cid, blocks, more, wantedBy }: Prepare): Procedure<CopyStatus> {
+    if (!isLoaded) yield* load();
+    while (deps.isUnpinning(cid)) yield* runtime.sleep(firstPollMs);
+    const lease = changed(cid);
+    if ('upload' in wantedBy) lease.uploads.set(wantedBy.upload, runtime.nowMs() + wantedBy.forMs);
+    else relyOn(lease, wantedBy.name, wantedBy.index);
+    let copy = yield* store(cid, lease, blocks);
+    const endMs = runtime.nowMs() + (more ? 0 : answerMsMax);
+    for (let pauseMs = firstPollMs; isComing(copy) && runtime.nowMs() < endMs; pauseMs *= 1.5) {
+      yield* runtime.sleep(pauseMs);
+      const [now] = yield* runtime.call('store.pinsOf', { cids: [cid] });
+      if (now === undefined) throw new AgentError('unavailable', `the copy of ${cid} is gone`);
+      copy = now;
+    }
+    return copy;
+  }
+
+  /** Groups the leases into pages, and keeps those of one name together where they fit. */
+  function pagesOfLeases(): Entry[][] {
+    const pages: Entry[][] = [];
+    for (const group of Map.groupBy(leases, ([, { name }]) => name).values()) {
+      const last = pages.at(-1);
+      if (last !== undefined && last.length + group.length <= limits.leases) last.push(...group);
+      else
+        for (let at = 0; at < group.length; at += limits.leases)
+          pages.push(group.slice(at, at + limits.leases));
+    }
+    return pages;
+  }
+
+  /** Reads the catalog and the store. Leaves out the leases that have changed meanwhile. */
+  function* read(page: readonly Entry[]): Procedure<{ seen: Seen[]; lastStates: Set<unknown> }> {
+    const before = page.map(([, { changes }]) => changes);
+    const cids = page.map(([cid]) => cid);
+    const names = [...new Set(page.flatMap(([, { name }]) => name || []))];
+    if (page.some(([, { isOfEpoch }]) => !isOfEpoch)) yield* runtime.call('catalog.catchUp', null);
+    const facts = yield* query('leases.facts', { peer: self, cids, names });
+    const currentOf = new Map(names.map((name, at) => [name, facts.names[at] ?? null]));
+    const asked = new Set([...cids, ...facts.names.flatMap((current) => current?.cid ?? [])]);
+    const held = yield* runtime.call('store.pinsOf', { cids: [...asked] });
+    const copies = new Map(held.map((copy) => [copy.cid, copy]));
+    const all = page.map(([cid, lease], at) => {
+      return { cid, lease, pin: facts.pins[at] ?? null, copy: copies.get(cid) };
+    });
+    const seen = all.filter(({ cid, lease }, at) => {
+      if (leases.get(cid) === lease && lease.changes === before[at]) return true;
+      restsAt = null;
+      return false;
+    });
+    for (const { lease } of seen)
+      lease.isFenced ||=
+        lease.index < Math.max(facts.fence, currentOf.get(lease.name)?.version ?? 0);
+    const byName = Map.groupBy(all, ({ lease }) => lease.name);
+    const lastStates = [...byName].map(([name, ofName]) =>
+      lastStateOf(ofName, currentOf.get(name) ?? null, copies),
+    );
+    return { seen, lastStates: new Set(lastStates) };
+  }
+
+  function verdictOf({ cid, lease, pin, copy }: Seen, isLast: boolean): Verdict {
+    if (pin?.isState && (pin.isAllocated || copy !== undefined)) {
+      if (lease.isStored && lease.isOfEpoch && copy !== undefined) return 'keep';
+      return runtime.nowMs() - lease.changedMs >= fetchAfterMs ? 'store' : 'wait';
+    }
+    // The tombstone of an earlier pin must not decide a drop that began before this pin.
+    if (deps.isDropping(cid) && !lease.isSpent) return 'wait';
+    if (!lease.isOfEpoch) return 'end';
+    if (isOpen(lease)) return 'wait';
+    if (pin !== null || copy === undefined) return 'end';
+    return isLast ? 'wait' : 'spend';
+  }
+
+  function* judge(page: readonly Entry[]): Procedure {
+    const { seen, lastStates } = yield* read(page);
+    const by = Map.groupBy(seen, (one) => verdictOf(one, lastStates.has(one)));
+    const cidsOf = (verdict: Verdict): CidText[] => by.get(verdict)?.map(({ cid }) => cid) ?? [];
+    for (const [verdict, group] of by)
+      for (const { lease } of group) lease.isSpent = verdict === 'spend';
+    if (by.has('wait') || by.has('store') || seen.some(({ lease }) => isOpen(lease)))
+      restsAt = null;
+    const ended = cidsOf('end');
+    for (const cid of ended) leases.delete(cid);
+    deps.recheck([...ended, ...cidsOf('spend')]);
+    const work: Procedure<unknown>[] = (by.get('store') ?? []).flatMap(({ cid, lease }) => {
+      lease.isOfEpoch = true;
+      return lease.storing > 0 || deps.isUnpinning(cid) ? [] : store(cid, lease, []);
+    });
+    if (ended.length > 0) work.push(runtime.call('store.endLeases', { cids: ended }));
+    work.push(fenceOff(seen));
+    for (const outcome of yield* runtime.all(work)) if (!outcome.ok) throw outcome.error;
+  }
+
+  /** Makes sure that no entry comes for the states that have waited too long. */
+  function* fenceOff(seen: readonly Seen[]): Procedure {
+    const isOverdue = ({ isFenced, isOfEpoch, changedMs, index }: Lease): boolean =>
+      !isFenced &&
+      isOfEpoch &&
+      runtime.nowMs() - changedMs >= leaseMs &&
+      index <= context.appliedIndex();
+    const indexes = seen.flatMap(({ lease }) => (isOverdue(lease) ? lease.index : []));
+    if (indexes.length === 0 || context.leader() === null) return;
+    const leases = Math.max(...indexes) + 1;
+    yield* runtime.call('propose', { type: 'edit.fence', leases, tickets: 0 });
+  }
+
+  function* round(): Procedure<Ms> {
+    if (!isLoaded) yield* load();
+    if (waiting.length === 0 && restsAt !== context.appliedIndex()) {
+      restsAt = context.appliedIndex();
+      waiting = pagesOfLeases();
+    }
+    const page = waiting.pop();
+    const outcome = page && (yield* attempt(judge(page)));
+    if (waiting.length > 0) rounds.trigger();
+    if (outcome?.ok !== false) return 0;
+    restsAt = null;
+    throw outcome.error;
+  }
+
+  return {
+    start: rounds.start,
+    reload: () => {
+      isLoaded = false;
+      rounds.trigger();
+    },
+    prepare,
+    endUpload: ({ cid, upload }) => void leases.get(cid)?.uploads.delete(upload),
+    adopt: ({ cid, name, createdIndex }) => {
+      const known = leases.get(cid);
+      if (known !== undefined && !known.isSpent) return;
+      const lease = changed(cid);
+      lease.name = name;
+      lease.index = createdIndex - 1;
+    },
+    protects: (cid, isPinned) => {
+      const lease = leases.get(cid);
+      if (!isLoaded) return true;
+      return lease !== undefined && (isPinned ? isOpen(lease) : !lease.isSpent);
+    },
+    isSpent: (cid) => leases.get(cid)?.isSpent ?? false,
+    dropped: (cid) => void leases.delete(cid),
+    *judgeAll() {
+      if (!isLoaded) yield* load();
+      for (const page of pagesOfLeases()) yield* judge(page);
+    },
+  };
+}

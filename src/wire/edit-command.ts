@@ -1,0 +1,54 @@
+/**
+ * The log commands that make an edit of a name take effect once or never. They need state version
+ * 3. catalog/apply-edits.ts has their rules.
+ */
+import { z } from 'zod';
+import { cid } from './fields.ts';
+
+export const editsMax = 256;
+
+const logIndex = z.int().min(0);
+
+/** Names the edits that a door has passed to another node in one request. */
+export const ticketSchema = z.object({
+  id: z.string().min(1).max(200),
+  /** The door's applied index when it made the ticket. */
+  since: logIndex,
+});
+export type Ticket = z.infer<typeof ticketSchema>;
+
+/** A client's `Idempotency-Key`, and the SHA-256 of the request that it came with. */
+export const requestKeySchema = z.looseObject({
+  key: z.string().min(1).max(255),
+  requestHash: z.string().length(64),
+});
+
+/** Begins the batch that moves a name, and names the edits that the batch makes. */
+const editClaim = z.looseObject({
+  type: z.literal('edit.claim'),
+  /** The index under which the holders have leased the new state. */
+  leaseIndex: logIndex,
+  /** The state after the edits. */
+  cid,
+  /** The state's version if the name has it already. Otherwise it gets the entry's index. */
+  version: logIndex.nullable(),
+  /** `places` are the positions of the edits within their ticket. */
+  tickets: z.array(ticketSchema.extend({ places: z.array(logIndex).max(editsMax) })).max(editsMax),
+  keys: z.array(requestKeySchema).max(editsMax),
+  /** The ids of the API tokens that the edits came with. */
+  tokens: z.array(z.string().max(64)).max(editsMax),
+});
+
+/** Gives up the edits of a ticket that are not made yet. Its result lists those that are. */
+const editSettle = z.looseObject({ type: z.literal('edit.settle'), ...ticketSchema.shape });
+
+/** Raises two bounds, each at most to the entry's own index. */
+const editFence = z.looseObject({
+  type: z.literal('edit.fence'),
+  /** No later entry relies on a lease with a lower index. */
+  leases: logIndex,
+  /** Older tickets are refused from now on, and their records are removed. */
+  tickets: logIndex,
+});
+
+export const editCommands = [editClaim, editSettle, editFence] as const;

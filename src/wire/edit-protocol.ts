@@ -1,0 +1,55 @@
+/** The requests between the door of an edit, the editor of its name, and the name's holders. */
+import { z } from 'zod';
+import { editsMax, requestKeySchema, ticketSchema } from './edit-command.ts';
+import { blocksSchema, editSchema, outcomeSchema } from './edit-message.ts';
+import { cid } from './fields.ts';
+import { pinStatusSchema } from './node-message.ts';
+
+export const takeRequest = 'take-edits';
+export const prepareRequest = 'prepare';
+export const endUploadRequest = 'end-upload';
+
+const name = z.string().max(64);
+const durationMs = z.number().min(0);
+
+const signedEditSchema = editSchema.extend({
+  idempotency: requestKeySchema.nullable(),
+  /** The id of the API token that the edit came with; null for a node's own token. */
+  token: z.string().max(64).nullable(),
+});
+export type SignedEdit = z.infer<typeof signedEditSchema>;
+
+/** A door passes edits to the editor. Each is refused unless it is proposed within its time. */
+export const takeSchema = z.looseObject({
+  name,
+  ticket: ticketSchema,
+  edits: z.array(z.object({ edit: signedEditSchema, withinMs: durationMs })).max(editsMax),
+});
+export type Take = z.infer<typeof takeSchema>;
+
+/** null: the editor has not made the edit and never will, and the door may pass it on again. */
+export const takenSchema = z.looseObject({
+  outcomes: z.array(outcomeSchema.nullable()).max(editsMax),
+});
+export type Taken = z.infer<typeof takenSchema>;
+
+const upload = z.string().min(1).max(200);
+
+/** Asks a holder to store a DAG on a lease. The holder fetches what `blocks` leave out. */
+export const prepareSchema = z.looseObject({
+  cid,
+  blocks: blocksSchema,
+  /** Further blocks follow in another request, so the answer does not wait for the copy. */
+  more: z.boolean().optional(),
+  wantedBy: z.union([
+    z.object({ name, index: z.int().min(1) }),
+    z.object({ upload, forMs: durationMs }),
+  ]),
+});
+export type Prepare = z.infer<typeof prepareSchema>;
+
+export const preparedSchema = z.looseObject({ copy: pinStatusSchema });
+
+/** An upload no longer needs the copy that it has had prepared. */
+export const endUploadSchema = z.looseObject({ cid, upload });
+export type EndUpload = z.infer<typeof endUploadSchema>;
