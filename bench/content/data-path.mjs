@@ -4,9 +4,8 @@
 // Options: --only small,reads,large,burst,rest, --count FILES, --no-peer.
 
 import { createHash, randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { cpuSecondsOf, threadSecondsOf } from '../harness/cpu-time.mjs';
+import { cpuSecondsOf, peakMegabytesOf, threadSecondsOf } from '../harness/cpu-time.mjs';
 import { median, rounded, row } from '../harness/figures.mjs';
 import { startGarage } from '../peers/garage.mjs';
 import { startSeaweedFs } from '../peers/seaweedfs.mjs';
@@ -116,9 +115,6 @@ async function restingRow(system, load) {
   const what = `the leader's CPU 20 s after ${load.count} adds`;
   return row({ what, unit: '%', ours: (cpuSecondsOf(pid) - before) * 10 });
 }
-
-const peakMegabytesOf = ({ pid }) =>
-  Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) * 1024e-6;
 
 /** Runs one load, and appends what was acknowledged to `system.stored`. */
 async function measureAdds(system, load) {

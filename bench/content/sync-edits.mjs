@@ -72,8 +72,10 @@ export async function measureEdits({ count = 100_000, rounds, say }) {
     const peer = median(rates.adds);
     const what = `1 kB writes into a folder of ${count} files`;
     return {
-      ok: ours >= peer / 2 && Math.max(firstMs, median(times.name), median(times.size)) < 1000,
-      limits: 'half the rate of adds, and a second for a sorted page',
+      ok:
+        ours >= median(rates.beside) / 2 &&
+        Math.max(firstMs, median(times.name), median(times.size)) < 1000,
+      limits: 'half the rate of a new folder, and a second for a sorted page',
       rows: [
         row({ what, unit: '1/s', ours, peer, peerName: 'plain adds', digits: 0 }),
         row({

@@ -1,6 +1,7 @@
 // What a version with one changed file costs, and a read across a slow link.
 // Options: --only layouts,sizes,link,large,edits. The last two run only if they are named.
-// `large` needs 45 GB of disk.
+// `edits` stands for edit-rates and edit-large. `large` needs 45 GB of disk.
+import { measureEditRates } from './sync-edit-rates.mjs';
 import { measureEdits } from './sync-edits.mjs';
 import { measureLayouts } from './sync-layouts.mjs';
 import { measureSlowLink } from './sync-link.mjs';
@@ -13,11 +14,16 @@ const parts = {
   sizes: measureSizes,
   link: measureSlowLink,
   large: measureLarge,
-  edits: measureEdits,
+  'edit-rates': measureEditRates,
+  'edit-large': measureEdits,
 };
 
 export async function run(options) {
-  const names = options.only?.split(',') ?? ['layouts', 'sizes', 'link'];
+  const names = options.only?.replace(/\bedits\b/, 'edit-rates,edit-large').split(',') ?? [
+    'layouts',
+    'sizes',
+    'link',
+  ];
   if (!names.every((name) => Object.hasOwn(parts, name)))
     throw new Error(`--only takes ${Object.keys(parts).join(', ')}, not ${options.only}`);
   const results = [];

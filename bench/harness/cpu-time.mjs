@@ -32,3 +32,6 @@ export function threadSecondsOf(pid) {
     }
   return threads;
 }
+
+export const peakMegabytesOf = ({ pid }) =>
+  Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) * 1024e-6;
