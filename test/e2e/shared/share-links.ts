@@ -1,6 +1,7 @@
 /** Shares and tokens for one name on real agents: what they open, and what a share keeps. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { unzipSync } from 'fflate';
 import { expect, test } from 'vitest';
 import type { ShareCreated } from '../../../src/client/index.ts';
 import { until } from '../ask.ts';
@@ -84,4 +85,20 @@ test('a token for one name reads it on another node, and nothing else', async ()
     (await fetch(cluster.node('worker-1').url + path, { headers })).status;
   const paths = ['/v1/content/@app/diary.txt', `/v1/content/${root}/diary.txt`, '/v1/pins'];
   expect(await Promise.all(paths.map(statusOf))).toEqual([200, 403, 403]);
+});
+
+test('a share opens only what was named, and its folder downloads as a ZIP', async () => {
+  const folder = join(cluster.dir, 'folders', 'project');
+  for (const path of ['.git', 'docs']) mkdirSync(join(folder, path), { recursive: true });
+  for (const path of ['.git/HEAD', 'docs/\n', 'docs/a.txt'])
+    writeFileSync(join(folder, path), path);
+  await onceMade('sync', folder, 'project', '--hidden', '--wait');
+  expect(await run('share', '@project/.git')).toMatchObject({ exit: 4, out: '' });
+  const odd = await share('@project/docs/\n', '1h');
+  expect(await visit(odd.urlPath)).toEqual(['docs/\n', 'docs/\n']);
+  const { urlPath } = await share('@project/docs', '1h');
+  const zip = await fetch(`http://127.0.0.1:${gatewayPorts[1]}${urlPath}?format=zip`);
+  expect(Object.keys(unzipSync(await zip.bytes()))).toEqual(['docs/', 'docs/\n', 'docs/a.txt']);
+  const headers = { 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'script' };
+  expect((await fetch(`${url}/v1/content/@project/.git/HEAD`, { headers })).status).toBe(403);
 });
