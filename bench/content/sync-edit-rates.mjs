@@ -19,7 +19,10 @@ const loads = [
 ];
 
 async function startAgents(say) {
-  const { cluster, node, end } = await startCluster(say, config);
+  const { cluster, node, end } = await startCluster(say, {
+    ...config,
+    replication: { min: 2, max: 2 },
+  });
   await allReporting(cluster);
   const pool = new Pool(node.statusUrl);
   const headers = {

@@ -13,7 +13,7 @@ import type { ErrorCode } from '../base/error.ts';
 import { isOpen } from '../catalog/edit-rows.ts';
 import { type NameRecord, writeName } from '../catalog/names.ts';
 import type { EditBase } from '../catalog/query-edits.ts';
-import { attempt, type Procedure } from '../replication/machine/runtime.ts';
+import { attempt, both, type Procedure } from '../replication/machine/runtime.ts';
 import type { CommandOf, SimpleCommand } from '../wire/command.ts';
 import { editsMax } from '../wire/edit-command.ts';
 import type { EditOutcome, Refusal } from '../wire/edit-message.ts';
@@ -261,9 +261,9 @@ export function createEditor(
   function* move(round: Round, cid: CidText): Procedure {
     const { name, base, leaseIndex, tree } = round;
     const { policy, holders, term } = yield* place(context, name, base);
-    const gathered = yield* store(round, { cid, wantedBy: { name, index: leaseIndex } }, holders);
+    const storing = store(round, { cid, wantedBy: { name, index: leaseIndex } }, holders);
+    const [gathered, rows] = yield* both(runtime, storing, query('edits.rows', { name, cid }));
     if (gathered === null) return;
-    const rows = yield* query('edits.rows', { name, cid });
     if (!isDeepStrictEqual(termsOf(rows.record), termsOf(base.record)))
       return end(round.batch, null);
     const { bytesDone: bytes, blocks } = gathered.copy;

@@ -13,6 +13,7 @@ import { logMsMax, settleMs } from './api.ts';
 
 export const batchBytesMax = 2 * 1024 * 1024;
 const batchChangesMax = 2 * changesMax;
+const lingerMsMax: Ms = 50;
 /** An edit that was sent on gets its own answer a moment before this wait for it ends. */
 const overtimeMs: Ms = settleMs + 500;
 
@@ -133,29 +134,56 @@ function createQueue(list: Waiting[], scheduler: Scheduler): Queue {
   return queue;
 }
 
-/** Returns the function that queues edits. `work` runs again and again while a name has any. */
+interface Running {
+  readonly list: Waiting[];
+  readonly queue: Queue;
+  readonly grown: Signal;
+}
+
+/** Returns the function that queues edits. `work` runs again and again while a name has edits. */
 export function createQueues(
   scheduler: Scheduler,
   work: (name: string, queue: Queue) => Procedure,
 ): (name: string, edits: readonly Waiting[]) => void {
-  const queues = new Map<string, { readonly list: Waiting[]; readonly queue: Queue }>();
+  const queues = new Map<string, Running>();
 
-  function* workOff(name: string, queue: Queue): Procedure {
+  /**
+   * Clients that were just answered usually send their next edits at once. Without this wait they
+   * would split into two groups that take turns, and each round would make half as many edits.
+   */
+  function* linger({ list, grown }: Running, forMs: Ms): Procedure {
+    const expected = Math.min(editsMax, list.length);
+    const endMs = scheduler.nowMs() + forMs;
+    while (list.filter(isUndecided).length < expected && scheduler.nowMs() < endMs) {
+      grown.clear();
+      yield* grown.wait(endMs - scheduler.nowMs());
+    }
+  }
+
+  function* workOff(name: string, running: Running): Procedure {
     try {
-      while (queue.batch(1).length > 0) yield* work(name, queue);
+      while (running.queue.batch(1).length > 0) {
+        const begunMs = scheduler.nowMs();
+        yield* work(name, running.queue);
+        yield* linger(running, Math.min(lingerMsMax, (scheduler.nowMs() - begunMs) / 2));
+      }
     } finally {
       queues.delete(name);
     }
   }
 
+  function start(name: string): Running {
+    const list: Waiting[] = [];
+    const running = { list, queue: createQueue(list, scheduler), grown: scheduler.signal() };
+    queues.set(name, running);
+    scheduler.spawn(`the edits of ${name} have stopped`, workOff(name, running));
+    return running;
+  }
+
   return (name, edits) => {
-    const known = queues.get(name);
-    const list = known?.list ?? [];
-    const queue = known?.queue ?? createQueue(list, scheduler);
+    const { list, queue, grown } = queues.get(name) ?? start(name);
     for (const waiting of edits) waiting.obstacle = () => queue.obstacle;
     list.push(...edits);
-    if (known !== undefined) return;
-    queues.set(name, { list, queue });
-    scheduler.spawn(`the edits of ${name} have stopped`, workOff(name, queue));
+    grown.raise();
   };
 }

@@ -128,9 +128,14 @@ export function createNameRoutes(
     return written(wanted.name, done);
   }
 
+  /** The edits of one batch get the same object, and share their answer. */
+  const answers = new WeakMap<Moved, Promise<Sent<'NameWritten'>>>();
+
   function edited(name: string, done: Moved, { reply }: Exchange): Promise<Sent<'NameWritten'>> {
     reply.header('etag', `"${done.version}"`);
-    return written(name, done);
+    const answer = answers.get(done) ?? written(name, done);
+    answers.set(done, answer);
+    return answer;
   }
 
   return [

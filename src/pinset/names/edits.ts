@@ -4,10 +4,12 @@
  */
 import type { AsyncLocalStorage } from 'node:async_hooks';
 import { hash } from 'node:crypto';
+import { present } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
-import { type NameSettings, settingsDefault } from '../../catalog/names.ts';
+import type { Made } from '../../catalog/edit-rows.ts';
+import { settingsDefault } from '../../catalog/names.ts';
 import { readNames } from '../../content/formats/entry-path.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { logMsMax } from '../../edits/api.ts';
@@ -101,14 +103,19 @@ function signed(
   return { ...edit, idempotency, token: apiTokenId.test(caller.id) ? caller.id : null };
 }
 
-/** The edits that end together share one read of their name. */
-function createSettingsReader(deps: PinsetDeps): (name: string) => Promise<NameSettings> {
-  return createBatcher<string, NameSettings>({
+/** Adds the name's settings to what an edit has made. Equal edits that end together share that. */
+function createCompletion(
+  deps: PinsetDeps,
+): (made: Made & { readonly name: string }) => Promise<Moved> {
+  return createBatcher<Made & { readonly name: string }, Moved>({
     run: async (batch) => {
-      for (const [name, waiting] of Map.groupBy(batch, ({ item }) => item)) {
+      const groups = Map.groupBy(batch, ({ item }) => `${item.name} ${item.version} ${item.moved}`);
+      for (const waiting of groups.values()) {
+        const { name, ...made } = present(waiting[0], 'an edit').item;
         // The edits hold even if this read fails.
         const read = await deps.query('names.get', { name }, localRead).catch(() => null);
-        for (const { resolve } of waiting) resolve(read?.value?.settings ?? settingsDefault);
+        const moved = { ...made, settings: read?.value?.settings ?? settingsDefault };
+        for (const { resolve } of waiting) resolve(moved);
       }
     },
   });
@@ -121,7 +128,7 @@ export function createEdits(
   outside: ReturnType<typeof AsyncLocalStorage.snapshot>,
 ): Edits {
   const legacy = createLegacyEdits(deps, stop);
-  const settingsOf = createSettingsReader(deps);
+  const complete = createCompletion(deps);
   const submitted = new Set<Promise<unknown>>();
   let running: EditDriver | undefined;
   let active = 0;
@@ -207,7 +214,7 @@ export function createEdits(
       const outcome = await make(caller, change, changes).finally(() => {
         active -= 1;
       });
-      if ('cid' in outcome) return { ...outcome, settings: await settingsOf(change.name) };
+      if ('cid' in outcome) return complete({ ...outcome, name: change.name });
       throw new ProblemError(errorCodeOf(outcome.code), outcome.message, outcome.members);
     },
     finish: async () => {

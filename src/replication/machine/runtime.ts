@@ -87,6 +87,20 @@ export function* attempt<T>(procedure: Procedure<T>): Procedure<Outcome<T>> {
   }
 }
 
+/** Runs two procedures side by side. If one fails, that is thrown once both have ended. */
+export function* both<A, B>(
+  scheduler: Scheduler,
+  one: Procedure<A>,
+  other: Procedure<B>,
+): Procedure<[A, B]> {
+  const values: unknown[] = [];
+  for (const outcome of yield* scheduler.all<A | B>([one, other])) {
+    if (!outcome.ok) throw outcome.error;
+    values.push(outcome.value);
+  }
+  return values as [A, B];
+}
+
 const done = (value: unknown): Outcome<unknown> => ({ ok: true, value });
 
 export function createRuntime<Calls extends Operations<Calls>>() {

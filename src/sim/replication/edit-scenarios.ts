@@ -119,14 +119,13 @@ function keyRepeated(stage: Stage): void {
   made(stage, begin(stage, other, { file: 'keyed', hasKey: true })());
 }
 
-function holderStandsStill(stage: Stage): void {
-  const { editor, other } = withName(stage);
-  const prepare = stage.fleet.delay(other, 'store.prepare');
+function timeIsUpBeforeEntry(stage: Stage): void {
+  const { editor } = withName(stage);
+  const takers = stage.fleet.delay(editor, 'edit takers');
   const hasty = begin(stage, editor, { file: 'hasty', withinMs: 1000 });
-  stage.waitFor('the holder is asked', prepare.isCalled);
+  stage.waitFor('the holders are chosen', takers.isCalled);
   const rows = stage.fleet.delay(editor, 'edit query');
-  prepare.resume();
-  stage.waitFor('the entry is planned', rows.isCalled);
+  takers.resume();
   hasty();
   rows.resume();
   stage.run(500);
@@ -218,7 +217,7 @@ export const editStories: Record<string, (stage: Stage) => void> = {
   'a lease outlasts a restart': (stage) => leaseBesideTombstone(stage, { restarts: true }),
   'a waiting edit ends with its token': tokenRevoked,
   'a repeated key gets the first answer': keyRepeated,
-  'an edit whose time is up is in no entry': holderStandsStill,
+  'an edit whose time is up is in no entry': timeIsUpBeforeEntry,
   'a name moves only once its copies are stored': secondCopyMissing,
   'a name keeps its policy beside another with the same state': namesShareAState,
   'a refusal rests on the current version': staleRefusal,
