@@ -97,7 +97,7 @@ export function createAdds(deps: AddsDeps): Adds {
     const isNew = known === null;
     if (known?.state === 'pinned') return { row: known, isNew };
     // If the process ends before the add's entry, only the lease lets this copy go.
-    if (isNew) leases.putForAdd(cid);
+    if (isNew && trace.count?.blocks !== 1) leases.putForAdd(cid);
     const { id } = known ?? present(table.ensure([cid], Date.now())[0], 'the new pin');
     await completePin(deps, id, trace, Date.now()).catch(async (thrown: unknown) => {
       if (isNew) await table.remove(id);

@@ -219,7 +219,7 @@ export function createAdding(deps: AddingDeps): Adding {
     } finally {
       deps.onAdd({ type: 'add-ended', cids, end });
     }
-    // Small files have no lease. The holder ends any that is left over after its next start.
+    // A single block has no lease. The holder ends any that is left over after its next start.
     const leased = items.flatMap(({ cid, isNew, blocks }) => (isNew && blocks > 1 ? cid : []));
     if (isProposed && leased.length > 0) engine.endLeasesOfAdds(leased).catch(() => undefined);
     // A reused key gets its old result, although the pin may have been removed since.

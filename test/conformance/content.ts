@@ -412,6 +412,35 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       expect(await first.pinsOf([cid])).toEqual([]);
     });
 
+    test('a prepared DAG is pinned on a lease, from the sent blocks or by fetching', async () => {
+      await Promise.all([first, second, third].map((engine) => engine.leases('epoch')));
+      const file = await first.add(entriesOf({ a: bytesOf(95, 10) }), noProgress);
+      const { cid } = await first.add(entriesOf({ 'leased/a': bytesOf(95, 10) }), noProgress);
+      const blockOf = async (of: string) => ({
+        cid: of,
+        bytes: await first.block({ cid: of, root: cid }, soon),
+      });
+      const blocks = await Promise.all([cid, file.cid].map(blockOf));
+      const lease = { name: 'home', index: 7 };
+      const wrong = [{ cid, bytes: bytesOf(96, 10) }];
+      await expect(second.prepare({ cid, blocks: wrong, lease })).rejects.toThrow('does not match');
+      expect(await second.prepare({ cid, blocks, lease })).toMatchObject({
+        state: 'pinned',
+        blocks: 2,
+      });
+      const fetched = pinStatus(third, cid, ({ state }) => state === 'pinned');
+      await third.prepare({ cid, blocks: blocks.slice(0, 1), lease });
+      await fetched;
+      expect(await third.verify(cid)).toMatchObject({ blocks: 2 });
+      const leaseOn = async (engine: ContentEngine, epoch = 'epoch') =>
+        (await engine.leases(epoch)).find((one) => one.cid === cid);
+      expect(await leaseOn(first)).toEqual({ cid, name: '', index: 0, isOfEpoch: true });
+      await Promise.all([first, second].map((engine) => engine.endLeasesOfAdds([cid])));
+      await third.unpin(cid);
+      expect([await leaseOn(first), await leaseOn(third)]).toEqual([undefined, undefined]);
+      expect(await leaseOn(second, 'later')).toEqual({ cid, ...lease, isOfEpoch: false });
+    });
+
     test('pinning and unpinning again and again is harmless', async () => {
       const item = await first.add(entriesOf({ again: bytesOf(71, 10) }), noProgress);
       for (let i = 0; i < 3; i++) second.pin(item.cid);

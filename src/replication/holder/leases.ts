@@ -94,8 +94,6 @@ interface Seen {
  */
 type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'end';
 
-const isComing = ({ state }: CopyStatus): boolean => state === 'queued' || state === 'fetching';
-
 /** The copy that a holder needs in order to catch up with the name, if it is behind. */
 function lastStateOf(
   ofName: readonly Seen[],
@@ -189,8 +187,14 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     const lease = changed(cid);
     if ('upload' in wantedBy) lease.uploads.set(wantedBy.upload, runtime.nowMs() + wantedBy.forMs);
     else relyOn(lease, wantedBy.name, wantedBy.index);
-    let copy = yield* store(cid, lease, blocks);
+    const first = yield* store(cid, lease, blocks);
+    // The store tries a failed copy again, so only a further failure is news.
+    const isComing = ({ state, attempts }: CopyStatus): boolean =>
+      state === 'queued' ||
+      state === 'fetching' ||
+      (state !== 'pinned' && attempts === first.attempts);
     const endMs = runtime.nowMs() + (more ? 0 : answerMsMax);
+    let copy = first;
     for (let pauseMs = firstPollMs; isComing(copy) && runtime.nowMs() < endMs; pauseMs *= 1.5) {
       yield* runtime.sleep(pauseMs);
       const [now] = yield* runtime.call('store.pinsOf', { cids: [cid] });

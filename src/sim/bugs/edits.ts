@@ -181,6 +181,18 @@ export const editBugs: readonly PlantedBug[] = [
     ],
   },
   {
+    name: 'interrupted-add-dropped-at-once',
+    what: 'a restarted holder drops the copy of an add whose entry may be on its way',
+    directed: 'an add that a crash has cut off leaves no copy',
+    edits: [
+      {
+        file: 'replication/holder/leases.ts',
+        find: "lease.uploads.set('', runtime.nowMs() + leaseMs)",
+        replace: "lease.uploads.set('', 0)",
+      },
+    ],
+  },
+  {
     name: 'pause-stops-edits',
     what: 'a pause refuses the allocation of a state',
     directed: 'a pause stops no edit',

@@ -201,6 +201,18 @@ function leaseOfOtherEpoch(stage: Stage): void {
   if (!stage.disk(a).rows.has(cid)) broken(world, 'copy-deleted', cid);
 }
 
+function addCutOff(stage: Stage): void {
+  const { a, world } = stage;
+  const cid = stage.content('cut-off', 3);
+  processOf(stage, a).store.add(cid, () => undefined);
+  stage.waitFor('the add is stored', () => stage.disk(a).rows.has(cid));
+  world.end(a.number, 'kill');
+  world.start(a.number);
+  stage.run(afterLeaseMs / 2);
+  if (!stage.disk(a).rows.has(cid)) broken(world, 'copy-deleted', `${cid} may still get its entry`);
+  stage.waitFor('the copy is dropped', () => !stage.disk(a).rows.has(cid), afterLeaseMs);
+}
+
 function editInPause(stage: Stage): void {
   withName(stage);
   stage.commit({ type: 'pause.set', owner: 'operator', reason: '', expiresAtMs: null });
@@ -224,5 +236,6 @@ export const editStories: Record<string, (stage: Stage) => void> = {
   'a holder that is behind keeps its last state': holderFallsBehind,
   'a removed name leaves no state, with an entry or without': nothingIsLeft,
   'a lease of another epoch deletes nothing': leaseOfOtherEpoch,
+  'an add that a crash has cut off leaves no copy': addCutOff,
   'a pause stops no edit': editInPause,
 };
