@@ -31,6 +31,8 @@ export interface NameVersion {
   readonly key?: string;
   /** Set if the version before it was public until this move, and may lend it its files. */
   readonly hasPreviousFiles?: true;
+  /** Set if the edits since such a move have removed no path, so that the lending goes on. */
+  readonly keepsPreviousFiles?: true;
   /** Set if an edit made it: the end of a run of edits, or a state within one (edits/runs.ts). */
   readonly edit?: 'last' | 'step' | 'passed';
   /** Set on the newest state of a run until the leader has it indexed. */
@@ -154,7 +156,9 @@ export interface Lending {
 
 /** The last move's, whether or not its time is over. */
 export function lendingOf({ versions, settings }: NameRecord): Lending | null {
-  const [{ hasPreviousFiles, atMs }, previous] = versions;
+  const moved = versions[0].keepsPreviousFiles ? versions.findIndex(({ edit }) => !edit) : 0;
+  const { hasPreviousFiles, atMs = 0 } = versions[moved] ?? {};
+  const previous = versions[moved + 1];
   const { public: isPublic, previousFilesMs } = settings;
   if (!isPublic || !hasPreviousFiles || previousFilesMs === 0 || !previous) return null;
   return { cid: previous.cid, untilMs: atMs + previousFilesMs };

@@ -268,7 +268,19 @@ export function createEditor(
       return end(round.batch, null);
     const { bytesDone: bytes, blocks } = gathered.copy;
     const peers = allocationOf(round, holders, gathered);
-    const state = { name, cid, bytes, blocks, policy, peers, term, hasLoss: tree.hasLoss };
+    const types = round.accepted.flatMap(({ edit }) => edit.changes.map(({ type }) => type));
+    const hasRemoval = types.includes('remove') || types.includes('move');
+    const state = {
+      name,
+      cid,
+      bytes,
+      blocks,
+      policy,
+      peers,
+      term,
+      hasLoss: tree.hasLoss,
+      hasRemoval,
+    };
     const moment = { wallMs: context.wallMs(), isSearchEnabled: context.isSearchEnabled() };
     yield* commit(
       round,

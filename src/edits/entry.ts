@@ -31,6 +31,8 @@ export interface NewState {
   readonly term: Term;
   /** Whether the edits have replaced or removed something. */
   readonly hasLoss: boolean;
+  /** Whether a path is gone. The previous version must not serve its file in that case. */
+  readonly hasRemoval: boolean;
 }
 
 export interface Moment {
@@ -66,7 +68,13 @@ export function planEntry(state: NewState, rows: EditRows, moment: Moment): Simp
   const wantsIndex = isSearchEnabled && (record === null || indexing.some((one) => one !== 'none'));
   // Within a run, the leader asks for one state at a time.
   const awaitsIndexing = wantsIndex && older[0]?.edit === 'passed';
-  const newest: NewVersion = { cid, edit: 'last', ...(awaitsIndexing && { awaitsIndexing }) };
+  const isLending = older[0]?.hasPreviousFiles ?? older[0]?.keepsPreviousFiles;
+  const newest: NewVersion = {
+    cid,
+    edit: 'last',
+    ...(awaitsIndexing && { awaitsIndexing }),
+    ...(isLending && !state.hasRemoval && { keepsPreviousFiles: true }),
+  };
   const indexingOf = (wanted: CidText) => {
     if (wanted === cid && wantsIndex && !awaitsIndexing) return 'waiting';
     return indexing[older.findIndex((one) => one.cid === wanted)] ?? 'none';

@@ -25,7 +25,16 @@ function edit(n: number, ticket: string, leaseIndex = bench.log.index()): void {
   const cid = cidOf(n);
   const policy = { min: 2, max: 3, on: ['site=a'] };
   const sizes = { bytes: 100 * n, blocks: n };
-  const state = { name: 'home', cid, ...sizes, policy, peers: ['peer-1'], term: 1, hasLoss: false };
+  const state = {
+    name: 'home',
+    cid,
+    ...sizes,
+    policy,
+    peers: ['peer-1'],
+    term: 1,
+    hasLoss: false,
+    hasRemoval: false,
+  };
   const rows = queries['edits.rows'](bench.db, { name: 'home', cid });
   const wallMs = rows.record?.versions[0].atMs ?? 0;
   const commands = planEntry(state, rows, { wallMs, isSearchEnabled: false, inUse: new Set() });

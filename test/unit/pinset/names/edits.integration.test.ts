@@ -4,6 +4,7 @@
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { afterAll, describe, expect, test } from 'vitest';
+import { lendingOf } from '../../../../src/catalog/names.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
 import { CopiesTimeout } from '../../../../src/replication/copy-waits.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
@@ -96,6 +97,31 @@ test('a name keeps its copies beside other holders of its CID, and `pin add @NAM
     [1, 1],
     [3, 4],
   ]);
+});
+
+test("puts keep the previous version's files served, and a removal ends that", async () => {
+  const { agent, put, call, record } = setUp();
+  const first = await put('old.js', 'old', { name: 'one' });
+  const second = await put('index.html', 'new', { name: 'two' });
+  await call('PUT', '/v1/names/home', { cid: first.cid, public: true, previousFilesMs: 60_000 });
+  await call('PUT', '/v1/names/home', { cid: second.cid });
+  await put('index.html', 'newer');
+  await put('more.html', 'more');
+  expect(lendingOf(record())?.cid).toBe(first.cid);
+  await agent.pinset.names.edit(owner, { name: 'home' }, [{ type: 'remove', path: 'more.html' }]);
+  await put('last.html', 'last');
+  expect(lendingOf(record())).toBeNull();
+});
+
+test("a user's own pin is listed, although it has the name and the expiry of an upload", async () => {
+  const { agent, put, call, pinOf } = setUp();
+  const { cid } = await put('a', 'x');
+  await call('DELETE', '/v1/names/home');
+  await call('PUT', `/v1/pins/${cid}`, { name: 'unpinned upload', expiresInMs: 1e13 });
+  await call('PUT', `/v1/pins/${cid}`, { min: 1 });
+  expect(pinOf(cid)?.kind).toBe('user');
+  expect(await Array.fromAsync(agent.pinset.pins.ofUsers())).toMatchObject([{ cid }]);
+  expect(JSON.stringify((await call('GET', '/v1/files')).body)).toContain(cid);
 });
 
 describe.each([{ isLegacy: false }, { isLegacy: true }])('legacy: $isLegacy', (how) => {
