@@ -20,6 +20,8 @@ const [dir = '', kubo = '', olderProgram = '', executablePath = ''] = process.ar
 const program = programIn(dir);
 const url = 'http://127.0.0.1:9099';
 const others = ['w1', 'w2', 'old'];
+/** m1 starts on the older release, because a new cluster would refuse the machine `old`. */
+const onOlder = new Set(['m1', 'old']);
 /** The words that run a command on each machine. */
 const entrances = new Map([['m1', ['env']]]);
 
@@ -48,7 +50,7 @@ function launch(machine: string, words: string, output: 'pipe' | number): ChildP
   const home = join(dir, machine);
   mkdirSync(home, { recursive: true });
   const [file = '', ...args] = entrances.get(machine) ?? [];
-  const entry = machine === 'old' ? olderProgram : program;
+  const entry = onOlder.has(machine) ? olderProgram : program;
   return spawn(file, [...args, nodeBinary(), entry, ...words.split(' ')], {
     env: { ...process.env, HOME: home },
     stdio: ['ignore', output, output],
@@ -94,10 +96,19 @@ await statusWhere('m1 leads', ({ election }) => election.acting);
 const config = join(dir, 'w1.yaml');
 const ipfs = { mode: 'managed', network: 'local', binary: kubo };
 writeFileSync(config, JSON.stringify({ daemons: { ipfs }, content: { engine: 'embedded' } }));
-for (const name of others) {
+async function joinAs(name: string): Promise<void> {
   const { token } = JSON.parse(await run('m1', `token create --role worker --name ${name} --json`));
   agents.set(name, startAgent(name, `join ${token}${name === 'w1' ? ` --config ${config}` : ''}`));
 }
+await joinAs('old');
+await statusWhere('old has joined', (page) => page.members.length === 2);
+const founder = agents.get('m1');
+assert(founder?.kill('SIGTERM'));
+await once(founder as ChildProcess, 'exit');
+onOlder.delete('m1');
+agents.set('m1', startAgent('m1', 'agent'));
+await statusWhere('m1 leads again', ({ election }) => election.acting);
+for (const name of ['w1', 'w2']) await joinAs(name);
 const { members } = await statusWhere(
   'all have joined, and kubo runs',
   (page) =>

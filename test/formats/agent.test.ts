@@ -10,7 +10,14 @@ import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { readJson } from './readers.ts';
-import { createLoneMaster, type Exchange, name, type Recording, send } from './recorded-agent.ts';
+import {
+  createLoneMaster,
+  type Exchange,
+  isShareLink,
+  name,
+  type Recording,
+  send,
+} from './recorded-agent.ts';
 
 const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent*'));
 
@@ -33,6 +40,10 @@ async function expectAnswers(cluster: DaemonCluster, exchanges: readonly Exchang
   cluster.start(name);
   await cluster.leader();
   await cluster.runs(name, 'ipfs');
+  await expectSameAnswers(cluster, exchanges);
+}
+
+async function expectSameAnswers(cluster: DaemonCluster, exchanges: readonly Exchange[]) {
   for (const { status, answer, ...asked } of exchanges) {
     const request = { ...asked, token: asked.token || cluster.token(name) };
     await expect
@@ -50,37 +61,53 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
   (_, __, folder) => {
     const recording = readJson(join(folder, 'answers.json')) as Recording;
     const { engine = 'kubo', endedAtMs, kuboPins, exchanges } = recording;
+    const hasGateway = exchanges.some(isShareLink);
     const env = clockAt(endedAtMs);
     const adminToken = exchanges.find(({ path }) => path === '/v1/api-tokens')?.token;
 
     /** A restore makes a new CA, which has not signed the admin token. The node's own stands in. */
     function underNewCa(exchange: Exchange): Exchange {
       if (exchange.token !== adminToken) return exchange;
-      const text = JSON.stringify(exchange.answer);
-      const answer = JSON.parse(
-        text.replace('"admin","state":"active"', '"admin","state":"unsigned"'),
+      const answer = JSON.parse(JSON.stringify(exchange.answer), (_key, value) =>
+        value?.scope === 'admin' && value.state === 'active'
+          ? { ...value, state: 'unsigned' }
+          : value,
       );
       return { ...exchange, token: '', answer };
     }
 
+    /** The recorded backups lack the IPNS keys, and a restored name says so. */
+    const withoutKeyState = (exchange: Exchange): Exchange =>
+      JSON.parse(JSON.stringify(exchange), (key, value) =>
+        key === 'ipnsKeyMissing' ? undefined : value,
+      );
+
     test('its data folder opens completely', async () => {
-      const cluster = await createLoneMaster({ env, engine });
+      const cluster = await createLoneMaster({ env, engine, hasGateway });
       onTestFinished(cluster.end);
       const { data } = cluster.node(name);
       mkdirSync(data, { mode: 0o700 });
       execFileSync('tar', ['-C', data, '--no-same-owner', '-xzf', join(folder, 'data.tar.gz')]);
       await expectAnswers(cluster, exchanges);
       expect(await userOf(cluster).kuboPins(name)).toEqual(expect.arrayContaining([...kuboPins]));
+      const collect = async () =>
+        (await runCommand(cluster.program, ['gc', '--data', data], { env })).exit;
+      await expect.poll(collect, { timeout: 60_000 }).toBe(0);
+      await expectSameAnswers(
+        cluster,
+        exchanges.filter(({ path }) => path.startsWith('/v1/content/')),
+      );
     });
 
     test('its backup restores completely', async () => {
-      const cluster = await createLoneMaster({ env, engine });
+      const cluster = await createLoneMaster({ env, engine, hasGateway });
       onTestFinished(cluster.end);
       const backup = join(folder, 'cluster.backup');
       const words = ['restore', backup, '--name', name, '--data', cluster.node(name).data];
       const restored = await runCommand(cluster.program, words, { env });
       expect(restored.exit, restored.err).toBe(0);
-      await expectAnswers(cluster, exchanges.filter(({ inBackup }) => inBackup).map(underNewCa));
+      const backedUp = exchanges.filter(({ inBackup }) => inBackup);
+      await expectAnswers(cluster, backedUp.map(underNewCa).map(withoutKeyState));
     });
   },
 );

@@ -1,7 +1,7 @@
 /**
  * Records what a running agent stores: its data folder, a backup, and its answers about both. The
  * agent uses search, API tokens, settings, history, pinning requests, names with their IPNS keys,
- * rules and public pins.
+ * rules, public pins, edits and shares.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -12,6 +12,7 @@ import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';
 import { until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { type Asked, fillEdits } from './record-edited-name.ts';
 import {
   createLoneMaster,
   type Engine,
@@ -31,7 +32,11 @@ const passingFields = new Set([
 
 function stored(answer: unknown, without?: string): unknown {
   const isLeftOut = (key: string): boolean => passingFields.has(key) || key === without;
-  return JSON.parse(JSON.stringify(answer, (key, value) => (isLeftOut(key) ? undefined : value)));
+  const hasPort = (value: unknown): boolean =>
+    typeof value === 'string' && /^http:\/\/[^/]+:\d+/.test(value);
+  return JSON.parse(
+    JSON.stringify(answer, (key, value) => (isLeftOut(key) || hasPort(value) ? undefined : value)),
+  );
 }
 
 async function fill(cluster: DaemonCluster, run: (...args: string[]) => Promise<string>) {
@@ -81,7 +86,8 @@ async function fill(cluster: DaemonCluster, run: (...args: string[]) => Promise<
   writeFileSync(join(cluster.dir, 'notice.txt'), 'Shearing is on Monday.\n');
   const policy = ['--on', name, '--label', 'owner=ann', '--public', '--quiet'];
   const notice = (await run('add', join(cluster.dir, 'notice.txt'), ...policy)).trim();
-  return { cid, notice, requested: requested[1], reader, admin, revoked };
+  const ofEdits = await fillEdits(cluster, run);
+  return { ofEdits, cid, notice, requested: requested[1], reader, admin, revoked };
 }
 
 async function exchangesOf(
@@ -113,7 +119,7 @@ async function exchangesOf(
   await waitFor(history, has('points', 3));
   // The newest slot may still get samples.
   const range = `from=${Date.now() - 600_000}&to=${Date.now() - 10_000}`;
-  const asked: (Pick<Exchange, 'path' | 'body'> & Partial<Exchange> & { without?: string })[] = [
+  const asked: Asked[] = [
     { path: '/v1/pins' },
     { path: '/pinning/pins?status=queued,pinning,pinned,failed' },
     { path: '/v1/settings/history' },
@@ -124,7 +130,7 @@ async function exchangesOf(
     { path: '/v1/graph/neighbors?node=a' },
     { path: '/v1/index/content_metadata?prefix=$bw/pinning/', token: String(made.admin.token) },
     { path: '/v1/api-tokens', token: String(made.admin.token) },
-    { path: '/v1/pins', token: String(made.revoked.token) },
+    { path: '/v1/pins', token: String(made.revoked.token), status: 401 },
     { path: '/v1/audit?limit=12', token: own, inBackup: false },
     { path: '/v1/events?after=0&limit=5', inBackup: false },
     { path: `${history}&${range}`, inBackup: false },
@@ -140,12 +146,13 @@ async function exchangesOf(
     { path: '/v1/names', without: 'ipns' },
     { path: '/v1/names', inBackup: false },
     { path: '/v1/names/site/key', token: String(made.admin.token), inBackup: false },
+    ...made.ofEdits,
   ];
   const exchanges: Exchange[] = [];
   for (const { without, ...one } of asked) {
     const request = { token, inBackup: true, ...one };
     const { status, answer } = await send(cluster, request);
-    if (status !== (request.token === made.revoked.token ? 401 : 200))
+    if (status !== (request.status ?? 200))
       throw new Error(`${one.path}: ${JSON.stringify(answer)}`);
     exchanges.push({ ...request, status, answer: stored(answer, without) });
   }
@@ -175,7 +182,7 @@ function pack(cluster: DaemonCluster, archive: string): void {
 /** Records the agent of this checkout, or another program, into `dir`. */
 export async function recordAgent(dir: string, engine: Engine, program?: string): Promise<void> {
   mkdirSync(dir, { recursive: true });
-  const cluster = await createLoneMaster({ engine, programOf: () => program });
+  const cluster = await createLoneMaster({ engine, hasGateway: true, programOf: () => program });
   const { data } = cluster.node(name);
   async function run(...args: string[]): Promise<string> {
     const ended = await runCommand(program ?? cluster.program, [...args, '--data', data]);

@@ -8,6 +8,7 @@ import {
   type DaemonCluster,
   type DaemonClusterOptions,
 } from '../daemons/daemon-cluster.ts';
+import { freePorts } from '../e2e/cluster.ts';
 
 export const name = 'master-1';
 
@@ -48,11 +49,22 @@ async function serveEmbeddings(): Promise<{ url: string; close(): void }> {
   return { url: `http://127.0.0.1:${port}`, close: () => server.close().closeAllConnections() };
 }
 
+/** The port of each cluster's public gateway. */
+const gatewayPorts = new WeakMap<DaemonCluster, number>();
+
+export const isShareLink = ({ path }: { readonly path: string }): boolean =>
+  path.startsWith('/share/');
+
 /** One master that runs kubo. The caller makes its data folder. */
 export async function createLoneMaster(
-  options: Pick<DaemonClusterOptions, 'env' | 'programOf'> & { readonly engine: Engine },
+  options: Pick<DaemonClusterOptions, 'env' | 'programOf'> & {
+    readonly engine: Engine;
+    readonly hasGateway?: boolean;
+  },
 ): Promise<DaemonCluster> {
   const embeddings = await serveEmbeddings();
+  const [port = 0] = await freePorts(1);
+  const gateway = options.hasGateway === true && { gateway: { port, host: '127.0.0.1' } };
   const cluster = await createDaemonCluster({
     ...options,
     names: [name],
@@ -60,9 +72,11 @@ export async function createLoneMaster(
     workersMayLead: true,
     daemonsOf: () => ({ ipfs_cluster_service: {}, ipfs_cluster_follow: {} }),
     env: { ...options.env, BELLWETHER_INDEX_EMBEDDER: embeddings.url },
-    more: { index: { model: 'vowels' } },
+    more: { index: { model: 'vowels' }, ...gateway },
   });
-  return { ...cluster, end: () => cluster.end().finally(embeddings.close) };
+  const master = { ...cluster, end: () => cluster.end().finally(embeddings.close) };
+  gatewayPorts.set(master, port);
+  return master;
 }
 
 /** Bytes are sent as they are, and other bodies as JSON. An answer that is not JSON stays text. */
@@ -71,11 +85,15 @@ export async function send(
   request: { method?: string; path: string; token: string; body?: object; type?: string },
 ): Promise<{ status: number; answer: unknown }> {
   const { path, token, body, type = 'application/json' } = request;
-  const response = await fetch(`${cluster.node(name).url}${path}`, {
-    method: request.method ?? (body === undefined ? 'GET' : 'POST'),
-    headers: { authorization: `Bearer ${token}`, ...(body && { 'content-type': type }) },
-    body: body instanceof Uint8Array ? Buffer.from(body) : (JSON.stringify(body) ?? null),
-  });
+  const gateway = `http://127.0.0.1:${gatewayPorts.get(cluster)}`;
+  const response = await fetch(
+    `${isShareLink(request) ? gateway : cluster.node(name).url}${path}`,
+    {
+      method: request.method ?? (body === undefined ? 'GET' : 'POST'),
+      headers: { authorization: `Bearer ${token}`, ...(body && { 'content-type': type }) },
+      body: body instanceof Uint8Array ? Buffer.from(body) : (JSON.stringify(body) ?? null),
+    },
+  );
   const text = await response.text();
   const isJson = response.headers.get('content-type')?.includes('json') === true && text !== '';
   return { status: response.status, answer: isJson ? JSON.parse(text) : text };

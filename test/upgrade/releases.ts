@@ -7,6 +7,7 @@ export const releasedCommits = {
   '0.1.0': '913e821',
   '0.2.0': '2dd68d22',
   '0.3.0': 'b188ba50',
+  '0.4.0': '27eccfe7',
 } as const;
 
 /** Builds the commit unless it is cached, and returns the path of its program. */

@@ -1,190 +1,47 @@
-/**
- * Each released version creates a cluster of three nodes. The current build then replaces it node by
- * node under constant writes and adds. No data and no public name may be lost.
- */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
-import { expect, onTestFinished, test } from 'vitest';
-import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
-import { runCommand } from '../e2e/command.ts';
-import { addFile, copiesWhere } from '../e2e/pins.ts';
-import { rowFileIn } from '../e2e/stored-blocks.ts';
-import { compare, createWriter, readIndex } from '../e2e/writer.ts';
-import { programOfCommit, releasedCommits } from './releases.ts';
-import { metricsOf, routesOf, statusFieldsOf } from './surface.ts';
+/** The rolling upgrades from the latest releases. rolling.long.test.ts has the earlier ones. */
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { createClient } from '../../src/client/index.ts';
+import { newcomer, type Upgraded, upgradeFrom } from './rolling-upgrade.ts';
 
-const releases = Object.entries(releasedCommits);
-const names = ['master-1', 'worker-1', 'worker-2'];
-const deadlineMs = 60_000;
+const patience = { timeout: 60_000, interval: 250 };
 
-/** Starts a cluster whose folders only the released version has written. */
-async function startReleased(released: string, upgraded: ReadonlySet<string>): Promise<Cluster> {
-  const cluster = await createCluster({
-    names,
-    bare: names,
-    timing: { holdMs: 1000 },
-    programOf: (name) => (upgraded.has(name) ? undefined : released),
-  });
-  onTestFinished(() => cluster.stop());
-  const run = async (...args: string[]): Promise<string> => {
-    const { exit, out, err } = await runCommand(released, args);
-    expect(exit, err).toBe(0);
-    return out.trim();
-  };
-  const { url, data } = cluster.node('master-1');
-  await run('init', '--name', 'master-1', '--data', data);
-  cluster.start('master-1');
+/** The restarted nodes never hear the version of worker-2. */
+async function expectFeaturesAfterPowerCut({ cluster }: Upgraded): Promise<void> {
+  const running = cluster.nodes.filter((node) => node.running());
+  await Promise.all(running.map(({ name }) => cluster.signal(name, 'SIGKILL')));
+  for (const name of ['master-1', 'worker-1']) cluster.start(name);
   await cluster.leader();
-  for (const name of names.slice(1)) {
-    const token = await run('token', 'create', '--role', 'worker', '--url', url, '--data', data);
-    await run('join', token, '--name', name, '--data', cluster.node(name).data, '--no-start');
-    cluster.start(name);
-  }
-  await cluster.voters(3);
-  return cluster;
+  const { url } = cluster.node('master-1');
+  const client = createClient({ urls: [url], token: cluster.token('master-1') });
+  const changes = [{ type: 'put' as const, path: 'after.txt', text: 'the power cut' }];
+  const edit = () => client.editNameFiles({ name: 'synced', body: { changes } });
+  await expect.poll(edit, patience).toHaveProperty('cid');
+  const { cid } = await client.getName({ name: 'synced' });
+  await client.createShare({ body: { path: '@synced', ttlSeconds: 60 } });
+  const hidden = await client.putName({ name: 'synced', body: { cid, listing: false } });
+  expect(hidden).toMatchObject({ listing: false });
+  await client.close();
 }
 
-/** The routes, status fields and metrics that any node of the cluster shows. */
-async function httpNamesOf(cluster: Cluster): Promise<Set<string>> {
-  const lists = cluster.nodes.flatMap(({ url }) =>
-    [routesOf, statusFieldsOf, metricsOf].map((list) => list(url)),
-  );
-  return new Set((await Promise.all(lists)).flat());
+async function expectOldReleaseIsTurnedAway({ cluster, upgraded, enrol }: Upgraded): Promise<void> {
+  await enrol(newcomer);
+  cluster.start(newcomer);
+  await expect.poll(cluster.node(newcomer).running, patience).toBe(false);
+  expect(readFileSync(cluster.node(newcomer).logFile, 'utf8')).toContain('needs 0.5 or later');
+
+  upgraded.delete('worker-2');
+  cluster.start('worker-2');
+  await expect
+    .poll(() => cluster.status('worker-2'), patience)
+    .toMatchObject({ node: { cannotLeadReason: 'version' } });
 }
 
-async function download(cluster: Cluster, name: string, cid: string): Promise<string> {
-  const response = await fetch(`${cluster.node(name).url}/v1/content/${cid}`, {
-    headers: { authorization: `Bearer ${cluster.token(name)}` },
-  });
-  expect(response.status).toBe(200);
-  return response.text();
-}
-
-/** Waits until every node is healthy, so that /status has no fields of a passing problem. */
-const allHealthy = (cluster: Cluster) =>
-  until(
-    'every node sees all nodes healthy, without a reason against its own health',
-    async () => {
-      const pages = (await Promise.all(names.map(cluster.status))) as ({
-        counts?: { healthy: number };
-        health?: { reasons: unknown[] };
-      } | null)[];
-      const isHealthy = pages.every(
-        (page) => page?.counts?.healthy === names.length && page.health?.reasons.length === 0,
-      );
-      return isHealthy || null;
-    },
-    { deadlineMs, seen: () => Promise.all(names.map(cluster.status)) },
-  );
-
-test.for(releases)(
-  'a rolling upgrade from %s loses no write, file or public name',
-  async ([release, commit]) => {
-    const lacksRows = release === '0.1.0' || release === '0.2.0';
-    const upgraded = new Set<string>();
-    const cluster = await startReleased(programOfCommit(commit), upgraded);
-    const identities = async () =>
-      (await Promise.all(names.map(cluster.status))).map((page) => [
-        page?.cluster.id,
-        page?.node.peerId,
-      ]);
-
-    let entryNode = 'worker-2';
-    const writer = createWriter({
-      target: () => ({ url: cluster.node(entryNode).url, token: cluster.token(entryNode) }),
-      prefix: 'k',
-      lanes: 2,
-    });
-    onTestFinished(() => writer.stop());
-    const moreWrites = () => {
-      const wanted = writer.acknowledged.size + 50;
-      return until('50 more writes', () => writer.acknowledged.size >= wanted || null, {
-        deadlineMs,
-      });
-    };
-    const files = new Map<string, string>();
-    const addFileOn = async (name: string): Promise<void> => {
-      for (const bytes of [50_000, 1000]) {
-        const cid = await addFile(cluster, name, 3, 3, bytes);
-        files.set(cid, await download(cluster, name, cid));
-        await copiesWhere(cluster, cid, 'three', (holders) => holders.length === 3);
-      }
-    };
-    /** Adds files on the entry node until `work` has ended. An add may fail during an election. */
-    const underAdds = async (work: () => Promise<void>): Promise<void> => {
-      let isDone = false;
-      const adding = async (): Promise<void> => {
-        for (; !isDone; await wait(250)) {
-          const cid = await addFile(cluster, entryNode, 2, 3, 1000).catch(() => null);
-          if (cid !== null) files.set(cid, await download(cluster, entryNode, cid));
-        }
-      };
-      await Promise.all([
-        adding(),
-        work().finally(() => {
-          isDone = true;
-        }),
-      ]);
-    };
-    const nodesWithRows = (): string[] =>
-      names.filter((name) => existsSync(rowFileIn(join(cluster.node(name).data, 'content'))));
-
-    await moreWrites();
-    await addFileOn('worker-1');
-    await allHealthy(cluster);
-    const identitiesBefore = await identities();
-    const namesBefore = await httpNamesOf(cluster);
-    expect([...namesBefore]).toEqual(
-      expect.arrayContaining(['GET /status', '.members[].name', 'bellwether_http_request_seconds']),
-    );
-
-    // The master goes second, so each version leads a node of the other version.
-    for (const name of ['worker-1', 'master-1', 'worker-2']) {
-      if (entryNode === name) entryNode = 'worker-1';
-      await until(
-        `${name} is safe to stop`,
-        async () => (await fetch(`${cluster.node(name).url}/safe-to-stop`)).ok || null,
-        { deadlineMs },
-      );
-      await underAdds(async () => {
-        await cluster.signal(name, 'SIGTERM');
-        await moreWrites();
-        // Rows wait until every member can read them.
-        if (lacksRows) expect(nodesWithRows()).toEqual([]);
-        upgraded.add(name);
-        cluster.start(name);
-        await cluster.voters(3);
-        await cluster.leads('master-1');
-        await moreWrites();
-      });
-      await addFileOn(name);
-      // The last node to be upgraded sends content to the newer ones.
-      if (name !== 'worker-2') await addFileOn('worker-2');
-    }
-    await writer.stop();
-    expect(nodesWithRows()).toEqual(names);
-
-    expect(await identities()).toEqual(identitiesBefore);
-    for (const name of names) {
-      const check = async () =>
-        compare(writer.acknowledged, await readIndex(cluster.node(name).url, 'k'));
-      await expect.poll(check, { timeout: deadlineMs }).toMatchObject({ lost: [], doubled: [] });
-    }
-    for (const [cid, content] of files) {
-      await copiesWhere(cluster, cid, 'three', (holders) => holders.length === 3);
-      for (const name of names) expect(await download(cluster, name, cid)).toBe(content);
-    }
-    const missing = async () => {
-      const namesNow = await httpNamesOf(cluster);
-      // These lists are empty unless something is wrong, as it may be briefly on a busy machine.
-      const emptyLists = ['.incidents', '.health.reasons', '.warnings'].filter(
-        (list) => namesNow.has(list) && ![...namesNow].some((name) => name.startsWith(`${list}[]`)),
-      );
-      const isInEmptyList = (name: string) =>
-        emptyLists.some((list) => name.startsWith(`${list}[]`));
-      return [...namesBefore].filter((name) => !namesNow.has(name) && !isInEmptyList(name));
-    };
-    await expect.poll(missing, { timeout: deadlineMs, interval: 1000 }).toEqual([]);
+test.for(['0.3.0', '0.4.0'] as const)(
+  'a rolling upgrade from %s loses nothing, and the log records the new release',
+  async (release) => {
+    const upgraded = await upgradeFrom(release);
+    await expectFeaturesAfterPowerCut(upgraded);
+    await expectOldReleaseIsTurnedAway(upgraded);
   },
 );

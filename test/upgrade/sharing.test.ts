@@ -25,14 +25,20 @@ async function startOld(names: string[]) {
   // With repeated blocks, the two releases count the blocks of a challenge differently.
   const twice = randomBytes(1_200_000);
   for (const path of ['twice', 'same/twice']) writeFileSync(join(folder, path), twice);
+  // The link to `src` claims no more bytes than its own block has.
+  for (const path of ['src', 'tests']) {
+    mkdirSync(join(folder, path));
+    writeFileSync(join(folder, path, '__init__.py'), '');
+  }
+  writeFileSync(join(folder, 'tests/test_all.py'), 'pass');
   const versions: string[] = [];
   const run = (name: string, ...words: string[]) =>
     runCommand(released, [...words, '--json', '--data', cluster.node(name).data]);
 
-  async function sync(name: string): Promise<void> {
+  async function sync(name: string, keep = 20): Promise<void> {
     writeFileSync(join(folder, 'changed'), randomBytes(1000));
     const copies = `${names.length}`;
-    const words = ['sync', folder, 'site', '--min', copies, '--max', copies, '--keep', '20'];
+    const words = ['sync', folder, 'site', '--min', copies, '--max', copies, '--keep', `${keep}`];
     const cidOf = async () => jsonOf<{ cid: string }>(await run(name, ...words, '--no-index')).cid;
     await expect.poll(async () => versions.push(await cidOf()), deadline).toBeGreaterThan(0);
   }
@@ -58,7 +64,7 @@ async function startOld(names: string[]) {
       .poll(async () => (await run(first, 'pin', 'verify', versions.at(-1) ?? '')).exit, deadline)
       .toBe(0);
   }
-  return { cluster, sync, restart, expectWholeAfterCollection };
+  return { cluster, folder, versions, run, sync, restart, expectWholeAfterCollection };
 }
 
 function listRowsOf(cluster: Cluster, name: string): number {
@@ -109,11 +115,33 @@ test('a node that goes back by hand, and forward again, keeps every block', asyn
   const { cluster, sync, restart, expectWholeAfterCollection } = await startOld([name]);
   await sync(name);
   // An idle release 0.4.0 drops the lists, but leaves the log readable for 0.3.0.
-  await restart(name, '27eccfe7');
+  await restart(name, releasedCommits['0.4.0']);
   await expect.poll(() => listRowsOf(cluster, name), deadline).toBe(0);
   for (const commit of [releasedCommits['0.3.0'], undefined]) {
     await sync(name);
     await restart(name, commit);
     await expectWholeAfterCollection();
   }
+});
+
+test('the empty block that release 0.4.0 has lost in its upgrade comes back', async () => {
+  const name = 'master-1';
+  const old = await startOld([name]);
+  const { cluster, folder, versions, run, sync, restart } = old;
+  await sync(name, 1);
+  await restart(name, releasedCommits['0.4.0']);
+  await expect.poll(() => listRowsOf(cluster, name), deadline).toBe(0);
+  writeFileSync(join(folder, 'tests/__init__.py'), 'import os');
+  await sync(name, 1);
+  versions.shift();
+  const isWholeAfterCollection = async (): Promise<boolean> => {
+    await run(name, 'gc');
+    return blocksOf(versions[0] ?? '', [storedBlocks(cluster.node(name).data)]) !== null;
+  };
+  await expect.poll(isWholeAfterCollection, deadline).toBe(false);
+
+  await restart(name);
+  await expect.poll(isWholeAfterCollection, deadline).toBe(true);
+  await old.expectWholeAfterCollection();
+  expect(readFileSync(cluster.node(name).logFile, 'utf8')).not.toContain('is rebuilt from');
 });
