@@ -2,11 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { present } from '../../../../src/base/assert.ts';
 import {
   collectGarbage,
   createCollector,
   discardGcLease,
 } from '../../../../src/content/pins/gc.ts';
+import type { BlockLinks } from '../../../../src/content/stores/block-links.ts';
 import { type BlockStore, createBlockStore } from '../../../../src/content/stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../../../../src/content/stores/content-db.ts';
 import {
@@ -18,6 +20,8 @@ import { completeBlock, tablesOf } from '../stored-pins.ts';
 
 const block = (n: number, bytes = 1000): Uint8Array => new Uint8Array(bytes).fill(n);
 const key = (n: number): string => `BCIQTEST${n}A`;
+const nodeOf = (links: BlockLinks, code: number, n: number): number =>
+  present(links.find({ code }, key(n)), 'the block').id;
 
 let dir: string;
 let db: ContentDb;
@@ -258,7 +262,7 @@ test('a node is not recorded above a lost block whose stamp still says that it i
   await store.flush(id);
   await completeBlock({ links, table }, id, key(1));
   const children = links.partIdsOf(-id);
-  const parent = links.find({ code: 0x70 }, key(2)).id;
+  const parent = nodeOf(links, 0x70, 2);
   const record = () => db.together(() => links.add(parent, children, 1));
   await store.forget(key(1));
   expect(record).toThrow('a block was lost or doubted');
@@ -275,8 +279,8 @@ test('a node is not recorded above a shared span that has a lost block', async (
   const numbers = Array.from({ length: 50 }, (_, n) => n + 1);
   for (const n of numbers) await store.put(id, key(n), block(n));
   await store.flush(id);
-  const [first, second] = [1, 2].map((n) => links.find({ code: 0x70 }, key(n)).id);
-  const children = numbers.slice(2).map((n) => links.find({ code: 0x55 }, key(n)).id);
+  const [first, second] = [nodeOf(links, 0x70, 1), nodeOf(links, 0x70, 2)];
+  const children = numbers.slice(2).map((n) => nodeOf(links, 0x55, n));
   db.together(() => {
     for (const child of children) links.add(child, [], 1);
     links.add(first, children, 1);
@@ -297,8 +301,8 @@ test('a doubt reaches the children of a span that was doubted before', async () 
   const numbers = Array.from({ length: 50 }, (_, n) => n + 1);
   for (const n of numbers) await store.put(id, key(n), block(n));
   await store.flush(id);
-  const [first, second] = [1, 2].map((n) => links.find({ code: 0x70 }, key(n)).id);
-  const children = numbers.slice(2).map((n) => links.find({ code: 0x55 }, key(n)).id);
+  const [first, second] = [nodeOf(links, 0x70, 1), nodeOf(links, 0x70, 2)];
+  const children = numbers.slice(2).map((n) => nodeOf(links, 0x55, n));
   const hashChildren = () => children.map((child) => links.add(child, [], 1));
   hashChildren();
   for (const parent of [first, second]) links.add(parent, children, 1);
@@ -310,7 +314,7 @@ test('a doubt reaches the children of a span that was doubted before', async () 
 
 test('a collection keeps a pin that is removed while it waits for earlier releases', async () => {
   const { store, table, links } = openStore();
-  const pin = table.ensure(['pin'], 0)[0];
+  const pin = present(table.ensure(['pin'], 0)[0], 'the pin');
   await store.put(pin.id, key(1), block(1));
   await store.flush(pin.id);
   await completeBlock({ links, table }, pin.id, key(1));

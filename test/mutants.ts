@@ -1,0 +1,51 @@
+/** The files in which scripts/mutate.mjs plants bugs, and the tests that must notice them. */
+
+interface Target {
+  readonly file: string;
+  /** Limits the bugs to the lines that match. */
+  readonly only?: RegExp;
+  readonly tests: readonly string[];
+  /** Why a mutant may survive, by the text that the script prints for it. */
+  readonly reasons?: Readonly<Record<string, string>>;
+}
+
+const collection = 'test/unit/content/pins/gc.test.ts';
+const blockStore = 'test/unit/content/stores/block-store.test.ts';
+const onlyYields = 'It only lets other work run in between.';
+
+export const targets: readonly Target[] = [
+  {
+    file: 'src/content/pins/gc.ts',
+    tests: [collection],
+    reasons: {
+      'without await nextTurn();': onlyYields,
+      'without changedPins = null;': 'The list only takes memory until the next collection.',
+    },
+  },
+  {
+    file: 'src/content/pins/pin-table.ts',
+    only: /isGarbage|FROM holds|dropHolds|ettleFound\(\);|dropFound\.run|AND NOT|links\.release/,
+    tests: [collection],
+  },
+  {
+    file: 'src/content/stores/block-store.ts',
+    only: /busy:|heldRows|heldCount|uncountHold\(|deleting\.|rows\.add|(insert|delete)Holds?\.run/,
+    tests: [collection, blockStore],
+  },
+  {
+    file: 'src/content/pins/orphan-blocks.ts',
+    tests: ['test/unit/content/pins/orphan-blocks.test.ts'],
+  },
+  {
+    file: 'src/content/stores/block-links.ts',
+    tests: ['test/unit/content/stores/block-links.test.ts', blockStore],
+    reasons: {
+      'OR NOT EXISTS (SELECT 1 FROM links WHERE child = l.child AND parent <> ?1)`,':
+        'It only adds candidates, and `dropNode` keeps those that have a parent.',
+      'without await pace();': onlyYields,
+    },
+  },
+  { file: 'src/node/replica/commit.ts', tests: ['test/unit/node/replica/commit.test.ts'] },
+  { file: 'src/system/batcher.ts', tests: ['test/unit/system/batcher.test.ts'] },
+  { file: 'src/content/pins/small-pins.ts', tests: ['test/unit/content/pins/small-pins.test.ts'] },
+];
