@@ -43,6 +43,7 @@ export const targets: readonly Target[] = [
       'OR NOT EXISTS (SELECT 1 FROM links WHERE child = l.child AND parent <> ?1)`,':
         'It only adds candidates, and `dropNode` keeps those that have a parent.',
       'without await pace();': onlyYields,
+      'without if (members.length === 1) return members;': 'A span of one child only costs a row.',
     },
   },
   { file: 'src/node/replica/commit.ts', tests: ['test/unit/node/replica/commit.test.ts'] },

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { createBlockLinks, rowsAtOnce } from '../../../../src/content/stores/block-links.ts';
 import { isSpan, nodeOf, wholenessOf } from '../../../../src/content/stores/stored-states.ts';
-import { rawBlock } from '../dag-blocks.ts';
+import { folderBlock, rawBlock } from '../dag-blocks.ts';
 import { keyOf, openMemoryStorage } from '../memory-storage.ts';
 
 const conflict = 'a block was lost or doubted';
@@ -225,4 +225,22 @@ test.each<[string, (setting: ReturnType<typeof setUp>, key: string) => unknown, 
   expect(links.findWhole(below).size).toBe(8);
   event(setting, keyOf(rawBlock('1')));
   expect(links.findWhole(below).size).toBe(left);
+});
+
+test('a remembered leaf that gets links is found with its new weight', () => {
+  const { db, links, add, addFiles } = setUp();
+  const { cid } = folderBlock({});
+  db.sql.exec(`UPDATE blocks SET key = '${keyOf(folderBlock({}))}' WHERE id = 2`);
+  addFiles([file(1), folder(2)]);
+  const below = range(1, 8).map(() => ({ cid, bytes: null }));
+  const weights = () =>
+    new Set(
+      links
+        .findWhole(below)
+        .values()
+        .map(({ weight }) => weight),
+    );
+  expect(weights()).toEqual(new Set([1]));
+  add(folder(2), [file(1)]);
+  expect(weights()).toEqual(new Set([2]));
 });
