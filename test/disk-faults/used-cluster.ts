@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { present } from '../../src/base/assert.ts';
 import { bytesOf } from '../conformance/content.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
+import { tarOf, wideFiles } from '../e2e/folders.ts';
+import { send, tarType } from '../e2e/requests.ts';
 import { blocksOf, keyOf, storedBlocks } from '../e2e/stored-blocks.ts';
 import type { BadDisk } from './bad-disk.ts';
 
@@ -17,21 +19,16 @@ export interface StoredPin {
   readonly isShared: boolean;
 }
 
-export async function call(cluster: Cluster, request: string, body?: Uint8Array | object) {
-  const [method = '', path] = request.split(' ');
-  const isBytes = body instanceof Uint8Array;
-  const type = isBytes ? 'application/octet-stream' : 'application/json';
-  const response = await fetch(`${cluster.node(victim).url}${path}`, {
-    method,
-    headers: {
-      authorization: `Bearer ${cluster.token(victim)}`,
-      ...(body && { 'content-type': type }),
-    },
-    ...(body && { body: isBytes ? Buffer.from(body) : JSON.stringify(body) }),
-    signal: AbortSignal.timeout(30_000),
-  });
-  const text = await response.text();
-  if (!response.ok) throw new Error(`${request}: ${response.status} ${text}`);
+export async function call(
+  cluster: Cluster,
+  request: string,
+  body?: Uint8Array | object,
+  type?: string,
+) {
+  const to = { url: cluster.node(victim).url, token: cluster.token(victim) };
+  const headers = { ...(type && { 'content-type': type }) };
+  const { ok, status, text } = await send(to, request, { body, headers, deadlineMs: 30_000 });
+  if (!ok) throw new Error(`${request}: ${status} ${text}`);
   return JSON.parse(text);
 }
 
@@ -49,7 +46,17 @@ export async function createUsedCluster(disk: BadDisk) {
   async function add(bytes: Uint8Array, name: string, copies: number): Promise<void> {
     const on = copies === 1 ? `&on=${victim}` : '';
     const query = `name=${name}&min=${copies}&max=${copies}&wait=true&profile=kubo-cidv1${on}`;
-    const { cid } = await call(cluster, `POST /v1/content?${query}`, bytes);
+    note(await call(cluster, `POST /v1/content?${query}`, bytes), copies);
+  }
+
+  /** The folders of the rounds differ in one file, so they share most shards and link spans. */
+  async function addWide(round: number): Promise<void> {
+    const files = new Map(wideFiles('wide', 'swept')).set('wide/own', Buffer.from(`${round}`));
+    const request = `POST /v1/content?name=wide-${round}&min=2&max=2&wait=true&index=false`;
+    note(await call(cluster, request, await tarOf(files), tarType), 2);
+  }
+
+  function note({ cid }: { cid: string }, copies: number): void {
     const blocks = present(blocksOf(cid, [storedBlocks(cluster.node(victim).data)]), 'its blocks');
     pins.push({ cid, keys: blocks.map(keyOf), isShared: copies > 1 });
   }
@@ -61,6 +68,7 @@ export async function createUsedCluster(disk: BadDisk) {
     const sizes = [100, 900, 9000, 300_000];
     for (const [i, size] of [...sizes, ...sizes, ...sizes].entries())
       await add(bytesOf(100 * round + i, size), `file-${round}-${i}`, i < 8 ? 2 : 1);
+    if (round > 1) await addWide(round);
     await add(Buffer.from(`The heron${round} stands in the river.`), `text-${round}.txt`, 2);
     const found = async () => (await searchFor(cluster, `heron${round}`)) || null;
     await until('the text is found', found, { deadlineMs: 60_000, everyMs: 200 });
