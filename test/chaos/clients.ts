@@ -8,9 +8,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Prng } from '../../src/base/prng.ts';
 import { type ChaosNode, type Cluster, machineMs } from './cluster.ts';
 import { createHistory, type Invocation, type Operation } from './history.ts';
+import { type Plant, registerPlants } from './plants.ts';
 import { type LocalRead, watchStaleness } from './staleness.ts';
-
-export type Plant = 'stale-read' | 'lost-write' | null;
 
 const keys = ['r1', 'r2', 'r3', 'r4'];
 const clientsMax = 6;
@@ -161,7 +160,10 @@ export function createClients({ cluster, prng, plant, focus }: ClientDeps): Clie
   }
 
   const lanes = Array.from({ length: clientsMax }, (_, i) =>
-    client(`client-${i + 1}`, i === 0 ? plant : null),
+    client(
+      `client-${i + 1}`,
+      i === 0 ? (registerPlants.find((one) => one === plant) ?? null) : null,
+    ),
   );
   const readLocally = (node: ChaosNode) => async () =>
     fetch(`${node.url}/v1/index/knowledge_graph/${keys[0]}`, {

@@ -9,12 +9,14 @@
  * to no known value: such a version is taken for one of those writes.
  */
 import type { Invocation } from './history.ts';
-
-export type Verdict =
-  | { readonly type: 'linearizable'; readonly operations: number; readonly steps: number }
-  | { readonly type: 'violation'; readonly key: string; readonly detail: string }
-  /** More configurations than allowed; neither proven nor refuted. */
-  | { readonly type: 'undecided'; readonly key: string; readonly steps: number };
+import {
+  candidates,
+  combined,
+  type Progress,
+  stepsMaxDefault,
+  type Verdict,
+  withDone,
+} from './order-search.ts';
 
 /** An operation as it is searched: what it needs to find and what it leaves. */
 interface Step {
@@ -28,8 +30,6 @@ interface Step {
   readonly not: number | null;
   readonly shown: string;
 }
-
-const stepsMaxDefault = 2_000_000;
 
 class Broken extends Error {}
 
@@ -137,10 +137,8 @@ function stepsOf(invocations: readonly Invocation[]): Step[] {
   );
 }
 
-/** Steps done so far: all below `low`, and those in `above`; the version that stands. */
-interface Position {
-  readonly low: number;
-  readonly above: readonly number[];
+interface Position extends Progress {
+  /** The version that stands. */
   readonly version: number;
 }
 
@@ -149,34 +147,6 @@ function after({ needs, makes, not }: Step, version: number): number | null {
   if ((needs !== null && needs !== version) || not === version) return null;
   if (makes === null) return version;
   return makes > version ? makes : null;
-}
-
-function withDone(place: Position, i: number, version: number): Position {
-  if (i !== place.low) {
-    const above = [...place.above, i].sort((a, b) => a - b);
-    return { low: place.low, above, version };
-  }
-  let low = i + 1;
-  let skip = 0;
-  while (place.above[skip] === low) {
-    low += 1;
-    skip += 1;
-  }
-  return { low, above: place.above.slice(skip), version };
-}
-
-/** What may come next: steps not done that began before the first of those has ended. */
-function candidates(steps: readonly Step[], { low, above }: Position): number[] {
-  const found: number[] = [];
-  let firstEndMs = Infinity;
-  for (let i = low; i < steps.length; i++) {
-    if (above.includes(i)) continue;
-    const { startMs, endMs } = steps[i] as Step;
-    if (startMs > firstEndMs) break;
-    firstEndMs = Math.min(firstEndMs, endMs);
-    found.push(i);
-  }
-  return found.filter((i) => (steps[i] as Step).startMs <= firstEndMs);
 }
 
 /**
@@ -204,7 +174,7 @@ function search(key: string, steps: readonly Step[], stepsMax: number): Verdict 
       return { type: 'linearizable', operations: steps.length, steps: seen.size };
     if (place.low > deepest.low) deepest = place;
     for (const { i, version } of choices(steps, place).reverse()) {
-      const next = withDone(place, i, version);
+      const next = { ...withDone(place, i), version };
       const name = `${next.low}:${next.above.join(',')}:${next.version}`;
       if (seen.has(name)) continue;
       seen.add(name);
@@ -217,26 +187,19 @@ function search(key: string, steps: readonly Step[], stepsMax: number): Verdict 
   return { type: 'violation', key, detail };
 }
 
-/** One verdict for all keys: the first violation, else the first undecided, else linearizable. */
+function judgeKey(key: string, invocations: readonly Invocation[], stepsMax: number): Verdict {
+  try {
+    return search(key, stepsOf(invocations), stepsMax);
+  } catch (thrown) {
+    if (!(thrown instanceof Broken)) throw thrown;
+    return { type: 'violation', key, detail: thrown.message };
+  }
+}
+
 export function judgeHistory(
   invocations: readonly Invocation[],
   stepsMax: number = stepsMaxDefault,
 ): Verdict {
-  let [operations, steps] = [0, 0];
-  let undecided: Verdict | null = null;
-  for (const [key, ofKey] of Map.groupBy(invocations, (each) => each.key)) {
-    try {
-      const verdict = search(key, stepsOf(ofKey), stepsMax);
-      if (verdict.type === 'violation') return verdict;
-      if (verdict.type === 'undecided') undecided ??= verdict;
-      else {
-        operations += verdict.operations;
-        steps += verdict.steps;
-      }
-    } catch (thrown) {
-      if (!(thrown instanceof Broken)) throw thrown;
-      return { type: 'violation', key, detail: thrown.message };
-    }
-  }
-  return undecided ?? { type: 'linearizable', operations, steps };
+  const keys = [...Map.groupBy(invocations, (each) => each.key)];
+  return combined(keys.map(([key, ofKey]) => judgeKey(key, ofKey, stepsMax)));
 }

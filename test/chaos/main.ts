@@ -8,7 +8,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import type { Plant } from './clients.ts';
+import { type Plant, plants } from './plants.ts';
 import { type ProductBug, productBugs } from './product-bugs.ts';
 import type { Round, RoundResult } from './round.ts';
 
@@ -30,7 +30,7 @@ const electionsMax: Readonly<Record<string, number>> = { lossy: 0, awful: 1 };
 function usage(text: string): never {
   process.stderr.write(
     `chaos: ${text}\nnpm run chaos -- [--seed N] [--minutes M] [--rounds N] [--seconds N] ` +
-      `[--profile ${Object.keys(profiles).join('|')}] [--plant stale-read|lost-write] ` +
+      `[--profile ${Object.keys(profiles).join('|')}] [--plant ${plants.join('|')}] ` +
       `[--bug ${productBugs.map(({ name }) => name).join('|')}] [--keep]\n`,
   );
   process.exit(2);
@@ -63,7 +63,7 @@ function numberOf(name: string, text: string | undefined, otherwise: number): nu
 }
 
 const isPlant = (text: string | undefined): text is NonNullable<Plant> | undefined =>
-  text === undefined || text === 'stale-read' || text === 'lost-write';
+  text === undefined || plants.some((plant) => plant === text);
 
 function bugOf(name: string | undefined): ProductBug | null {
   if (name === undefined) return null;

@@ -11,11 +11,14 @@ import { until } from '../e2e/cluster.ts';
 import { compare, createWriter, readIndex, type Writer } from '../e2e/writer.ts';
 import { type ActingRecord, actingIntervals, overlaps, staleOrders } from './acting.ts';
 import { readLogs } from './checker.ts';
-import { type Clients, createClients, type Plant } from './clients.ts';
-import { type ChaosNode, type Cluster, createCluster } from './cluster.ts';
+import { type Clients, createClients } from './clients.ts';
+import { type ChaosNode, type Cluster, createCluster, machineMs } from './cluster.ts';
 import { type Directed, episode, type Scene } from './faults.ts';
+import { createFileClients, createName, type FileClients } from './file-clients.ts';
+import { judgeFiles } from './file-linearizability.ts';
 import { judgeHistory } from './linearizability.ts';
 import { createNetwork } from './network.ts';
+import type { Plant } from './plants.ts';
 import { understated } from './staleness.ts';
 
 export interface Round {
@@ -173,11 +176,12 @@ function laterTerms(records: readonly ActingRecord[], atMs: number): number {
 interface Judged {
   readonly cluster: Cluster;
   readonly clients: Clients;
+  readonly files: FileClients;
   readonly findings: string[];
   readonly settledAtMs: number;
 }
 
-function judge({ cluster, clients, findings, settledAtMs }: Judged) {
+function judge({ cluster, clients, files, findings, settledAtMs }: Judged) {
   const logged = readLogs(cluster.nodes.map(({ logFile }) => logFile));
   const intervals = actingIntervals(logged.acting, cluster.ends);
   for (const pair of overlaps(intervals))
@@ -187,10 +191,14 @@ function judge({ cluster, clients, findings, settledAtMs }: Judged) {
   findings.push(...cluster.surprises, ...logged.fatal);
   for (const read of understated(clients.localReads(), clients.history()).slice(0, 3))
     findings.push(`staleMs was too low: ${JSON.stringify(read)}`);
-  const verdict = judgeHistory(clients.history());
-  if (verdict.type !== 'linearizable') findings.push(JSON.stringify(verdict));
+  const verdicts = [judgeHistory(clients.history()), judgeFiles(files.history)];
+  let operations = 0;
+  for (const verdict of verdicts) {
+    if (verdict.type === 'linearizable') operations += verdict.operations;
+    else findings.push(JSON.stringify(verdict));
+  }
   return {
-    operations: verdict.type === 'linearizable' ? verdict.operations : clients.history().length,
+    operations,
     elections: new Set(logged.terms).size,
     electionsLate: laterTerms(logged.acting, settledAtMs),
     actingIntervals: intervals.length,
@@ -209,6 +217,7 @@ async function worldOf(round: Round, prng: Prng) {
   for (const node of cluster.nodes) cluster.start(node);
   await cluster.leader(settleMsMax);
   await addContent(cluster, cluster.nodes[0] as ChaosNode);
+  await createName(cluster);
   if (round.lossy !== null) {
     network.delay(round.lossy.ms, round.lossy.jitterMs);
     await network.loss(round.lossy.loss);
@@ -222,14 +231,11 @@ async function play(round: Round): Promise<RoundResult> {
   const faults = new Map<string, number>();
   mkdirSync(round.dir, { recursive: true });
   const { network, cluster } = await worldOf(round, prng);
-  const settledAtMs = Number(process.hrtime.bigint()) / 1e6 + settledMs;
+  const settledAtMs = machineMs() + settledMs;
   const aimed: Scene['aimed'] = { at: null };
-  const clients = createClients({
-    cluster,
-    prng: createPrng(round.seed + 1),
-    plant: round.plant,
-    focus: () => aimed.at,
-  });
+  const deps = { cluster, plant: round.plant, focus: () => aimed.at };
+  const files = createFileClients({ ...deps, prng: createPrng(round.seed + 3) });
+  const clients = createClients({ ...deps, prng: createPrng(round.seed + 1) });
   const turns = createPrng(round.seed + 2);
   const writer = createWriter({
     target: () => {
@@ -242,25 +248,31 @@ async function play(round: Round): Promise<RoundResult> {
   const leader = () => leaderOf(cluster);
   const finding = (text: string): void => void findings.push(text);
   const scene: Scene = { cluster, network, prng, leader, finding, aimed };
-  await burn(round, scene, clients.lies, faults);
-  const electionsEndMs = Number(process.hrtime.bigint()) / 1e6;
+  await burn(round, scene, () => clients.lies() + files.lies(), faults);
+  const electionsEndMs = machineMs();
   await clients.stop();
+  await files.goOn().catch((thrown: Error) => findings.push(thrown.message));
+  await files.stop();
   await settle(cluster, planted(writer, round.plant), findings).catch((thrown: Error) =>
     findings.push(thrown.message),
   );
+  say(`settled ${Math.round(machineMs() - electionsEndMs)} ms after the faults`);
+  await files.readBack().catch((thrown: Error) => findings.push(thrown.message));
   say(`judging after ${Math.round(electionsEndMs - settledAtMs + settledMs)} ms`);
   await cluster.stopAll();
   network.close();
-  const judged = judge({ cluster, clients, findings, settledAtMs });
-  if (findings.length > 0)
+  const judged = judge({ cluster, clients, files, findings, settledAtMs });
+  if (findings.length > 0) {
     writeFileSync(join(round.dir, 'history.json'), JSON.stringify(clients.history()));
+    writeFileSync(join(round.dir, 'files.json'), JSON.stringify(files.history));
+  }
   return {
     seed: round.seed,
     findings,
     nodes: cluster.nodes.map(({ name }) => name),
     faults: Object.fromEntries(faults),
     acknowledged: writer.acknowledged.size,
-    answers: Object.fromEntries(clients.counts),
+    answers: Object.fromEntries([...clients.counts, ...files.counts]),
     ...judged,
   };
 }
