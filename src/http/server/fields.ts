@@ -10,7 +10,7 @@ import { wrongField } from '../../base/problem-error.ts';
 import { parseDuration } from '../../base/units.ts';
 import { type Freshness, timeoutMsDefault, type WriteOptions } from '../../pinset/api.ts';
 
-const timeoutMsMax = 60_000;
+export const timeoutMsMax = 60_000;
 
 /** The text for what is no whole number at all; sizes have their own. */
 export const noNumber = ({ code }: { readonly code?: string | undefined }): string | undefined =>

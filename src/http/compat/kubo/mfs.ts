@@ -5,6 +5,7 @@
 import { posix } from 'node:path';
 import type { CID } from 'multiformats/cid';
 import { AgentError, asAgentError } from '../../../base/error.ts';
+import { parseDuration } from '../../../base/units.ts';
 import type { BlockLoader } from '../../../content/formats/car-file.ts';
 import { parseCid } from '../../../content/formats/cid-text.ts';
 import { readNames } from '../../../content/formats/entry-path.ts';
@@ -17,8 +18,10 @@ import { blockLoader } from '../../../pinset/references.ts';
 import type { Agent } from '../../agent.ts';
 import { callerOf, onlyNameOf } from '../../server/access.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';
+import { timeoutMsMax } from '../../server/fields.ts';
 import { whenGone } from '../../server/request-body.ts';
 import type { Exchange } from '../../server/route.ts';
+import type { Call } from './command.ts';
 import { startOf } from './reads.ts';
 
 export type MfsDeps = Pick<Agent, 'block' | 'cat' | 'pinset' | 'query'>;
@@ -154,17 +157,24 @@ export async function rootOf(agent: MfsDeps, exchange: Exchange): Promise<MfsNod
   return value === null ? emptyFolder() : rootAt(agent, value.versions[0].cid);
 }
 
+/** kubo's option `timeout` can shorten an edit's time limit. With 0, the default limit applies. */
+function timeoutMsOf({ options }: Call): number | undefined {
+  const asked = parseDuration(options.text('timeout') ?? '');
+  return asked ? Math.min(asked, timeoutMsMax) : undefined;
+}
+
 /** Resolves with the CID of the new root. */
 export async function edit(
   { pinset }: Pick<MfsDeps, 'pinset'>,
-  exchange: Exchange,
+  exchange: Call,
   changes: readonly FileChange[],
   how: Pick<NameEdit, 'confirmPublic'> = {},
 ): Promise<string> {
   const name = nameOf(exchange);
   const signal = whenGone(exchange.reply);
   const caller = callerOf(exchange.request);
-  const { cid } = await pinset.names.edit(caller, { ...how, name, signal }, changes);
+  const timeoutMs = timeoutMsOf(exchange);
+  const { cid } = await pinset.names.edit(caller, { ...how, name, timeoutMs, signal }, changes);
   noteSubjects(exchange.request, [cid]);
   return cid;
 }
