@@ -53,7 +53,8 @@ function pinCommands(
   const succeeding = record === null ? put : replacing(put, record.versions[0].cid);
   // A node that has not acted on the tombstone yet has a copy without a lease.
   const made: PinPut = hasTombstone ? succeeding : { ...succeeding, kind: 'state' };
-  const allocation = { ...firstAllocation(cid, state.peers, state.term), isOfEdit: true };
+  const first = firstAllocation(cid, state.peers, state.term);
+  const allocation = { ...first, reason: 'edit', isOfEdit: true };
   return holdCommands(name, holds, [made, allocation]);
 }
 

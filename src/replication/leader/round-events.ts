@@ -44,7 +44,9 @@ export function recordFirstAllocations(
     ({ version, allocation }) => version > seenIndex && allocation.version === version,
   );
   for (const _ of pins) scheduler.count('plan_actions');
-  for (const [{ cid, max, allocation }, count] of summarized(pins, () => 'new-pin')) {
+  // An event for each edit would push all others out of the history.
+  const added = pins.filter(({ allocation }) => allocation.reason !== 'edit');
+  for (const [{ cid, max, allocation }, count] of summarized(added, () => 'new-pin')) {
     const reason = { code: 'new-pin', wanted: max } as const;
     scheduler.event('plan-allocate', { cid, peers: allocation.peers, reason, ok: true, ...count });
   }

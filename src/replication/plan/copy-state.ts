@@ -96,7 +96,7 @@ const passing: ReadonlySet<UnknownCause> = new Set([
 ]);
 
 /** These allocations are made for a pin that lacks copies. */
-const lacking: ReadonlySet<string> = new Set(['new-pin', 'below-min']);
+const lacking: ReadonlySet<string> = new Set(['new-pin', 'edit', 'below-min']);
 
 /**
  * Whether the copy is unknown only because a check or a report has yet to end. `reason` is that of
