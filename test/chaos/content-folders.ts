@@ -1,15 +1,14 @@
 /** The folders of the content profile. They share files, and so blocks, with each other. */
 import { createCipheriv } from 'node:crypto';
-import { buffer } from 'node:stream/consumers';
 import { importFile } from 'ipfs-unixfs-importer';
-import { pack } from 'tar-stream';
 import type { Prng } from '../../src/base/prng.ts';
+import { tarOf, wideFiles } from '../e2e/folders.ts';
 
 const sizes = [1, 700, 5000, 40_000, 300_000, 1_200_000];
 
 export interface Folder {
   tar(): Promise<Buffer>;
-  /** The same files and one more. */
+  /** The same files, and one more in the subfolder that may be sharded. */
   nextVersion(): Folder;
 }
 
@@ -30,16 +29,14 @@ export function createFolders(prng: Prng) {
   const shared = Array.from({ length: 12 }, () => random(prng.pick(sizes)));
 
   const folderOf = (files: ReadonlyMap<string, Buffer>): Folder => ({
-    tar: () => {
-      const archive = pack();
-      for (const [name, content] of files) archive.entry({ name: `folder/${name}` }, content);
-      archive.finalize();
-      return buffer(archive as AsyncIterable<Buffer>);
-    },
-    nextVersion: () => folderOf(new Map(files).set(`new-${files.size}`, random(700))),
+    tar: () => tarOf(new Map([...files].map(([name, content]) => [`folder/${name}`, content]))),
+    nextVersion: () => folderOf(new Map(files).set(`wide/new-${files.size}`, random(700))),
   });
 
-  async function next(hasTwoCodecs = prng.chance(0.4)): Promise<Folder> {
+  async function next({
+    hasTwoCodecs = prng.chance(0.4),
+    isWide = prng.chance(0.2),
+  } = {}): Promise<Folder> {
     const files = new Map([['own', random(prng.pick(sizes))]]);
     for (const [i, content] of shared.entries())
       if (prng.chance(0.3)) files.set(`${prng.pick(['', 'sub/'])}shared-${i}`, content);
@@ -47,6 +44,11 @@ export function createFolders(prng: Prng) {
     if (hasTwoCodecs) {
       const large = random(1_100_000);
       files.set('large', large).set('a-root.block', await rootBlockOf(large));
+    }
+    // Wide folders differ in one file, so they share most shards and link spans.
+    if (isWide) {
+      for (const [path, content] of wideFiles('wide', 'shared')) files.set(path, content);
+      files.set('wide/own', random(700));
     }
     return folderOf(files);
   }

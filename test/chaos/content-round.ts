@@ -1,7 +1,7 @@
 /**
  * One round of the content profile. Folders that share blocks are added, added again and removed on
- * mixed engines, while agents and kubos are killed and stores are damaged. The judge reads the rows
- * and block files of every store, and never the status.
+ * mixed engines, and a name with a sharded folder is edited, while agents and kubos are killed and
+ * stores are damaged. The judge reads the rows and block files of every store, and never the status.
  *
  * Damage is dealt only where every affected pin has two whole allocated copies. A trim leaves two
  * re-hashed ones, so a sound cluster loses nothing.
@@ -9,10 +9,12 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { CID } from 'multiformats/cid';
 import { createPrng } from '../../src/base/prng.ts';
 import { createDaemonCluster } from '../daemons/daemon-cluster.ts';
 import { getJson, until } from '../e2e/ask.ts';
+import { filesOfTar, tarOf, wideFiles } from '../e2e/folders.ts';
 import { blocksOf, keyOf, storedBlocks } from '../e2e/stored-blocks.ts';
 import { createFolders, type Folder } from './content-folders.ts';
 import type { Round, RoundResult } from './round.ts';
@@ -31,10 +33,13 @@ const burstFiles = 64;
 const minUsual = 2;
 const settleMsMax = 150_000;
 
-interface Kept {
-  readonly folder: Folder;
+interface Stored {
   readonly blocks: readonly CID[];
   readonly min: number;
+}
+
+interface Kept extends Stored {
+  readonly folder: Folder;
 }
 
 interface Counted {
@@ -67,13 +72,19 @@ const kept = new Map<string, Kept>();
 const removed = new Map<string, Kept>();
 /** Acknowledged adds of bursts. They are never removed or damaged on purpose. */
 const smallFiles: CID[] = [];
+const firstFiles = wideFiles('wide', 'edited');
+/** The files of the edited name: the bytes, null if removed, or no entry if that is uncertain. */
+const editedFiles = new Map<string, Buffer | null>(firstFiles);
+/** The name's state after the last edit; null if that edit has failed, so that it is uncertain. */
+let editedState: [string, Stored] | null = null;
 const findings: string[] = [];
 const faults: Record<string, number> = {};
 const answers: Record<string, number> = {};
 let acknowledged = 0;
 
 const say = (text: string) => process.stderr.write(`  ${new Date().toISOString()} ${text}\n`);
-const isWhole = (name: Name, { blocks }: Kept): boolean => blocks.every(storeOf(name).has);
+const isWhole = (name: Name, { blocks }: Stored): boolean => blocks.every(storeOf(name).has);
+const keptAndEdited = (): [string, Stored][] => [...kept, ...(editedState ? [editedState] : [])];
 const anyRunning = (): Name => prng.pick(names.filter((name) => cluster.node(name).running()));
 
 function count(counts: Record<string, number>, key: string): void {
@@ -130,15 +141,55 @@ async function addBurst(): Promise<void> {
   await Promise.all(Array.from({ length: burstFiles }, addOne));
 }
 
+/** Sends an edit of the name, and notes the blocks of the state that it answers with. */
+async function edit(
+  method: string,
+  path: string,
+  body?: Parameters<typeof call>[2],
+): Promise<boolean> {
+  editedState = null;
+  const text = await call(method, `/v1/names/edited/files/${path}?timeoutMs=30000`, body);
+  if (text === null) return false;
+  acknowledged += 1;
+  const { cid } = JSON.parse(text) as { cid: string };
+  const blocks = blocksOf(cid, stores);
+  if (blocks === null)
+    findings.push(`lost: the edit to ${cid} was acknowledged without its blocks`);
+  else editedState = [cid, { blocks, min: minUsual }];
+  return true;
+}
+
+/** Writes a new file into the name's sharded folder, or removes one. */
+async function editFile(): Promise<boolean> {
+  const [old, oldData] = prng.pick([...editedFiles]);
+  const isRemoval = oldData !== null && prng.chance(0.3);
+  const path = isRemoval ? old : `wide/${prng.hex(8)}`;
+  const data = Buffer.alloc(prng.pick([700, 700, 1_200_000]), path);
+  editedFiles.delete(path);
+  const body = { type: 'application/octet-stream', data };
+  const isDone = await (isRemoval ? edit('DELETE', path) : edit('PUT', path, body));
+  if (isDone) editedFiles.set(path, isRemoval ? null : data);
+  return isDone;
+}
+
+async function checkEditedFiles(name: Name): Promise<void> {
+  const response = await fetch(`${cluster.node(name).url}/v1/content/${editedState?.[0]}`);
+  const files = await filesOfTar(Buffer.from(await response.arrayBuffer()));
+  const wrong = [...editedFiles].find(
+    ([path, data]) => !isDeepStrictEqual(files.get(path) ?? null, data),
+  );
+  if (wrong !== undefined) findings.push(`lost: ${name} lacks the last edit of ${wrong[0]}`);
+}
+
 async function remove([cid, one]: [string, Kept]): Promise<void> {
   kept.delete(cid);
   if ((await call('DELETE', `/v1/pins/${cid}?confirmMany=true`)) !== null) removed.set(cid, one);
 }
 
 /** The kept pins that have fewer than two whole copies on the nodes that they are allocated to. */
-async function fragilePins(): Promise<Kept[]> {
-  const fragile: Kept[] = [];
-  for (const [cid, one] of kept) {
+async function fragilePins(): Promise<Stored[]> {
+  const fragile: Stored[] = [];
+  for (const [cid, one] of keptAndEdited()) {
     const pin = await getJson<Allocated>(`${cluster.node(anyRunning()).url}/v1/pins/${cid}`);
     const allocated = pin?.copies.filter(({ peerId }) => pin.allocations.includes(peerId)) ?? [];
     if (allocated.filter(({ node }) => isWhole(node, one)).length < 2) fragile.push(one);
@@ -159,6 +210,7 @@ async function damage(): Promise<void> {
   const name = prng.pick(names);
   if (
     fragile.length === 0 &&
+    editedState !== null &&
     (await areSmallFilesCopied()) &&
     engines[name] === 'embedded' &&
     prng.chance(0.2)
@@ -170,8 +222,8 @@ async function damage(): Promise<void> {
   }
   const store = storeOf(name);
   const spared = new Set(fragile.flatMap(({ blocks }) => blocks.map(keyOf)));
-  const keys = [...kept.values()]
-    .flatMap(({ blocks }) => blocks.filter(store.has).map(keyOf))
+  const keys = keptAndEdited()
+    .flatMap(([, { blocks }]) => blocks.filter(store.has).map(keyOf))
     .filter((key) => !spared.has(key));
   if (keys.length === 0) return;
   const key = prng.pick(keys);
@@ -183,13 +235,14 @@ async function damage(): Promise<void> {
 }
 
 async function act(): Promise<void> {
-  const kind = prng.int(10);
+  const kind = prng.int(13);
   if (kept.size >= keptMax || (kind < 2 && kept.size > 2)) await remove(prng.pick([...kept]));
   else if (kind < 3 && removed.size > 0) await add(prng.pick([...removed.values()]).folder);
   else if (kind < 4 && kept.size > 0) await add(prng.pick([...kept.values()]).folder);
   else if (kind < 7) await damage();
   else if (kind < 8) await addBurst();
-  else await add(await folders.next());
+  else if (kind < 10) await add(await folders.next());
+  else await editFile();
 }
 
 async function kill(): Promise<void> {
@@ -206,7 +259,7 @@ async function kill(): Promise<void> {
 /** A block may move between two stores while they are read, so a loss must be seen twice. */
 function checkNothingIsLost(): void {
   const isNowhere = (block: CID): boolean => !stores.some((store) => store.has(block));
-  for (const [cid, { blocks }] of kept) {
+  for (const [cid, { blocks }] of keptAndEdited()) {
     const lost = blocks.filter(isNowhere).filter(isNowhere);
     if (lost.length === 0) continue;
     findings.push(`lost: no store has block ${lost[0]} of ${cid}`);
@@ -218,7 +271,7 @@ function checkNothingIsLost(): void {
 
 /** Why the stores are not as they should be at rest, or null. */
 function unrest(): string | null {
-  for (const [cid, one] of kept) {
+  for (const [cid, one] of keptAndEdited()) {
     const holders = names.filter((name) => isWhole(name, one));
     if (holders.length < one.min) return `short: ${cid} is whole only on [${holders}]`;
   }
@@ -231,10 +284,12 @@ function unrest(): string | null {
   return null;
 }
 
-async function addEverywhere(folder: Folder): Promise<void> {
-  const tryOnce = async () => (await add(folder, names.length)) || null;
-  await until('a folder is added for every node', tryOnce, { deadlineMs: 60_000, everyMs: 500 });
+async function insist(what: string, succeeds: () => Promise<boolean>): Promise<void> {
+  await until(what, async () => (await succeeds()) || null, { deadlineMs: 60_000, everyMs: 500 });
 }
+
+const addEverywhere = (folder: Folder): Promise<void> =>
+  insist('a folder is added for every node', () => add(folder, names.length));
 
 async function comeToRest(): Promise<void> {
   const isAtRest = (): true | null => {
@@ -249,6 +304,8 @@ async function play(): Promise<number> {
   cluster.startAll();
   await cluster.leader();
   for (const name of names) if (engines[name] === 'kubo') await cluster.runs(name, 'ipfs');
+  const tar = { type: 'application/x-tar', data: await tarOf(firstFiles) };
+  await insist('the name is made', () => edit('PUT', '', tar));
   const endMs = performance.now() + round.seconds * 1000;
   const goesOn = (): boolean => performance.now() < endMs && findings.length === 0;
   const killing = (async () => {
@@ -262,12 +319,14 @@ async function play(): Promise<number> {
   }
   await killing;
   // With two copies, the adder's and one in kubo would hide a fault of the embedded fetch.
-  await addEverywhere(await folders.next(true));
-  const base = await folders.next(true);
+  await addEverywhere(await folders.next({ hasTwoCodecs: true }));
+  const base = await folders.next({ hasTwoCodecs: true, isWide: true });
   await addEverywhere(base);
   await addEverywhere(base.nextVersion());
   await addBurst();
+  await insist('the name is edited', editFile);
   await comeToRest();
+  for (const name of names) await checkEditedFiles(name);
   // The blocks that the two versions share must outlive the first.
   for (const entry of kept) if (entry[1].folder === base) await remove(entry);
   await comeToRest();
