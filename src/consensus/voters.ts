@@ -3,10 +3,12 @@
  * eligible, responsive and caught up. It makes one change at a time. The set never shrinks by
  * itself, and the leader is never displaced. At most one witness votes, and no rank displaces it.
  * Besides the leader, one voter that may lead always stays, even a dead one; without it the cluster
- * could not recover from losing the leader.
+ * could not recover from losing the leader. If the live members allow a set that survives the loss
+ * of any one zone, zones count before ranks.
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Certificate } from '../wire/member.ts';
+import { canSpread, crowdingOf } from './voter-zones.ts';
 
 export interface Candidate {
   /** Responsive and able to vote within the grace period. */
@@ -26,7 +28,7 @@ export interface VoterInput {
 
 export interface VoterChange {
   readonly voters: readonly PeerId[];
-  readonly reason: 'grow' | 'replace-dead' | 'displace';
+  readonly reason: 'grow' | 'replace-dead' | 'spread' | 'displace';
 }
 
 /** How many voters a number of eligible members gets. */
@@ -60,7 +62,7 @@ const better = (a: Certificate, b: Certificate): number =>
 
 /** The next change of the voter set, or null when it is as the rule wants it. */
 export function nextVoters(input: VoterInput): VoterChange | null {
-  const { members, voters, leader, stateOf } = input;
+  const { members, voters, stateOf } = input;
   const standbys = members
     .filter((member) => member.votes && !voters.includes(member.peerId))
     .filter((member) => stateOf(member.peerId).alive && stateOf(member.peerId).ready)
@@ -70,11 +72,31 @@ export function nextVoters(input: VoterInput): VoterChange | null {
   const byId = new Map(members.map((member) => [member.peerId, member]));
   const inSet = voters.flatMap((peer) => byId.get(peer) ?? []).sort(better);
   const hasWitness = inSet.some((member) => member.role === 'witness');
+  const choice = { ...input, inSet, standbys, crowdingBy: crowdingRule(input, inSet, standbys) };
   return (
-    grow(input, standbys, hasWitness) ??
-    replaceDead(voters, inSet, standbys, leader, stateOf) ??
-    displace(voters, inSet, standbys, leader, stateOf)
+    grow(input, standbys, hasWitness) ?? replaceDead(choice) ?? spread(choice) ?? displace(choice)
   );
+}
+
+interface Choice extends VoterInput {
+  /** The voters, and below the standbys that may be promoted, each with the best first. */
+  readonly inSet: readonly Certificate[];
+  readonly standbys: readonly Certificate[];
+  /** How a swap changes the crowding of zones; 0 while the zones allow no safe set. */
+  crowdingBy(out: Certificate, into: Certificate): number;
+}
+
+function crowdingRule(
+  { stateOf }: VoterInput,
+  inSet: readonly Certificate[],
+  standbys: readonly Certificate[],
+): Choice['crowdingBy'] {
+  const live = [...inSet.filter(({ peerId }) => stateOf(peerId).alive), ...standbys];
+  const witness = live.find(({ role }) => role === 'witness');
+  const candidates = live.filter((one) => one.role !== 'witness' || one === witness);
+  if (!canSpread(candidates, inSet.length)) return () => 0;
+  const before = crowdingOf(inSet);
+  return (out, into) => crowdingOf(inSet.map((one) => (one === out ? into : one))) - before;
 }
 
 function grow(
@@ -97,8 +119,6 @@ function grow(
   return chosen.length > 0 ? { voters: [...voters, ...chosen], reason: 'grow' } : null;
 }
 
-type StateOf = VoterInput['stateOf'];
-
 const swap = (voters: readonly PeerId[], out: PeerId, into: PeerId): PeerId[] =>
   voters.map((peer) => (peer === out ? into : peer));
 
@@ -106,37 +126,74 @@ const swap = (voters: readonly PeerId[], out: PeerId, into: PeerId): PeerId[] =>
 const heirsIn = (voters: readonly Certificate[], leader: PeerId): number =>
   voters.filter(({ peerId, leads }) => leads && peerId !== leader).length;
 
-function replaceDead(
-  voters: readonly PeerId[],
-  inSet: readonly Certificate[],
-  standbys: readonly Certificate[],
-  leader: PeerId,
-  stateOf: StateOf,
-): VoterChange | null {
+/** Whether the swap leaves at most one witness, and keeps a voter that could follow the leader. */
+function isAllowed({ inSet, leader }: Choice, out: Certificate, into: Certificate): boolean {
+  const otherWitness = inSet.some((item) => item.role === 'witness' && item !== out);
+  const heirStays = !out.leads || heirsIn(inSet, leader) > 1;
+  return (into.role !== 'witness' || !otherWitness) && (into.leads || heirStays);
+}
+
+function replaceDead(choice: Choice): VoterChange | null {
+  const { voters, inSet, standbys, leader, stateOf, crowdingBy } = choice;
   const dead = inSet.findLast(({ peerId }) => peerId !== leader && !stateOf(peerId).alive);
   if (!dead) return null;
-  const otherWitness = inSet.some((item) => item.role === 'witness' && item !== dead);
-  const heirStays = !dead.leads || heirsIn(inSet, leader) > 1;
-  const standby = standbys.find(
-    (item) => (item.role !== 'witness' || !otherWitness) && (item.leads || heirStays),
-  );
+  const [standby] = standbys
+    .filter((item) => isAllowed(choice, dead, item))
+    .sort((a, b) => crowdingBy(dead, a) - crowdingBy(dead, b));
   if (!standby) return null;
   return { voters: swap(voters, dead.peerId, standby.peerId), reason: 'replace-dead' };
 }
 
-function displace(
-  voters: readonly PeerId[],
-  inSet: readonly Certificate[],
-  standbys: readonly Certificate[],
-  leader: PeerId,
-  stateOf: StateOf,
+/** Swaps the best standby that `fits` a live voter for the lowest such voter. */
+function firstSwap(
+  { voters, inSet, standbys, leader, stateOf }: Choice,
+  reason: VoterChange['reason'],
+  fits: (out: Certificate, into: Certificate) => boolean,
 ): VoterChange | null {
-  const lowest = inSet.findLast(
-    ({ peerId, role }) => peerId !== leader && role !== 'witness' && stateOf(peerId).alive,
+  const live = inSet.filter(({ peerId }) => peerId !== leader && stateOf(peerId).alive);
+  for (const into of standbys) {
+    const out = live.findLast((voter) => fits(voter, into));
+    if (out) return { voters: swap(voters, out.peerId, into.peerId), reason };
+  }
+  return null;
+}
+
+/** A voter that outranks the leader stays, so that it can take over. */
+function spread(choice: Choice): VoterChange | null {
+  const { inSet, leader, stateOf, crowdingBy } = choice;
+  const leading = inSet.find(({ peerId }) => peerId === leader);
+  if (!leading) return null;
+  // A member that may not lead never counts as steady.
+  const isSettled = ({ peerId, leads }: Certificate): boolean => !leads || stateOf(peerId).steady;
+  return firstSwap(
+    choice,
+    'spread',
+    (out, into) =>
+      isSettled(into) &&
+      worthOver(out, leading) <= 0 &&
+      isAllowed(choice, out, into) &&
+      crowdingBy(out, into) < 0,
   );
-  const standby = standbys.find((item) => item.role !== 'witness' && stateOf(item.peerId).steady);
-  if (!lowest || !standby || worthOver(standby, lowest) <= 0) return null;
-  return { voters: swap(voters, lowest.peerId, standby.peerId), reason: 'displace' };
+}
+
+/**
+ * A standby that outranks every voter gets a vote even if it crowds a zone, so that it can lead.
+ */
+function displace(choice: Choice): VoterChange | null {
+  const { inSet, stateOf, crowdingBy } = choice;
+  const outranks = (out: Certificate, into: Certificate): boolean =>
+    out.role !== 'witness' &&
+    into.role !== 'witness' &&
+    stateOf(into.peerId).steady &&
+    worthOver(into, out) > 0;
+  const isBest = (into: Certificate): boolean => inSet.every((one) => worthOver(into, one) > 0);
+  return (
+    firstSwap(
+      choice,
+      'displace',
+      (out, into) => outranks(out, into) && crowdingBy(out, into) <= 0,
+    ) ?? firstSwap(choice, 'displace', (out, into) => outranks(out, into) && isBest(into))
+  );
 }
 
 /**

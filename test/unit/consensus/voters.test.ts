@@ -215,6 +215,68 @@ describe('nextVoters', () => {
   });
 });
 
+describe('zones', () => {
+  /** `m1@a` is a master in zone `a`. */
+  const zoned = (text: string) =>
+    text.split(' ').flatMap((word) => {
+      const [id = '', zone = ''] = word.split('@');
+      return membersOf(id).map((member) => ({ ...member, zone }));
+    });
+
+  test.each([
+    ['votes move to the other sites', 'm1@a m2@a w1@b w2@c', 'm1 m2 w1', 'm1 w2 w1'],
+    ['a witness in a third site gets a vote', 'm1@a w1@a m2@b t1@c', 'm1 m2 w1', 'm1 m2 t1'],
+    ['with two sites, rank decides', 'm1@a m2@a m3@a w1@b', 'm1 m2 w1', 'm1 m2 m3'],
+    ['a master displaces the worker of its site', 'm1@a w1@b w2@c m2@b', 'm1 w1 w2', 'm1 m2 w2'],
+    [
+      'a master gets a vote beside a worker that leads',
+      'w1@a w2@b w3@c m1@a',
+      'w1 w2 w3',
+      'w1 w2 m1',
+    ],
+    ['the former leader then gives up its vote', 'w1@a w2@b w3@c m1@a', 'm1 w2 w1', 'm1 w2 w3'],
+  ])('%s', (_story, members, before, after) => {
+    const voters = before.split(' ');
+    const question = { members: zoned(members), voters, leader: voters[0] ?? '' };
+    expect(settled({ ...question, stateOf: () => good }).join(' ')).toBe(after);
+  });
+
+  const sites = fc.dictionary(fc.constantFrom(...ids), fc.constantFrom('a', 'b', 'c', 'd'));
+
+  test('the rule settles with any zones and states', () => {
+    fc.assert(
+      fc.property(clusters, sites, ({ members, states }, zones) => {
+        const all = zoned(members.map((id) => `${id}@${zones[id] ?? ''}`).join(' '));
+        const leader = all.find((member) => member.leads)?.peerId;
+        if (leader === undefined) return;
+        const stateOf = (peer: string): Candidate => states[peer] ?? good;
+        const before = settled({ members: all, voters: [leader], leader, stateOf: () => good });
+        expect(settled({ members: all, voters: before, leader, stateOf })).toHaveLength(
+          before.length,
+        );
+      }),
+    );
+  });
+
+  test('a quorum survives each zone if any choice of voters allows that', () => {
+    const names = ['m1', 'm2', 'm3', 'w1', 'w2', 'w3', 'w4', 'w5', 'w6'];
+    const places = fc.array(fc.constantFrom('a', 'b', 'c'), { minLength: 3, maxLength: 9 });
+    fc.assert(
+      fc.property(places, (zones) => {
+        const members = zoned(zones.map((zone, at) => `${names[at]}@${zone}`).join(' '));
+        const voters = settled({ members, voters: ['m1'], leader: 'm1', stateOf: () => good });
+        const survives = (set: typeof members) =>
+          zones.every((lost) => set.filter(({ zone }) => zone !== lost).length > set.length / 2);
+        const sets = Array.from({ length: 2 ** members.length }, (_, bits) =>
+          members.filter((_member, at) => bits & (1 << at)),
+        );
+        const isPossible = sets.some((set) => set.length === voters.length && survives(set));
+        expect(survives(members.filter(({ peerId }) => voters.includes(peerId)))).toBe(isPossible);
+      }),
+    );
+  });
+});
+
 test.each([
   [0, 0],
   [1, 1],
