@@ -44,6 +44,11 @@ export const addressDialTimeoutMs = 3000;
 const streamWindowBytes = 256 * 1024;
 const gossipHeartbeatMs = 1000;
 /**
+ * Gossipsub answers an IWANT with all wanted records in one message, and forgets a peer that sends
+ * a longer one than this.
+ */
+const gossipMessageBytesMax = 4 * 1024 * 1024;
+/**
  * Each record is pushed to about five neighbours, and rarely offered to others. A lost one arrives
  * with the next exchange (gossip.ts).
  */
@@ -206,7 +211,7 @@ export function createHost(options: HostOptions): Promise<Host> {
         idontwantMinDataSize: 2 * gossipRecordBytesMax,
         heartbeatInterval: gossipHeartbeatMs,
         ...gossipDegree,
-        maxInboundDataLength: 4 * gossipRecordBytesMax,
+        maxInboundDataLength: gossipMessageBytesMax,
         maxOutboundBufferSize: 1024 * 1024,
         doPX: false,
         scoreParams: {

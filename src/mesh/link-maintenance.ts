@@ -111,7 +111,12 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
     }
   }
 
+  /** After a read error gossipsub forgets the peer, although its streams still read as open. */
+  const isKnownToGossip = (peer: PeerId): boolean =>
+    host.services.pubsub.getPeers().some((known) => known.toString() === peer);
+
   const takesGossip = (peer: PeerId): boolean =>
+    isKnownToGossip(peer) &&
     (links.state(peer)?.connections ?? []).some((connection) =>
       connection.streams.some(
         (stream) => stream.direction === 'outbound' && stream.protocol.startsWith('/meshsub/'),

@@ -39,3 +39,18 @@ test('rejected records lower the score of their peer, and stale ones do not', as
   await sender.services.pubsub.publish(topic, Uint8Array.of(2));
   await expect.poll(score, deadline).toBeLessThan(0);
 });
+
+test('a message with many records does not end the gossip with its sender', async () => {
+  const [sender, receiver] = [await start(), await start()];
+  const sizes: number[] = [];
+  receiver.services.pubsub.addEventListener('message', ({ detail }) => {
+    sizes.push(detail.data.length);
+  });
+  await sender.dial(receiver.getMultiaddrs());
+  const { pubsub } = sender.services;
+  const deadline = { timeout: 20_000 };
+  await expect.poll(() => pubsub.getSubscribers(topic), deadline).toHaveLength(1);
+  await pubsub.publish(topic, new Uint8Array(200_000));
+  await pubsub.publish(topic, Uint8Array.of(1));
+  await expect.poll(() => sizes.toSorted(), deadline).toEqual([1, 200_000]);
+});
