@@ -47,3 +47,16 @@ export function addressesForOthers(
     return !loopback.test(host) && (networked.has(host) || !own.has(host));
   });
 }
+
+/**
+ * Orders multiaddrs by their use to other machines, so that a list can be cut. Those of bridges
+ * follow the others, and loopback comes last.
+ */
+export function byUseToOthers(addresses: readonly string[], cards: Cards<CardAddress>): string[] {
+  const useful = new Set(addressesForOthers(addresses, cards));
+  const rankOf = (text: string): number => {
+    if (useful.has(text)) return 0;
+    return loopback.test(text.split('/')[2] ?? '') ? 2 : 1;
+  };
+  return addresses.toSorted((a, b) => rankOf(a) - rankOf(b));
+}

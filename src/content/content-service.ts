@@ -6,6 +6,7 @@
 
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
+import { mostUseful } from '../system/own-addresses.ts';
 import { onlyNetworkKey } from '../wire/network-key.ts';
 import { createAdds } from './adds.ts';
 import { type BlockCount, type PinStatus, type Provider, pinPageMax } from './api.ts';
@@ -182,7 +183,7 @@ export async function openContentService(
 
   const provider = (): Provider => ({
     peerId: host.peerId,
-    addresses: host.addresses().slice(0, addressesMax),
+    addresses: mostUseful(host.addresses(), addressesMax),
     tls: true,
   });
   let current = provider();

@@ -2,8 +2,10 @@
  * Gossips this node's member record with its addresses. The record is only a hint, and it is
  * repeated periodically.
  */
+
 import type { Ms } from '../base/brand.ts';
 import type { Provider } from '../content/api.ts';
+import { mostUseful } from '../system/own-addresses.ts';
 import { ownRelease } from '../system/release.ts';
 import { version } from '../system/version.ts';
 import { encodeGossip } from '../wire/gossip.ts';
@@ -33,7 +35,7 @@ export function announce(
     name,
     role,
     zone,
-    addresses: node.mesh.addresses().slice(0, 16),
+    addresses: mostUseful(node.mesh.addresses(), 16),
     statusUrl,
     content: provider && { ...provider, addresses: [...provider.addresses] },
     version,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { addressesForOthers } from '../../../src/base/network-cards.ts';
+import { addressesForOthers, byUseToOthers } from '../../../src/base/network-cards.ts';
 
 const card = (address: string, internal = false) => ({ address, internal });
 const cards = {
@@ -22,4 +22,14 @@ test.each([
   ['/dns4/agent.example/tcp/4101', true],
 ])('%s leads to its node from another machine: %s', (address, leads) => {
   expect(addressesForOthers([address], cards)).toEqual(leads ? [address] : []);
+});
+
+test('the address of a VPN precedes those of bridges that were made before it', () => {
+  const machine = {
+    lo: [{ address: '127.0.0.1', internal: true }],
+    docker0: [{ address: '172.17.0.1', internal: false }],
+    wg0: [{ address: '10.8.0.2', internal: false }],
+  };
+  const listed = ['127.0.0.1', '172.17.0.1', '10.8.0.2'].map((ip) => `/ip4/${ip}/tcp/4101`);
+  expect(byUseToOthers(listed, machine)).toEqual(listed.toReversed());
 });

@@ -4,10 +4,12 @@
  * any leader could write, therefore proves only that it is unused. The CA's secret key is sent to
  * masters only.
  */
+
 import { hash, randomBytes } from 'node:crypto';
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
 import type { TokenRecord } from '../../../catalog/query-identity.ts';
+import { orderedByUse } from '../../../system/own-addresses.ts';
 import {
   type Claims,
   decodeStatement,
@@ -64,11 +66,18 @@ export interface EnrolmentDeps
 
 const hashOf = (secret: string): string => hash('sha256', secret, 'hex');
 
-/** Strips the peer ids from the addresses and puts loopback addresses last. */
-function dialable(addresses: readonly string[]): string[] {
-  const bare = addresses.map((address) => address.replace(/\/p2p\/[^/]+$/, ''));
-  const local = (address: string): number => (/^\/(ip4\/127\.|ip6\/::1\/)/.test(address) ? 1 : 0);
-  return [...new Set(bare)].sort((a, b) => local(a) - local(b));
+/**
+ * Merges the address lists of several nodes, without their peer ids. Each node's first address
+ * precedes any node's second, so that a list that is cut still names many nodes.
+ */
+function dialable(lists: readonly (readonly string[])[]): string[] {
+  const placed = lists.flatMap((list) =>
+    orderedByUse(list).map((address, place) => ({ address, place })),
+  );
+  const bare = placed
+    .sort((a, b) => a.place - b.place)
+    .map(({ address }) => address.replace(/\/p2p\/[^/]+$/, ''));
+  return orderedByUse([...new Set(bare)]);
 }
 
 export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
@@ -109,11 +118,11 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     return result.value;
   }
 
-  const addressesOf = (role: Role | null): string[] =>
+  const addressesOf = (role: Role | null): (readonly string[])[] =>
     directory
       .configuration()
       .members.filter((member) => role === null || member.role === role)
-      .flatMap(({ peerId }) =>
+      .map(({ peerId }) =>
         peerId === directory.self ? deps.addresses() : directory.infoOf(peerId).addresses,
       );
 
@@ -127,7 +136,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     const pair = authority();
     const { role, name, zone, ttlMs } = asked;
     if (name !== null) names.refuseTaken(name, null);
-    const addresses = dialable([...deps.addresses(), ...addressesOf('master')]);
+    const addresses = dialable([deps.addresses(), ...addressesOf('master')]);
     if (addresses.length === 0)
       throw new AgentError('unavailable', 'this node has no address that others could dial');
     const id = randomBytes(8).toString('hex');
@@ -196,7 +205,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
       certificate,
       ...keysOf(trust.authorities.credentials()),
       authority: newest.role === 'master' ? pair : null,
-      peers: dialable([...deps.addresses(), ...addressesOf(null)]).slice(0, peersSentMax),
+      peers: dialable([deps.addresses(), ...addressesOf(null)]).slice(0, peersSentMax),
     });
   }
 
