@@ -2,7 +2,7 @@
  * The entry point. It starts on Node 20 or newer and, if that version is not supported, re-runs the
  * command with the packaged Node 24. It must import nothing that Node 20 cannot load.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { nodesWanted, packagedNode, platformRefusal, runsOn } from './node-version.ts';
@@ -117,7 +117,9 @@ async function run(): Promise<void> {
 
 const refusal = platformRefusal(process.platform, process.arch);
 const fits = runsOn(process.versions.node);
-const other = fits ? null : packagedNode();
+const packaged = fits ? null : packagedNode();
+// An update may have linked this very Node as the packaged one, which would start itself for ever.
+const other = packaged !== null && realpathSync(packaged) !== process.execPath ? packaged : null;
 if (refusal !== null) {
   process.stderr.write(`bellwether: ${refusal}\n`);
   process.exitCode = 1;

@@ -39,21 +39,26 @@ const notPassedOn = new Set(
 );
 /** Other programs' variables that the agent reads. They may hold passwords. */
 const foreignVariable = /^((https?|no)_proxy|NODE_EXTRA_CA_CERTS|HF_ENDPOINT|OTEL_\w+)$/i;
-/** A service runs in another folder than the command did. */
-const paths = new Set([
-  'config',
-  'networkKeyFile',
-  'BELLWETHER_NETWORK_KEY_FILE',
-  'BELLWETHER_HTTP_TLS_CERT_FILE',
-  'BELLWETHER_HTTP_TLS_KEY_FILE',
-  'NODE_EXTRA_CA_CERTS',
-]);
+/** A URL with a login or a query. */
+const secretValue = /:\/\/[^/]*@|:\/\/.*\?/;
+/** The names of options and variables that hold a path. */
+const pathName = /^(config|networkKeyFile|NODE_EXTRA_CA_CERTS|BELLWETHER_\w+_(FILE|DIR))$/;
 
 const flagOf = (name: string): string =>
   `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 
-const textOf = (name: string, value: unknown): string =>
-  paths.has(name) ? resolve(String(value)) : String(value);
+/** A service runs in another folder than the command did, so a relative path becomes absolute. */
+function textOf(name: string, value: unknown): string {
+  const text = String(value);
+  const isRelative = pathName.test(name) && !/^(~\/|[a-z]+:\/\/)/i.test(text);
+  return isRelative ? resolve(text) : text;
+}
+
+const isOwnVariable = (name: string): boolean =>
+  name.startsWith('BELLWETHER_') && !notPassedOn.has(name);
+
+const isSecret = (name: string, value: string): boolean =>
+  foreignVariable.test(name) || (isOwnVariable(name) && secretValue.test(value));
 
 /** The arguments that run the agent with these options. */
 export function agentArguments({ options }: Pick<Service, 'options'>): string[] {
@@ -90,7 +95,7 @@ const environmentFileOf = ({ name }: Service, units: string): string =>
 /** Every user can read a unit's `Environment=` lines, so these go into a file for root alone. */
 const environmentText = ({ env }: Service): string =>
   Object.entries(env)
-    .filter(([name, value]) => foreignVariable.test(name) && value)
+    .filter(([name, value]) => value && isSecret(name, value))
     .map(([name, value]) => `${name}="${textOf(name, value).replace(/["\\`$]/g, '\\$&')}"\n`)
     .join('');
 
@@ -102,7 +107,7 @@ export function unitText(
   const [binary = '', ...args] = [...program, ...agentArguments(service)];
   const command = [unitArgument(binary), ...args.map(commandArgument)].join(' ');
   const variables = Object.entries(service.env)
-    .filter(([name, value]) => name.startsWith('BELLWETHER_') && value && !notPassedOn.has(name))
+    .filter(([name, value]) => value && isOwnVariable(name) && !isSecret(name, value))
     .map(([name, value]) => `Environment=${unitArgument(`${name}=${textOf(name, value)}`)}\n`);
   const user = service.user === undefined ? '' : `User=${service.user}\n`;
   // The daemons are in the unit's control group and outlive an agent that dies: systemd ends the

@@ -70,6 +70,9 @@ export function watchForEnd(parentPipe: boolean, hangsUp = hasTerminal()) {
       if (signals > 1) process.exit(exitCodes.failure);
       resolve({ reason: signal, exit: exitCodes.ok });
     });
+  // Rules for log rotation send these. Without a listener, the first opens Node's debugger, which
+  // takes no token, and the second ends the process.
+  for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => undefined);
   if (parentPipe) {
     // The parent holds the other end, and the kernel closes it even after kill -9.
     process.stdin.on('close', () => resolve({ reason: 'parent ended', exit: exitCodes.ok }));

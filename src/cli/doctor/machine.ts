@@ -3,6 +3,7 @@
  * changes nothing, and gives a remedy for each problem.
  */
 
+import { statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
 import { findBinary, installAdvice, shippedFile } from '../../daemons/binaries.ts';
@@ -143,6 +144,22 @@ async function freeSpaceFinding(folder: string): Promise<Finding> {
   return problem(what, detail, 'free some, or set data to another disk');
 }
 
+/** Linux's magic numbers of network file systems, from statfs(2). */
+const networkFileSystems: ReadonlyMap<number, string> = new Map([
+  [0x6969, 'NFS'],
+  [0x517b, 'SMB'],
+  [0xff534d42, 'SMB'],
+  [0xfe534d42, 'SMB'],
+]);
+
+/** SQLite's write-ahead log needs shared memory, which a network file system does not give. */
+export function fileSystemFindings(folder: string, type: number): Finding[] {
+  const name = networkFileSystems.get(type);
+  if (name === undefined) return [];
+  const detail = `${folder} is on ${name}, where the databases risk damage and lock errors`;
+  return [problem('file system', detail, 'set data to a folder on a local disk')];
+}
+
 export async function checkMachine(options: {
   readonly env: Io['env'];
   readonly folder: string;
@@ -152,10 +169,12 @@ export async function checkMachine(options: {
   const node = process.versions.node;
   // The manual is located because other remedies refer to its pages.
   const manual = shippedFile('docs');
+  const fileSystem = await statfs(folder).catch(() => null);
   return Promise.all([
     fine('Node', node),
     ...(manual === null ? [] : [fine('manual', manual)]),
     freeSpaceFinding(folder),
+    ...fileSystemFindings(folder, fileSystem?.type ?? 0),
     ...daemonTypes.map((type) => programFinding(type, env)),
     ...usualPorts.map((port) => portFinding(port, listening)),
   ]);

@@ -6,11 +6,15 @@ test.each([
   ['22.22.0', false],
   ['24.0.0', false],
   ['24.15.0', false],
-  ['24.16.0', true],
+  ['24.16.0', false],
+  ['24.18.0', false],
+  ['24.18.1', true],
+  ['24.19.0', true],
   ['24.21.0', true],
   ['25.9.0', false],
   ['26.0.0', false],
-  ['26.1.0', true],
+  ['26.5.0', false],
+  ['26.5.1', true],
   ['27.0.0', true],
 ])('Node %s runs the program: %s', (version, expected) => {
   expect(runsOn(version)).toBe(expected);

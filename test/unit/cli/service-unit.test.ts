@@ -156,3 +156,19 @@ test('the proxy and the CA file go along, in a file that only root can read', as
     mode: 0o600,
   });
 });
+
+test('a URL with a login goes into the file that only root can read', async () => {
+  const url = 'https://ann:hunter2@releases.example/bellwether.tgz';
+  const { unit, variables } = await installWhere([true], { BELLWETHER_UPDATE_SOURCE_FILE: url });
+  expect(unit).not.toContain('hunter2');
+  expect(variables).toEqual({ text: `BELLWETHER_UPDATE_SOURCE_FILE="${url}"\n`, mode: 0o600 });
+});
+
+test.each([
+  ['BELLWETHER_INDEX_MODEL_DIR', 'models', resolve('models')],
+  ['BELLWETHER_INDEX_API_KEY_FILE', 'key.txt', resolve('key.txt')],
+  ['BELLWETHER_UPDATE_SOURCE_FILE', 'next.tgz', resolve('next.tgz')],
+  ['BELLWETHER_UPDATE_SOURCE_FILE', 'https://a.example/b.tgz', 'https://a.example/b.tgz'],
+])('%s=%s names the same file in the service', (name, value, expected) => {
+  expect(lineOf(unitOf({ env: { [name]: value } }), 'Environment')).toBe(`${name}=${expected}`);
+});

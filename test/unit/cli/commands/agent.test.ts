@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { startAgainBy, watchForEnd } from '../../../../src/cli/commands/agent.ts';
 
-const signals = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
+const signals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
 let before: NodeJS.SignalsListener[][];
 
 beforeEach(() => {
@@ -24,6 +24,13 @@ test.each([
   process.emit('SIGHUP');
   const goesOn = turn('it goes on');
   expect(await Promise.race([ended.then(({ reason }) => reason), goesOn])).toBe(expected);
+});
+
+test.each(['SIGUSR1', 'SIGUSR2'] as const)('%s is received and ignored', async (signal) => {
+  const { ended } = watchForEnd(false);
+  // Without a listener, `emit` returns false, and Node would act on the signal itself.
+  expect(process.emit(signal)).toBe(true);
+  expect(await Promise.race([ended, turn('it goes on')])).toBe('it goes on');
 });
 
 test('an agent that runs since its join starts again as an agent, with the same options', () => {

@@ -6,7 +6,12 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { checkMachine, type Listening, usualPorts } from '../../../../src/cli/doctor/machine.ts';
+import {
+  checkMachine,
+  fileSystemFindings,
+  type Listening,
+  usualPorts,
+} from '../../../../src/cli/doctor/machine.ts';
 import { listeningPorts } from '../../../../src/daemons/port-table.ts';
 import { needs } from '../../../machine.ts';
 
@@ -94,4 +99,11 @@ test('a port that is taken for UDP alone is told as that', async (context) => {
   const about = (what: string) => found.find((finding) => finding.what === what);
   expect(about('port 4001 (ipfs)')).toMatchObject({ detail: 'free' });
   expect(about('port 4001/udp (ipfs)')).toMatchObject({ state: 'problem' });
+});
+
+test('a data folder on NFS is a problem, and one on ext4 is none', () => {
+  expect(fileSystemFindings('/mnt/data', 0x6969)).toMatchObject([
+    { state: 'problem', detail: expect.stringContaining('/mnt/data is on NFS') },
+  ]);
+  expect(fileSystemFindings('/mnt/data', 0xef53)).toEqual([]);
 });
