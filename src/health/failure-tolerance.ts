@@ -1,12 +1,15 @@
 /**
  * Computes how many more voters may fail before the cluster loses its quorum. Being alive is not
  * enough to count: a voter that has stopped voting, is in another epoch, or has a refused
- * certificate already takes part in no decision.
+ * certificate already takes part in no decision. Nor does a voter help a leader that it can't
+ * reach.
  */
+
 import type { PeerId } from '../base/brand.ts';
 import type { ErrorCode } from '../base/error.ts';
 import type { Configuration } from '../consensus/api.ts';
 import { isVoteless } from '../consensus/voter-liveness.ts';
+import type { Cut } from './rules/voter-links.ts';
 import type { MemberState } from './rules/watched-member.ts';
 
 export interface Voter {
@@ -41,5 +44,45 @@ export function spareVoters(
   return Math.min(spare(voters), spare(outgoing ?? voters));
 }
 
-export const failureTolerance = (...of: Parameters<typeof spareVoters>): number =>
-  Math.max(0, spareVoters(...of));
+export interface Electorate extends Pick<Configuration, 'voters' | 'outgoing'> {
+  /** Without it, every voter may lead. */
+  readonly members?: readonly { readonly peerId: PeerId; readonly leads: boolean }[];
+}
+
+/** The voters that may lead and have links to a majority. */
+export function possibleLeaders(
+  electorate: Electorate,
+  votes: (peer: PeerId) => boolean,
+  cuts: readonly Cut[],
+): PeerId[] {
+  const { voters, outgoing, members = [] } = electorate;
+  const mayLead = (peer: PeerId): boolean =>
+    members.find(({ peerId }) => peerId === peer)?.leads ?? true;
+  const isCut = (a: PeerId, b: PeerId): boolean =>
+    a !== b && cuts.some((cut) => cut.includes(a) && cut.includes(b));
+  return [...new Set([...voters, ...(outgoing ?? [])])]
+    .filter((peer) => votes(peer) && mayLead(peer))
+    .filter((peer) => spareVoters(electorate, (other) => votes(other) && !isCut(peer, other)) >= 0);
+}
+
+/** The number of voters that may fail, whichever they are. */
+export function failureTolerance(
+  electorate: Electorate,
+  votes: (peer: PeerId) => boolean,
+  cuts: readonly Cut[] = [],
+): number {
+  const spare = Math.max(0, spareVoters(electorate, votes));
+  if (cuts.length === 0) return spare;
+  const voting = [...new Set([...electorate.voters, ...(electorate.outgoing ?? [])])].filter(votes);
+
+  /** Whether a leader is left after the loss of any `count` further voters, from `from` on. */
+  function survives(lost: readonly PeerId[], count: number, from: number): boolean {
+    const isLeft = (peer: PeerId): boolean => voting.includes(peer) && !lost.includes(peer);
+    if (count === 0) return possibleLeaders(electorate, isLeft, cuts).length > 0;
+    return voting.every((peer, at) => at < from || survives([...lost, peer], count - 1, at + 1));
+  }
+
+  let tolerated = 0;
+  while (tolerated < spare && survives([], tolerated + 1, 0)) tolerated += 1;
+  return tolerated;
+}

@@ -4,6 +4,7 @@
  * members' records, runs the failure detector, and heals the mesh when the mesh score is low. All
  * queries are answered from memory.
  */
+
 import { randomInt } from 'node:crypto';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
@@ -31,6 +32,7 @@ import { meshComponent } from './rules/mesh-score.ts';
 import { createPublishSchedule } from './rules/publish-schedule.ts';
 import { createRecordTable } from './rules/record-table.ts';
 import { type Finding, type NodeScore, nodeScore } from './rules/score.ts';
+import { createUnlinkedWatch } from './rules/voter-links.ts';
 
 const measureEveryMs: Ms = 1000;
 const resourcesEveryMs: Ms = 5000;
@@ -88,6 +90,8 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   let lastHealAt: string | null = null;
   let leaving = false;
   let flapsUntilMs = startedMs;
+  const longUnlinked = createUnlinkedWatch();
+  let unlinked: PeerId[] = [];
   /** The watched members. Kept to skip the many directory changes that leave them the same. */
   let watched: readonly unknown[] = [];
 
@@ -174,6 +178,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         version: version?.slice(0, 64) ?? null,
       })),
       ...deps.extraFields(),
+      ...(unlinked.length > 0 && { unlinked }),
       leaving,
       accused: detector.accusations().map((one) => ({ ...one })),
     };
@@ -223,6 +228,18 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     healMesh(why).catch((error: unknown) => deps.onFailure('the mesh was not healed', error));
   }
 
+  function watchVoterLinks(): void {
+    const { voters } = directory.configuration();
+    const links = voters.includes(self) ? mesh.links() : null;
+    const isLinked = (peer: PeerId): boolean =>
+      links?.some(({ peerId, connected, silent }) => peerId === peer && connected && !silent) ??
+      true;
+    const before = unlinked;
+    const missing = voters.filter((peer) => peer !== self && alive(peer) && !isLinked(peer));
+    unlinked = longUnlinked(missing, nowMs());
+    if (unlinked.join() !== before.join()) publisher.soon();
+  }
+
   function tick(): void {
     readResources().catch((error: unknown) =>
       deps.onFailure('the resource usage of this machine could not be read', error),
@@ -238,6 +255,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         reasons: own.reasons.map(({ component, code }) => `${component}: ${code}`),
       });
     healWhereNeeded();
+    watchVoterLinks();
     const due = schedule.due(graded(), watched.length, nowMs());
     if (due !== null) publisher.soon(due === 'news');
   }

@@ -2,6 +2,7 @@
  * Wires together a node's cluster-wide settings, alerts and history. One loop reads the shared rows
  * and evaluates the rules every second, and takes a sample for the history every ten.
  */
+
 import { join } from 'node:path';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
@@ -11,6 +12,7 @@ import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { failureTolerance } from '../health/failure-tolerance.ts';
 import { recordLastsMs } from '../health/rules/publish-schedule.ts';
+import { cutsAmong } from '../health/rules/voter-links.ts';
 import type { LiveConfig } from '../node/config/cluster-settings.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
@@ -68,13 +70,14 @@ function recordOf({ health, node }: MonitoringDeps, peer: PeerId): HealthGossip 
 
 function factsOf(deps: MonitoringDeps): Facts {
   const configuration = deps.node.directory.configuration();
+  const cuts = cutsAmong(configuration.voters, deps.health.of);
   const { underReplicated = null, checking = null, unknown = [] } = deps.replication() ?? {};
   return {
     self: deps.live.config.nodeId,
     wallMs: deps.clock.wallMs(),
     leaderless: deps.leaderless(),
     voters: configuration.voters.length,
-    failureTolerance: failureTolerance(configuration, deps.votes),
+    failureTolerance: failureTolerance(configuration, deps.votes, cuts),
     // A new leader's count is too low until it has checked every pin.
     underReplicated: underReplicated === 0 && checking ? null : underReplicated,
     overdue: unknown.filter(({ overdue }) => overdue),

@@ -6,6 +6,7 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
+import { cutsAmong } from '../health/rules/voter-links.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
 import type { Replication } from '../replication/api.ts';
@@ -110,6 +111,7 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     adding,
     replication: deps.need,
     isAlive,
+    cuts: () => cutsAmong(node.directory.configuration().voters, deps.health.of),
   });
   const proposeOptions = { idempotency: null, timeoutMs: proposeTimeoutMs };
   const networkKeys = createNetworkKeys({

@@ -10,6 +10,7 @@ import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { Pause } from '../catalog/query-operations.ts';
 import { whyGone } from '../consensus/departures.ts';
+import type { Cut } from '../health/rules/voter-links.ts';
 import type { Config } from '../node/config/config.ts';
 import type { Node } from '../node/node.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
@@ -47,6 +48,7 @@ export interface OperationsDeps {
   readonly leader: () => LeaderAnswer;
   /** As far as this node knows: it has neither failed nor stopped. */
   readonly isAlive: (peer: PeerId) => boolean;
+  readonly cuts: () => readonly Cut[];
   readonly event: EmitEvent;
   /** The newest events of this node, oldest first. */
   readonly events: () => readonly AgentEvent[];
@@ -114,6 +116,7 @@ export function createOperations(
     reservation: async () => (await maintenanceState.read()).stopping,
     propose: (command, timeoutMs) =>
       replica.proposer.propose(command, { idempotency: null, timeoutMs }),
+    cuts: deps.cuts,
     leaseMs: deps.config.timing.leaseMs,
     nowMs: () => clock.now().monoMs,
     holding: (peer, waitMs) => deps.replication().holding(peer, waitMs),

@@ -5,13 +5,16 @@
  * log grants it to one member at a time, and no other member may stop until that one is back or its
  * reservation has expired.
  */
+
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { StopReservationRow } from '../catalog/query-operations.ts';
-import { quorumWithout } from '../consensus/voter-liveness.ts';
+import { type QuorumWithout, quorumWithout } from '../consensus/voter-liveness.ts';
+import { possibleLeaders } from '../health/failure-tolerance.ts';
+import type { Cut } from '../health/rules/voter-links.ts';
 import type { Node } from '../node/node.ts';
 import type { StopImpact } from '../replication/leader/api.ts';
-import { atRisk, boundText, whyUnsafe } from '../replication/plan/safety.ts';
+import { atRisk, boundText, type SafetyReason, whyUnsafe } from '../replication/plan/safety.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
@@ -32,6 +35,7 @@ export interface SafetyDeps {
   readonly leaseMs: Ms;
   readonly nowMs: () => Ms;
   readonly holding: (peer: PeerId, waitMs: Ms) => Promise<StopImpact>;
+  readonly cuts: () => readonly Cut[];
   /** The stop reservation in the local catalog. */
   readonly reservation: () => Promise<StopReservationRow | null>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
@@ -87,6 +91,17 @@ export function createSafety(deps: SafetyDeps): Safety {
     return { code: 'reserved', detail };
   }
 
+  /** A reason if enough voters would be left, but none that may lead has links to a majority. */
+  function whyUnlinked({ peer, voters, sound }: QuorumWithout): SafetyReason[] {
+    const cuts = deps.cuts();
+    if (cuts.length === 0 || !voters.includes(peer)) return [];
+    const stays = (voter: PeerId): boolean => voter !== peer && sound.has(voter);
+    if (possibleLeaders(directory.configuration(), stays, cuts).length > 0) return [];
+    const pairs = cuts.map((cut) => cut.map((voter) => directory.nameOf(voter)).join(' and '));
+    const detail = `no leader would reach a majority: there is no link between ${pairs.join(', ')}`;
+    return [{ code: 'quorum', detail }];
+  }
+
   async function answer(peer: PeerId, waitMs: Ms): Promise<SafetyAnswer> {
     const reservedBy = async () => taken(reservationClock.inForce(await deps.reservation()), peer);
     const impact = await holding(peer, (await reservedBy()) === null ? waitMs : 0);
@@ -97,6 +112,7 @@ export function createSafety(deps: SafetyDeps): Safety {
     if (replica.mayAct() === null) return nobody(term);
     const votes = quorumWithout(peer, status, { self, leaseMs, nowMs: nowMs() });
     const reasons = whyUnsafe({ ...votes, ...impact });
+    if (!reasons.some(({ code }) => code === 'quorum')) reasons.unshift(...whyUnlinked(votes));
     return {
       acting: true,
       term,

@@ -7,9 +7,9 @@ import { createPrng } from '../base/prng.ts';
 import type { PinGroup } from '../catalog/query-monitoring.ts';
 import type { Configuration } from '../consensus/api.ts';
 import { healthyFrom } from '../consensus/leader-fitness.ts';
-import { isVoter, verdict } from '../consensus/quorum.ts';
 import { precedes } from '../consensus/state.ts';
-import { failureTolerance } from '../health/failure-tolerance.ts';
+import { failureTolerance, possibleLeaders } from '../health/failure-tolerance.ts';
+import type { Cut } from '../health/rules/voter-links.ts';
 import { isVerified } from '../replication/plan/copy-state.ts';
 import type { Claim, NodeView } from '../replication/plan/observed.ts';
 import { clusterOf, pinCopiesOf } from '../replication/plan/pin-copies.ts';
@@ -47,19 +47,24 @@ export function electionAfter(
   halves: Pick<Configuration, 'voters' | 'outgoing'>,
   members: readonly AssumedMember[],
   leader: PeerId | null,
+  cuts: readonly Cut[] = [],
 ): ElectionOutcome {
   const left = members.filter(({ isGone, canVote }) => !isGone && canVote);
   const votes = (peer: PeerId): boolean => left.some(({ peerId }) => peerId === peer);
-  if (verdict(halves, votes) !== 'won') return { quorum: false, leader: null, failureTolerance: 0 };
+  const { voters, outgoing } = halves;
+  if (possibleLeaders({ voters, outgoing }, votes, cuts).length === 0)
+    return { quorum: false, leader: null, failureTolerance: 0 };
+  const electorate = { voters, outgoing, members };
+  const possible = possibleLeaders(electorate, votes, cuts);
   const candidates = left
-    .filter(({ leads, peerId }) => leads && isVoter(halves, peerId))
+    .filter(({ peerId }) => possible.includes(peerId))
     .sort((a, b) => (precedes(a, b) ? -1 : 1));
   const winner =
     candidates.find(({ peerId }) => peerId === leader) ?? candidates.find(isFit) ?? candidates[0];
   return {
     quorum: true,
     leader: winner ?? null,
-    failureTolerance: failureTolerance(halves, votes),
+    failureTolerance: failureTolerance(electorate, votes, cuts),
   };
 }
 

@@ -10,6 +10,7 @@ import { AgentError } from '../base/error.ts';
 import { listOf, plural } from '../base/words.ts';
 import type { PinGroup } from '../catalog/query-monitoring.ts';
 import type { HealthWatch } from '../health/api.ts';
+import { cutsAmong } from '../health/rules/voter-links.ts';
 import type { Node } from '../node/node.ts';
 import type { Replication, ReplicationSummary } from '../replication/api.ts';
 import { isStoring } from '../replication/plan/observed.ts';
@@ -199,7 +200,9 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       const members = known.map((member) => assume(member, lose));
       const down = members.filter(({ isGone, name }) => isGone && !lose.includes(name));
       const halves = directory.configuration();
-      const { leader, ...election } = electionAfter(halves, members, leadership.view().leader);
+      const cuts = cutsAmong(halves.voters, deps.health.of);
+      const leading = leadership.view().leader;
+      const { leader, ...election } = electionAfter(halves, members, leading, cuts);
       const { sums, knowsGaps, sizeNotes } = await queued(() =>
         countPins(members, leader !== null, signal),
       );

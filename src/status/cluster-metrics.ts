@@ -10,7 +10,7 @@ import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import type { Mode } from './mode.ts';
-import { type VotingInput, votes } from './status-page.ts';
+import { toleranceOf, type VotingInput, votes } from './status-page.ts';
 
 export interface FigureSources {
   readonly leader: () => LeaderAnswer;
@@ -38,7 +38,7 @@ function reportVoters(metrics: AgentMetrics, voting: () => VotingInput): void {
     flag(spare() >= 0),
   );
   metrics.gauge('failure_tolerance', 'Voters that may still fail without losing the quorum', () =>
-    Math.max(0, spare()),
+    toleranceOf(voting()),
   );
 }
 

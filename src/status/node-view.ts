@@ -12,7 +12,12 @@ import type { HealthWatch } from '../health/api.ts';
 import type { Alert } from '../monitoring/api.ts';
 import { incidentsOf } from '../monitoring/rules/incidents.ts';
 import type { Config } from '../node/config/config.ts';
-import { engineWarnings, type Warning, warningsOf } from '../node/config/warnings.ts';
+import {
+  engineWarnings,
+  majorityWarnings,
+  type Warning,
+  warningsOf,
+} from '../node/config/warnings.ts';
 import type { Node } from '../node/node.ts';
 import { clusterWallMs, majorityMs } from '../node/replica/cluster-clock.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
@@ -239,6 +244,10 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       refusalLog: node.refusalLog,
       warnings: [
         ...warningsOf(deps.config, members, zoneAtStart, undialable),
+        ...majorityWarnings(
+          members,
+          members.filter(({ peerId }) => voters.includes(peerId)),
+        ),
         ...engineWarnings(deps.config, deps.kuboDown()),
         ...deps.warnings(),
         ...incidentWarnings(deps.events(), deps.clock.wallMs()),

@@ -6,7 +6,7 @@ import { isStoring } from '../replication/plan/observed.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import { within } from '../system/deadline.ts';
 import type { StatusPage } from './status-document.ts';
-import { currentRecordOf, type StatusInput, votes } from './status-page.ts';
+import { currentRecordOf, cutsOf, type StatusInput, votes } from './status-page.ts';
 
 /** The outlook reads every placement, so requests share one for this long. */
 const outlookMsMax: Ms = 1000;
@@ -77,6 +77,7 @@ export function createSituationReader(
         canVote: voters.has(member.name) && votes(input, member.peerId),
         record: currentRecordOf(input, member.peerId),
       })),
+      cuts: cutsOf(input).map((cut) => cut.map((peer) => input.directory.nameOf(peer))),
       strays: page.cluster.strays.map(({ name }) => name),
       pause: paused && { by: paused.owner, reason: paused.reason, forMs: ageOf(paused.sinceMs) },
       repairGraceMs: deps.repairGraceMs(),

@@ -14,6 +14,7 @@ import type { MemberHealth } from '../health/api.ts';
 import { canVote, failureTolerance } from '../health/failure-tolerance.ts';
 import { gradeOf } from '../health/rules/grade.ts';
 import { recordLastsMs } from '../health/rules/publish-schedule.ts';
+import { type Cut, cutsAmong } from '../health/rules/voter-links.ts';
 import type { Warning } from '../node/config/warnings.ts';
 import type { MemberFile } from '../node/datadir/data-folder.ts';
 import type { Stray } from '../node/membership/strays.ts';
@@ -166,6 +167,12 @@ export function votes(input: VotingInput, peer: PeerId): boolean {
   });
 }
 
+export const cutsOf = (input: VotingInput): Cut[] =>
+  cutsAmong(input.consensus.configuration.voters, input.healthOf);
+
+export const toleranceOf = (input: VotingInput): number =>
+  failureTolerance(input.consensus.configuration, (peer) => votes(input, peer), cutsOf(input));
+
 function electionPart(input: StatusInput): Answer<'Election'> {
   const { consensus, directory } = input;
   const { voters, outgoing, members } = consensus.configuration;
@@ -195,7 +202,7 @@ function electionPart(input: StatusInput): Answer<'Election'> {
       .filter((peer) => !voting.has(peer))
       .map((peer) => ({ ...row(peer), state: input.healthOf(peer).state })),
     quorum: voters.length === 0 ? 0 : quorum,
-    failureTolerance: failureTolerance(consensus.configuration, (peer) => votes(input, peer)),
+    failureTolerance: toleranceOf(input),
   };
 }
 

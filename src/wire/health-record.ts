@@ -84,6 +84,8 @@ export const healthGossipSchema = z.looseObject({
   /** Whether others can dial it, and who could not; null: not known. */
   dialable: z.boolean().nullable().optional(),
   notDialledBy: z.array(z.string().min(1).max(128)).max(8).optional(),
+  /** The running voters to which this voter has long had no link. Left out if there is none. */
+  unlinked: z.array(z.string().min(1).max(128)).max(16).optional(),
   /** The private network's keys in force, by fingerprint; an older program doesn't say. */
   networkKeys: z
     .looseObject({

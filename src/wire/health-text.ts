@@ -75,6 +75,7 @@ export const warningTitle = phrasesOf(
     'only-leader': 'Only one node can lead',
     'only-master': 'Only one master',
     'content-not-announced': 'Content port not announced',
+    'zone-holds-majority': 'One zone holds the majority',
     'zone-not-certified': 'Zone not certified',
     'not-dialable': 'Cannot be dialled',
     'stored-twice': 'Content stored twice',

@@ -3,10 +3,10 @@
  * slow. Ends with 0 if they cope. It changes the packet filter and the loopback card, so it must
  * run in a network of its own (run-bad-links.ts). Takes a scenario, and a program for one agent.
  */
-import { deepEqual, equal, ok } from 'node:assert/strict';
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
 import { networkInterfaces } from 'node:os';
 import { line } from '../chaos/shell.ts';
-import { type Cluster, getJson, until } from './cluster.ts';
+import { type Cluster, getJson, type Page, until } from './cluster.ts';
 import { createMixedCluster } from './mixed-cluster.ts';
 import { addFile, copiesOn, pinOf } from './pins.ts';
 
@@ -58,7 +58,11 @@ async function dropPacketsOf(ports: readonly number[]): Promise<void> {
 }
 
 interface Troubles {
-  readonly incidents: readonly { readonly code: string; readonly text: string }[];
+  readonly incidents: readonly {
+    readonly code: string;
+    readonly nodes: string[];
+    readonly text: string;
+  }[];
   readonly health: { readonly state: string };
 }
 
@@ -126,6 +130,51 @@ async function forgottenMeshConnection(): Promise<void> {
   await untilTold(cluster, 'worker-1', words, false);
 }
 
+/** The leader reaches both followers, so nothing is wrong until it stops. */
+async function cutBetweenFollowers(): Promise<void> {
+  const cluster = await start(['master-1', 'worker-1', 'worker-2'], 'worker-2');
+  await cluster.voters(3);
+  await cluster.leads('master-1');
+  const pair = ['worker-1', 'worker-2'] as const;
+  const { url } = cluster.node('master-1');
+  const untilStopIs = (status: number): Promise<string> =>
+    until(
+      `safe-to-stop answers ${status}`,
+      async () => {
+        const response = await fetch(`${url}/safe-to-stop`);
+        const text = await response.text();
+        return response.status === status ? text : null;
+      },
+      patience,
+    );
+  await untilStopIs(200);
+
+  type Listed = { members: { name: string; addresses: string[] }[] };
+  const { members = [] } = (await getJson<Listed>(`${url}/status`)) ?? {};
+  for (const { name, addresses } of members.filter((one) => one.name !== 'master-1')) {
+    const port = /\/tcp\/(\d+)/.exec(addresses[0] ?? '')?.[1];
+    ok(port, `${name} has an address`);
+    await line(`iptables -w -A INPUT -p tcp --syn --dport ${port} -j DROP`);
+  }
+  await dropPacketsOf(await connectionsOf(cluster, pair, 'mesh'));
+  const page = await until(
+    'the leader names the cut',
+    async () => {
+      const status = await getJson<Troubles & Page>(`${url}/status`);
+      return status?.incidents.some(({ code }) => code === 'link-cut') ? status : null;
+    },
+    patience,
+  );
+  const incident = page.incidents.find(({ code }) => code === 'link-cut');
+  deepEqual(incident?.nodes.toSorted(), pair);
+  equal(page.election.failureTolerance, 0);
+  match(await untilStopIs(503), /no link between worker-\d and worker-\d/);
+
+  await line('iptables -w -F INPUT');
+  await untilStopIs(200);
+  await cluster.voters(3);
+}
+
 /** One block takes twice as long as a connection may be silent. */
 async function slowContentConnection(older: string): Promise<void> {
   const pair = ['master-1', 'worker-1'] as const;
@@ -161,6 +210,7 @@ async function slowContentConnection(older: string): Promise<void> {
 const scenarios = {
   content: forgottenContentConnection,
   mesh: forgottenMeshConnection,
+  cut: cutBetweenFollowers,
   'slow-to': () => slowContentConnection('worker-1'),
   'slow-from': () => slowContentConnection('master-1'),
 };

@@ -6,3 +6,6 @@ test('a content connection that loses every packet is reported and replaced', (c
 
 test('a mesh connection that loses every packet is reported and replaced', (context) =>
   runBadLinks(context, 'mesh'));
+
+test("a cut between two followers is an incident, and the leader's stop is refused", (context) =>
+  runBadLinks(context, 'cut'));

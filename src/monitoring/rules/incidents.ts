@@ -59,6 +59,8 @@ export interface Situation {
   readonly quorum: number;
   readonly failureTolerance: number;
   readonly members: readonly MemberSituation[];
+  /** The names of each two running voters without a link. */
+  readonly cuts?: readonly (readonly string[])[];
   /** Members in another epoch. */
   readonly strays: readonly string[];
   readonly pause: { readonly by: string; readonly reason: string; readonly forMs: Ms } | null;
@@ -303,6 +305,20 @@ function membersDown(situation: Situation): Incident[] {
   return [{ ...base, severity: isPlanned ? 'info' : 'critical', text }];
 }
 
+function linksCut({ cuts = [], failureTolerance }: Situation): Incident[] {
+  if (cuts.length === 0) return [];
+  const isLast = failureTolerance === 0;
+  const text = textOf([
+    ...cuts.map((names) => `${listOf(names)} run, but have no link to each other.`),
+    isLast && 'If one more voter fails, there may be no leader.',
+    'Check the route and the firewalls between them, for the mesh port in both directions.',
+  ]);
+  const nodes = [...new Set(cuts.flat())];
+  return [
+    { code: 'link-cut', severity: isLast ? 'critical' : 'warning', nodes, forMs: null, text },
+  ];
+}
+
 /** Each try of a daemon that keeps crashing is a start. Its alert lasts through those. */
 function daemonsOf(situation: Situation, member: MemberSituation): HealthGossip['daemons'] {
   const { detail = '' } = alertOf(situation, 'daemon-down', member.name) ?? {};
@@ -449,7 +465,7 @@ function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[
   const down = namesOf(situation.members.filter(isDown));
   const isTold = ({ rule, node }: OpenAlert): boolean =>
     rulesCovered.includes(rule) ||
-    (rule === 'no-failure-tolerance' && down.length > 0) ||
+    (rule === 'no-failure-tolerance' && (down.length > 0 || Boolean(situation.cuts?.length))) ||
     (rule === 'storage-damage' && told.some(({ nodes }) => nodes.includes(node ?? ''))) ||
     // The last figures of a member that is down are not current.
     down.includes(node ?? '');
@@ -568,6 +584,7 @@ export function incidentsOf(situation: Situation): Incident[] {
   const faults = [
     ...degraded(situation),
     ...membersDown(situation),
+    ...linksCut(situation),
     ...daemonsDown(situation),
     ...ofStores,
     ...storesFull(situation),

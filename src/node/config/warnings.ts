@@ -126,3 +126,15 @@ export function engineWarnings(
     },
   ];
 }
+
+/** Warns if the members span zones, and the loss of one would cost the quorum. */
+export function majorityWarnings(members: readonly Member[], voters: readonly Member[]): Warning[] {
+  if (voters.length < 3 || new Set(members.map(({ zone }) => zone)).size < 2) return [];
+  return [...Map.groupBy(voters, ({ zone }) => zone)]
+    .filter(([, inZone]) => 2 * inZone.length >= voters.length)
+    .map(([zone, { length }]) => ({
+      code: 'zone-holds-majority',
+      detail: `zone ${zone} has ${length} of ${voters.length} voters, so its loss costs the quorum`,
+      remedy: 'join masters, workers or a witness in other zones; it takes at least three zones',
+    }));
+}

@@ -24,6 +24,7 @@ function alone(votes: boolean, over: object = {}) {
     adding: () => state.adding,
     replication: () => ({ holdsCopies: async () => state.copies > 0 }),
     onLeft: async () => void left.push('left'),
+    cuts: () => [],
   } as unknown as OperationsDeps);
   return { state, left, operations };
 }
@@ -102,6 +103,7 @@ test('what relies on a draining node is unknown without a leader or a report', a
     clock: { now: () => ({ monoMs: 0, skippedMs: 0 }) },
     maintenanceState: { read: async () => ({ drains, stopping: null }) },
     replication: () => ({ holding: async () => ({ held, allocated: 4 }) }),
+    cuts: () => [],
   } as unknown as OperationsDeps);
   const unknown = { draining: true, drained: false, pinsAtRisk: null };
   expect(await drainState('w1')).toMatchObject({ ...unknown, allocated: null });
@@ -150,6 +152,7 @@ function leaderOfThree() {
         allocated: 1,
       }),
     }),
+    cuts: () => [],
   } as unknown as OperationsDeps);
   const ask = async (peer: string, force?: boolean) =>
     served.get('leave')?.(peer, encodeNodeMessage({ by: 'op', force }));

@@ -63,6 +63,7 @@ function leader({ voters, progress }: Cluster = { voters: ['m1'], progress: [] }
     leaseMs: 1000,
     nowMs: () => 0,
     reservation: async () => null,
+    cuts: () => [],
     holding: async () => ({ held: [], allocated: 0 }),
     propose: async (command) => {
       proposed.push('peer' in command ? String(command.peer) : '');

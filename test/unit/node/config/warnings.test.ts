@@ -1,7 +1,7 @@
 /** Single machines and settings that will be missed, before they are. */
 import { expect, test } from 'vitest';
 import type { Config } from '../../../../src/node/config/config.ts';
-import { warningsOf } from '../../../../src/node/config/warnings.ts';
+import { majorityWarnings, warningsOf } from '../../../../src/node/config/warnings.ts';
 import { type Role, rightsOf } from '../../../../src/wire/member.ts';
 
 const config = { announce: [], content: { port: 0 }, role: 'master' } as unknown as Config;
@@ -63,4 +63,16 @@ test('a zone that only the configuration knows of is told, with the way to make 
   expect(told('b')).toMatchObject([{ code: 'zone-not-certified' }]);
   expect(told('b', 'b')).toEqual([]); // the certificate was changed since the start
   expect(told('b')[0]?.remedy).toContain('role set m1 master --zone b');
+});
+
+test.each([
+  ['aab', 'aab', ['zone a has 2 of 3 voters, so its loss costs the quorum']],
+  ['aaab', 'aaa', ['zone a has 3 of 3 voters, so its loss costs the quorum']],
+  ['aabc', 'abc', []],
+  ['aaa', 'aaa', []],
+])('members in the zones %s with voters in %s', (all, voting, expected) => {
+  const inZones = (zones: string) =>
+    [...zones].map((zone) => ({ name: zone, role: 'master' as const, leads: true, zone }));
+  const warnings = majorityWarnings(inZones(all), inZones(voting));
+  expect(warnings.map(({ detail }) => detail)).toEqual(expected);
 });

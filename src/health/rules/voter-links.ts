@@ -1,0 +1,43 @@
+/**
+ * Finds the links that are cut between voters. The failure detector can't, because it acquits a
+ * member that any third one reaches. Each voter publishes the voters to which it has no link.
+ */
+import type { Ms, PeerId } from '../../base/brand.ts';
+import type { HealthGossip } from '../../wire/health-record.ts';
+import type { MemberState } from './watched-member.ts';
+
+/** A link that is being replaced is gone for a moment. */
+const cutAfterMs: Ms = 10_000;
+
+/** Two running voters without a link. */
+export type Cut = readonly [PeerId, PeerId];
+
+/**
+ * Returns a function that takes the voters without a link now, and gives those that long had none.
+ */
+export function createUnlinkedWatch(): (missing: readonly PeerId[], nowMs: Ms) => PeerId[] {
+  let sinceMs = new Map<PeerId, Ms>();
+  return (missing, nowMs) => {
+    sinceMs = new Map(missing.map((peer) => [peer, sinceMs.get(peer) ?? nowMs]));
+    return [...sinceMs].filter(([, since]) => nowMs - since >= cutAfterMs).map(([peer]) => peer);
+  };
+}
+
+interface Known {
+  readonly state: MemberState;
+  readonly record: Pick<HealthGossip, 'unlinked'> | null;
+}
+
+/** The word of one side is enough, since releases before 0.5 publish none. */
+export function cutsAmong(voters: readonly PeerId[], healthOf: (peer: PeerId) => Known): Cut[] {
+  const running = voters.flatMap((peer) => {
+    const { state, record } = healthOf(peer);
+    return state === 'alive' ? { peer, unlinked: record?.unlinked ?? [] } : [];
+  });
+  return running.flatMap((one, at) =>
+    running
+      .slice(at + 1)
+      .filter((other) => one.unlinked.includes(other.peer) || other.unlinked.includes(one.peer))
+      .map((other): Cut => [one.peer, other.peer]),
+  );
+}
