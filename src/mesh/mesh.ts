@@ -357,6 +357,12 @@ async function startHost(host: Host): Promise<void> {
   } catch (cause) {
     const text = errorText(cause);
     // libp2p puts the stack of each listener's error into its message.
+    const [, absent] =
+      /EADDRNOTAVAIL: address not available (\S+?)(?::\d+)?\s/.exec(`${text}\n`) ?? [];
+    if (absent !== undefined) {
+      const why = `meshHost is ${absent}, but this machine has no such address now`;
+      throw new AgentError('port-in-use', why, { cause });
+    }
     const [, address, port] = /EADDRINUSE: address already in use (\S+):(\d+)/.exec(text) ?? [];
     if (port === undefined) throw cause;
     const taken = `port ${port} of ${address} is in use; give another one with --mesh-port`;

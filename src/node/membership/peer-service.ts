@@ -58,6 +58,11 @@ export interface PeerService extends RequestServer {
   readonly pace: ProposalLimiter;
   /** One watcher, for as long as the agent runs. */
   watch(watcher: PeerWatcher): void;
+  /**
+   * Gives the watcher the peer's last health record again. The mesh delivers each record once,
+   * which may be before the watcher is there or knows that peer as a member.
+   */
+  replayHealth(peer: PeerId): void;
 }
 
 /** Refusals of a peer's identity, as opposed to its message. */
@@ -83,6 +88,8 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
   const greeted = new Map<PeerId, number>();
   let watcher: PeerWatcher | null = null;
   const unauthenticated = new Map<PeerId, number>();
+  /** Has at most one record for each certified peer. */
+  const lastHealth = new Map<PeerId, { record: Gossip; publishedMs: Ms }>();
 
   function greet(peer: PeerId): void {
     const nowMs = clock.now().monoMs;
@@ -181,6 +188,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
       else directory.wallTime(from, atMs, monoMs);
       if (record.type === 'health' && record.reasons.some(({ code }) => code === 'identity-clash'))
         deps.clashes().noteReport(from, monoMs - ageMs);
+      if (record.type === 'health') lastHealth.set(from, { record, publishedMs: monoMs - ageMs });
       watcher?.onGossip(from, record, monoMs - ageMs);
     } catch (thrown) {
       metrics.count('gossip_refused');
@@ -229,6 +237,10 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
     serve: (name, need, answer) => answers.set(name, { need, answer }),
     watch: (next) => {
       watcher = next;
+    },
+    replayHealth: (peer) => {
+      const last = lastHealth.get(peer);
+      if (last !== undefined) watcher?.onGossip(peer, last.record, last.publishedMs);
     },
     handlers: {
       knows: (peer) => deps.trust().judge(peer).refusal === null || deps.directory().isMember(peer),

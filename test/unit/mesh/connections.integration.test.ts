@@ -168,6 +168,13 @@ test('a taken port is one clear error', async () => {
   });
 });
 
+test('an address that the machine lacks is one clear error', async () => {
+  const listen = ['/ip4/192.0.2.1/tcp/4101'];
+  await expect(cluster.node({}, { listen })).rejects.toMatchObject({
+    message: 'meshHost is 192.0.2.1, but this machine has no such address now',
+  });
+});
+
 test('another network key is told to both sides; a knock on the port is no attempt', async () => {
   const node = await cluster.node();
   const other = await cluster.node({}, { networkKey: '2e'.repeat(32) });

@@ -255,6 +255,23 @@ test('what was relayed is as old as it is, even where its speaker’s clock is w
   expect(saidMs).toEqual([-20 * minuteMs, 10_000, 20_000]);
 });
 
+test('a health record that came before the watcher is given to it later, with its age', async () => {
+  const { service, pass } = await setUp({});
+  const health = encodeGossip('health', { type: 'health', score: 77, reasons: [] });
+  pass(5);
+  service.handlers.onGossip('w1', 'health', health, startedAtMs + 5);
+  pass(1000);
+  const given: unknown[] = [];
+  service.watch({
+    onMessage: () => undefined,
+    onLink: () => undefined,
+    onGossip: (...said) => given.push(said),
+  });
+  service.replayHealth('w1');
+  service.replayHealth('w2');
+  expect(given).toMatchObject([['w1', { score: 77 }, 5]]);
+});
+
 test('a word that its own key runs twice is noted, and nothing else that a node says', async () => {
   const { service, clashWords, pass } = await setUp({});
   pass(7);
