@@ -24,3 +24,7 @@ export const freeBytesOf = async (folder: string): Promise<number> =>
   (await diskSpaceOf(folder)).freeBytes;
 
 export const freeBytesOfSync = (folder: string): number => spaceIn(statfsSync(folder)).freeBytes;
+
+/** The magic number of the folder's file system. */
+export const fileSystemTypeOf = async (folder: string): Promise<number> =>
+  (await statfs(folder)).type;

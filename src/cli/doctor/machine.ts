@@ -3,12 +3,11 @@
  * changes nothing, and gives a remedy for each problem.
  */
 
-import { statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
 import { findBinary, installAdvice, shippedFile } from '../../daemons/binaries.ts';
 import { ownerOf, type Protocol } from '../../daemons/proc.ts';
-import { freeBytesOf } from '../../system/disk-space.ts';
+import { fileSystemTypeOf, freeBytesOf } from '../../system/disk-space.ts';
 import { run } from '../../system/run.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
 import type { Io } from '../io.ts';
@@ -144,7 +143,7 @@ async function freeSpaceFinding(folder: string): Promise<Finding> {
   return problem(what, detail, 'free some, or set data to another disk');
 }
 
-/** Linux's magic numbers of network file systems, from statfs(2). */
+/** Linux's magic numbers of network file systems. */
 const networkFileSystems: ReadonlyMap<number, string> = new Map([
   [0x6969, 'NFS'],
   [0x517b, 'SMB'],
@@ -169,12 +168,12 @@ export async function checkMachine(options: {
   const node = process.versions.node;
   // The manual is located because other remedies refer to its pages.
   const manual = shippedFile('docs');
-  const fileSystem = await statfs(folder).catch(() => null);
+  const fileSystemType = await fileSystemTypeOf(folder);
   return Promise.all([
     fine('Node', node),
     ...(manual === null ? [] : [fine('manual', manual)]),
     freeSpaceFinding(folder),
-    ...fileSystemFindings(folder, fileSystem?.type ?? 0),
+    ...fileSystemFindings(folder, fileSystemType),
     ...daemonTypes.map((type) => programFinding(type, env)),
     ...usualPorts.map((port) => portFinding(port, listening)),
   ]);

@@ -35,7 +35,9 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
   let unvouchedSinceMs: Ms | null = null;
   /** When the work that ends that last advanced; null if it has not. */
   let advancedMs: Ms | null = null;
-  /** This node has stored a state since the last entry, so the next is probably that of the edit. */
+  /**
+   * This node has stored a state since the last entry, so the next is probably that of the edit.
+   */
   let expectsEdit = false;
 
   const added = createAddedCopies(options.limits.unsettledAdds);
