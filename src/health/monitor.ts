@@ -235,7 +235,10 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       links?.some(({ peerId, connected, silent }) => peerId === peer && connected && !silent) ??
       true;
     const before = unlinked;
-    const missing = voters.filter((peer) => peer !== self && alive(peer) && !isLinked(peer));
+    // A peer behind a cut is suspected now and then, until an indirect probe acquits it.
+    const isRunning = (peer: PeerId): boolean =>
+      alive(peer) || detector.view(peer)?.state === 'suspect';
+    const missing = voters.filter((peer) => isRunning(peer) && !isLinked(peer));
     unlinked = longUnlinked(missing, nowMs());
     if (unlinked.join() !== before.join()) publisher.soon();
   }

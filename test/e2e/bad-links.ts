@@ -147,6 +147,8 @@ async function cutBetweenFollowers(): Promise<void> {
       },
       patience,
     );
+  const linksOf = async (name: string) =>
+    (await cluster.status(name))?.members.map((member) => `${member.name} ${member.state}`);
   await untilStopIs(200);
 
   type Listed = { members: { name: string; addresses: string[] }[] };
@@ -163,7 +165,7 @@ async function cutBetweenFollowers(): Promise<void> {
       const status = await getJson<Troubles & Page>(`${url}/status`);
       return status?.incidents.some(({ code }) => code === 'link-cut') ? status : null;
     },
-    patience,
+    { deadlineMs: 2 * replacedWithinMs, everyMs: 250, seen: () => Promise.all(pair.map(linksOf)) },
   );
   const incident = page.incidents.find(({ code }) => code === 'link-cut');
   deepEqual(incident?.nodes.toSorted(), pair);

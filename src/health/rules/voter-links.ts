@@ -32,7 +32,9 @@ interface Known {
 export function cutsAmong(voters: readonly PeerId[], healthOf: (peer: PeerId) => Known): Cut[] {
   const running = voters.flatMap((peer) => {
     const { state, record } = healthOf(peer);
-    return state === 'alive' ? { peer, unlinked: record?.unlinked ?? [] } : [];
+    return state === 'alive' || state === 'suspect'
+      ? { peer, unlinked: record?.unlinked ?? [] }
+      : [];
   });
   return running.flatMap((one, at) =>
     running
