@@ -16,6 +16,8 @@ interface Setup {
   readonly tookMs?: number;
   /** For how long no bytes have arrived. */
   readonly quietMs?: number;
+  /** The peers that gossipsub knows. @default all */
+  readonly known?: readonly string[];
 }
 
 const gossiping = { direction: 'outbound', protocol: '/meshsub/1.2.0' };
@@ -53,7 +55,8 @@ function build(setup: Setup) {
       if (!answers) throw new AgentError('timeout', 'no answer');
     },
   } as unknown as Asker;
-  const host = { services: { identify } } as unknown as Host;
+  const pubsub = { getPeers: () => setup.known ?? peers };
+  const host = { services: { identify, pubsub } } as unknown as Host;
   let nowMs = 0;
   const monoMs = () => ++nowMs;
   const askerOf = (peer: string): Asker => {
@@ -126,6 +129,14 @@ test('a peer without our gossip stream is identified anew, which reopens it', as
   const { seen, upkeep } = build({ connections: [{ streams: [] }], answers: true });
   await upkeep.round();
   expect(seen.identified).toBe(0);
+  await upkeep.round();
+  expect(seen.identified).toBe(1);
+});
+
+test('a peer that gossipsub has forgotten is identified anew, although its stream is open', async () => {
+  const connections = [{ streams: [gossiping] }];
+  const { seen, upkeep } = build({ connections, answers: true, known: [] });
+  await upkeep.round();
   await upkeep.round();
   expect(seen.identified).toBe(1);
 });
