@@ -166,7 +166,7 @@ function changesText({ changes, name }: Sent): string {
   );
 }
 
-/** `--min` and `--max` are for a new pin, so content that was pinned already keeps its numbers. */
+/** Content that another name or pin holds keeps the most copies that any of them asks for. */
 async function warnIfCopiesStay(context: Context, { cid, name }: Sent): Promise<void> {
   const { min, max } = optionsOf(context);
   if (min === undefined && max === undefined) return;

@@ -36,7 +36,7 @@ async function setUp(storing = engine) {
 }
 
 test('it makes the CID that add makes, and one entry pins it for the name', async () => {
-  const { folder, write, cli, sync, history, bench, pinOf } = await setUp();
+  const { folder, write, sync, history, bench, pinOf } = await setUp();
   const files = {
     'a/b/c.txt': bytesOf(1, 9),
     empty: bytesOf(1, 0),
@@ -52,11 +52,22 @@ test('it makes the CID that add makes, and one entry pins it for the name', asyn
   expect(bench.log.index()).toBe(before + 1);
   expect(await history('site')).toMatchObject([{ cid, pin: 'name' }]);
   expect(await sync()).toMatchObject({ cid, moved: false, bytesSent: 0 });
-  expect((await cli('sync', folder, 'site', '--min', '2')).err).toContain('keeps min 1 and max 5');
   const all = Readable.from([...entries, { path: 'nothing', content: null }]);
   expect((await engine.add(all, () => undefined)).cid).toBe(cid);
   write('site/new.txt');
   expect(pinOf((await sync()).cid)).toMatchObject({ name: 'site', min: 1, max: 5 });
+});
+
+test('--min sets the copies of an unchanged name, but lowers none that another asks for', async () => {
+  const { folder, write, cli, sync, pinOf } = await setUp();
+  write('site/a.txt');
+  const { cid } = await sync('--min', '1', '--max', '5');
+  await sync('--min', '2');
+  expect(pinOf(cid)).toMatchObject({ min: 2, max: 5 });
+  const { err } = await cli('sync', folder, 'other', '--min', '1', '--max', '1');
+  expect(err).toContain('keeps min 2 and max 5');
+  write('site/b.txt');
+  expect(pinOf((await sync()).cid)).toMatchObject({ name: 'site', min: 2, max: 5 });
 });
 
 test('it sends only new blocks, and lists the changes', async () => {
