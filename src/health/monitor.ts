@@ -270,10 +270,9 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     const peers = members.map(({ peerId }) => peerId);
     records.setMembers(peers);
     detector.setMembers(peers, nowMs());
-    for (const peer of peers) if (records.of(peer) === null) node.peers.replayHealth(peer);
     for (const { peerId, connected } of mesh.links())
-      if (connected && detector.view(peerId)?.heardMs === null)
-        detector.link(peerId, true, nowMs());
+      if (connected && !detector.knowsLink(peerId)) detector.link(peerId, true, nowMs());
+    for (const peer of peers) if (records.of(peer) === null) node.peers.replayHealth(peer);
     prober.wake();
   }
 
