@@ -119,7 +119,9 @@ const refusal = platformRefusal(process.platform, process.arch);
 const fits = runsOn(process.versions.node);
 const packaged = fits ? null : packagedNode();
 // An update may have linked this very Node as the packaged one, which would start itself for ever.
-const other = packaged !== null && realpathSync(packaged) !== process.execPath ? packaged : null;
+const mayBeLinked = Number.parseInt(process.versions.node, 10) >= 24;
+const isSame = mayBeLinked && packaged !== null && realpathSync(packaged) === process.execPath;
+const other = isSame ? null : packaged;
 if (refusal !== null) {
   process.stderr.write(`bellwether: ${refusal}\n`);
   process.exitCode = 1;
