@@ -28,7 +28,9 @@ const old = { file: '', folder: '' };
 async function run(...words: string[]) {
   const args = [...words, '--json', '--data', cluster.node('master-1').data];
   const env = { XDG_CACHE_HOME: join(cluster.dir, 'cache') };
-  const { exit, out, err } = await runCommand(program ?? cluster.program, args, { env });
+  // Release 0.3.0 needs minutes to add 2 GiB while another test runs.
+  const how = { env, deadlineMs: 400_000 };
+  const { exit, out, err } = await runCommand(program ?? cluster.program, args, how);
   expect(exit, out + err).toBe(0);
   return JSON.parse(out);
 }
@@ -72,7 +74,7 @@ beforeAll(async () => {
   program = undefined;
   cluster.startAll();
   await cluster.leader();
-}, 300_000);
+}, 600_000);
 afterAll(() => cluster.stop());
 
 test('ranges and sizes are read under the old CIDs, through a node without a copy', async () => {
