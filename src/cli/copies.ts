@@ -64,9 +64,9 @@ export async function warnOfTooFewNodes({ client, io }: Context, min: number): P
   if (shortage !== null) io.err(wrapped(`bellwether: ${warningOf(shortage)}\n`));
 }
 
-function tooFewNodes({ holders }: Shortage, { cid, min }: Pin): ExitError {
+function tooFewNodes({ holders }: Shortage, { min }: Pin, target: string): ExitError {
   const fewer =
-    `To accept ${plural(holders, 'copy', 'copies')}, run \`bellwether pin add ${cid} --min ` +
+    `To accept ${plural(holders, 'copy', 'copies')}, run \`bellwether pin add ${target} --min ` +
     `${holders}\`, and give new content --min ${holders}. `;
   return new ExitError(
     'not now',
@@ -79,7 +79,10 @@ function tooFewNodes({ holders }: Shortage, { cid, min }: Pin): ExitError {
  * Returns the check of a pin that lacks copies. Too few nodes are reported at once, and end a wait
  * that was given no time. Other obstacles, such as full disks, are told in the leader's words.
  */
-function createShortageCheck({ client, io, options }: Context): (pin: Pin) => Promise<void> {
+function createShortageCheck(
+  { client, io, options }: Context,
+  target: string | undefined,
+): (pin: Pin) => Promise<void> {
   const startedMs = performance.now();
   let checkedMs = Number.NEGATIVE_INFINITY;
   let wasShort = false;
@@ -93,7 +96,8 @@ function createShortageCheck({ client, io, options }: Context): (pin: Pin) => Pr
     if (performance.now() - checkedMs < joinGraceMs) return;
     checkedMs = performance.now();
     const shortage = await shortageOf(client, pin.min);
-    if (shortage !== null && wasShort && options.wait === true) throw tooFewNodes(shortage, pin);
+    if (shortage !== null && wasShort && options.wait === true)
+      throw tooFewNodes(shortage, pin, target ?? pin.cid);
     wasShort = shortage !== null;
     const isUnplaced = pin.allocations.length < pin.min && checkedMs - startedMs >= joinGraceMs;
     if (shortage !== null) tell(warningOf(shortage));
@@ -101,14 +105,18 @@ function createShortageCheck({ client, io, options }: Context): (pin: Pin) => Pr
   };
 }
 
-/** Waits until a pin has its minimum of verified copies, for as long as `--wait` allows. */
+/**
+ * Waits until a pin has its minimum of verified copies, for as long as `--wait` allows. `target` is
+ * `@NAME` for a name's version, whose copies only the name can lower.
+ */
 export async function waitForCopies(
   context: Context,
-  added: Pick<AddedContent, 'cid' | 'index'> & Partial<Pick<AddedContent, 'min'>>,
+  added: Pick<AddedContent, 'cid' | 'index'> &
+    Partial<Pick<AddedContent, 'min'> & { target: string }>,
   onReport: (pin: Pin) => void = () => undefined,
 ): Promise<Pin> {
   const limitMs = waitLimitMs(context.options);
-  const checkShortage = createShortageCheck(context);
+  const checkShortage = createShortageCheck(context, added.target);
   const pin = await askUntil<PinAnswer | null>(null, {
     // A follower may be behind, and lack the pin or show its earlier policy.
     ask: async () => {

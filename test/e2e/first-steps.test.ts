@@ -65,7 +65,7 @@ test('one node says what it cannot hold, and its gateway outlives a restart and 
   writeFileSync(join(site, 'a.txt'), 'walrus');
   const short = await on('m1', 'sync', site, 'site', '--public', '--wait');
   expect(short).toMatchObject({ exit: 9, err: expect.stringContaining('2 copies need 2') });
-  const [, remedy = ''] = /`bellwether (pin add \w+ --min 1)`/.exec(short.err) ?? [];
+  const [, remedy = ''] = /`bellwether (pin add @site --min 1)`/.exec(short.err) ?? [];
   expect(await on('m1', ...remedy.split(' '), '--wait')).toMatchObject({ exit: 0 });
 
   await on('m1', 'pause');

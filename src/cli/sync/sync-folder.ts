@@ -189,8 +189,8 @@ async function report(
   const limitMs = waitLimitMs(context.options);
   const { min } = optionsOf(context);
   if (min !== undefined && limitMs === 0) await warnOfTooFewNodes(context, min);
-  const pin =
-    limitMs > 0 ? await waitForCopies(context, { cid: sent.cid, index: sent.version }) : null;
+  const written = { cid: sent.cid, index: sent.version, target: `@${sent.name}` };
+  const pin = limitMs > 0 ? await waitForCopies(context, written) : null;
   const verified = pin?.verified ?? null;
   context.print({ ...sent, files, bytes, filesRead: dag.filesRead, verified }, () => {
     const copies = verified === null ? '' : `, ${plural(verified, 'copy', 'copies')} verified`;
