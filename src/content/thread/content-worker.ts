@@ -61,8 +61,9 @@ setMaxListeners(0, stopping.signal);
 /** Work that a stop cuts short fails in many ways, and none of them is a bug. */
 function explained(thrown: unknown): AgentError {
   const error = storeError(thrown);
-  if (!stopping.signal.aborted || error.code !== 'internal') return error;
-  return new AgentError('stopped', 'content is stopping', { cause: thrown });
+  const isCutShort = ['internal', 'unavailable', 'stopped'].includes(error.code);
+  if (!stopping.signal.aborted || !isCutShort) return error;
+  return new AgentError('stopped', 'the agent is stopping', { cause: thrown });
 }
 
 const errorOf = (thrown: unknown): SerializedError => serializeError(explained(thrown));
