@@ -21,6 +21,7 @@ import {
   logTimeOf,
   notMade,
   outcomeOf,
+  outOfTime,
   type Queue,
   refusalOf,
   tell,
@@ -145,12 +146,15 @@ export function createDoor(
 
   return function* edit({ name, edit: signed, withinMs }) {
     const deadlineMs = runtime.nowMs() + withinMs;
+    // The last try may be too short to meet the obstacle again.
+    let obstacle = outOfTime;
     for (;;) {
       const waiting = waitingFor(runtime, { edit: signed, ticket: null, deadlineMs });
       enqueue(name, [waiting]);
       const outcome = yield* outcomeOf(runtime, waiting);
-      if (outcome !== null) return outcome;
-      if (runtime.nowMs() >= deadlineMs) return waiting.obstacle();
+      if (outcome !== null) return outcome === outOfTime ? obstacle : outcome;
+      obstacle = waiting.obstacle();
+      if (runtime.nowMs() >= deadlineMs) return obstacle;
     }
   };
 }

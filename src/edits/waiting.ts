@@ -52,7 +52,7 @@ export const unknownOutcome = (why: string): Refusal => ({
   members: {},
 });
 
-const outOfTime = notMade('its time was up before its turn came', 'timeout');
+export const outOfTime = notMade('its time was up before its turn came', 'timeout');
 
 export function waitingFor(
   scheduler: Scheduler,
