@@ -3,7 +3,7 @@
  * replaced, once what came after them is verified. They keep no state, so a restart or a new leader
  * goes on from the rows. A change that is refused is tried again in the next round.
  */
-import type { LogIndex } from '../base/brand.ts';
+import type { LogIndex, Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import { keptCount, type NameRecord, type NameVersion } from '../catalog/names.ts';
 import { type Held, planFold, versionsInUse } from '../edits/runs.ts';
@@ -42,9 +42,25 @@ export function createTryCommit(deps: PinsetDeps): TryCommit {
 export const mayRelease = async (deps: PinsetDeps): Promise<boolean> =>
   deps.leader().acting && (await deps.operations.paused()) === null;
 
+/** The longest time that an old version stays for the sake of search. */
+const indexingMsMax: Ms = 5 * 60_000;
+
+/**
+ * The number of newest versions that search needs. It indexes the current version as a difference
+ * from the newest one that it has indexed.
+ */
+async function countForSearch(deps: PinsetDeps, { versions }: NameRecord): Promise<number> {
+  const cids = versions.map(({ cid }) => cid);
+  const { value: states } = await deps.query('names.indexing', { cids }, localRead);
+  const indexed = states.indexOf('done');
+  const successor = versions[indexed - 1];
+  if (successor === undefined || !states.slice(0, indexed).includes('waiting')) return 0;
+  return deps.reachedWallMs() - successor.atMs < indexingMsMax ? indexed + 1 : 0;
+}
+
 async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | null): Promise<void> {
   const { versions } = record;
-  const keep = keptCount(record);
+  const keep = Math.max(keptCount(record), await countForSearch(deps, record));
   const surplus = versions.slice(keep).map(({ cid }) => pinNow(deps, cid));
   const kept = versions.slice(0, versionsNeeded(keep, current, await Promise.all(surplus)));
   if (kept.length === versions.length) return;

@@ -1,6 +1,7 @@
 /** Which pins a name keeps and removes, beside users and pinning requests, on a real catalog. */
 import { expect, test } from 'vitest';
 import { queries } from '../../../../src/catalog/queries.ts';
+import { putRow, requestIndexing } from '../../../../src/search/plan/rows.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 import { useNodes } from './cluster.ts';
 
@@ -24,6 +25,26 @@ test('old versions go only once the current one is verified, and leave no rows',
   expect((await call('DELETE', site)).body.unpinned).toEqual([c, b]);
   expect([await pinnedOf(b, c), rows()]).toEqual([[], []]);
 });
+
+test.each(['is indexed', 'has waited five minutes'])(
+  'the indexed version stays until the next one %s',
+  async (end) => {
+    const { agent, bench, set, verified, pinnedOf } = setUp();
+    const indexed = (cid: string) =>
+      bench.run(putRow('pin', cid, { hasText: true, indexer: 1, model: null }));
+    verified.add(a).add(b);
+    await set('site', a, 1);
+    indexed(a);
+    await set('site', b);
+    bench.run(requestIndexing(b));
+    const { atMs } = queries['names.get'](bench.db, { name: 'site' })?.versions[0] ?? { atMs: 0 };
+    agent.reachedWallMs = () => atMs + 299_000;
+    expect(await pinnedOf(a, b)).toEqual([a, b]);
+    if (end === 'is indexed') indexed(b);
+    else agent.reachedWallMs = () => atMs + 300_000;
+    expect(await pinnedOf(a, b)).toEqual([b]);
+  },
+);
 
 test('nothing is released by a follower, in a pause, or after a move to unverified content', async () => {
   const { agent, set, verified, pinnedOf, meanwhile } = setUp();
