@@ -62,7 +62,7 @@ function applyFederationPeer(
 
 /** Whether the leader issued the command by itself. A pause refuses these on every replica. */
 const isAutomatic = (command: SimpleCommand): boolean =>
-  (command.type === 'allocation.set' && command.isOfEdit !== true) ||
+  (command.type === 'allocation.set' && command.isAwaited !== true) ||
   ((command.type === 'pin.rm' || command.type === 'network-key.send') &&
     command.automatic === true);
 

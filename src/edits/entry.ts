@@ -54,7 +54,7 @@ function pinCommands(
   // A node that has not acted on the tombstone yet has a copy without a lease.
   const made: PinPut = hasTombstone ? succeeding : { ...succeeding, kind: 'state' };
   const first = firstAllocation(cid, state.peers, state.term);
-  const allocation = { ...first, reason: 'edit', isOfEdit: true };
+  const allocation = { ...first, reason: 'edit', isAwaited: true };
   return holdCommands(name, holds, [made, allocation]);
 }
 
@@ -68,7 +68,8 @@ export function planEntry(state: NewState, rows: EditRows, moment: Moment): Simp
   // A name that was synced without search stays out of it.
   const wantsIndex = isSearchEnabled && (record === null || indexing.some((one) => one !== 'none'));
   // Within a run, the leader asks for one state at a time.
-  const awaitsIndexing = wantsIndex && older[0]?.edit === 'passed';
+  const isBehind = older.some(({ edit }, at) => edit === 'passed' && indexing[at] === 'waiting');
+  const awaitsIndexing = wantsIndex && (isBehind || older[0]?.edit === 'passed');
   const isLending = older[0]?.hasPreviousFiles ?? older[0]?.keepsPreviousFiles;
   const newest: NewVersion = {
     cid,

@@ -112,7 +112,7 @@ export function createCopyWaits(
       const due = [...waits].filter(({ dueMs }) => dueMs <= nowMs);
       for (const [isLong, group] of Map.groupBy(due, ({ begunMs }) => nowMs - begunMs >= longMs))
         for (let at = 0; at < group.length; at += askedMax)
-          await ask(group.slice(at, at + askedMax), { awaited: isLong });
+          await ask(group.slice(at, at + askedMax), { awaited: isLong || isPaused() });
       idleMs = Math.min(idleMsMax, idlePerWork * (performance.now() - nowMs));
     }
     isRunning = false;

@@ -73,10 +73,8 @@ const allocationSet = z.looseObject({
   reliesOn: z.array(peerId).max(100),
   term: z.int().min(0),
   reason: z.string().max(200),
-  /**
-   * Needs state version 3. An edit has stored the copies already, so a pause does not refuse it.
-   */
-  isOfEdit: z.boolean().optional(),
+  /** Needs state version 3. A client's write waits for it, so a pause does not refuse it. */
+  isAwaited: z.boolean().optional(),
 });
 
 const indexPut = z.looseObject({

@@ -37,6 +37,8 @@ const features = {
   'name-policies': { release: '0.5', what: 'a name has its own copies and rule' },
   // Store the pin without its kind.
   'pin-kinds': { release: '0.5', what: 'a pin has its kind stored' },
+  // Refuse an allocation that the other members apply.
+  'awaited-copies': { release: '0.5', what: 'an add gets its copies during a pause' },
   // Stop applying the log, and refuse the peer requests of an edit.
   'edit-entries': { release: '0.5', what: 'an edit takes one log entry' },
 } as const satisfies Record<string, { release: Release; what: string }>;

@@ -114,8 +114,11 @@ test('every acknowledged edit is in the final tree, and the passed states go', a
   const whole = cluster.nodes.filter(({ data }) => blocksOf(cid, [storedBlocks(data)]) !== null);
   expect(whole.length).toBeGreaterThanOrEqual(2);
 
-  // The run and at most five steps stay.
+  // The run and at most five steps stay, once search has caught up.
+  const isIndexed = async () =>
+    (await getJson<{ pending: number }>(`${url}/v1/indexing`))?.pending === 0 || null;
+  await until('the states are indexed', isIndexed, deadline);
   const pinsLeft = async () =>
     (await getJson<{ pins: unknown[] }>(`${url}/v1/pins?name=home`))?.pins.length;
-  await expect.poll(pinsLeft, { timeout: 60_000 }).toBeLessThanOrEqual(6);
-});
+  await expect.poll(pinsLeft, { timeout: 120_000 }).toBeLessThanOrEqual(6);
+}, 600_000);

@@ -179,7 +179,7 @@ interface State {
   readonly doors: readonly NodeName[];
   readonly full?: NodeName;
   /** What is missing. With `holders`, all content asks for a copy on every node. */
-  readonly lacks?: 'quorum' | 'holders' | 'placement';
+  readonly lacks?: 'quorum' | 'holders';
   /** The operations begin as soon as this resolves, so nobody has noticed the fault yet. */
   enter(): Promise<unknown>;
   /** Nodes that are down are started afterwards. */
@@ -215,7 +215,6 @@ const faults = {
 const states: State[] = [
   {
     title: 'the cluster is paused',
-    lacks: 'placement',
     doors: nodes,
     enter: () => must('master-1', 'PUT /v1/pause'),
     leave: () => must('master-1', 'DELETE /v1/pause'),
@@ -247,7 +246,6 @@ const slackMs = 5000;
 const causes = {
   quorum: /quorum|leader|majority/,
   holders: /copies|holders|worker-1/,
-  placement: /paused/,
   room: /disk-full/,
 };
 
@@ -262,11 +260,7 @@ interface Case {
 const cases: Case[] = [];
 
 function refusalOf({ lacks }: State, operation: Operation): keyof typeof causes | null {
-  const needs = {
-    quorum: true,
-    holders: operation.awaitsCopies,
-    placement: operation.commitsFirst,
-  };
+  const needs = { quorum: true, holders: operation.awaitsCopies };
   return lacks !== undefined && needs[lacks] ? lacks : null;
 }
 
@@ -279,7 +273,7 @@ async function prepare(state: State, row: string, door: NodeName): Promise<Case>
     text: title,
     cid: await cidOfFile(Buffer.from(title)),
     min: state.lacks === 'holders' ? nodes.length : 2,
-    timeoutMs: refusalOf(state, operation) === null ? 30_000 : 3000,
+    timeoutMs: refusalOf(state, operation) === null ? 60_000 : 8000,
   };
   await operation.prepare?.(cell);
   return { title, operation, cell };

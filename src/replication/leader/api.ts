@@ -92,6 +92,8 @@ export interface LeaderView {
   /** Whether this node holds the lease of that term at this instant. */
   readonly mayAct: () => boolean;
   readonly paused: () => boolean;
+  /** Whether every member lets an awaited allocation pass a pause. */
+  readonly placesInPause: () => boolean;
   readonly appliedIndex: () => LogIndex;
   readonly members: () => readonly Certificate[];
   readonly nameOf: (peer: PeerId) => string;

@@ -39,7 +39,8 @@ export function* commitChanges(
     const undone = (): void => {
       for (const { cid } of group) handlers.onUndone(cid);
     };
-    if (!context.mayAct() || context.paused()) return undone();
+    const isPaused = context.paused() && !group.every((change) => 'isAwaited' in change);
+    if (!context.mayAct() || isPaused) return undone();
     const commands = group.flatMap((change) => commandOf(change, context.term) ?? []);
     const [only] = commands;
     const command: Command = only && commands.length === 1 ? only : { type: 'batch', commands };

@@ -225,6 +225,18 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     return changes;
   }
 
+  /**
+   * A pause stops no write, so a new pin that a client waits for gets its holders. The end of the
+   * pause starts a sweep, which finds the other changes again.
+   */
+  function allowedInPause(made: Plan): Plan {
+    const cids = context.placesInPause() ? awaited.at(runtime.nowMs()) : new Set();
+    const actions = made.actions.flatMap((action): Change[] =>
+      action.type === 'allocate' && cids.has(action.cid) ? [{ ...action, isAwaited: true }] : [],
+    );
+    return { ...made, actions, deferred: [] };
+  }
+
   /** Nothing depends on whether a hint arrives. */
   function* hurry(to: PeerId, cids: CidText[]): Procedure {
     const order = { type: 'hurry', cids } as const;
@@ -284,8 +296,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       recordFirstAllocations(runtime, pins, changed.above);
       yield* count(survey, current);
       askForProofs(made, examined, current);
-      // The end of a pause starts a sweep, which finds these changes again.
-      changes = paused ? [] : admitted(made, examined);
+      changes = admitted(paused ? allowedInPause(made) : made, examined);
       const shortfalls = made.shortfalls.filter(({ cid }) => isShown(cid));
       reportShortfalls(shortfalls, examined.size - packs.size >= survey.pins);
       sizes.measure(made.shortfalls, examined);

@@ -51,6 +51,8 @@ export type Action =
       readonly peers: readonly PeerId[];
       readonly expectedVersion: LogIndex;
       readonly reason: { readonly code: 'new-pin'; readonly wanted: number };
+      /** Set if it is to pass a pause. */
+      readonly isAwaited?: true;
     }
   | {
       readonly type: 'reallocate';
@@ -130,6 +132,7 @@ export function commandOf(action: Action, term: Term): SimpleCommand | null {
         reliesOn: 'reliesOn' in action ? [...action.reliesOn] : [],
         term,
         reason: 'move' in action && action.move ? moveReason(action.move) : action.reason.code,
+        ...('isAwaited' in action && { isAwaited: true }),
       };
     case 'expire':
       return {

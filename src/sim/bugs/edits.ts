@@ -196,6 +196,6 @@ export const editBugs: readonly PlantedBug[] = [
     name: 'pause-stops-edits',
     what: 'a pause refuses the allocation of a state',
     directed: 'a pause stops no edit',
-    edits: [{ file: 'edits/entry.ts', find: 'isOfEdit: true', replace: 'isOfEdit: false' }],
+    edits: [{ file: 'edits/entry.ts', find: 'isAwaited: true', replace: 'isAwaited: false' }],
   },
 ];

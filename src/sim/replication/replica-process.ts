@@ -293,6 +293,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
         graceMs: () => graceMs,
         repairBytesPerSecond: () => 200_000,
         rebalances: () => true,
+        placesInPause: () => true,
         isUpdating: () => false,
       },
       { limits, prng: prng.fork(), nonce: () => prng.hex(16) },

@@ -19,6 +19,20 @@ test.each([{ mayAct: false }, { paused: true }])('a leader with %j changes nothi
   expect(seen.entries).toEqual([]);
 });
 
+test.each([
+  [false, [{ type: 'allocation.set', cid: 'x', isAwaited: true }]],
+  [true, []],
+])('a pause places only a new pin that is awaited; beside an old release: %s', (isOld, entries) => {
+  const pins = [pinRecord('x', []), pinRecord('y', []), pinRecord('z', ['a'])];
+  const { settle, own, settings, seen, ask } = startLeader(pins);
+  own.paused = true;
+  settings.isUpdating = isOld;
+  settle();
+  ask('copies', { cids: ['x', 'z'], awaited: true });
+  settle();
+  expect(seen.entries).toMatchObject(entries);
+});
+
 test('a right to act that ends while the leader plans carries nothing out', () => {
   const { settle, own, seen, hold, release } = startLeader([unallocated]);
   hold('query');

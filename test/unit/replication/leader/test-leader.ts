@@ -112,6 +112,7 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
       term: 3,
       mayAct: () => own.mayAct,
       paused: () => own.paused,
+      placesInPause: () => !settings.isUpdating,
       appliedIndex: catalog.appliedIndex,
       members: () => members,
       nameOf: (peer) => peer,
