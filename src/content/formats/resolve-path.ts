@@ -3,10 +3,11 @@ import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import { CID } from 'multiformats/cid';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { BlockLoader } from './car-file.ts';
-import { asBytes, inlineBytes, rawCode } from './cid-text.ts';
-import { walkKey } from './dag-walk.ts';
-import { childOf, type Directory, type Source, sourceOf } from './folder-entries.ts';
+import { asBytes, dagPbCode, inlineBytes, rawCode } from './cid-text.ts';
+import { cidOfWalkKey, walkKey } from './dag-walk.ts';
+import { childOf, sourceOf } from './folder-entries.ts';
 import { otherSpellings } from './link-names.ts';
+import { usualEntryOf } from './usual-links.ts';
 
 /** A decoded block: a file, a folder, raw bytes or an object. */
 export type Entry = UnixFSEntry;
@@ -43,9 +44,25 @@ export interface PathRules {
   readonly isExact?: boolean;
 }
 
-async function entryIn(folder: Directory, name: string, source: Source, { isExact }: PathRules) {
-  for (const spelling of [name, ...(isExact ? [] : otherSpellings(name))]) {
-    const child = await childOf(folder, spelling, source);
+/** What a name leads to in a block: a link, a value, or undefined. */
+async function entryIn(
+  cid: CID,
+  name: string,
+  loadAny: BlockLoader,
+  { isExact }: PathRules,
+): Promise<unknown> {
+  const spellings = [name, ...(isExact ? [] : otherSpellings(name))];
+  // Decoding every link of a wide folder would take 20 ms.
+  const block = cid.code === dagPbCode && inlineBytes(cid) === null ? await loadAny(cid) : null;
+  const usual = block && usualEntryOf(block, spellings);
+  if (usual !== null) return usual && cidOfWalkKey(usual);
+  const load: BlockLoader = async (one) =>
+    block !== null && one.equals(cid) ? block : loadAny(one);
+  const entry = await loadEntry(cid, load);
+  if (entry.type === 'object') return fieldOf(entry.object, name);
+  if (entry.type !== 'directory') return undefined;
+  for (const spelling of spellings) {
+    const child = await childOf(entry, spelling, sourceOf(load));
     if (child !== undefined) return child;
   }
   return undefined;
@@ -75,17 +92,13 @@ export async function walkPath(
     proof.set(walkKey(cid), cid);
     return load(cid);
   };
-  const source = sourceOf(loadAndNote);
   const roots = [root];
   let target = root;
   let remainder: string[] = [];
   let at: unknown = root;
   try {
     for (const name of names) {
-      const entry = at instanceof CID ? await loadEntry(at, loadAndNote) : null;
-      if (entry === null) at = fieldOf(at, name);
-      else if (entry.type === 'object') at = fieldOf(entry.object, name);
-      else at = entry.type === 'directory' ? await entryIn(entry, name, source, rules) : undefined;
+      at = at instanceof CID ? await entryIn(at, name, loadAndNote, rules) : fieldOf(at, name);
       if (at === undefined) throw new AgentError('not-found', `${shown} does not exist`);
       if (at instanceof CID) target = at;
       remainder = at instanceof CID ? [] : [...remainder, name];

@@ -25,6 +25,8 @@ const scaleMax = 2 ** 49;
 /** The UnixFS fields before and after the bits of the buckets: type, hash function and fanout. */
 const dataHead = '\x08\x05\x12';
 const dataTail = '\x28\x22\x30\x80\x02';
+/** The UnixFS fields of a flat folder without attributes. */
+const flatFolderData = '\x08\x01';
 const dagPbHead = '\x01\x70';
 /** The first four bytes of a CIDv1 with a sha2-256 hash, and the first two of a CIDv0. */
 const v1Heads = [0x01_55_12_20, 0x01_70_12_20];
@@ -107,6 +109,28 @@ export function usualShardLinks(
     bitsBytes <= 32 &&
     data.slice(dataHead.length + 1 + bitsBytes) === dataTail;
   return isShard ? read.links : null;
+}
+
+/**
+ * The CID of the first of these names that a flat folder has, or undefined. Returns null for any
+ * other block.
+ */
+export function usualEntryOf(
+  block: Uint8Array,
+  names: readonly string[],
+): WrittenCid | null | undefined {
+  const bytes = Buffer.from(block.buffer, block.byteOffset, block.length);
+  const read = usualLinks(block, (cid, _size, start, end) => ({ cid, start, end }));
+  if (read === null || bytes.toString('latin1', read.data) !== flatFolderData) return null;
+  for (const name of names) {
+    const wanted = Buffer.from(name);
+    const found = read.links.find(
+      ({ start, end }) => end - start === wanted.length && wanted.compare(bytes, start, end) === 0,
+    );
+    if (found !== undefined) return found.cid;
+  }
+  // A name that is not UTF-8 is shown with this character, and can be asked for as it is shown.
+  return names.some((name) => name.includes('\ufffd')) ? null : undefined;
 }
 
 /** A protobuf field with a one-byte tag and a length. */

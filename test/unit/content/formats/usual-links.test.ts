@@ -4,7 +4,11 @@ import fc from 'fast-check';
 import { UnixFS } from 'ipfs-unixfs';
 import { expect, test } from 'vitest';
 import { linksOf, writtenLinksOf } from '../../../../src/content/formats/dag.ts';
-import { encodeBlock, usualShardLinks } from '../../../../src/content/formats/usual-links.ts';
+import {
+  encodeBlock,
+  usualEntryOf,
+  usualShardLinks,
+} from '../../../../src/content/formats/usual-links.ts';
 import { folderBlock, rawBlock, shardBlock } from '../dag-blocks.ts';
 
 function byLibraries(block: Uint8Array) {
@@ -78,3 +82,19 @@ test('it writes every block as they do', () => {
     { numRuns: 500 },
   );
 });
+
+test('it finds the entry of a flat folder that they find, and leaves a shard to them', () =>
+  fc.assert(
+    fc.property(
+      fc.dictionary(fc.stringMatching(/^[aé]{1,3}$/), fc.constantFrom(...targets)),
+      fc.array(fc.stringMatching(/^[aé]{1,3}$/)),
+      (entries, names) => {
+        const { bytes } = folderBlock(entries);
+        const { Links } = decode(bytes);
+        const [link] = names.flatMap((name) => Links.filter(({ Name }) => Name === name));
+        const cid = link && Buffer.from(link.Hash.bytes).toString('latin1');
+        expect(usualEntryOf(bytes, names)).toBe(cid);
+        expect(usualEntryOf(shardBlock(entries).bytes, names)).toBeNull();
+      },
+    ),
+  ));
