@@ -28,6 +28,8 @@ export interface Catalog {
   changedIndex(): LogIndex;
   /** The same for entries that concern more than pins and the shared index. */
   controlIndex(): LogIndex;
+  /** The same for entries other than those of edits. */
+  nonEditIndex(): LogIndex;
   /** The searchable rows that have changed since the last call. */
   changedRows(): RowName[];
   /** Incremental digest over all rows, 64 hex digits: equal states have equal digests. */

@@ -102,6 +102,7 @@ export function openCatalog(
     appliedIndex: () => meta.applied(),
     changedIndex: () => applyEntry.changedIndex(),
     controlIndex: () => applyEntry.controlIndex(),
+    nonEditIndex: () => applyEntry.nonEditIndex(),
     changedRows: tables.changes.take,
     digest: () => meta.digest(),
     recomputedDigest: () => recomputeDigest(tables),
@@ -186,12 +187,16 @@ function isControl(decoded: Decoded): boolean {
   return partsOf(decoded.envelope.command).some(({ type }) => !contentTypes.test(type));
 }
 
+const isEdit = (decoded: Decoded): boolean =>
+  decoded.type === 'command' && partsOf(decoded.envelope.command)[0]?.type === 'edit.claim';
+
 function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimits) {
   const sessions = createSessions(tables, limits);
   const idempotency = createIdempotency(tables, limits);
   const applyCommand = createApplyCommand(db);
   let changedIndex: LogIndex = 0;
   let controlIndex: LogIndex = 0;
+  let nonEditIndex: LogIndex = 0;
 
   const openSession = (context: ApplyContext, id: SessionId, seq: number, node: PeerId) => {
     if (seq !== 0) return refused(context, 'bad-request', 'session.open has sequence 0');
@@ -257,6 +262,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
     const context = { tables, limits, idempotency, index: entry.index, atMs: 0 };
     const decoded = decodeData(entry);
     if (decoded.type !== 'writes') changedIndex = entry.index;
+    if (decoded.type !== 'writes' && !isEdit(decoded)) nonEditIndex = entry.index;
     if (isControl(decoded)) controlIndex = entry.index;
     switch (decoded.type) {
       case 'refused':
@@ -292,6 +298,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
     },
     changedIndex: () => changedIndex,
     controlIndex: () => controlIndex,
+    nonEditIndex: () => nonEditIndex,
     flush: () => sessions.flush(),
     reset: () => sessions.reset(),
   };

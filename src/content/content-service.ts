@@ -272,8 +272,7 @@ export async function openContentService(
       for (const gcLease of exporting) table.holdBlocks(row.id, gcLease);
       store.endGcLease(row.id);
       collector.leaving(row);
-      await table.remove(row.id);
-      leases.remove([text]);
+      await Promise.all([table.remove(row.id), db.soon(() => leases.remove([text]))]);
     });
   }
 

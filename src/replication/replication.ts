@@ -79,6 +79,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
   );
   let starting: Promise<void> | null = null;
   let everRan = false;
+  let nonEditIndex = -1;
   /** Set while the engine is about to start again. Resolves when it has, or has failed to. */
   let restart: PromiseWithResolvers<void> | null = null;
 
@@ -287,8 +288,11 @@ export function createReplication(deps: ReplicationDeps): Replication {
       restart?.resolve();
     },
     onApplied: () => {
-      holder.post({ type: 'applied' });
-      leader.onApplied();
+      const before = nonEditIndex;
+      nonEditIndex = node.stores.catalog.nonEditIndex();
+      const event = { type: 'applied', isOfEdits: nonEditIndex === before } as const;
+      holder.post(event);
+      leader.post(event);
     },
     add: (entries, options, plan) => started().then(() => adding.add(entries, options, plan)),
     addCar: (car, options, plan) => started().then(() => adding.addCar(car, options, plan)),

@@ -78,6 +78,8 @@ export interface CatalogStore {
   changedIndex(): LogIndex;
   /** The same for entries that concern more than pins and the shared index. */
   controlIndex(): LogIndex;
+  /** The same for entries other than those of edits. */
+  nonEditIndex(): LogIndex;
   /** One at a time; the writer thread commits them with the applied index in one transaction. */
   apply(entries: readonly Entry[]): Promise<AppliedResult[]>;
   /** A named query (catalog/queries.ts) on a reader thread. */

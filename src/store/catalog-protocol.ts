@@ -43,6 +43,7 @@ export interface Applied {
   readonly results: Uint8Array;
   readonly changedIndex: LogIndex;
   readonly controlIndex: LogIndex;
+  readonly nonEditIndex: LogIndex;
   readonly changedRows: readonly RowName[];
 }
 

@@ -237,6 +237,7 @@ async function openNamed(
   let applied = found;
   let changed: LogIndex = 0;
   let control: LogIndex = 0;
+  let nonEdit: LogIndex = 0;
   let isSmall = false;
   let unmeasuredBytes = 0;
   const measure = async () => {
@@ -276,6 +277,7 @@ async function openNamed(
       if (unmeasuredBytes > smallBytesMax / 4) isSmall = false;
       changed = answer.changedIndex;
       control = answer.controlIndex;
+      nonEdit = answer.nonEditIndex;
       onRowsChanged(answer.changedRows);
       return unpackResults(answer.results, previousIndex + 1);
     });
@@ -293,6 +295,7 @@ async function openNamed(
       assert(appliedIndex === index, `${path()} holds ${appliedIndex} after installing ${index}`);
       applied = index;
       control = index;
+      nonEdit = index;
       onRowsChanged(null);
       readers.moveTo(path());
       await measure();
@@ -304,6 +307,7 @@ async function openNamed(
     appliedIndex: () => applied,
     changedIndex: () => changed,
     controlIndex: () => control,
+    nonEditIndex: () => nonEdit,
     path,
     onRowsChanged: (listener) => {
       onRowsChanged = listener;

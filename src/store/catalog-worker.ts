@@ -182,6 +182,7 @@ const functions: CatalogFunctions = {
       results: packResults(results),
       changedIndex: catalog.changedIndex(),
       controlIndex: catalog.controlIndex(),
+      nonEditIndex: catalog.nonEditIndex(),
       changedRows: catalog.changedRows(),
     };
   },

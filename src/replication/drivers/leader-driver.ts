@@ -27,7 +27,7 @@ export interface LeaderDriver {
   /** Starts or ends a machine, as the node's leadership requires. */
   follow(): void;
   stop(): void;
-  onApplied(): void;
+  post(event: LeaderEvent): void;
   /** Fails with `not-leader` if this node does not lead, or stops leading before the answer. */
   readonly request: Driver<LeaderServices, LeaderEvent>['request'];
   readonly summary: Leader['summary'];
@@ -100,7 +100,7 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
       isStopped = true;
       follow();
     },
-    onApplied: () => current?.driver.post({ type: 'applied' }),
+    post: (event) => current?.driver.post(event),
     request: (name, args) => current?.driver.request(name, args) ?? Promise.reject(notLeader()),
     summary: () => current?.leader.summary() ?? null,
   };

@@ -14,7 +14,7 @@ import type {
 } from '../../wire/node-message.ts';
 import type { UpkeepAnswers } from '../../wire/upkeep-message.ts';
 import type { Machine } from '../machine/api.ts';
-import type { CatalogCalls, Query } from '../machine/catalog-calls.ts';
+import type { Applied, CatalogCalls, Query } from '../machine/catalog-calls.ts';
 import type { Limits } from '../machine/limits.ts';
 import type { Runtime } from '../machine/runtime.ts';
 
@@ -110,7 +110,8 @@ export type AddEvent =
 
 export type HolderEvent =
   | AddEvent
-  | { readonly type: 'applied' | 'leader-changed' }
+  | Applied
+  | { readonly type: 'leader-changed' }
   | { readonly type: 'copy-changed'; readonly status: CopyStatus }
   /** A read has found a corrupt or missing block. */
   | { readonly type: 'damage' }

@@ -15,6 +15,7 @@
 import { assert } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
+import type { Outcome } from '../machine/api.ts';
 import { summarized } from '../machine/event-groups.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';
 import type { Procedure } from '../machine/runtime.ts';
@@ -60,17 +61,28 @@ export function createDrops(context: HolderContext, deps: DropsDeps): Drops {
 
   const isSurplus = (pin: PinRecord): boolean => mayDrop(pin, self) && isReleased(pin.cid);
 
-  /** What permits dropping the copy by the local catalog, or null. */
-  function* reasonFor(cid: CidText): Procedure<Reason | null> {
-    const [pin = null] = (yield* query('pins.getMany', { cids: [cid] })).pins;
+  /** What permits dropping the copy by the local catalog, or null. `pin` was just read from it. */
+  function* reasonFor(cid: CidText, pin: PinRecord | null): Procedure<Reason | null> {
     if (pin !== null) return isSurplus(pin) ? 'allocated-elsewhere' : null;
     if (added.isRefused(cid)) return 'refused';
     if (leases.isSpent(cid)) return 'lease-ended';
     return (yield* query('tombstones.get', { cid })) === null ? null : 'removed';
   }
 
-  function* dropOne(cid: CidText): Procedure<{ cid: CidText; reason: Reason } | null> {
-    const reason = yield* reasonFor(cid);
+  /** Runs `work` for all copies side by side, after one read of their pins. */
+  function* withPins<T>(
+    cids: readonly CidText[],
+    work: (cid: CidText, pin: PinRecord | null) => Procedure<T>,
+  ): Procedure<Outcome<T>[]> {
+    const { pins } = yield* query('pins.getMany', { cids });
+    return yield* runtime.all(cids.map((cid, at) => work(cid, pins[at] ?? null)));
+  }
+
+  function* dropOne(
+    cid: CidText,
+    pin: PinRecord | null,
+  ): Procedure<{ cid: CidText; reason: Reason } | null> {
+    const reason = yield* reasonFor(cid, pin);
     if (reason === null || context.paused()) return null;
     if (isProtected(cid, reason === 'allocated-elsewhere')) return null;
     assert(dropping.has(cid), `${cid} is marked before it is dropped`);
@@ -88,7 +100,7 @@ export function createDrops(context: HolderContext, deps: DropsDeps): Drops {
 
   /** The copies with a reason. Most copies without a pin have none, and need no leader. */
   function* withReason(cids: readonly CidText[]): Procedure<CidText[]> {
-    const reasons = yield* runtime.all(cids.map(reasonFor));
+    const reasons = yield* withPins(cids, reasonFor);
     return cids.filter((_, i) => reasons[i]?.ok !== true || reasons[i].value !== null);
   }
 
@@ -102,7 +114,7 @@ export function createDrops(context: HolderContext, deps: DropsDeps): Drops {
         // A proof that began before this mark is for an allocation that the catalog will show.
         dropping = new Set(group);
         yield* runtime.call('catalog.catchUp', null);
-        const outcomes = yield* runtime.all(group.map(dropOne));
+        const outcomes = yield* withPins(group, dropOne);
         dropped.push(...outcomes.flatMap((outcome) => (outcome.ok && outcome.value) || []));
         // `conflict`: an add has just stored the copy again, and will announce it.
         for (const outcome of outcomes)

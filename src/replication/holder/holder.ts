@@ -35,10 +35,6 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
   let unvouchedSinceMs: Ms | null = null;
   /** When the work that ends that last advanced; null if it has not. */
   let advancedMs: Ms | null = null;
-  /**
-   * This node has stored a state since the last entry, so the next is probably that of the edit.
-   */
-  let expectsEdit = false;
 
   const added = createAddedCopies(options.limits.unsettledAdds);
   const garbage = createGarbage(context);
@@ -110,10 +106,8 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
   function onEvent(event: HolderEvent): void {
     switch (event.type) {
       case 'applied':
-        // An add may be waiting for its copy here. An edit has had its answer before its entry.
-        if (expectsEdit) tracker.trigger();
+        if (event.isOfEdits) tracker.later();
         else tracker.hurry();
-        expectsEdit = false;
         break;
       case 'leader-changed':
         drops.revokeReleases();
@@ -163,10 +157,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     onSuspended: drops.revokeReleases,
     services: {
       order: (order) => executeOrder(order, { runtime, tracker, drops }),
-      prepare: (request) => {
-        expectsEdit ||= 'name' in request.wantedBy;
-        return leases.prepare(request);
-      },
+      prepare: leases.prepare,
       endUpload: (upload) => {
         leases.endUpload(upload);
         return immediately(null);

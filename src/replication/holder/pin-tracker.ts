@@ -47,6 +47,8 @@ export interface PinTracker {
   trigger(): void;
   /** The catalog has changed, and an add may be waiting for its copy here. */
   hurry(): void;
+  /** The catalog has changed, and nobody waits. */
+  later(): void;
   /** The store reports a copy's state. */
   noticed(status: CopyStatus): void;
   /** Checks these copies in the next round. */
@@ -74,8 +76,6 @@ interface Findings {
   readonly needless: CidText[];
   /** Some checked pin is allocated here. */
   concernsSelf: boolean;
-  /** Some checked pin is the state of a name, which more are likely to follow. */
-  hasStates: boolean;
 }
 
 const newScan = (isFast: boolean): Scan => ({ after: null, isFast, isFaithful: true });
@@ -181,7 +181,6 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
       findings.concernsSelf ||= wanted;
       if (pin !== null) added.forget(cid);
       const isState = pin?.kind === 'state';
-      findings.hasStates ||= isState;
       if (isState && (wanted || copy !== undefined)) leases.adopt(pin);
       if (pin !== null && wanted && copy === undefined) {
         if (isVouchedFor(pin)) rescan();
@@ -210,7 +209,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
 
   function* checkOpen(): Procedure<Findings> {
     const cids = [...open];
-    const findings: Findings = { needless: [], concernsSelf: false, hasStates: false };
+    const findings: Findings = { needless: [], concernsSelf: false };
     for (let at = 0; at < cids.length; at += limits.page) {
       const page = cids.slice(at, at + limits.page);
       // A copy that changes during its check is opened again.
@@ -259,7 +258,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
     roundCounts.begun += 1;
     const isAtEnd = yield* gather(current);
     const isBurst = open.size >= burstCopies;
-    const { needless, concernsSelf, hasStates } = yield* checkOpen();
+    const { needless, concernsSelf } = yield* checkOpen();
     const hasEnded = isAtEnd && current === scan;
     advance(hasEnded && current.isFaithful, concernsSelf);
     if (hasEnded) scan = newScan(false);
@@ -274,13 +273,14 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
     roundCounts.ended = roundCounts.begun;
     if (open.size > 0 || changes.more() || scan.isFast) rounds.trigger();
     // Most of a round is spent waiting for the catalog's and the store's threads.
-    return Math.max((runtime.nowMs() - begunMs) / 8, isBurst || hasStates ? burstWorkMs : 0);
+    return Math.max((runtime.nowMs() - begunMs) / 8, isBurst ? burstWorkMs : 0);
   }
 
   return {
     start: rounds.start,
     trigger: rounds.trigger,
     hurry: rounds.hurry,
+    later: rounds.later,
     *settled() {
       const index = context.appliedIndex();
       const endMs = runtime.nowMs() + periodMs;

@@ -18,7 +18,7 @@ import type {
   TakersAnswer,
 } from '../../wire/node-message.ts';
 import type { Machine } from '../machine/api.ts';
-import type { CatalogCalls, Query } from '../machine/catalog-calls.ts';
+import type { Applied, CatalogCalls, Query } from '../machine/catalog-calls.ts';
 import type { Limits } from '../machine/limits.ts';
 import type { Procedure, Runtime } from '../machine/runtime.ts';
 import type { NodeView } from '../plan/observed.ts';
@@ -75,7 +75,7 @@ export interface LeaderServices {
   stopImpact(args: { peer: PeerId; waitMs: Ms }): StopImpact;
 }
 
-export type LeaderEvent = { readonly type: 'applied' };
+export type LeaderEvent = Applied;
 
 /** The part of a member's health that affects its copies. */
 export interface MemberCondition {

@@ -107,7 +107,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
       rebalancer.start();
       runtime.spawn('the challenges have ended', sampleCopies(context, onCopies));
     },
-    onEvent: rounds.trigger,
+    onEvent: ({ isOfEdits }) => (isOfEdits ? rounds.later() : rounds.trigger()),
     onSuspended: () => observed.forgetProofs(Infinity),
     services: {
       *report({ from, report }) {

@@ -16,3 +16,10 @@ export const queryOf =
   (runtime: Pick<Runtime<CatalogCalls>, 'call'>): Query =>
   (name, args) =>
     runtime.call('query', { name, args }) as Procedure<never>;
+
+/** The catalog has changed. */
+export interface Applied {
+  readonly type: 'applied';
+  /** All of the entries are edits. Their copies are stored already, so nobody waits for a round. */
+  readonly isOfEdits?: boolean;
+}

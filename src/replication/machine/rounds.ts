@@ -8,6 +8,8 @@ import { attempt, type Procedure, type Scheduler } from './runtime.ts';
 
 /** Triggers within this time cause one round. */
 const gatherMs: Ms = 20;
+/** The same for changes that nobody waits for. */
+const gatherLateMs: Ms = 500;
 /** The minimum time between the starts of two rounds. */
 const apartMs: Ms = 100;
 /** Short rounds take at most a tenth of the time, long ones at most a half. */
@@ -18,6 +20,8 @@ export interface Rounds {
   start(): void;
   /** Something may have changed. */
   trigger(): void;
+  /** Like `trigger`, but nobody waits, so more changes share the round. */
+  later(): void;
   /** Like `trigger`, but someone may be waiting, so the next round begins without idle time. */
   hurry(): void;
 }
@@ -32,10 +36,17 @@ export interface RoundsOptions {
 
 export function createRounds(scheduler: Scheduler, options: RoundsOptions): Rounds {
   const triggered = scheduler.signal();
+  const changed = scheduler.signal();
   const hurried = scheduler.signal();
+
+  function trigger(): void {
+    triggered.raise();
+    changed.raise();
+  }
 
   function* loop(): Procedure {
     for (;;) {
+      changed.clear();
       triggered.clear();
       hurried.clear();
       const begunMs = scheduler.nowMs();
@@ -44,17 +55,18 @@ export function createRounds(scheduler: Scheduler, options: RoundsOptions): Roun
       const workedMs = outcome.ok ? outcome.value : 0;
       const idleMs = Math.max(Math.min(workedMs * idlePerWork, idleMsMax), workedMs);
       const earliestMs = begunMs + Math.max(apartMs, workedMs + idleMs);
-      yield* triggered.wait(options.periodMs);
+      if (yield* changed.wait(options.periodMs)) yield* triggered.wait(gatherLateMs);
       yield* hurried.wait(Math.max(gatherMs, earliestMs - scheduler.nowMs()));
     }
   }
 
   return {
     start: () => scheduler.spawn(options.failureText, loop()),
-    trigger: triggered.raise,
+    trigger,
+    later: changed.raise,
     hurry: () => {
       hurried.raise();
-      triggered.raise();
+      trigger();
     },
   };
 }

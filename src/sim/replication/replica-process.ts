@@ -319,8 +319,10 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     }
     if (seenIndex === node.catalog.appliedIndex()) return;
     seenIndex = node.catalog.appliedIndex();
-    holder.post({ type: 'applied' });
-    leading?.driver.post({ type: 'applied' });
+    // It only delays a round, so it is tried on every kind of entry.
+    const isOfEdits = seenIndex % 3 === 0;
+    holder.post({ type: 'applied', isOfEdits });
+    leading?.driver.post({ type: 'applied', isOfEdits });
   }
 
   function takeReport(from: PeerId, report: Report, done: Done<ReportAnswer>): void {
