@@ -13,39 +13,50 @@ const execArgv = needsFlag ? ['--no-memory-protection-keys'] : [];
 // Only the search tests load the embedding model. Agents inherit this.
 process.env.BELLWETHER_INDEX_EMBEDDER = 'none';
 
+const seeding = 'test/seed-fast-check.ts';
+
 /** Tests of modules. The timeouts only end a test that hangs. */
 const modules: Options = {
   // Every worker thread of a store strips the types of its sources. The cache does that only once.
   env: { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled') },
-  setupFiles: ['test/seed-fast-check.ts'],
+  setupFiles: [seeding],
   testTimeout: 60_000,
   hookTimeout: 30_000,
   expect: { poll: { timeout: 30_000 } },
   maxWorkers: 2,
 };
+/** Node loads the sources itself. Vite's runner would make each use of an import a getter call. */
+const native: Options = { experimental: { viteModuleRunner: false, nodeLoader: false } };
+const shared: Options = { ...modules, ...native, isolate: false };
 const slowModules: Options = { ...modules, testTimeout: 120_000, hookTimeout: 60_000 };
 
 /** Tests that start agents. Their waits have deadlines that report the state of each node. */
 const agents: Options = { testTimeout: 300_000, hookTimeout: 120_000, maxWorkers: 1 };
 const slowAgents: Options = { ...agents, testTimeout: 600_000, hookTimeout: 300_000 };
 
-/**
- * Files that share a worker load each module once. A file gets its own worker if it, or a helper
- * that it imports, mocks something or changes the process.
- */
-function needsIsolation(file: string): boolean {
-  const changesProcess = /\bvi\.|\bglobalThis\b|'node:v8'|\bprocess\.(on|chdir|env\.\w+ \S*= )/;
-  const files = new Set([file]);
-  for (const next of files) {
-    const text = readFileSync(join(root, next), 'utf8');
-    if (changesProcess.test(text)) return true;
-    for (const [, path = ''] of text.matchAll(/^(?:import|\}) .*from '(\..+\.ts)';$/gm)) {
-      const imported = join(dirname(next), path);
-      if (imported.startsWith('test/')) files.add(imported);
+/** Whether the test file, or a helper that it imports, has this pattern. */
+const containing =
+  (pattern: RegExp) =>
+  (file: string): boolean => {
+    const files = new Set([file]);
+    for (const next of files) {
+      const text = readFileSync(join(root, next), 'utf8');
+      if (pattern.test(text)) return true;
+      for (const [, path = ''] of text.matchAll(/^(?:import|\}) .*from '(\..+\.ts)';$/gm)) {
+        const imported = join(dirname(next), path);
+        if (imported.startsWith('test/')) files.add(imported);
+      }
     }
-  }
-  return false;
-}
+    return false;
+  };
+
+/** Only Vite's runner can replace or reload a module. */
+const replacesModules = containing(/\bvi\.(mock|doMock|hoisted|resetModules)\b/);
+/** Such a file gets its own worker. The others share one, and so load each module once. */
+const changesProcess = containing(
+  /\bglobalThis\b|'node:v8'|\bprocess\.(on|chdir|env\.\w+ (\?\?)?= )/,
+);
+const stubs = containing(/\bvi\.(?!fn|waitFor)/);
 
 /**
  * A test file belongs to the first project whose pattern it matches. The last one takes the rest, so
@@ -62,15 +73,17 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
   ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, maxWorkers: 2 }],
-  ['daemons', /^test\/daemons\//, agents],
+  ['daemons', /^test\/daemons\//, { ...agents, maxWorkers: 2 }],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
   ['e2e', /^test\/e2e\//, { ...agents, maxWorkers: 2 }],
-  ['sim', /^test\/sim\//, slowModules],
+  ['sim', /^test\/sim\//, { ...slowModules, ...native }],
   ['integration', /\.integration\.test\.ts$/, slowModules],
   // npm test
   ['smoke', /^test\/smoke\//, agents],
-  ['unit-isolated', needsIsolation, modules],
-  ['unit', /./, { ...modules, isolate: false }],
+  ['unit-mocked', replacesModules, modules],
+  ['unit-isolated', changesProcess, { ...modules, ...native }],
+  ['unit-stubbed', stubs, { ...shared, setupFiles: [seeding, 'test/restore-stubs.ts'] }],
+  ['unit', /./, shared],
 ];
 
 const filesByProject = Map.groupBy(
