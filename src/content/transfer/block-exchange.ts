@@ -263,8 +263,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
     },
     onLink: (peer, connected) => {
       if (connected) {
-        lookups.heard(peer);
-        lookups.check();
+        lookups.linked(peer);
         pump();
       } else {
         outbox.drop(peer);

@@ -36,8 +36,10 @@ export interface FetchSession {
 export interface Lookups {
   find(cid: CID, signal: AbortSignal): Promise<FetchSession>;
   answer(peer: string, cid: CID, has: boolean): void;
-  /** Notes data or a new connection from a provider. Its answers may still be on their way. */
+  /** Notes data from a provider. Its answers may still be on their way. */
   heard(peer: string): void;
+  /** Asks a provider again on its new connection, because the earlier one may be dead. */
+  linked(peer: string): void;
   /** Re-evaluates all lookups, periodically and after a change of a provider's connection. */
   check(): void;
   drop(peer: string): void;
@@ -124,6 +126,12 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
     if (owesSinceMs.has(peer)) owesSinceMs.set(peer, monoMs());
   }
 
+  function linked(peer: string): void {
+    owesSinceMs.delete(peer);
+    for (const lookup of lookups.values()) if (lookup.open.has(peer)) lookup.asked.delete(peer);
+    check();
+  }
+
   function drop(peer: string): void {
     owesSinceMs.delete(peer);
     for (const lookup of lookups.values()) {
@@ -169,5 +177,5 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
     lookups.clear();
   }
 
-  return { find, answer, heard, check, drop, stop };
+  return { find, answer, heard, linked, check, drop, stop };
 }

@@ -19,6 +19,11 @@ const probeMs: Ms = 6000;
 export const silentMsMin: Ms = 10_000;
 /** This leaves ten seconds to dial again within half a minute. */
 const quietMsMax: Ms = 20_000;
+/**
+ * A write counts as waiting from this size on. TLS holds even a small write until the next turn of
+ * the event loop, and the kernel then takes it whether the peer is there or not.
+ */
+const blockedBytesMin = 16 * 1024;
 
 export interface WatchedConnection {
   readonly peer: string;
@@ -95,7 +100,7 @@ export function createSilenceWatch(onTick?: () => void, sendQueues = readSendQue
       socket.bytesRead > last.read || (last.wasBlocked && hasSent) || socket.isPaused();
     last.read = socket.bytesRead;
     last.flushed = flushed;
-    last.wasBlocked = socket.writableLength > 0;
+    last.wasBlocked = socket.writableLength >= blockedBytesMin;
     if (advances) last.queued = 0;
     last.quietMs = advances ? 0 : last.quietMs + tickMs;
     last.unsentMs = hasSent ? 0 : last.unsentMs + tickMs;

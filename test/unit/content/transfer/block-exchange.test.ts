@@ -15,18 +15,22 @@ const block = new Uint8Array(1);
 let nowMs = 0;
 /** Blocks that the provider was asked for and has not sent. */
 let asked: CID[] = [];
+/** How often the provider was asked whether it has a block. */
+let questions = 0;
 let exchange: BlockExchange;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   nowMs = 0;
   asked = [];
+  questions = 0;
   const host: Partial<ContentHost> = {
     peerId: 'self',
     addresses: () => [],
     connected: () => true,
     send: async (_peer: string, wants: readonly Want[]) => {
       asked.push(...wants.filter(({ kind }) => kind === 'block').map(({ cid }) => cid));
+      questions += wants.filter(({ kind }) => kind === 'have').length;
     },
   };
   const deps = { host: host as ContentHost, monoMs: () => nowMs, random: () => 0 };
@@ -92,6 +96,19 @@ test('a provider is kept while parts of a block arrive, and given up when nothin
   expect(states).toEqual([]);
   pass(16_000);
   expect(await fetched).toMatchObject({ code: 'unavailable' });
+});
+
+test('an unanswered lookup is sent again on a new connection', async () => {
+  const cid = await cidOf(1);
+  const found = exchange.lookup(cid, new AbortController().signal);
+  await nextTurn();
+  pass(2000);
+  exchange.handlers.onLink('provider', true);
+  await nextTurn();
+  expect(questions).toBe(2);
+  pass(2000);
+  exchange.handlers.onPresence('provider', cid, true);
+  expect([...(await found).peers]).toEqual(['provider']);
 });
 
 test('a read and the copies that were there before it take turns', async () => {

@@ -53,8 +53,8 @@ test('a connection that only receives is kept, and its peer keeps hearing from t
 
 test('a connection is kept while its waiting writes advance, and cut once they do not', () => {
   const { socket, pass } = watched();
-  socket.writableLength = 1000;
-  socket.bytesWritten = 1000;
+  socket.writableLength = 100_000;
+  socket.bytesWritten = 100_000;
   for (let i = 0; i < 5; i++) {
     pass(15);
     socket.bytesWritten += 1000;
@@ -63,6 +63,15 @@ test('a connection is kept while its waiting writes advance, and cut once they d
   // A write behind a waiting one waits too.
   pass(22, () => {
     socket.writableLength = socket.bytesWritten - 5000;
+  });
+  expect(socket.destroyed).toBe(true);
+});
+
+test('small writes that are under way at each tick do not keep a silent connection', () => {
+  const { socket, pass } = watched();
+  socket.writableLength = 50;
+  pass(20, () => {
+    socket.bytesWritten += 50;
   });
   expect(socket.destroyed).toBe(true);
 });
