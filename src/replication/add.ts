@@ -1,7 +1,8 @@
 /**
  * Adds content. The blocks are first stored and fsynced here, and sent to the other holders as they
  * are cut. Then one log entry, which the caller plans, creates the pin with its metadata and its
- * allocation. Success means that the blocks are here and the entry is committed.
+ * allocation. Success means that the blocks are here and the entry is committed. A node without room
+ * has another member store them instead (relay/).
  *
  * If the outcome of the entry is unknown, the caller gets an error and the blocks stay. They may be
  * deleted if only this add needed them, and either its refusal was committed or its entry certainly
@@ -17,17 +18,20 @@ import { type Copies, copiesDefault, copiesOf } from '../catalog/pin-request.ts'
 import type { AddEntry, AddedItem, CarSource, ContentEngine, StoredItem } from '../content/api.ts';
 import { cidV0Text } from '../content/formats/cid-text.ts';
 import type { ImportProfile } from '../content/formats/import-profile.ts';
+import { carFilesOf } from '../content/thread/part-stream.ts';
 import { commit, idempotencyOf, type Plan } from '../node/replica/commit.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import { partsOf } from '../wire/adds-command.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { Rule } from '../wire/pin-rule.ts';
+import type { RelayedImport } from '../wire/relay-message.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
 import type { AddPlacement, PlaceAdd } from './add-placement.ts';
 import type { AddEnd, AddEvent } from './holder/api.ts';
 import { firstAllocation, isAllocationRefused } from './plan/first-allocation.ts';
 import { metadataCommand, pathsMax } from './plan/metadata.ts';
+import type { OpenRelay } from './relay/sender.ts';
 import type { Tasks } from './tasks.ts';
 
 const proposeTimeoutMs = 30_000;
@@ -63,6 +67,8 @@ export interface AddOptions {
 export interface StoredRoot extends AddedItem {
   /** This node had no copy, so there is probably no pin. */
   readonly isNew: boolean;
+  /** False if another member has stored it, and keeps it on a lease. */
+  readonly isHere: boolean;
   /** Its metadata and its first allocation. They follow the command that pins it. */
   readonly commands: readonly SimpleCommand[];
 }
@@ -85,6 +91,7 @@ export interface AddingDeps {
   readonly metadataOf: (cid: CidText) => Promise<Readonly<Record<string, unknown>> | null>;
   readonly propose: (command: Command, options: ProposeOptions) => Promise<CommandResult>;
   readonly place: PlaceAdd;
+  readonly openRelay: OpenRelay;
   /** The content hosts of these members. */
   readonly hostsOf: (members: readonly PeerId[]) => readonly string[];
   /** Tells the holder, which must not drop the copy while the pin is on its way. */
@@ -126,6 +133,18 @@ interface Add {
   readonly options: AddOptions;
   readonly seen: Seen;
   readonly placement: AddPlacement;
+  readonly isHere: boolean;
+}
+
+/** What an add imports, and how this node's engine does that. */
+interface Source {
+  readonly import: RelayedImport;
+  readonly entries: (seen: Seen) => AsyncIterable<AddEntry>;
+  readonly store: (
+    entries: AsyncIterable<AddEntry>,
+    onProgress: (bytes: number) => void,
+    copyTo: readonly string[],
+  ) => Promise<StoredItem[]>;
 }
 
 export function createAdding(deps: AddingDeps): Adding {
@@ -134,7 +153,7 @@ export function createAdding(deps: AddingDeps): Adding {
 
   async function rootOf(
     stored: StoredItem,
-    { options, seen, placement }: Add,
+    { options, seen, placement, isHere }: Add,
     attempt: number,
   ): Promise<StoredRoot> {
     const { isNew, ...item } = stored;
@@ -163,10 +182,10 @@ export function createAdding(deps: AddingDeps): Adding {
       ? []
       : [{ ...metadata, ...(isGuess && { expectedVersion: 0 }) }];
     // Known content probably has an allocation, or copies that the leader would rather keep.
-    if (there !== null || !isNew) return { ...item, isNew: false, commands };
+    if (there !== null || !isNew) return { ...item, isNew: false, isHere, commands };
     const { peers, term } = await placement.settle(stored);
     if (peers.length > 0) commands.push(firstAllocation(item.cid, peers, term));
-    return { ...item, isNew, commands };
+    return { ...item, isNew, isHere, commands };
   }
 
   /** Proposes a batch, and again without its allocations if only those were refused. */
@@ -182,7 +201,7 @@ export function createAdding(deps: AddingDeps): Adding {
     return propose(plain, idempotency && secondOf(idempotency));
   }
 
-  /** Commits the pins of roots that are stored here. `tookMs` is how long the storing took. */
+  /** Commits the pins of stored roots. `tookMs` is how long the storing took. */
   async function pinRoots<T>(items: StoredItem[], add: Add, plan: PlanAdd<T>, tookMs: number) {
     const above = deps.appliedIndex();
     const cids = items.map(({ cid }) => cid);
@@ -205,8 +224,10 @@ export function createAdding(deps: AddingDeps): Adding {
       return result;
     }
 
-    deps.onAdd({ type: 'add-stored', roots: items });
-    engine.unclaimAdded(cids);
+    if (add.isHere) {
+      deps.onAdd({ type: 'add-stored', roots: items });
+      engine.unclaimAdded(cids);
+    }
     let result: T;
     try {
       result = await commit(propose, async (attempt) => {
@@ -217,7 +238,7 @@ export function createAdding(deps: AddingDeps): Adding {
       });
       end = { type: 'committed', index: isProposed ? entry.index : deps.appliedIndex() };
     } finally {
-      deps.onAdd({ type: 'add-ended', cids, end });
+      if (add.isHere) deps.onAdd({ type: 'add-ended', cids, end });
     }
     // A single block has no lease. The holder ends any that is left over after its next start.
     const leased = items.flatMap(({ cid, isNew, blocks }) => (isNew && blocks > 1 ? cid : []));
@@ -241,14 +262,46 @@ export function createAdding(deps: AddingDeps): Adding {
     });
   }
 
+  async function storeAndPin<T>(
+    options: AddOptions,
+    plan: PlanAdd<T>,
+    source: Source,
+    onProgress: (bytes: number) => void,
+  ): Promise<Omit<AddResult<T>, 'task'>> {
+    const { name = '', on, bytesTotal, staysHere, profile } = options;
+    const seen: Seen = { directory: false, head: [], headBytes: 0, paths: [], tops: new Set() };
+    const begunMs = performance.now();
+    const copies = copiesOf(options, deps.copiesDefault ?? copiesDefault);
+    const placement = await deps.place({ ...copies, on, name, bytesTotal, staysHere });
+    try {
+      const holders = placement.others;
+      const relay = await deps.openRelay({
+        bytesTotal,
+        on: on ?? [],
+        holders,
+        import: source.import,
+      });
+      const entries = source.entries(seen);
+      // The leader allocates what another member has stored, as it does for known content.
+      const items = relay
+        ? (await relay.send(entries, onProgress)).map((item) => ({ ...item, isNew: false }))
+        : await source.store(entries, onProgress, deps.hostsOf(holders)).catch(nameFullNode);
+      if (source.import.type === 'files' && profile === 'unixfs-v0-2015')
+        for (const one of items) Object.assign(one, { given: cidV0Text(one.cid) });
+      const { isNew: _, ...item } = present(items[0], 'the root of an add');
+      const add = { options, seen, placement, isHere: relay === null };
+      const pinned = await pinRoots(items, add, plan, performance.now() - begunMs);
+      await relay?.confirm(pinned.roots);
+      return { item, ...pinned };
+    } finally {
+      placement.end();
+    }
+  }
+
   async function run<T>(
     options: AddOptions,
     plan: PlanAdd<T>,
-    store: (
-      seen: Seen,
-      onProgress: (bytes: number) => void,
-      copyTo: readonly string[],
-    ) => Promise<StoredItem[]>,
+    source: Source,
   ): Promise<AddResult<T>> {
     if (active >= addsMax)
       throw new AgentError(
@@ -257,31 +310,13 @@ export function createAdding(deps: AddingDeps): Adding {
       );
     active += 1;
     try {
-      const { name = '', on, bytesTotal, staysHere } = options;
+      const { name = '', bytesTotal } = options;
       return await tasks.run(
         { kind: 'add', bytesTotal, isHidden: isPackPin({ name }), shown: shownAdd },
-        async (task) => {
-          const seen: Seen = {
-            directory: false,
-            head: [],
-            headBytes: 0,
-            paths: [],
-            tops: new Set(),
-          };
-          const begunMs = performance.now();
-          const copies = copiesOf(options, deps.copiesDefault ?? copiesDefault);
-          const placement = await deps.place({ ...copies, on, name, bytesTotal, staysHere });
-          const copyTo = deps.hostsOf(placement.others);
-          try {
-            const items = await store(seen, task.progress, copyTo).catch(nameFullNode);
-            const { isNew: _, ...item } = present(items[0], 'the root of an add');
-            const tookMs = performance.now() - begunMs;
-            const pinned = await pinRoots(items, { options, seen, placement }, plan, tookMs);
-            return { task: task.id, item, ...pinned };
-          } finally {
-            placement.end();
-          }
-        },
+        async ({ id, progress }) => ({
+          task: id,
+          ...(await storeAndPin(options, plan, source, progress)),
+        }),
       );
     } finally {
       active -= 1;
@@ -290,16 +325,22 @@ export function createAdding(deps: AddingDeps): Adding {
 
   return {
     add: (entries, options, plan) =>
-      run(options, plan, async (seen, onProgress, copyTo) => {
-        const item = await engine.add(watch(entries, seen), onProgress, options.profile, copyTo);
-        return [
-          options.profile === 'unixfs-v0-2015' ? { ...item, given: cidV0Text(item.cid) } : item,
-        ];
+      run(options, plan, {
+        import: { type: 'files', profile: options.profile },
+        entries: (seen) => watch(entries, seen),
+        store: async (watched, onProgress, copyTo) => [
+          await engine.add(watched, onProgress, options.profile, copyTo),
+        ],
       }),
-    addCar: (car, options, plan) =>
-      run(options, plan, (_seen, onProgress, copyTo) =>
-        engine.addCar(car, onProgress, copyTo, options.replaces),
-      ),
+    addCar: (car, options, plan) => {
+      const { files, roots } = carFilesOf(car);
+      const base = options.replaces;
+      return run(options, plan, {
+        import: { type: 'car', roots: roots && [...roots], base },
+        entries: () => files,
+        store: (_files, onProgress, copyTo) => engine.addCar(car, onProgress, copyTo, base),
+      });
+    },
   };
 }
 

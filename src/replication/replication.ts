@@ -29,6 +29,7 @@ import { createOrders } from './orders.ts';
 import { updatePeerRows } from './peer-rows.ts';
 import { createPinReports } from './pin-reports.ts';
 import { isStoring } from './plan/observed.ts';
+import { createUploadRelay } from './relay/relay.ts';
 import { createRules } from './rules.ts';
 import { createSizeRecorder } from './size-recorder.ts';
 import { createStoreConditions } from './store-conditions.ts';
@@ -117,6 +118,15 @@ export function createReplication(deps: ReplicationDeps): Replication {
   });
   const rules = createRules(deps, query);
   const upkeep = createUpkeep(node, { engine, holder });
+  const hostsOf = (members: readonly PeerId[]): string[] =>
+    directory.providers((peer) => members.includes(peer)).map(({ peerId }) => peerId);
+  const relay = createUploadRelay(deps, {
+    engine,
+    hostsOf,
+    members: rules.members,
+    bytesFree: () => holder.usage()?.bytesFree ?? null,
+    prepare: (request) => holder.request('prepare', request),
+  });
   const adding = createAdding({
     engine,
     tasks,
@@ -132,8 +142,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
       predecessorOf: async (name) =>
         (await query('pins.predecessors', { pins: [{ name }] }))[0] ?? null,
     }),
-    hostsOf: (members) =>
-      directory.providers((peer) => members.includes(peer)).map(({ peerId }) => peerId),
+    hostsOf,
+    openRelay: relay.open,
     appliedIndex: node.stores.catalog.appliedIndex,
     isPinned: async (cid) => (await query('pins.get', { cid })) !== null,
     metadataOf: metadataFrom(query),
@@ -216,6 +226,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     if (first.status === 'fulfilled') deps.onProvider(engine.provider());
     requests.serve();
     upkeep.serve();
+    relay.serve();
     directory.onChange(() => {
       updateProviders();
       peerRows.trigger();

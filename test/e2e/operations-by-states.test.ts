@@ -39,8 +39,6 @@ interface Operation {
   readonly awaitsCopies?: true;
   /** It commits a pin and then waits for its placement. The pin stays if the copies don't come. */
   readonly commitsFirst?: true;
-  /** It stores the upload on the node that receives it, so a full node may refuse it. */
-  readonly storesOnDoor?: true;
   /** Its time limit, if it has a step that the request's limit does not cover. */
   readonly limitMs?: number;
 }
@@ -79,7 +77,6 @@ const operations: Record<string, Operation> = {
     run: (cell) => add(cell, 'wait=false'),
     isDone: isPinned,
     stores: ({ cid }) => cid,
-    storesOnDoor: true,
     limitMs: 30_000,
   },
   'add and wait': {
@@ -88,7 +85,6 @@ const operations: Record<string, Operation> = {
     stores: ({ cid }) => cid,
     awaitsCopies: true,
     commitsFirst: true,
-    storesOnDoor: true,
     limitMs: 30_000,
   },
   pin: {
@@ -108,7 +104,6 @@ const operations: Record<string, Operation> = {
     run: (cell) => sync(cell.door, cell.name, { new: cell.text }, limitOf(cell)),
     isDone: hasFile('new'),
     stores: nameRoot,
-    storesOnDoor: true,
   },
   put: {
     prepare: makeName,
@@ -123,7 +118,6 @@ const operations: Record<string, Operation> = {
     isDone: async (cell, node) => (await read(node, `@${cell.name}/new`)) === largeText(cell),
     stores: nameRoot,
     awaitsCopies: true,
-    storesOnDoor: true,
   },
   rm: {
     prepare: (cell) => makeVersion(cell, 'file'),
@@ -177,7 +171,6 @@ interface State {
   readonly title: string;
   /** The nodes that answer. */
   readonly doors: readonly NodeName[];
-  readonly full?: NodeName;
   /** What is missing. With `holders`, all content asks for a copy on every node. */
   readonly lacks?: 'quorum' | 'holders';
   /** The operations begin as soon as this resolves, so nobody has noticed the fault yet. */
@@ -205,7 +198,6 @@ const faults = {
   }),
   full: (node) => ({
     doors: nodes,
-    full: node,
     enter: () => control.setFull(node, true),
     leave: () => control.setFull(node, false),
   }),
@@ -246,7 +238,6 @@ const slackMs = 5000;
 const causes = {
   quorum: /quorum|leader|majority/,
   holders: /copies|holders|worker-1/,
-  room: /disk-full/,
 };
 
 interface Case {
@@ -286,14 +277,12 @@ async function run(state: State, one: Case): Promise<void> {
   const tookMs = performance.now() - startMs;
   const said = `${title}: ${answer.status} ${answer.text}`;
   cell.answer = answer;
-  const lacksRoom = cell.door === state.full && operation.storesOnDoor && answer.status === 507;
-  const refusal = lacksRoom ? 'room' : refusalOf(state, operation);
+  const refusal = refusalOf(state, operation);
   expect.soft(answer.ok, said).toBe(refusal === null);
   if (answer.ok) one.isDone = true;
   if (refusal === null || answer.ok) return;
   expect.soft(answer.text, said).toMatch(causes[refusal]);
-  if (!lacksRoom)
-    expect.soft(tookMs, said).toBeLessThan((operation.limitMs ?? cell.timeoutMs) + slackMs);
+  expect.soft(tookMs, said).toBeLessThan((operation.limitMs ?? cell.timeoutMs) + slackMs);
   // kubo's errors have no codes.
   const isUnknown = /outcome-unknown|may (or may not|still)/.test(answer.text);
   if (isUnknown) expect.soft(refusal, said).toBe('quorum');

@@ -27,12 +27,7 @@ import type { ContentService } from '../service-api.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
 import { storeError } from '../stores/store-error.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
-import {
-  createPartReader,
-  createPartWriter,
-  type PartReader,
-  partBytesMax,
-} from './part-stream.ts';
+import { createPartReader, createPartWriter, entriesFrom, partBytesMax } from './part-stream.ts';
 import type { FromWorker, Operations } from './worker-protocol.ts';
 
 const port = present(parentPort, 'the port to the main thread');
@@ -100,49 +95,6 @@ function onRefused(last: RefusedPeer): void {
   }, refusalEventMs).unref();
 }
 
-/** The entries of an add. A file's content must be read to its end before the next entry. */
-async function* entriesOf(reader: PartReader): AsyncGenerator<AddEntry> {
-  for (;;) {
-    const part = await reader.next();
-    if (part === null) return;
-    const path = present(part.path, 'the first part of an entry has its path');
-    const { attributes } = part;
-    if (part.isDirectory) {
-      yield { path, content: null, link: part.link, attributes };
-      continue;
-    }
-    if (part.last) {
-      yield { path, content: one(part.bytes), attributes };
-      continue;
-    }
-    const content = contentOf(reader, part.bytes);
-    yield { path, content: content.parts(), attributes };
-    if (!(await content.readToEnd)) return; // its import failed and reports the error
-  }
-}
-
-async function* one(bytes: Uint8Array | null): AsyncGenerator<Uint8Array> {
-  if (bytes !== null) yield bytes;
-}
-
-function contentOf(reader: PartReader, first: Uint8Array | null) {
-  const { promise: readToEnd, resolve } = Promise.withResolvers<boolean>();
-  async function* parts(): AsyncGenerator<Uint8Array> {
-    try {
-      if (first !== null) yield first;
-      for (;;) {
-        const part = await reader.next();
-        if (part === null) throw new AgentError('stopped', 'the stream ended inside a file');
-        if (part.bytes !== null) yield part.bytes;
-        if (part.last) return resolve(true);
-      }
-    } finally {
-      resolve(false); // without effect after the end
-    }
-  }
-  return { readToEnd, parts };
-}
-
 /** Runs `work` until it ends or fails, or the reader closes the port. */
 async function sendFrom(
   stream: MessagePort,
@@ -190,7 +142,7 @@ async function importFrom<T>(
   let reportedMs = 0;
   let done = 0;
   try {
-    const result = await run(entriesOf(reader), (bytes) => {
+    const result = await run(entriesFrom(reader), (bytes) => {
       done = bytes;
       if (performance.now() - reportedMs < progressMsMin) return;
       reportedMs = performance.now();

@@ -29,7 +29,7 @@ import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import type { ByteStreams } from '../service-api.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions, StoreFormat } from '../stores/options.ts';
-import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
+import { carFilesOf, createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
 import { createStreamSlots } from './stream-slots.ts';
 import type { FromWorker, Operations, Subject, ThreadEvent } from './worker-protocol.ts';
@@ -95,10 +95,6 @@ function entriesIn(page: Uint8Array): Listing[] {
   const cids = new Map(entries.map(({ cid }) => [cid, cid]));
   for (const entry of entries) if (entry.cid) Object.assign(entry, { cid: cids.get(entry.cid) });
   return entries;
-}
-
-async function* asEntry(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddEntry> {
-  yield { path: '', content };
 }
 
 /** Heap and buffers may grow to about this many MB before the first full collection. */
@@ -399,7 +395,7 @@ export function createEmbeddedEngine(
       return item;
     },
     addCar: (car, onProgress, copyTo, base) => {
-      const { files, roots } = 'files' in car ? car : { files: asEntry(car) };
+      const { files, roots } = carFilesOf(car);
       return send(files, onProgress, (port) => call('addCar', [port, roots, copyTo, base], [port]));
     },
     unclaimAdded,

@@ -5,13 +5,14 @@
  * copied: a sent buffer belongs to the receiver.
  */
 import type { MessagePort, Transferable } from 'node:worker_threads';
+import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import {
   deserializeError,
   type SerializedError,
   serializeError,
 } from '../../system/call-protocol.ts';
-import type { AddEntry } from '../api.ts';
+import type { AddEntry, CarSource } from '../api.ts';
 
 export const partBytesMax = 1024 * 1024;
 const windowBytesDefault = 4 * 1024 * 1024;
@@ -176,9 +177,17 @@ export function createChunker(): (source: AsyncIterable<Uint8Array>) => AsyncGen
   };
 }
 
+async function* asEntry(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddEntry> {
+  yield { path: '', content };
+}
+
+/** A single CAR travels as an entry without a path. */
+export const carFilesOf = (car: CarSource): Extract<CarSource, { files: unknown }> =>
+  'files' in car ? car : { files: asEntry(car) };
+
 /** Sends the entries one after the other; a file's bytes are read to the end before the next. */
 export async function sendEntries(
-  writer: PartWriter,
+  writer: Pick<PartWriter, 'write'>,
   entries: AsyncIterable<AddEntry>,
 ): Promise<void> {
   const chunks = createChunker();
@@ -206,4 +215,47 @@ export async function sendEntries(
     const name = first ? path : null;
     await writer.write({ path: name, isDirectory: false, attributes, bytes: waiting, last: true });
   }
+}
+
+/** The entries of an add. A file's content must be read to its end before the next entry. */
+export async function* entriesFrom(reader: PartReader): AsyncGenerator<AddEntry> {
+  for (;;) {
+    const part = await reader.next();
+    if (part === null) return;
+    const path = present(part.path, 'the first part of an entry has its path');
+    const { attributes } = part;
+    if (part.isDirectory) {
+      yield { path, content: null, link: part.link, attributes };
+      continue;
+    }
+    if (part.last) {
+      yield { path, content: one(part.bytes), attributes };
+      continue;
+    }
+    const content = contentOf(reader, part.bytes);
+    yield { path, content: content.parts(), attributes };
+    if (!(await content.readToEnd)) return; // its import failed and reports the error
+  }
+}
+
+async function* one(bytes: Uint8Array | null): AsyncGenerator<Uint8Array> {
+  if (bytes !== null) yield bytes;
+}
+
+function contentOf(reader: PartReader, first: Uint8Array | null) {
+  const { promise: readToEnd, resolve } = Promise.withResolvers<boolean>();
+  async function* parts(): AsyncGenerator<Uint8Array> {
+    try {
+      if (first !== null) yield first;
+      for (;;) {
+        const part = await reader.next();
+        if (part === null) throw new AgentError('stopped', 'the stream ended inside a file');
+        if (part.bytes !== null) yield part.bytes;
+        if (part.last) return resolve(true);
+      }
+    } finally {
+      resolve(false); // without effect after the end
+    }
+  }
+  return { readToEnd, parts };
 }

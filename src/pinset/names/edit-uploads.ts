@@ -54,8 +54,8 @@ export function keepOnLeases(
   return {
     upload: async (home, entries) => {
       const id = randomUUID();
-      const { item } = await deps.add(entries, addOptionsOf(home), async ([{ cid, bytes }]) => {
-        await leaseHere(id, cid, bytes);
+      const { item } = await deps.add(entries, addOptionsOf(home), async ([root]) => {
+        if (root.isHere) await leaseHere(id, root.cid, root.bytes);
         return { commands: [], result: () => undefined };
       });
       return spread(home, parseCid(item.cid, 'cid'), id);

@@ -58,6 +58,7 @@ import { decodeJoinToken, tokenPrefix } from '../../../src/wire/join-token.ts';
 import { decodeMdns, encodeMdns, type MdnsMessage, mdnsSaltBytes } from '../../../src/wire/mdns.ts';
 import * as nodeMessages from '../../../src/wire/node-message.ts';
 import * as operationMessages from '../../../src/wire/operation-message.ts';
+import { relayAnswerSchema, relaySchema } from '../../../src/wire/relay-message.ts';
 import * as searchMessages from '../../../src/wire/search-message.ts';
 import { upkeepRequestSchema } from '../../../src/wire/upkeep-message.ts';
 import type { Decoders } from './decoder.ts';
@@ -82,6 +83,8 @@ const schemas = Object.entries<unknown>({
   prepareSchema,
   preparedSchema,
   endUploadSchema,
+  relaySchema,
+  relayAnswerSchema,
   daemonListSchema: DaemonList,
   daemonLogsSchema: DaemonLogs,
   daemonViewSchema: Daemon,

@@ -132,6 +132,7 @@ function addingOf(agent: () => TestAgent, tasks: Tasks) {
       end: () => undefined,
     }),
     hostsOf: () => [],
+    openRelay: async () => null,
     onAdd: () => undefined,
   });
 }

@@ -46,6 +46,7 @@ function addingWith(change: Partial<AddingDeps>) {
       end: () => undefined,
     }),
     hostsOf: (members) => members.map((peer) => `host of ${peer}`),
+    openRelay: async () => null,
     onAdd: () => undefined,
     propose: async () => ({ ok: true, index: 6, version: null, value: null }),
     ...change,
@@ -248,4 +249,25 @@ test('an add is planned again after a conflict, and its outcome is that of the l
   const results: CommandResult[] = [outdated, committed];
   const [, ended] = await eventsOf({ propose: async () => results.shift() ?? outdated });
   expect(ended).toMatchObject({ end: { type: 'committed', index: 6 } });
+});
+
+test('an add that another member has stored succeeds only if that confirms it after the entry', async () => {
+  const steps: string[] = [];
+  const adding = addingWith({
+    onAdd: ({ type }) => steps.push(type),
+    propose: async () => {
+      steps.push('entry');
+      return { ok: true, index: 6, version: null, value: null };
+    },
+    openRelay: async () => ({
+      send: async () => [{ cid: 'bafkreielsewhere', bytes: 1, blocks: 1, files: 1 }],
+      confirm: async (cids) => {
+        steps.push(`confirm ${cids}`);
+        throw new AgentError('outcome-unknown', 'gone');
+      },
+    }),
+  });
+  const added = adding.add(noEntries(), { bytesTotal: 1, idempotencyKey: null });
+  await expect(added).rejects.toMatchObject({ code: 'outcome-unknown' });
+  expect(steps).toEqual(['entry', 'confirm bafkreielsewhere']);
 });

@@ -1,0 +1,61 @@
+/** Connects both sides of passed uploads to the mesh and the content engine. */
+import type { PeerId } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { encode } from '../../wire/cbor.ts';
+import { decodeNodeMessage } from '../../wire/node-message.ts';
+import { matches, type Tagged } from '../../wire/pin-rule.ts';
+import { relayAnswerSchema, relayRequest, relaySchema } from '../../wire/relay-message.ts';
+import type { ReplicationDeps } from '../deps.ts';
+import { isStoring } from '../plan/observed.ts';
+import { createKeeper, type KeeperDeps } from './keeper.ts';
+import { createRelay, type OpenRelay, type RelayDeps } from './sender.ts';
+
+export interface RelayPorts extends KeeperDeps, Pick<RelayDeps, 'hostsOf'> {
+  readonly members: () => Promise<readonly (Tagged & { readonly peerId: PeerId })[]>;
+  /** The free bytes as last measured; null before that. */
+  readonly bytesFree: () => number | null;
+}
+
+export function createUploadRelay(
+  { node, health, isDraining }: ReplicationDeps,
+  ports: RelayPorts,
+): { readonly open: OpenRelay; serve(): void } {
+  const { self, mesh, peers, directory } = node;
+
+  const stores = (peer: PeerId): boolean =>
+    directory
+      .configuration()
+      .members.some(({ peerId, role }) => peerId === peer && isStoring(role));
+  const mayKeep = (peer: PeerId): boolean =>
+    peer !== self && stores(peer) && health.of(peer).state === 'alive' && !isDraining(peer);
+
+  const open = createRelay({
+    hostsOf: ports.hostsOf,
+    nameOf: directory.nameOf,
+    hasRoom: async (bytes) => {
+      if ((ports.bytesFree() ?? 0) >= bytes) return true;
+      // The add reports a store that is down.
+      const usage = await ports.engine.usage().catch(() => null);
+      return usage === null || usage.bytesFree >= bytes;
+    },
+    candidates: async (on) => {
+      const allowed = (await ports.members()).filter((member) => matches(on, member));
+      return allowed.map(({ peerId }) => peerId).filter(mayKeep);
+    },
+    ask: async (to, request, timeoutMs) => {
+      const body = await mesh.request(to, relayRequest, encode(request), { timeoutMs });
+      return decodeNodeMessage('relay answer', relayAnswerSchema, body);
+    },
+  });
+
+  function serve(): void {
+    const keep = createKeeper(ports);
+    peers.serve(relayRequest, 'member', async (from, body) => {
+      if (!stores(from) || !stores(self))
+        throw new AgentError('forbidden', 'only masters and workers pass uploads to each other');
+      return encode(await keep(from, decodeNodeMessage('relay', relaySchema, body)));
+    });
+  }
+
+  return { open, serve };
+}

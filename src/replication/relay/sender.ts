@@ -1,0 +1,152 @@
+/** Passes an upload that does not fit on this node to a member with room, piece by piece. */
+import { randomUUID } from 'node:crypto';
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
+import type { AddEntry, AddedItem } from '../../content/api.ts';
+import { type Part, sendEntries } from '../../content/thread/part-stream.ts';
+import type { Rule } from '../../wire/pin-rule.ts';
+import {
+  type Relay,
+  type RelayAnswer,
+  type RelayedImport,
+  type RelayStep,
+  relayBytesMax,
+  relayPartsMax,
+} from '../../wire/relay-message.ts';
+import { relayIdleMs } from './keeper.ts';
+
+const openTimeoutMs: Ms = 3000;
+const stepTimeoutMs: Ms = 30_000;
+const keepersMax = 4;
+/** The room that an upload of unknown size is taken to need. */
+const unknownBytes = 16 * 1024 * 1024;
+
+export interface RelayDeps {
+  readonly hasRoom: (bytes: number) => Promise<boolean>;
+  /** The other members that answer, and that the rule allows to store content. */
+  readonly candidates: (on: Rule) => Promise<readonly PeerId[]>;
+  readonly hostsOf: (members: readonly PeerId[]) => readonly string[];
+  readonly nameOf: (peer: PeerId) => string;
+  readonly ask: (to: PeerId, request: Relay, timeoutMs: Ms) => Promise<RelayAnswer>;
+}
+
+export interface WantedRelay {
+  readonly bytesTotal: number | null;
+  readonly on: Rule;
+  /** The nodes that were chosen to hold the content. They are asked first. */
+  readonly holders: readonly PeerId[];
+  readonly import: RelayedImport;
+}
+
+export interface Relayed {
+  /** Resolves once the member has the content, synced and on a lease. */
+  send(entries: AsyncIterable<AddEntry>, onProgress: (bytes: number) => void): Promise<AddedItem[]>;
+  /**
+   * Must follow the commit of the pins. The lease may have ended before it, but a copy that is
+   * there afterwards stays, because a holder catches up before it drops one.
+   */
+  confirm(cids: readonly CidText[]): Promise<void>;
+}
+
+/** Resolves with null if this node has room, or no other has. */
+export type OpenRelay = (wanted: WantedRelay) => Promise<Relayed | null>;
+
+/** Cuts a part into pieces that fit into a request. */
+function* piecesOf(part: Part): Generator<Part> {
+  const { bytes } = part;
+  if (bytes === null || bytes.length <= relayBytesMax) return yield part;
+  for (let at = 0; at < bytes.length; at += relayBytesMax) {
+    const end = at + relayBytesMax;
+    const path = at === 0 ? part.path : null;
+    yield { ...part, path, bytes: bytes.subarray(at, end), last: part.last && end >= bytes.length };
+  }
+}
+
+async function sendAll(
+  entries: AsyncIterable<AddEntry>,
+  ask: (step: RelayStep) => Promise<RelayAnswer>,
+  onProgress: (bytes: number) => void,
+): Promise<AddedItem[]> {
+  const parts: Part[] = [];
+  let heldBytes = 0;
+  let doneBytes = 0;
+
+  async function flush(): Promise<void> {
+    heldBytes = 0;
+    await ask({ type: 'parts', parts: parts.splice(0) });
+    onProgress(doneBytes);
+  }
+
+  async function write(part: Part): Promise<void> {
+    for (const piece of piecesOf(part)) {
+      const { path, link, bytes } = piece;
+      const cost = (bytes?.length ?? 0) + (path?.length ?? 0) + (link?.target.length ?? 0);
+      const isFull = heldBytes + cost > relayBytesMax || parts.length === relayPartsMax;
+      if (isFull && parts.length > 0) await flush();
+      parts.push(piece);
+      heldBytes += cost;
+      doneBytes += bytes?.length ?? 0;
+    }
+  }
+
+  await sendEntries({ write }, entries);
+  await flush();
+  for (;;) {
+    const { items } = await ask({ type: 'finish' });
+    if (items) return items.map(({ given, ...item }) => (given ? { ...item, given } : item));
+  }
+}
+
+export function createRelay(deps: RelayDeps): OpenRelay {
+  function relayedTo(keeper: PeerId, id: string): Relayed {
+    const name = deps.nameOf(keeper);
+
+    /** Errors about the content are the client's, and pass unchanged. */
+    async function ask(step: RelayStep): Promise<RelayAnswer> {
+      try {
+        return await deps.ask(keeper, { id, step }, stepTimeoutMs);
+      } catch (thrown) {
+        const { code, message } = asAgentError(thrown);
+        if (['bad-request', 'too-large', 'not-found'].includes(code)) throw thrown;
+        const text = `this node is full, and passing the upload to ${name} has failed: ${message}`;
+        throw new AgentError(code === 'disk-full' ? code : 'unavailable', text, { cause: thrown });
+      }
+    }
+
+    const tell = (step: RelayStep): void => void ask(step).catch(() => undefined);
+
+    return {
+      send: async (entries, onProgress) => {
+        const alive = setInterval(tell, relayIdleMs / 4, { type: 'parts', parts: [] });
+        try {
+          return await sendAll(entries, ask, onProgress);
+        } catch (thrown) {
+          tell({ type: 'abort' });
+          throw thrown;
+        } finally {
+          clearInterval(alive);
+        }
+      },
+      confirm: async (cids) => {
+        await ask({ type: 'confirm', cids: [...cids] }).catch((cause: unknown) => {
+          const text = `${name}, which has stored the upload for this full node, no longer confirms it`;
+          throw new AgentError('outcome-unknown', `${text}; send it again`, { cause });
+        });
+      },
+    };
+  }
+
+  return async ({ bytesTotal, on, holders, import: how }) => {
+    const bytes = Math.max(1, bytesTotal ?? unknownBytes);
+    if (await deps.hasRoom(bytes)) return null;
+    const keepers = [...new Set([...holders, ...(await deps.candidates(on))])];
+    for (const keeper of keepers.slice(0, keepersMax)) {
+      const id = randomUUID();
+      const copyTo = [...deps.hostsOf(holders.filter((peer) => peer !== keeper))];
+      const step = { type: 'open', bytes, import: how, copyTo } as const;
+      const [opened] = await Promise.allSettled([deps.ask(keeper, { id, step }, openTimeoutMs)]);
+      if (opened.status === 'fulfilled') return relayedTo(keeper, id);
+    }
+    return null;
+  };
+}

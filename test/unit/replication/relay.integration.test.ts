@@ -1,0 +1,119 @@
+/** A full node passes uploads to a real engine, in messages that are encoded as on the mesh. */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { AgentError } from '../../../src/base/error.ts';
+import type { AddEntry } from '../../../src/content/api.ts';
+import { carFilesOf } from '../../../src/content/thread/part-stream.ts';
+import { createKeeper } from '../../../src/replication/relay/keeper.ts';
+import { createRelay, type WantedRelay } from '../../../src/replication/relay/sender.ts';
+import { encode } from '../../../src/wire/cbor.ts';
+import { decodeNodeMessage } from '../../../src/wire/node-message.ts';
+import { relayAnswerSchema, relayBytesMax, relaySchema } from '../../../src/wire/relay-message.ts';
+import { bytesOf, entriesOf, readAll } from '../../conformance/content.ts';
+import { createEnginePlace } from '../content/engine-fixture.ts';
+
+let place: Awaited<ReturnType<typeof createEnginePlace>>;
+beforeEach(async () => {
+  place = await createEnginePlace();
+});
+afterEach(() => place.close());
+
+const noProgress = (): void => undefined;
+const read = { timeoutMs: 10_000 };
+
+/** The member `silent` does not answer, and `roomy` has the engine. */
+async function setUp() {
+  const { engine } = await place.open('keeper');
+  const seen = { largestBytes: 0, steps: [] as string[] };
+  const keep = createKeeper({
+    engine,
+    prepare: ({ cid }) => engine.prepare({ cid, blocks: [], lease: { name: '', index: 0 } }),
+  });
+  const openRelay = createRelay({
+    hasRoom: async () => false,
+    candidates: async () => ['roomy'],
+    hostsOf: () => [],
+    nameOf: (peer) => peer,
+    ask: async (to, request) => {
+      if (to === 'silent') throw new AgentError('timeout', 'no answer');
+      const body = encode(request);
+      seen.largestBytes = Math.max(seen.largestBytes, body.length);
+      seen.steps.push(request.step.type);
+      const answer = await keep('full', decodeNodeMessage('relay', relaySchema, body));
+      return decodeNodeMessage('answer', relayAnswerSchema, encode(answer));
+    },
+  });
+  const open = (wanted: Partial<WantedRelay> = {}) =>
+    openRelay({
+      bytesTotal: null,
+      on: [],
+      holders: ['silent'],
+      import: { type: 'files' },
+      ...wanted,
+    });
+  return { engine, seen, open };
+}
+
+async function* folder(): AsyncGenerator<AddEntry> {
+  const many = Array.from({ length: 300 }, (_, at) => [`d/many/${at}`, bytesOf(at, 10)]);
+  yield* entriesOf({ 'd/large': bytesOf(1, 2_500_000), 'd/empty': new Uint8Array() });
+  yield* entriesOf(Object.fromEntries(many));
+  yield { path: 'd/link', content: null, link: { type: 'symbolic', target: 'large' } };
+  yield { path: 'd/dated', content: null, attributes: { mode: 0o700, mtime: '12.5' } };
+}
+
+test.each([undefined, 'kubo-cidv1'] as const)(
+  'a folder gets the CID of a local add with the profile %s, in small requests',
+  async (profile) => {
+    const { engine, seen, open } = await setUp();
+    const relay = await open({ import: { type: 'files', profile } });
+    const items = await relay?.send(folder(), noProgress);
+    const local = await place.open('local');
+    const { isNew: _, ...item } = await local.engine.add(folder(), noProgress, profile);
+    expect(items).toEqual([item]);
+    const stored = await readAll(engine.cat(item.cid, 'large', read));
+    expect(Buffer.compare(stored, bytesOf(1, 2_500_000))).toBe(0);
+    expect(seen.largestBytes).toBeLessThan(relayBytesMax + 1024);
+  },
+);
+
+test('a CAR is stored, and one that is cut off is refused with its own cause', async () => {
+  const { engine, open } = await setUp();
+  const local = await place.open('local');
+  const { cid } = await local.engine.add(folder(), noProgress);
+  const car = await readAll(local.engine.car(cid, read));
+  async function send(bytes: Uint8Array) {
+    const relay = await open({ import: { type: 'car' } });
+    return relay?.send(carFilesOf(ReadableStream.from([bytes])).files, noProgress);
+  }
+  await expect(send(car.subarray(0, 1_500_000))).rejects.toMatchObject({ code: 'bad-request' });
+  expect(await engine.pinsOf([cid])).toEqual([]);
+  expect(await send(car)).toMatchObject([{ cid }]);
+  expect(await engine.pinsOf([cid])).toMatchObject([{ state: 'pinned' }]);
+});
+
+test('an upload that breaks off leaves no block on the other member', async () => {
+  const { engine, seen, open } = await setUp();
+  async function* broken(): AsyncGenerator<AddEntry> {
+    yield* entriesOf({ 'd/large': bytesOf(1, 8_000_000) });
+    throw new AgentError('bad-request', 'the client has gone');
+  }
+  await expect((await open())?.send(broken(), noProgress)).rejects.toThrow('the client has gone');
+  expect(seen.steps.at(-1)).toBe('abort');
+  await expect.poll(async () => (await engine.usage()).blocks).toBe(0);
+});
+
+test('an upload that fits nowhere is not passed on', async () => {
+  const { open } = await setUp();
+  expect(await open({ bytesTotal: 2 ** 50 })).toBeNull();
+});
+
+test('a copy that was dropped before its entry is not confirmed', async () => {
+  const { engine, open } = await setUp();
+  const relay = await open();
+  const items = await relay?.send(entriesOf({ f: bytesOf(1, 10) }), noProgress);
+  const cids = items?.map(({ cid }) => cid) ?? [];
+  await relay?.confirm(cids);
+  await engine.unpin(cids[0] ?? '');
+  await engine.collectGarbage([]);
+  await expect(relay?.confirm(cids)).rejects.toMatchObject({ code: 'outcome-unknown' });
+});
