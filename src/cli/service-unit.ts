@@ -3,16 +3,19 @@
  * data folder with the given options. `join` checks that it can be installed before it spends its
  * single-use token.
  */
+
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
+import { homeOf } from '../daemons/daemon-context.ts';
 import { filecoinStopMs } from '../daemons/timeouts.ts';
 import type { Config } from '../node/config/config.ts';
 import { readState } from '../operations/update/state.ts';
 import { writeDurablySync } from '../system/durable-file.ts';
 import { ownRelease } from '../system/release.ts';
 import { type RunResult, tryRun } from '../system/run.ts';
+import { daemonTypes } from '../wire/enums.ts';
 import { ExitError, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { packagedNode } from './node-version.ts';
@@ -27,6 +30,8 @@ export interface Service {
   readonly options: Readonly<Record<string, unknown>>;
   /** The command's environment; the agent's variables in it are copied into the unit. */
   readonly env: Io['env'];
+  /** Folders that may be on other disks than the data folder. */
+  readonly folders?: readonly string[];
 }
 
 /** Exit codes that a restart cannot cure: bad configuration, a removed or a refused node. */
@@ -87,6 +92,26 @@ const shellArgument = (word: string): string =>
 /** systemd follows no links, and the disk to wait for may be behind one. */
 const realPathOf = (path: string): string => (existsSync(path) ? realpathSync(path) : path);
 
+/** The folders of the content and of the managed daemons. */
+export const foldersOf = ({ data, daemons }: Pick<Config, 'data' | 'daemons'>): string[] => [
+  join(data, 'content'),
+  join(data, 'content', 'blocks'),
+  ...daemonTypes.flatMap((type) => {
+    const options = daemons[type];
+    if (options === undefined || options.mode === 'off' || options.mode === 'external') return [];
+    const home = homeOf(options, join(data, 'daemons', type));
+    return type === 'ipfs' ? [home, join(home, 'blocks')] : [home];
+  }),
+];
+
+/** One line for each folder, the data folder first. scripts/auto-update reads these lines. */
+function mountLines({ options, folders = [] }: Service): string {
+  const data = realPathOf(String(options.data));
+  return [...new Set([data, ...folders.map(realPathOf)])]
+    .map((path) => `RequiresMountsFor=${unitArgument(path)}`)
+    .join('\n');
+}
+
 const systemFolders = { running: '/run/systemd/system', units: '/etc/systemd/system' };
 
 const environmentFileOf = ({ name }: Service, units: string): string =>
@@ -116,7 +141,7 @@ export function unitText(
 Description=Bellwether agent ${service.name}
 Wants=network-online.target
 After=network-online.target
-RequiresMountsFor=${unitArgument(realPathOf(String(service.options.data)))}
+${mountLines(service)}
 
 [Service]
 ExecStart=${command}

@@ -88,6 +88,8 @@ export interface DaemonAdapter {
   readonly timeouts?: Partial<DaemonTimeouts>;
   /** Whether this is the command line of such a daemon, regardless of who started it. */
   matches(argv: readonly string[]): boolean;
+  /** The peer id that the folder holds, or null. A start is refused if it has changed. */
+  identityIn?(folder: string): string | null;
   /**
    * Prepares the folder and configuration, backs up an operator's configuration before changing it,
    * and removes stale lock files. Throws a `CauseError` if the cause is known.

@@ -16,6 +16,7 @@ import { failureOf } from './cause.ts';
 import type { Endpoint } from './daemon-client.ts';
 import { createDaemonContext, homeOf } from './daemon-context.ts';
 import { exitReason, howOf } from './exit-reason.ts';
+import { rememberHome } from './known-home.ts';
 import { limitHitBy } from './limits.ts';
 import { createOutputLog } from './output-log.ts';
 import { createProber, withLimit } from './prober.ts';
@@ -116,6 +117,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   let ending = false;
   let missing: string | null = null;
   let checkedMs = Number.NEGATIVE_INFINITY;
+  let remembered: Promise<void> = Promise.resolve();
 
   const nowMs = (): Ms => clock.now().monoMs;
   const endpoint = (): Endpoint | null => (context === null ? null : adapter.endpoint(context));
@@ -123,6 +125,10 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   function emitReport(report: SupervisorReport): void {
     const { type: kind, ...data } = report;
     deps.emit(kind, { daemon: type, ...data });
+    if (kind !== 'daemon-ready') return;
+    remembered = remembered
+      .then(() => rememberHome(deps))
+      .catch((thrown: unknown) => deps.onFailure(`${title}: its folder is not remembered`, thrown));
   }
 
   function post(event: SuperviseEvent): void {
@@ -286,7 +292,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       if (!leave) await watchers.until(({ state }) => state === 'stopped', stopMs + stopExtraMs);
       if (timer !== null) clearInterval(timer);
       prober.forget();
-      await file.written();
+      await Promise.all([file.written(), remembered]);
     },
     check: async (timeoutMs) => {
       const at = endpoint();

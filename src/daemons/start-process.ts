@@ -2,6 +2,7 @@
  * Starts a managed daemon once: finds its binary, chooses its ports, lets the adapter prepare,
  * computes the limits and launches the process. A failure throws and leaves nothing running.
  */
+
 import { mkdirSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import { withDeadline } from '../system/deadline.ts';
@@ -10,6 +11,7 @@ import type { DaemonAdapter, DaemonContext } from './api.ts';
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';
 import { createDaemonContext, daemonHome } from './daemon-context.ts';
+import { checkHome } from './known-home.ts';
 import { limitsOf, machineOf } from './limits.ts';
 import { choosePorts } from './ports.ts';
 import { type DaemonProcess, launch, noteFor, readNote } from './process.ts';
@@ -38,6 +40,7 @@ export async function startProcess(parts: StartParts, signal: AbortSignal): Prom
   const { adapter, options, runFolder } = parts;
   mkdirSync(runFolder, { recursive: true, mode: 0o700 });
   const binary = findBinary(adapter.binaries, options.binary, process.env);
+  checkHome(parts);
   const wanted = { ...adapter.ports, ...options.ports };
   const last = readNote(runFolder);
   const kept = adapter.keptPorts?.(daemonHome(options, runFolder)) ?? {};

@@ -83,3 +83,9 @@ export const daemonHeldText = phrasesOf({
   paused: 'the cluster is paused',
   draining: 'the node is draining',
 });
+
+/** A failure's detail begins with these words, by which other members recognise it. */
+export const repositoryLost = 'its repository is gone';
+
+/** The file in `daemons/TYPE/` that records which repository the daemon last ran on. */
+export const knownHomeFile = 'known-home';

@@ -25,6 +25,7 @@ import { repeated } from '../option-values.ts';
 import {
   agentArguments,
   checkServiceFlags,
+  foldersOf,
   installService,
   isStartedAgain,
   type ServiceFlags,
@@ -173,7 +174,8 @@ async function installAgent(given: ServiceFlags & Options, io: Io): Promise<numb
   await checkTls(config);
   await checkServiceFlags('agent', given, config);
   const agent = { ...options, data, nodeId };
-  await installService({ name: nodeId, user, options: agent, env: io.env }, io);
+  const folders = foldersOf(config);
+  await installService({ name: nodeId, user, options: agent, env: io.env, folders }, io);
   return exitCodes.ok;
 }
 

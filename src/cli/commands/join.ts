@@ -21,7 +21,12 @@ import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
-import { checkServiceFlags, installService, type ServiceFlags } from '../service-unit.ts';
+import {
+  checkServiceFlags,
+  foldersOf,
+  installService,
+  type ServiceFlags,
+} from '../service-unit.ts';
 import { giveFolder } from '../service-user.ts';
 import { clean } from '../table.ts';
 import { wrapped } from '../terminal.ts';
@@ -210,7 +215,8 @@ export async function joinAndStart(
   const agent = { ...flags, data, nodeId };
   if (service === true) {
     if (owner !== null) await giveFolder(owner, data);
-    await installService({ name: nodeId, user, options: agent, env: io.env }, io);
+    const folders = foldersOf(config);
+    await installService({ name: nodeId, user, options: agent, env: io.env, folders }, io);
     return exitCodes.ok;
   }
   if (start) return runAgent(agent, io);

@@ -312,6 +312,7 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
     matches: ([program = '', second = '', ...args]) =>
       (basename(program) === 'ipfs' && [second, ...args].includes('daemon')) ||
       (basename(second) === 'ipfs' && args.includes('daemon')),
+    identityIn: (folder) => readKuboConfig(folder)?.Identity.PeerID ?? null,
     prepare: async (context, signal) => {
       const { folder } = context;
       await removeStale(join(folder, 'repo.lock'), [join(folder, 'api'), join(folder, 'gateway')]);

@@ -11,7 +11,12 @@ import type { Ms } from '../../base/brand.ts';
 import { listOf, plural, spanOf } from '../../base/words.ts';
 import { type Severity, severities } from '../../wire/alert-rules.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
-import { daemonStateText, daemonTitle } from '../../wire/daemon-text.ts';
+import {
+  daemonStateText,
+  daemonTitle,
+  knownHomeFile,
+  repositoryLost,
+} from '../../wire/daemon-text.ts';
 import { alertText } from '../../wire/event-text.ts';
 import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
@@ -339,18 +344,39 @@ function daemonCommand(situation: Situation, member: MemberSituation, command: s
   return run(`${command} --node ${member.name}`);
 }
 
+/** `detail` is that of the daemon's health reason. Its first sentence names the folder. */
+function repositoryText(
+  situation: Situation,
+  member: MemberSituation,
+  { type, detail }: { type: string; detail: string },
+): string {
+  const start = daemonCommand(situation, member, `daemon start ${type} --force`);
+  return (
+    `${daemonTitle(type)} on ${member.name} is not started: ${detail.split('. ')[0]}. Mount its ` +
+    `disk, and run ${start}. To go on without it, first delete daemons/${type}/${knownHomeFile} ` +
+    'in the data folder.'
+  );
+}
+
 function daemonsDown(situation: Situation): Incident[] {
   return situation.members.flatMap((member) =>
     failingDaemons(daemonsOf(situation, member)).map(({ type, state, mode }): Incident => {
       const { name } = member;
       const forMs = alertOf(situation, 'daemon-down', name)?.forMs ?? null;
+      const base = { severity: 'critical' as const, nodes: [name], forMs };
+      const { detail = '' } =
+        member.record?.reasons.find(({ component }) => component === type) ?? {};
+      if (detail.startsWith(repositoryLost)) {
+        const text = repositoryText(situation, member, { type, detail });
+        return { code: 'repository-lost', ...base, text };
+      }
       const command = `daemon ${mode === 'managed' ? 'logs' : 'status'} ${type}`;
       const text = textOf([
         `${daemonTitle(type)} on ${name} ${daemonStateText(state)}.`,
         forMs !== null && `It has been down for ${spanOf(forMs)}.`,
         `Run ${daemonCommand(situation, member, command)} to see why.`,
       ]);
-      return { code: 'daemon-down', severity: 'critical', nodes: [name], forMs, text };
+      return { code: 'daemon-down', ...base, text };
     }),
   );
 }

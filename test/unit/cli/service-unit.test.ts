@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 import {
   checkService,
+  foldersOf,
   installService,
   isStartedAgain,
   type Service,
@@ -43,6 +44,24 @@ test('the disk behind a linked data folder is waited for', () => {
   } finally {
     rmSync(dir, { recursive: true });
   }
+});
+
+test('the disks of the content and of the managed daemons are waited for', () => {
+  const daemons = {
+    coolDownMs: 1,
+    unresponsiveMs: 1,
+    checkMs: 1,
+    ipfs: { mode: 'managed', folder: '/mnt/ipfs' },
+    lotus: { mode: 'external', folder: '/mnt/lotus' },
+  } as const;
+  const lines = unitOf({ folders: foldersOf({ data: '/data', daemons }) });
+  expect(lines.flatMap((line) => /^RequiresMountsFor=(.*)/.exec(line)?.[1] ?? [])).toEqual([
+    '/data',
+    '/data/content',
+    '/data/content/blocks',
+    '/mnt/ipfs',
+    '/mnt/ipfs/blocks',
+  ]);
 });
 
 test('variables that configure the agent go along, those of commands and the token do not', () => {

@@ -14,7 +14,7 @@ export const tables = Object.entries({
   ...events,
   ...health,
   ruleTitle,
-}).filter((entry): entry is [string, Phrases<never>] => Object.hasOwn(entry[1], 'codes'));
+}).filter((entry): entry is [string, Phrases<never>] => Object.hasOwn(Object(entry[1]), 'codes'));
 
 /** A single word such as `draining` is English too, and so are these. */
 const english = ['under-replicated'];

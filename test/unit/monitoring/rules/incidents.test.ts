@@ -281,3 +281,18 @@ test('an unhealthy member is an incident, unless another one names it', () => {
   ]);
   expect(textsOf(unhealthy, { replication: leaderSays(0, 1000, 'store-down') })).toHaveLength(1);
 });
+
+const kuboFailing = (detail: string): Partial<MemberSituation> =>
+  reporting({
+    daemons: [{ type: 'ipfs', mode: 'managed', state: 'cooling-down', score: 0, version: null }],
+    reasons: [{ component: 'ipfs', code: 'daemon-cooling-down', deduction: 100, detail }],
+  });
+
+test('a kubo that has lost its repository: the folder, and both ways out', () => {
+  const lost = kuboFailing('its repository is gone from /mnt/ipfs. Mount its disk. To go on wi');
+  expect(textsOf({ 'worker-2': lost })).toEqual([
+    'kubo on worker-2 is not started: its repository is gone from /mnt/ipfs. Mount its disk, and ' +
+      'run `bellwether daemon start ipfs --force --node worker-2`. To go on without it, first ' +
+      'delete daemons/ipfs/known-home in the data folder.',
+  ]);
+});

@@ -1,0 +1,54 @@
+/** A real kubo whose repository is away or damaged at a start. */
+import { existsSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { Status } from '../../src/client/index.ts';
+import { getJson } from '../e2e/cluster.ts';
+import { runCommand } from '../e2e/command.ts';
+import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
+
+const name = 'master-1';
+const patiently = { timeout: 60_000 };
+let cluster: DaemonCluster;
+let home: string;
+
+const daemon = (...words: string[]) =>
+  runCommand(cluster.program, ['daemon', ...words, '--data', cluster.node(name).data]);
+const incidents = async () =>
+  (await getJson<Status>(`${cluster.node(name).url}/status`))?.incidents;
+const textOf = async (wanted: string) =>
+  (await incidents())?.find(({ code }) => code === wanted)?.text ?? '';
+const peerId = async () => (await cluster.daemon(name, 'ipfs'))?.finding?.facts.peer_id;
+
+async function restartAfter(change: () => void): Promise<void> {
+  await cluster.signal(name, 'SIGTERM');
+  change();
+  cluster.start(name);
+}
+
+beforeAll(async () => {
+  cluster = await createDaemonCluster({ names: [name], workersMayLead: true, engine: 'kubo' });
+  home = join(cluster.node(name).data, 'daemons/ipfs/home');
+  cluster.startAll();
+  await cluster.runs(name, 'ipfs');
+});
+afterAll(() => cluster.end());
+
+test('no new repository replaces one that is away, until the operator says so', async () => {
+  const first = await peerId();
+  await restartAfter(() => renameSync(home, `${home}.away`));
+  await expect.poll(() => textOf('repository-lost'), patiently).toContain(`gone from ${home}.`);
+  expect((await cluster.daemon(name, 'ipfs'))?.lastFailure?.cause).toBe('bad-config');
+  expect(existsSync(home)).toBe(false);
+
+  renameSync(`${home}.away`, home);
+  await daemon('start', 'ipfs', '--force');
+  expect(await peerId()).toBe(first);
+
+  await restartAfter(() => rmSync(home, { recursive: true }));
+  await expect.poll(() => textOf('repository-lost'), patiently).toContain('ipfs/known-home');
+  rmSync(join(home, '../known-home'));
+  await daemon('start', 'ipfs', '--force');
+  expect([first, undefined]).not.toContain(await peerId());
+  await expect.poll(incidents, patiently).toEqual([]);
+});
