@@ -88,6 +88,8 @@ export interface DaemonAdapter {
   readonly timeouts?: Partial<DaemonTimeouts>;
   /** Whether this is the command line of such a daemon, regardless of who started it. */
   matches(argv: readonly string[]): boolean;
+  /** Repairs the folder before anything reads it. Throws a `CauseError` with the remedy. */
+  mend?(folder: string): Promise<void>;
   /** The peer id that the folder holds, or null. A start is refused if it has changed. */
   identityIn?(folder: string): string | null;
   /**
@@ -107,6 +109,8 @@ export interface DaemonAdapter {
   readonly shutdown: ((client: DaemonClient, signal: AbortSignal) => Promise<void>) | null;
   /** The cause behind an exit; null: nothing known beyond code and signal. */
   classify(exit: Exit): Cause | null;
+  /** The damage in its folder that caused an exit, with the remedy; null if none is known. */
+  damageIn?(exit: Exit): string | null;
   /** API sockets that a killed daemon leaves behind. */
   sockets(context: Pick<DaemonContext, 'folder' | 'options'>): readonly string[];
 }

@@ -14,7 +14,7 @@ const detailMax = 400;
 const charactersMax = 1000;
 
 export interface Course {
-  readonly adapter: Pick<DaemonAdapter, 'classify'>;
+  readonly adapter: Pick<DaemonAdapter, 'classify' | 'damageIn'>;
   readonly output: OutputLog;
   /** Where its own output begins. */
   readonly outputFrom: string;
@@ -44,6 +44,8 @@ export async function exitReason(
   const crash = crashes.findLast((line) => !line.startsWith('SIG')) ?? crashes.at(-1);
   const tail = [...(crash === undefined ? [] : [crash]), ...lines.slice(-tailLines)];
   const exit = { ...end, logTail: tail.join('\n') };
+  const damage = end.signal === null ? adapter.damageIn?.(exit) : null;
+  if (damage) return { cause: 'bad-config', detail: damage };
   const oomKilled = oomBefore !== null && (oomKills() ?? 0) > oomBefore;
   const known = end.signal === null ? adapter.classify(exit) : null;
   const lastLine = crash ?? lastOutput(tail);

@@ -84,8 +84,9 @@ export const daemonHeldText = phrasesOf({
   draining: 'the node is draining',
 });
 
-/** A failure's detail begins with these words, by which other members recognise it. */
+/** A failure's detail may begin with one of these, by which other members recognise it. */
 export const repositoryLost = 'its repository is gone';
+export const repositoryDamaged = 'its repository is damaged';
 
 /** The file in `daemons/TYPE/` that records which repository the daemon last ran on. */
 export const knownHomeFile = 'known-home';

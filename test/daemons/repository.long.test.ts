@@ -1,10 +1,13 @@
 /** A real kubo whose repository is away or damaged at a start. */
-import { existsSync, renameSync, rmSync } from 'node:fs';
+
+import { existsSync, globSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Status } from '../../src/client/index.ts';
 import { getJson } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { daemonsFolder } from './binaries.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 
 const name = 'master-1';
@@ -50,5 +53,27 @@ test('no new repository replaces one that is away, until the operator says so', 
   rmSync(join(home, '../known-home'));
   await daemon('start', 'ipfs', '--force');
   expect([first, undefined]).not.toContain(await peerId());
+  await expect.poll(incidents, patiently).toEqual([]);
+});
+
+test('an empty configuration is restored', async () => {
+  const first = await peerId();
+  await restartAfter(() => writeFileSync(join(home, 'config'), ''));
+  await cluster.runs(name, 'ipfs');
+  expect(await peerId()).toBe(first);
+});
+
+/** The block that `files chroot` makes the root. */
+const emptyFolderKey = 'CIQFTFEEHEDF6KLBT32BFAGLXEZL4UWFNWM4LFTLMXQBCERZ6CMLX3Y';
+
+test('the remedy for a lost root of MFS works', async () => {
+  await restartAfter(() => {
+    for (const file of globSync(join(home, 'blocks/*/*.data')))
+      if (!file.includes(emptyFolderKey)) rmSync(file);
+  });
+  const words = ['files', 'chroot', '--confirm'];
+  await expect.poll(() => textOf('daemon-down'), patiently).toContain(`ipfs ${words.join(' ')}`);
+  await execa(join(daemonsFolder(), 'ipfs'), words, { env: { IPFS_PATH: home } });
+  await daemon('start', 'ipfs', '--force');
   await expect.poll(incidents, patiently).toEqual([]);
 });

@@ -213,7 +213,8 @@ export function wantedConfig(
 const withoutSecrets = (name: string, value: Json): Json | undefined =>
   name === 'PrivKey' || (name === 'API' && isObject(value) && 'Key' in value) ? undefined : value;
 
-const copiesIn = (folder: string): string[] =>
+/** The names of the configuration's copies, the oldest first. */
+export const copiesIn = (folder: string): string[] =>
   readdirSync(folder)
     .filter((name) => name.startsWith(copyPrefix))
     .sort();

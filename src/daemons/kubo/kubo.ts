@@ -3,6 +3,7 @@
  * the same port is never mistaken for ours. Repo size and pins are counted in the background at
  * most once a minute, because counting walks the whole repo.
  */
+
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -27,6 +28,7 @@ import { madeByAgent } from '../repo-init.ts';
 import type { Cause } from '../supervise/api.ts';
 import { keptPorts, prepareRepo, readKuboConfig } from './kubo-config.ts';
 import { type KuboNetwork, networkOf } from './kubo-network.ts';
+import { damageIn, mendConfig } from './kubo-repair.ts';
 import {
   askToShutDown,
   type KuboProbe,
@@ -312,6 +314,7 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
     matches: ([program = '', second = '', ...args]) =>
       (basename(program) === 'ipfs' && [second, ...args].includes('daemon')) ||
       (basename(second) === 'ipfs' && args.includes('daemon')),
+    mend: mendConfig,
     identityIn: (folder) => readKuboConfig(folder)?.Identity.PeerID ?? null,
     prepare: async (context, signal) => {
       const { folder } = context;
@@ -345,6 +348,7 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
       causeInText(logTail.trimEnd().split('\n').slice(-3).join('\n')) ??
       knownTexts.find(([pattern]) => pattern.test(logTail))?.[1] ??
       null,
+    damageIn,
     sockets: ({ folder }) => [join(folder, 'api')],
   };
 }

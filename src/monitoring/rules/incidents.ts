@@ -15,11 +15,13 @@ import {
   daemonStateText,
   daemonTitle,
   knownHomeFile,
+  repositoryDamaged,
   repositoryLost,
 } from '../../wire/daemon-text.ts';
 import { alertText } from '../../wire/event-text.ts';
 import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
+import { capitalized } from '../../wire/phrases.ts';
 import { failingDaemons } from './conditions.ts';
 
 export type Incident = Answer<'Incident'>;
@@ -344,13 +346,16 @@ function daemonCommand(situation: Situation, member: MemberSituation, command: s
   return run(`${command} --node ${member.name}`);
 }
 
+const startCommand = (situation: Situation, member: MemberSituation, type: string): string =>
+  daemonCommand(situation, member, `daemon start ${type} --force`);
+
 /** `detail` is that of the daemon's health reason. Its first sentence names the folder. */
 function repositoryText(
   situation: Situation,
   member: MemberSituation,
   { type, detail }: { type: string; detail: string },
 ): string {
-  const start = daemonCommand(situation, member, `daemon start ${type} --force`);
+  const start = startCommand(situation, member, type);
   return (
     `${daemonTitle(type)} on ${member.name} is not started: ${detail.split('. ')[0]}. Mount its ` +
     `disk, and run ${start}. To go on without it, first delete daemons/${type}/${knownHomeFile} ` +
@@ -374,7 +379,9 @@ function daemonsDown(situation: Situation): Incident[] {
       const text = textOf([
         `${daemonTitle(type)} on ${name} ${daemonStateText(state)}.`,
         forMs !== null && `It has been down for ${spanOf(forMs)}.`,
-        `Run ${daemonCommand(situation, member, command)} to see why.`,
+        detail.startsWith(repositoryDamaged)
+          ? `${capitalized(detail)}. Then run ${startCommand(situation, member, type)}.`
+          : `Run ${daemonCommand(situation, member, command)} to see why.`,
       ]);
       return { code: 'daemon-down', ...base, text };
     }),

@@ -296,3 +296,8 @@ test('a kubo that has lost its repository: the folder, and both ways out', () =>
       'delete daemons/ipfs/known-home in the data folder.',
   ]);
 });
+
+test('a damaged repository: the remedy that the daemon reports', () => {
+  const [text] = textsOf({ 'master-1': kuboFailing('its repository is damaged: so. Do this') });
+  expect(text).toContain('damaged: so. Do this. Then run `bellwether daemon start ipfs --force`.');
+});
