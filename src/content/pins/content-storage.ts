@@ -13,7 +13,7 @@ import { type BlockKey, parseCid } from '../formats/cid-text.ts';
 import { createBlockLinks } from '../stores/block-links.ts';
 import { createBlockStore } from '../stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../stores/content-db.ts';
-import type { BlockFiles } from '../stores/embedded/block-files.ts';
+import { type BlockFiles, blockFoldersOf } from '../stores/embedded/block-files.ts';
 import { type LocalStore, openLocalStore } from '../stores/embedded/local-store.ts';
 import { createGeneration } from '../stores/generation.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
@@ -75,7 +75,8 @@ export function openStorage(
   mkdirSync(options.dir, { recursive: true, mode: 0o700 });
   const { storeBytesMax = null, format = 4 } = options;
   const monoMs = (): number => performance.now();
-  const diskFree = (): number => (deps.diskFree ?? freeBytesOfSync)(options.dir);
+  const blocksDir = deps.files === undefined ? blockFoldersOf(options.dir).blocks : options.dir;
+  const diskFree = (): number => (deps.diskFree ?? freeBytesOfSync)(blocksDir);
   const { tables, opened, replaced } = openBoth(
     () => openContentDb(options.dir, format < 4),
     (db) => (deps.files === undefined ? openLocalStore({ db, diskFree }, options.dir) : null),

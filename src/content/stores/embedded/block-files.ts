@@ -1,8 +1,8 @@
 /**
  * Stores block files in the layout of blockstore-fs: the last two letters of a name select the
- * folder. A write goes to a file in `tmp/`, which is fdatasynced and renamed. The directory entry
- * is durable only after `sync`. A semaphore limits concurrent disk operations. Leftovers of
- * crashed writes are removed at startup.
+ * folder. A write goes to a file in `blocks/tmp/`, on the same disk, which is fdatasynced and
+ * renamed. The directory entry is durable only after `sync`. A semaphore limits concurrent disk
+ * operations. Leftovers of crashed writes are removed at startup.
  */
 import {
   closeSync,
@@ -111,7 +111,7 @@ function readSmall(path: string, bytes: number): Uint8Array {
 
 export const blockFoldersOf = (dir: string): { blocks: string; temporary: string } => ({
   blocks: join(dir, 'blocks'),
-  temporary: join(dir, 'tmp'),
+  temporary: join(dir, 'blocks', 'tmp'),
 });
 
 export const blockFileOf = (dir: string, key: BlockKey): string =>
@@ -122,6 +122,7 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
   const unsynced = new Set<string>();
   const writeDirect = createDirectWrites();
   let serial = 0;
+  rmSync(join(options.dir, 'tmp'), { recursive: true, force: true }); // of releases before 0.5
   rmSync(temporary, { recursive: true, force: true });
   mkdirSync(temporary, { recursive: true, mode: 0o700 });
   mkdirSync(folder, { recursive: true, mode: 0o700 });

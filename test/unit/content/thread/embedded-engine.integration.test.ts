@@ -65,13 +65,13 @@ describe('durability', () => {
     const { peerId } = first.engine.provider();
     const item = await first.engine.add(entriesOf({ 'd/f': bytesOf(1, 2_000_000) }), noProgress);
     await first.stop();
-    await mkdir(join(first.dir, 'tmp'), { recursive: true });
-    await writeFile(join(first.dir, 'tmp', '77'), 'half a block');
+    await mkdir(join(first.dir, 'blocks/tmp'), { recursive: true });
+    await writeFile(join(first.dir, 'blocks/tmp', '77'), 'half a block');
     const second = await place.openHere('a');
     expect(second.engine.provider().peerId).toBe(peerId);
     expect(await second.engine.verify(item.cid)).toMatchObject({ blocks: item.blocks });
     expect(await second.engine.pins()).toMatchObject([{ cid: item.cid, state: 'pinned' }]);
-    expect(readdirSync(join(second.dir, 'tmp'))).toEqual([]);
+    expect(readdirSync(join(second.dir, 'blocks/tmp'))).toEqual([]);
   });
 
   test('a block file without a record is not trusted and goes with the next collection', async () => {
@@ -400,10 +400,7 @@ describe('a full disk', () => {
   const smallDisk = (megabytes: number) => ({
     reserveBytes: 10 * 1024 * 1024,
     diskFree: (dir: string) => {
-      const stored = globSync(join(dir, 'blocks/*/*')).reduce(
-        (sum, path) => sum + statSync(path).size,
-        0,
-      );
+      const stored = globSync(join(dir, '*/*')).reduce((sum, path) => sum + statSync(path).size, 0);
       return megabytes * 1024 * 1024 - stored;
     },
   });

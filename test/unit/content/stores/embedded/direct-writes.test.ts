@@ -41,7 +41,7 @@ async function expectStored(files: ReturnType<typeof openFiles>, sizes: number[]
   await Promise.all(blocks.map(({ key, bytes }) => files.write(key, bytes)));
   for (const { key, bytes } of blocks)
     expect(fs.readFileSync(blockFileOf(dir, key)).equals(bytes), key).toBe(true);
-  expect(fs.readdirSync(join(dir, 'tmp'))).toEqual([]);
+  expect(fs.readdirSync(join(dir, 'blocks/tmp'))).toEqual([]);
 }
 
 test('blocks of any size are stored whole, also when they share buffers', async () => {
@@ -60,5 +60,5 @@ test('a file system without direct writes is asked once', async () => {
 test('a full disk fails the write and leaves no file', async () => {
   disk.fails = 'ENOSPC';
   await expect(openFiles().write('KEY', randomBytes(mebibyte))).rejects.toThrow('ENOSPC');
-  expect(fs.readdirSync(join(dir, 'tmp'))).toEqual([]);
+  expect(fs.readdirSync(join(dir, 'blocks/tmp'))).toEqual([]);
 });
