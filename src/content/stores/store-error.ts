@@ -1,4 +1,5 @@
 /** Turns the failures of a disk into errors that name the file and the cause. */
+
 import {
   AgentError,
   asAgentError,
@@ -8,6 +9,7 @@ import {
   systemCode,
 } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
+import { brokenLinkIn } from '../../system/broken-link.ts';
 import { sqliteFault } from '../../system/sqlite.ts';
 
 /** `file`: for errors that do not name theirs. Anything but a failure of the disk is a bug. */
@@ -24,7 +26,8 @@ export function storeError(thrown: unknown, file = 'the content store'): AgentEr
     return asAgentError(thrown);
   // SQLite reports an exceeded quota like any other failed write.
   const hint = fault === 'io' ? '; its disk is failing, or a quota is exceeded' : '';
-  const reason = syscall === undefined ? errorText(thrown) : systemReason(thrown);
+  const reason =
+    syscall === undefined ? errorText(thrown) : (brokenLinkIn(path) ?? systemReason(thrown));
   const code = isExhaustion(thrown) ? 'overloaded' : 'unavailable';
   return new AgentError(code, `${path} can't be used: ${reason}${hint}`, options);
 }
