@@ -11,6 +11,7 @@ import { onlyNetworkKey } from '../wire/network-key.ts';
 import { createAdds } from './adds.ts';
 import { type BlockCount, type PinStatus, type Provider, pinPageMax } from './api.ts';
 import { type BackendDeps, openBackend } from './backend.ts';
+import { withoutOwnAddresses } from './foreign-addresses.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
 import { createChallenges } from './pins/challenges.ts';
@@ -307,7 +308,8 @@ export async function openContentService(
       local?.setWritesRows(format >= 3);
       if (format >= 4) await table.lists.end();
     },
-    setProviders: (providers) => {
+    setProviders: (all) => {
+      const providers = withoutOwnAddresses(all, [...options.listen, ...host.addresses()]);
       host.setMembers(providers);
       if (exchange.setProviders(providers)) runner.hurry();
     },

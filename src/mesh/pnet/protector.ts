@@ -7,8 +7,10 @@
  * decrypting the first bytes, and replies with it, so a node with an older key can still connect.
  * Open connections keep the key that they began with.
  */
+
 import type { AbortOptions, ConnectionProtector, MultiaddrConnection } from '@libp2p/interface';
 import { byteStream } from '@libp2p/utils';
+import { LRUCache } from 'lru-cache';
 import xsalsa20 from 'xsalsa20';
 import { AgentError } from '../../base/error.ts';
 import type { HandshakeWatch } from '../../wire/handshake-watch.ts';
@@ -16,6 +18,7 @@ import type { NetworkKeys } from '../../wire/network-key.ts';
 import { cipherInline, type SocketStream, socketStreamOf } from './inline-cipher.ts';
 
 const nonceBytes = 24;
+const dialsKeptMax = 256;
 /** What every dialler sends first: the multistream-select header. */
 const firstBytes = Buffer.from('\x13/multistream/1.0.0\n', 'latin1');
 /** The timeout of a whole exchange, unless the caller sets its own. */
@@ -41,6 +44,9 @@ export function createProtector(
   keys: () => NetworkKeys,
   { traffic, watch }: Watched = {},
 ): () => ConnectionProtector {
+  /** The nonces of the last dials. A peer's loopback or bridge address may lead back here. */
+  const dialled = new LRUCache<string, true>({ max: dialsKeptMax });
+
   async function protect(
     connection: MultiaddrConnection,
     options: AbortOptions = { signal: AbortSignal.timeout(exchangeMsMax) },
@@ -49,11 +55,12 @@ export function createProtector(
     if (traffic !== undefined) count(stream, traffic);
     const bytes = byteStream(stream);
     const local = crypto.getRandomValues(new Uint8Array(nonceBytes));
+    if (connection.direction === 'outbound') dialled.set(Buffer.from(local).toString('hex'), true);
     const [remote] = await Promise.all([
       read(bytes, nonceBytes, options),
       bytes.write(local, options),
     ]);
-    watch?.began(connection);
+    if (!dialled.has(Buffer.from(remote).toString('hex'))) watch?.began(connection);
     if (connection.direction === 'outbound') {
       const { sending } = keys();
       const ciphers = { inbound: cipherOf(remote, sending), outbound: cipherOf(local, sending) };

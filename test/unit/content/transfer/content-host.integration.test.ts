@@ -109,6 +109,17 @@ test('a public address on the network card is told to others, the one of now', a
   }
 });
 
+test('a host does not dial itself at an address of another one', async () => {
+  const source = await place.openHere('a');
+  const item = await source.engine.add(entriesOf({ f: bytesOf(1, 10) }), () => undefined);
+  const reader = await place.openHere('b');
+  const host = source.engine.provider();
+  const own = reader.engine.provider().addresses.map((address) => address.replace(/\/p2p\/.*/, ''));
+  reader.engine.setProviders([{ ...host, addresses: own }]);
+  const read = reader.engine.cat(item.cid, '', { timeoutMs: 500 });
+  await expect(readAll(read)).rejects.toThrow(/1 provider known, 0 connected(?!; last dial)/);
+});
+
 test('content is fetched also where the first addresses of its host are silent', async () => {
   const network = silentNetwork();
   try {

@@ -3,6 +3,7 @@
  * kubo's side of the wire is compatible with: who may come in, by which key it is answered, and
  * what a stranger gets.
  */
+
 import { connect, type Socket } from 'node:net';
 import { noise } from '@chainsafe/libp2p-noise';
 import { yamux } from '@chainsafe/libp2p-yamux';
@@ -11,6 +12,7 @@ import { type Ping, ping } from '@libp2p/ping';
 import { preSharedKey } from '@libp2p/pnet';
 import { tcp } from '@libp2p/tcp';
 import { byteStream } from '@libp2p/utils';
+import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p, type Libp2p } from 'libp2p';
 import { afterEach, describe, expect, test } from 'vitest';
 import xsalsa20 from 'xsalsa20';
@@ -127,6 +129,14 @@ describe('keys', () => {
       await expect(talk(await plain(d), ours)).rejects.toThrow();
       await refusal(ours, 1);
     }
+  });
+
+  test('a host that reaches itself at the address of a peer counts no refusal', async () => {
+    const [ours, peer] = [await guarded(() => ring(a)), await guarded(() => ring(a))];
+    const own = `${ours.host.getMultiaddrs()[0]}`.replace(/[^/]+$/, `${peer.host.peerId}`);
+    await expect(ours.host.dial(multiaddr(own))).rejects.toThrow();
+    await talk(peer, ours);
+    expect(ours.refused).toEqual([]);
   });
 
   test('keys change under a running host; open connections go on as they began', async () => {
