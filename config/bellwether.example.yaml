@@ -17,7 +17,7 @@ http:
   #   certFile: /etc/bellwether/tls/fullchain.pem
   #   keyFile: /etc/bellwether/tls/privkey.pem
 
-meshHost: 0.0.0.0
+meshHost: '::' # all addresses of IPv4 and IPv6; 0.0.0.0: only IPv4
 meshPort: 4101 # 0: any free port
 dialOutOnly: false # leechers only: accept no mesh connections
 announce: [] # multiaddrs to publish instead of the listening ones (NAT); also set content.port

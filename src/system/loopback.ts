@@ -21,3 +21,7 @@ export function isLoopbackUrl(text: string | null): boolean {
   const url = URL.parse(text ?? '');
   return url !== null && isLoopback(bareHostOf(url));
 }
+
+/** Whether these multiaddrs can be dialled only from the machine that has them. */
+export const areAllLoopback = (addresses: readonly string[]): boolean =>
+  addresses.length > 0 && addresses.every((address) => isLoopback(address.split('/')[2] ?? ''));

@@ -269,7 +269,10 @@ export function withAgentOptions(command: Command): Command {
       'domain whose subdomains are the public sites; it is remembered',
     )
     .option('--open-probes', 'serve /livez, /readyz, /leader and /metrics without a token')
-    .option('--mesh-host <address>', 'listen address of the mesh (default: 0.0.0.0)')
+    .option(
+      '--mesh-host <address>',
+      'listen address of the mesh (default: ::, which is all of IPv4 and IPv6)',
+    )
     .option('--mesh-port <port>', 'port of the mesh (default: the last one given, or 4101)')
     .option(
       '--peers <addresses>',

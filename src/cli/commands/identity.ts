@@ -2,17 +2,30 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { InputOf, Role } from '../../client/index.ts';
+import { onlyLoopbackText } from '../../node/trust/join-failure.ts';
+import { areAllLoopback } from '../../system/loopback.ts';
+import { decodeJoinToken } from '../../wire/join-token.ts';
 import { roles } from '../../wire/member.ts';
 import type { Act } from '../command.ts';
 import { durationMs } from '../option-values.ts';
 import { programText } from '../program-name.ts';
 import { tableOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 
 const secondsOf = (text: string): number => durationMs(text) / 1000;
 
 function roleOf(text: string): string {
   if ((roles as readonly string[]).includes(text)) return text;
   throw new InvalidArgumentError(`It takes one of ${roles.join(', ')}.`);
+}
+
+function isOnlyLocal(token: string): boolean {
+  try {
+    return areAllLoopback(decodeJoinToken(token).addresses);
+  } catch {
+    // The agent may run a later release, with another format.
+    return false;
+  }
 }
 
 export function addIdentityCommands(program: Command, act: Act): void {
@@ -39,6 +52,7 @@ export function addIdentityCommands(program: Command, act: Act): void {
         io.err(`  bellwether join ${io.watched && io.screen ? made.token : 'TOKEN'}\n`);
         if (programText() !== 'bellwether')
           io.err('In a checkout, `node dist/bellwether.mjs` stands for `bellwether`.\n');
+        if (isOnlyLocal(made.token)) io.err(wrapped(`The token ${onlyLoopbackText}.\n`));
         print(made, () => (io.watched && io.screen ? '' : `${made.token}\n`));
       }),
     );

@@ -10,6 +10,7 @@ import { createServer } from 'node:net';
 import { dirname } from 'node:path';
 import type { Command } from 'commander';
 import { AgentError, errorText, systemCode } from '../../base/error.ts';
+import { anyHost } from '../../base/tcp-address.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberFlags } from '../../node/config/remembered-flags.ts';
@@ -105,7 +106,9 @@ async function checkListener(name: 'http' | 'mesh', host: string, port: number):
 async function checkListeners(config: Config): Promise<void> {
   await loadTls(config.http.tls);
   await checkListener('http', config.httpHost, config.httpPort);
-  if (!config.dialOutOnly) await checkListener('mesh', config.meshHost, config.meshPort);
+  // The agent does without IPv6 if the machine lacks it.
+  const meshHost = config.meshHost === anyHost ? '0.0.0.0' : config.meshHost;
+  if (!config.dialOutOnly) await checkListener('mesh', meshHost, config.meshPort);
 }
 
 /** A configured key file replaces the key that the token brings. */

@@ -7,7 +7,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { tcpAddress } from '../../base/tcp-address.ts';
+import { listenAddresses } from '../../base/tcp-address.ts';
 import { copyDurably, writeDurably } from '../../system/durable-file.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
@@ -145,7 +145,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     const { name, env } = followed;
     await removeStaleSocket(socketIn(homeOf(context, name)));
     const swarm = {
-      CLUSTER_LISTENMULTIADDRESS: tcpAddress(swarmHost, context.ports.cluster ?? 0),
+      CLUSTER_LISTENMULTIADDRESS: listenAddresses(swarmHost, context.ports.cluster ?? 0).join(),
       CLUSTER_MDNSINTERVAL: '0s',
     };
     const keepsSwarm =

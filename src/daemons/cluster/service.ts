@@ -5,7 +5,7 @@
  * follower's port.
  */
 import { basename, join } from 'node:path';
-import { tcpAddress } from '../../base/tcp-address.ts';
+import { listenAddresses } from '../../base/tcp-address.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { refusalFinding } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
@@ -57,7 +57,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
         IPFS_CLUSTER_PATH: folder,
         CLUSTER_SECRET: view.secret,
         CLUSTER_PEERNAME: federation.peerName,
-        CLUSTER_LISTENMULTIADDRESS: tcpAddress(swarmHost, ports.cluster ?? 0),
+        CLUSTER_LISTENMULTIADDRESS: listenAddresses(swarmHost, ports.cluster ?? 0).join(),
         CLUSTER_PEERADDRESSES: peerAddresses(view, peerId).join(','),
         CLUSTER_MDNSINTERVAL: '0s',
         CLUSTER_MONITORPINGINTERVAL: '2s',

@@ -3,6 +3,7 @@
  * All validation issues are reported together, each with its field and its source. No value is
  * clamped or guessed. The result is frozen.
  */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -10,6 +11,7 @@ import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { expecting } from '../../base/expected-value.ts';
 import { systemReason } from '../../base/system-reason.ts';
+import { anyHost } from '../../base/tcp-address.ts';
 import { expandHome, homeFolder } from '../../system/home.ts';
 import { savedText } from '../../system/saved-text.ts';
 import { readStored } from '../../system/stored-file.ts';
@@ -101,7 +103,7 @@ function defaults(): Record<string, unknown> {
     httpHosts: [],
     openProbes: false,
     http: {},
-    meshHost: '0.0.0.0',
+    meshHost: anyHost,
     meshPort: 4101,
     announce: [],
     dialOutOnly: false,

@@ -85,7 +85,7 @@ const voteWarnings = (undialable: readonly string[]): Warning[] =>
   undialable.slice(0, 1).map(() => ({
     code: 'not-dialable',
     detail: `${undialable.join(', ')}: no vote, since nobody can dial it`,
-    remedy: 'open its mesh port (4101), or announce an address that others can dial',
+    remedy: 'open its mesh port (4101), check its --mesh-host, or announce an address for others',
   }));
 
 /**

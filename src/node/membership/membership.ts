@@ -7,7 +7,7 @@
 import type { ClusterId, EpochId, Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
-import { tcpAddress } from '../../base/tcp-address.ts';
+import { listenAddresses, tcpAddress } from '../../base/tcp-address.ts';
 import { isOlder } from '../../base/version-order.ts';
 import type { ConfigurationChange } from '../../consensus/api.ts';
 import type { Mesh } from '../../mesh/api.ts';
@@ -102,7 +102,7 @@ export function multiaddrOf(peer: string): string {
 
 /** This node's listen addresses; none if it only dials out. */
 export const listenOf = ({ dialOutOnly, meshHost }: Config, port: number): string[] =>
-  dialOutOnly ? [] : [tcpAddress(meshHost, port)];
+  dialOutOnly ? [] : listenAddresses(meshHost, port);
 
 const encodesSame = (a: Certificate, b: Certificate): boolean =>
   (Object.keys(b) as (keyof Certificate)[]).every((key) => a[key] === b[key]);

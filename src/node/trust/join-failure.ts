@@ -1,5 +1,7 @@
 /** Says which masters did not admit a joining node, and what to do about it. */
+
 import type { AgentError, ErrorCode } from '../../base/error.ts';
+import { areAllLoopback } from '../../system/loopback.ts';
 
 export interface JoinFailure {
   readonly address: string;
@@ -39,12 +41,19 @@ function failureText({ address, name, error }: JoinFailure): string {
 export const failuresText = (failures: readonly JoinFailure[]): string =>
   failures.map(failureText).join('; ');
 
+/** Follows the subject "the token". */
+export const onlyLoopbackText =
+  "has only loopback addresses, so it works only on the master's own machine. For another " +
+  'machine, start the master with a --mesh-host that it can reach, and create a new token';
+
 export function adviceFor(failures: readonly JoinFailure[], data: string): string {
-  if (failures.every(({ name }) => name === null))
+  if (failures.every(({ name }) => name === null)) {
+    const isLocal = areAllLoopback(failures.map(({ address }) => address));
     return (
       "Check that a master's agent runs, and that no firewall blocks that port. " +
-      'Then repeat this command: the token was not used'
+      `Then repeat this command: the token was not used${isLocal ? `. It ${onlyLoopbackText}` : ''}`
     );
+  }
   return (
     'Check with `bellwether status` on a master that the cluster has a leader. ' +
     `Then repeat this command: the token still works for the key in ${data}, so keep that folder`

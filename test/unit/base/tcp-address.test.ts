@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { tcpAddress } from '../../../src/base/tcp-address.ts';
+import { listenAddresses, tcpAddress } from '../../../src/base/tcp-address.ts';
 
 test.each([
   ['0.0.0.0', '/ip4/0.0.0.0/tcp/9096'],
@@ -8,4 +8,9 @@ test.each([
   ['host.example', '/dns/host.example/tcp/9096'],
 ])('%s is told as %s', (host, address) => {
   expect(tcpAddress(host, 9096)).toBe(address);
+});
+
+test('only the wildcard of IPv6 stands for both families', () => {
+  expect(listenAddresses('::', 1)).toEqual(['/ip4/0.0.0.0/tcp/1', '/ip6/::/tcp/1']);
+  expect(listenAddresses('0.0.0.0', 1)).toEqual(['/ip4/0.0.0.0/tcp/1']);
 });

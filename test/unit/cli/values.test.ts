@@ -1,8 +1,10 @@
 /** One value has one rule in every command and route, and a wrong one is named with its cause. */
+
 import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { durationMs, durationMsOrNever, waitMs } from '../../../src/cli/option-values.ts';
 import { recordAgentUrl } from '../../../src/node/datadir/agent-url.ts';
+import { encodeJoinToken } from '../../../src/wire/join-token.ts';
 import { token } from '../http/test-agent.ts';
 import { commandLine } from './command-line.ts';
 
@@ -115,6 +117,20 @@ test('a data folder gives the port as well as the token', async () => {
   expect(await run([...put, 'k', '{}'], { ...env, BELLWETHER_DATA: '~/m1' })).toMatchObject({
     code: 0,
   });
+});
+
+test.each([
+  [['/ip4/127.0.1.1/tcp/4101', '/ip6/::1/tcp/4101'], true],
+  [['/ip6/fd00::1/tcp/4101', '/ip4/127.0.0.1/tcp/4101'], false],
+])('token create with %j names --mesh-host: %s', async (addresses, isNamed) => {
+  const { run, agent } = await commandLine();
+  const keys = { networkKey: 'ab'.repeat(32), authority: 'A'.repeat(43), secret: '1'.repeat(32) };
+  const ids = { clusterId: 'c'.repeat(32), id: '0'.repeat(16), role: 'worker' } as const;
+  const token = encodeJoinToken({ ...keys, ...ids, addresses });
+  const made = { ...ids, token, name: null, expiresAtMs: 0 };
+  Object.assign(agent, { identity: () => ({ createToken: async () => made }) });
+  const { out, err } = await run(['token', 'create', '--role', 'worker']);
+  expect([out, err.includes('--mesh-host')]).toEqual([`${token}\n`, isNamed]);
 });
 
 test('token create suggests no path of this machine', async () => {

@@ -86,7 +86,7 @@ test('after an init that broke off the next one makes the folder', async () => {
 
 test('it listens where the mesh does, in IPv6 too', async () => {
   const { env } = await open('http://one/', { swarmHost: '::' }).prepare();
-  expect(env.CLUSTER_LISTENMULTIADDRESS).toBe('/ip6/::/tcp/9196');
+  expect(env.CLUSTER_LISTENMULTIADDRESS).toBe('/ip4/0.0.0.0/tcp/9196,/ip6/::/tcp/9196');
 });
 
 test('a changed source is taken without a second init, and the one before is kept', async () => {

@@ -57,7 +57,8 @@ function prepare(run: DaemonContext['run'] = init, swarmHost = '0.0.0.0') {
 
 test.each([
   ['0.0.0.0', '/ip4/0.0.0.0/tcp/9096'],
-  ['::', '/ip6/::/tcp/9096'],
+  ['::', '/ip4/0.0.0.0/tcp/9096,/ip6/::/tcp/9096'],
+  ['::1', '/ip6/::1/tcp/9096'],
 ])('with the mesh on %s it listens on %s', async (host, address) => {
   expect((await prepare(init, host)).env.CLUSTER_LISTENMULTIADDRESS).toBe(address);
 });

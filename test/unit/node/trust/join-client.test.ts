@@ -31,7 +31,9 @@ test('a failed join keeps name and zone for the next try', async () => {
     expect(lastJoinRequest(path)).toEqual({});
     const folder = openDataFolder(path);
     const wish = { name: 'w1', zone: 'attic', rank: 0 };
-    await expect(joinCluster(folder, token, wish, createSystemClock())).rejects.toThrow();
+    await expect(joinCluster(folder, token, wish, createSystemClock())).rejects.toThrow(
+      /only loopback addresses.*--mesh-host/,
+    );
     folder.release();
     expect(lastJoinRequest(path)).toEqual({ nodeId: 'w1', zone: 'attic' });
   } finally {
