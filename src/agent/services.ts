@@ -191,6 +191,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
     figures: createGossipedFigures(() => ({
       daemons: daemons.views(),
       replication: replication()?.summary() ?? null,
+      isRoomUnknown: replication()?.isRoomUnknown() ?? false,
       reserveBytes: config.content.reserveBytes,
       certificateExpires: node.trust.own().claims.exp,
       events: events.newest(),

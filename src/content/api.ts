@@ -291,7 +291,8 @@ export interface PlainOperations {
    * user's unpinned blocks, so it needs `inUsersKubo`.
    */
   reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
-  usage(): { bytesStored: number; bytesFree: number; blocks: number };
+  /** `isRoomUnknown`: kubo is down or not measured yet, and `bytesFree` is 0 for that reason. */
+  usage(): { bytesStored: number; bytesFree: number; blocks: number; isRoomUnknown?: boolean };
 }
 
 export interface ListOptions {

@@ -149,6 +149,10 @@ export function withKubo(
       await storage.reclaim(spared.length === 0 ? 0 : sweepsApartMs);
       return collected;
     },
+    usage: () => {
+      const isKnown = kubo.link().state === 'up' && storage.isMeasured();
+      return { ...service.usage(), ...(!isKnown && { isRoomUnknown: true }) };
+    },
     reclaim: storage.sweepNow,
     stop: async () => {
       changes += 1;

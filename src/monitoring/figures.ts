@@ -48,6 +48,7 @@ export function daemonFigures(daemons: readonly DaemonView[]): Figures {
 interface GossipInput {
   readonly daemons: readonly DaemonView[];
   readonly replication: ReplicationSummary | null;
+  readonly isRoomUnknown?: boolean;
   /** `content.reserveBytes`. */
   readonly reserveBytes?: number;
   /** Unix seconds. */
@@ -69,7 +70,7 @@ function gossipedFigures(input: GossipInput): Figures {
     follower_connected,
     follower_pins_missing,
     bytes_stored: input.replication?.bytesStored,
-    bytes_free: input.replication?.bytesFree,
+    bytes_free: input.isRoomUnknown ? null : input.replication?.bytesFree,
     reserve_bytes: input.reserveBytes,
     certificate_expires: input.certificateExpires,
     damage_repairs: findings.length === 0 ? null : findings.length,

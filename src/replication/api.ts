@@ -63,6 +63,8 @@ export interface Replication {
   /** This node should hold content, and its engine does not run. */
   contentGone(): boolean;
   conditions(): StoreConditions;
+  /** The summary has no free bytes only because the store has not been measured. */
+  isRoomUnknown(): boolean;
   /** Whether this node holds copies, or may. */
   holdsCopies(): Promise<boolean>;
   /**

@@ -343,6 +343,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     provider: () => (engineRuns(engine) ? engine.provider() : null),
     contentGone: () => isStoring(node.certificate().role) && everRan && !engineRuns(engine),
     conditions: conditions.now,
+    isRoomUnknown: () => holder.usage()?.isRoomUnknown === true,
     holdsCopies: async () =>
       engineRuns(engine) ? (await engine.pins(null, 1)).length > 0 : everRan,
     holding,

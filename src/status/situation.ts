@@ -36,7 +36,8 @@ export function createSituationReader(
     const running = page.members.filter((member) => !isDown(member));
     const holders = running.filter(({ role, draining }) => isStoring(role) && !draining);
     const hasRoom = (peer: PeerId): boolean =>
-      currentRecordOf(input, peer)?.figures?.bytes_free !== 0;
+      currentRecordOf(input, peer)?.figures?.bytes_free !== 0 &&
+      !page.replication?.unknown?.some((one) => one.peerId === peer && one.cause === 'store-down');
     const takers = holders.filter(({ peerId }) => hasRoom(peerId));
     const args = {
       down,

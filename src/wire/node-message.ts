@@ -139,6 +139,8 @@ export const reportSchema = z.looseObject({
     bytesStored: z.number().min(0),
     bytesFree: z.number().min(0),
     blocks: z.number().min(0),
+    /** `bytesFree` is 0 only because the store has not been measured. */
+    isRoomUnknown: z.boolean().optional(),
   }),
   /** The age of the oldest dropped copy whose blocks `usage` still counts; absent if none is. */
   garbageForMs: z.number().min(0).optional(),

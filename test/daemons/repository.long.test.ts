@@ -17,8 +17,14 @@ let home: string;
 
 const daemon = (...words: string[]) =>
   runCommand(cluster.program, ['daemon', ...words, '--data', cluster.node(name).data]);
-const incidents = async () =>
-  (await getJson<Status>(`${cluster.node(name).url}/status`))?.incidents;
+const seenCodes = new Set<string>();
+
+async function incidents(): Promise<Status['incidents'] | undefined> {
+  const page = await getJson<Status>(`${cluster.node(name).url}/status`);
+  for (const { code } of page?.incidents ?? []) seenCodes.add(code);
+  return page?.incidents;
+}
+
 const textOf = async (wanted: string) =>
   (await incidents())?.find(({ code }) => code === wanted)?.text ?? '';
 const peerId = async () => (await cluster.daemon(name, 'ipfs'))?.finding?.facts.peer_id;
@@ -76,4 +82,9 @@ test('the remedy for a lost root of MFS works', async () => {
   await execa(join(daemonsFolder(), 'ipfs'), words, { env: { IPFS_PATH: home } });
   await daemon('start', 'ipfs', '--force');
   await expect.poll(incidents, patiently).toEqual([]);
+});
+
+test('a kubo that was down or had just started was never called full', () => {
+  expect([...seenCodes]).toContain('repository-lost');
+  expect([...seenCodes]).not.toContain('store-full');
 });

@@ -408,7 +408,7 @@ function copiesUnknown(situation: Situation): Incident[] {
     });
 }
 
-/** A store that is down has no room either, and an incident of its own. */
+/** Releases before 0.5 report no room for a store that is down, which has its own incident. */
 function storesFull({ members, replication }: Situation): Incident[] {
   const isStoreDown = (name: string): boolean =>
     replication?.unknown?.some(({ node, cause }) => node === name && cause === 'store-down') ??

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { DaemonView } from '../../../src/daemons/api.ts';
 import { createGossipedFigures, daemonFigures } from '../../../src/monitoring/figures.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
+import type { ReplicationSummary } from '../../../src/replication/api.ts';
 
 const view = (type: string, state: string, facts: object): DaemonView =>
   ({ type, mode: 'managed', state, restarts: 1, finding: { facts } }) as DaemonView;
@@ -37,4 +38,14 @@ test('a node gossips what the rules need, and the damage of the last hour', () =
     certificate_expires: 5,
     damage_repairs: 1,
   });
+});
+
+test.each([
+  [false, 0],
+  [true, undefined],
+])('with unknown room %s, no free bytes are gossiped as %s', (isRoomUnknown, expected) => {
+  const replication = { bytesFree: 0 } as ReplicationSummary;
+  const rest = { daemons: [], certificateExpires: 5, events: [], wallMs: 0 };
+  const figures = createGossipedFigures(() => ({ ...rest, replication, isRoomUnknown }));
+  expect(figures().bytes_free).toBe(expected);
 });

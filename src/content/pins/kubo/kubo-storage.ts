@@ -250,6 +250,7 @@ export function openKuboStorage(
     onFailure,
     onVanished: damage.onVanished,
     measure: space.measure,
+    isMeasured: space.isMeasured,
     sweep: sweeper.sweep,
     sweepNow: sweeper.sweepNow,
     beginCount: sweeper.beginCount,
