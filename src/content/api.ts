@@ -186,6 +186,8 @@ export interface Damage {
 export type ConditionEvent =
   | { readonly type: 'content-silent'; readonly hosts: readonly string[] }
   | { readonly type: 'content-collecting'; readonly isCollecting: boolean }
+  /** The last error of a store that fails every write; null once it no longer does. */
+  | { readonly type: 'content-unwritable'; readonly error: string | null }
   /** Names a needed block that is damaged and not repaired yet; null once there is none. */
   | { readonly type: 'content-unrepaired'; readonly defect: string | null };
 

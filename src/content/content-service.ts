@@ -72,7 +72,7 @@ export async function openContentService(
 ): Promise<ContentService> {
   const backend = await openBackend(deps, options);
   const { db, files, store, links, table, generation, monoMs } = backend.storage;
-  const { local, damage, places } = backend.storage;
+  const { local, damage, places, writes } = backend.storage;
   const { onBackend = () => undefined } = deps;
   const watch = watchStore(db, options.dir, local);
   for (const detail of damage) backend.onDamage(detail);
@@ -198,6 +198,7 @@ export async function openContentService(
   }, addressCheckMs);
   const findUnrepaired = createUnrepaired({ table, store, verifiedBlocks, places });
   let unrepaired: string | null = null;
+  let unwritable: string | null = null;
   let hasRehashed = false;
 
   function signalChanges(): void {
@@ -206,6 +207,9 @@ export async function openContentService(
     const defect = findUnrepaired();
     if (defect !== unrepaired) onBackend({ type: 'content-unrepaired', defect });
     unrepaired = defect;
+    const error = writes.failure();
+    if (error !== unwritable) onBackend({ type: 'content-unwritable', error });
+    unwritable = error;
   }
 
   // An error ends the thread, and the next thread opens what is on the disk then.

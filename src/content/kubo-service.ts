@@ -111,6 +111,7 @@ export function withKubo(
     if (wasUp === (link.state === 'up')) return;
     changedMs = Date.now();
     reportAll().catch(deps.onFailure);
+    storage.writes.reset();
     if (wasUp) return;
     auditAtMs = 0;
     rounds.trigger();

@@ -203,6 +203,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     conditions.note(event);
     noteRestart(event);
     if (event.type === 'content-silent' || event.type === 'content-collecting') return;
+    if (event.type === 'content-unwritable') return;
     if (event.type === 'content-abandoned') holder.post({ type: 'blocks-abandoned' });
     else if (event.type === 'content-rehashed') holder.post({ type: 'rehash-advanced' });
     else if (event.type !== 'content-unrepaired') deps.onEngine(event);

@@ -10,6 +10,8 @@ export interface StoreConditions {
   readonly isCollecting: boolean;
   /** Describes a needed block that is damaged and not repaired yet. */
   readonly unrepaired: string | null;
+  /** The last error of a store that fails every write. */
+  readonly unwritable: string | null;
   /** Why the engine has ended or did not start; null while it runs. */
   readonly deathCause: string | null;
 }
@@ -21,6 +23,7 @@ export function createStoreConditions(directory: Directory): {
   let hosts: readonly string[] = [];
   let isCollecting = false;
   let unrepaired: string | null = null;
+  let unwritable: string | null = null;
   let deathCause: string | null = null;
 
   const isSilent = (member: PeerId): boolean =>
@@ -31,17 +34,19 @@ export function createStoreConditions(directory: Directory): {
       if (event.type === 'content-silent') hosts = event.hosts;
       if (event.type === 'content-collecting') isCollecting = event.isCollecting;
       if (event.type === 'content-unrepaired') unrepaired = event.defect;
+      if (event.type === 'content-unwritable') unwritable = event.error;
       if (event.type === 'content-restarted') deathCause = null;
       if (event.type !== 'content-died') return;
       deathCause = event.error;
       unrepaired = null;
+      unwritable = null;
       hosts = [];
       isCollecting = false;
     },
     now: () => {
       const members = directory.configuration().members.map(({ peerId }) => peerId);
       const silentPeers = hosts.length === 0 ? [] : members.filter(isSilent);
-      return { silentPeers, isCollecting, unrepaired, deathCause };
+      return { silentPeers, isCollecting, unrepaired, unwritable, deathCause };
     },
   };
 }

@@ -15,7 +15,7 @@ const refusalLastsMs: Ms = 60_000;
 const caKeyMsMax: Ms = 15_000;
 
 export interface FileFacts {
-  readonly content: Pick<StoreConditions, 'deathCause' | 'unrepaired'> | null;
+  readonly content: Pick<StoreConditions, 'deathCause' | 'unrepaired' | 'unwritable'> | null;
   /** This node is a master, and does not hold the current CA key. */
   readonly lacksCaKey: boolean;
   /** There are other members, and none is connected. */
@@ -59,6 +59,7 @@ export function createFileFindings(data: string, wallMs: () => Ms): FileFindings
     of: (facts) => {
       const details: [Finding['code'], string | null | undefined][] = [
         ['content-failed', facts.content?.deathCause],
+        ['content-unwritable', facts.content?.unwritable],
         ['block-damaged', facts.content?.unrepaired],
         ['file-unusable', unusableFile(facts)],
         ['handshakes-fail', isShunned(facts) ? 'it has no link, and every handshake fails' : null],

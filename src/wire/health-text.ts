@@ -11,6 +11,7 @@ export const healthReasonText = phrasesOf({
   'event-loop-slow': 'its agent responds slowly',
   'content-down': 'its content store does not run',
   'content-failed': 'its content store could not be opened',
+  'content-unwritable': 'its content store fails every write',
   'content-link-silent': 'a content connection carries no answers',
   'kubo-collecting': 'kubo runs a long garbage collection',
   'block-damaged': 'a stored block is damaged',

@@ -17,6 +17,7 @@ import { type BlockFiles, blockFoldersOf } from '../stores/embedded/block-files.
 import { type LocalStore, openLocalStore } from '../stores/embedded/local-store.ts';
 import { createGeneration } from '../stores/generation.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
+import { watchWrites } from '../stores/write-watch.ts';
 import { completePin } from './complete-pin.ts';
 import { traceAndRecord } from './dag-trace.ts';
 import { createPinTable } from './pin-table.ts';
@@ -92,15 +93,16 @@ export function openStorage(
   const counted = createGeneration({ db, monoMs }, options);
   // A new table stays behind until it has seen all rows. Later ones would count as leftovers.
   const generation = opened?.hasUnsalvaged ? { ...counted, caughtUp: () => undefined } : counted;
+  const writes = watchWrites(files, { monoMs, diskFree });
   const store = createBlockStore(
-    { db, files, generation, monoMs, diskFree },
+    { db, files: writes.files, generation, monoMs, diskFree },
     { reserveBytes: () => reserveOf(options), storeBytesMax },
   );
   const damage = [replaced ?? [], opened?.damage ?? []].flat();
   const places = opened?.lost.places ?? new Map<BlockKey, string>();
   const links = createBlockLinks(db);
   const table = createPinTable(db, links);
-  return { db, files, store, links, table, generation, monoMs, local, damage, places };
+  return { db, files, store, links, table, generation, monoMs, local, damage, places, writes };
 }
 
 /** Puts a CAR into the engine's folder `dir`, whose agent must not run, and pins its roots. */

@@ -16,6 +16,7 @@ export const deductions = {
   'event-loop-slow': 20,
   'content-down': 30,
   'content-failed': 45,
+  'content-unwritable': 75,
   'content-link-silent': 50,
   'kubo-collecting': 20,
   'block-damaged': 10,

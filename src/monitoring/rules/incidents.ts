@@ -532,6 +532,15 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
     },
   ],
   [
+    'content-unwritable',
+    {
+      severity: 'critical',
+      advice:
+        'Its content store fails every write, so it takes no adds or copies. Check that its disk ' +
+        "is mounted for writing and has inodes and quota, and that the agent's user may write.",
+    },
+  ],
+  [
     'block-damaged',
     {
       severity: 'warning',

@@ -43,6 +43,7 @@ const fineDaemon: DaemonStats = {
   findings: [],
 };
 
+const soundStore = { deathCause: null, unrepaired: null, unwritable: null };
 const at = new Date(20_000).toISOString();
 const refusal = { host: 'mesh', code: 'handshake-failed', address: '', peer: null } as const;
 const lastRefusal = { ...refusal, at, detail: '' };
@@ -66,10 +67,8 @@ const alone: [ReasonCode, () => Component][] = [
   ['content-down', () => agentComponent({ ...fineAgent, contentUp: false })],
   ['content-link-silent', () => agentComponent({ ...fineAgent, silentContentLinks: ['b'] })],
   ['kubo-collecting', () => agentComponent({ ...fineAgent, isCollecting: true })],
-  [
-    'block-damaged',
-    () => withFiles({ content: { deathCause: null, unrepaired: 'a file is bad' } }),
-  ],
+  ['block-damaged', () => withFiles({ content: { ...soundStore, unrepaired: 'a file is bad' } })],
+  ['content-unwritable', () => withFiles({ content: { ...soundStore, unwritable: 'why' } })],
   ['file-unusable', () => withFiles({ lacksCaKey: true })],
   ['handshakes-fail', () => withFiles({ isCutOff: true, lastRefusal })],
   [
