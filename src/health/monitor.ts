@@ -23,6 +23,7 @@ import type { HealthWatch, MemberHealth } from './api.ts';
 import { meshReportOf, meshStatsOf } from './mesh-stats.ts';
 import { createProber } from './prober.ts';
 import { createPublisher } from './publisher.ts';
+import { createActingWatch } from './rules/acting-share.ts';
 import { type DaemonStats, daemonComponent } from './rules/daemon-score.ts';
 import { createFailureDetector } from './rules/failure-detector.ts';
 import { flapsForMs } from './rules/flaps.ts';
@@ -92,6 +93,8 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   let flapsUntilMs = startedMs;
   const longUnlinked = createUnlinkedWatch();
   let unlinked: PeerId[] = [];
+  const actsRarely = createActingWatch();
+  let rarelyActs: Finding | null = null;
   /** The watched members. Kept to skip the many directory changes that leave them the same. */
   let watched: readonly unknown[] = [];
 
@@ -141,6 +144,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         silentContentLinks: silentPeers.filter(alive).map((peer) => directory.nameOf(peer)),
         isCollecting,
         files: deps.fileFindings?.() ?? [],
+        rarelyActs,
         leaderKnown: !settled || node.leadership.view().leader !== null,
         identityClash: node.clashes.own() !== null,
         corrupt: replica.status().cannotLeadReason === 'corrupt',
@@ -243,10 +247,18 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     if (unlinked.join() !== before.join()) publisher.soon();
   }
 
+  function watchActing(): void {
+    const before = rarelyActs;
+    const leads = node.leadership.view().state === 'leader';
+    rarelyActs = actsRarely({ leads, acts: leads && replica.mayAct() !== null });
+    if ((before === null) !== (rarelyActs === null)) publisher.soon();
+  }
+
   function tick(): void {
     readResources().catch((error: unknown) =>
       deps.onFailure('the resource usage of this machine could not be read', error),
     );
+    watchActing();
     own = measure();
     const before = grading?.grade ?? null;
     grading = regrade(grading, own.score, nowMs());

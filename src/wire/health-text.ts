@@ -18,6 +18,7 @@ export const healthReasonText = phrasesOf({
   'file-unusable': 'a file in its data folder is unusable',
   'handshakes-fail': 'its handshakes with other members fail',
   'no-leader': 'it knows no leader',
+  'leader-rarely-acts': 'it leads, but rarely holds its lease',
   'indexing-stalled': 'indexing makes no progress',
   'disk-full': 'its disk is full',
   'disk-low': 'its disk is nearly full',

@@ -23,6 +23,8 @@ export const deductions = {
   'file-unusable': 20,
   'handshakes-fail': 10,
   'no-leader': 30,
+  // The slow link may be another voter's, so this must not move the leadership.
+  'leader-rarely-acts': 0,
   // Another leader would wait for the same thing.
   'indexing-stalled': 0,
   // machine

@@ -565,6 +565,16 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
     },
   ],
   [
+    'leader-rarely-acts',
+    {
+      severity: 'warning',
+      advice:
+        'Its heartbeats are answered too late, so copies are placed and repaired slowly. Relieve ' +
+        'its uplink and its CPU, set timing.preset to wan on all nodes, or run ' +
+        `${run('switchover')}.`,
+    },
+  ],
+  [
     'indexing-stalled',
     {
       severity: 'warning',

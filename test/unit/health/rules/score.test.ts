@@ -80,6 +80,11 @@ const alone: [ReasonCode, () => Component][] = [
   ['corrupt', () => agentComponent({ ...fineAgent, corrupt: true })],
   ['identity-clash', () => agentComponent({ ...fineAgent, identityClash: true })],
   ['no-leader', () => agentComponent({ ...fineAgent, leaderKnown: false })],
+  [
+    'leader-rarely-acts',
+    () =>
+      agentComponent({ ...fineAgent, rarelyActs: { code: 'leader-rarely-acts', detail: 'why' } }),
+  ],
   ['disk-full', () => machineComponent({ ...fineMachine, diskFreeBytes: 1000, diskPercent: 99.9 })],
   ['disk-low', () => machineComponent({ ...fineMachine, diskPercent: 95.1 })],
   ['memory-high', () => machineComponent({ ...fineMachine, memoryPercent: 95.1 })],

@@ -301,3 +301,12 @@ test('a damaged repository: the remedy that the daemon reports', () => {
   const [text] = textsOf({ 'master-1': kuboFailing('its repository is damaged: so. Do this') });
   expect(text).toContain('damaged: so. Do this. Then run `bellwether daemon start ipfs --force`.');
 });
+
+test.each([
+  ['leader-rarely-acts', 'set timing.preset to wan'],
+  ['content-unwritable', 'fails every write'],
+])('the health reason %s is an incident with a remedy', (code, words) => {
+  const reasons = [{ component: 'agent', code, deduction: 0, detail: 'why' }];
+  const [text] = textsOf({ 'master-2': reporting({ reasons }) });
+  expect(text).toMatch(new RegExp(`^On master-2: why\\. .*${words}`));
+});
