@@ -33,6 +33,7 @@ import { foundsCluster, identify, planStart, type StartPlan } from './start-plan
 import type { AgentMetrics } from './telemetry/metrics.ts';
 import type { IdentityApi } from './trust/api.ts';
 import { bootstrapCluster } from './trust/bootstrap.ts';
+import { type ClockWatch, createClockWatch } from './trust/clock-watch.ts';
 import { createIdentityClashMonitor, type IdentityClashMonitor } from './trust/identity-clash.ts';
 import { createRefusalLog, type RefusalLog } from './trust/refusal-log.ts';
 import type { LastRefusal } from './trust/verifier.ts';
@@ -63,6 +64,7 @@ export interface Node extends Omit<Identity, 'credentials' | 'membership'> {
   readonly replica: Replica;
   readonly peers: PeerService;
   readonly clashes: IdentityClashMonitor;
+  readonly clocks: ClockWatch;
   readonly refusalLog: RefusalLog;
   readonly identity: IdentityApi;
   /** Loads certificates and network keys from the applied catalog now. */
@@ -243,6 +245,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     cluster = { ...where, clusterId: who.trust.clusterId };
     peers.serve('hello', 'nothing', (from, body) => who.membership.onHello(from, body));
     peers.serve('admit', 'member', (from, body) => who.membership.onAdmit(from, body));
+    const clocks = createClockWatch({ ...who, clock, peers, onFailure: deps.onFailure });
     closers.push({ name: 'links', close: keepLinks(who) });
     const book = createAddressBook({
       dir: folder.path,
@@ -270,6 +273,8 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     const formerAddresses = await book.start(who.directory);
     closers.push({ name: 'addresses', close: () => book.stop() });
     const made = await startReplica(who, stores, member, identityService);
+    clocks.start();
+    closers.push({ name: 'clocks', close: clocks.stop });
     const identityApi = identityService.start(made);
     const search = { ...who, signal, onFailure: deps.onFailure };
     const seeds = dialSeeds({
@@ -291,6 +296,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       leadership: who.leadership,
       peers,
       clashes,
+      clocks,
       refusalLog,
       identity: identityApi,
       syncCatalog: identityService.sync,

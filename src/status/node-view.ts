@@ -203,6 +203,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     strays: node.strays(),
     trust: node.trust,
     clashes: node.clashes,
+    clocks: node.clocks,
     directory,
     healthOf: deps.health.of,
   });

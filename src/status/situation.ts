@@ -79,6 +79,12 @@ export function createSituationReader(
         record: currentRecordOf(input, member.peerId),
       })),
       cuts: cutsOf(input).map((cut) => cut.map((peer) => input.directory.nameOf(peer))),
+      clocks: {
+        majorityAheadMs: input.clocks.majorityAheadMs(),
+        others: input.clocks
+          .differences()
+          .map(({ peer, ...rest }) => ({ name: input.directory.nameOf(peer), ...rest })),
+      },
       strays: page.cluster.strays.map(({ name }) => name),
       pause: paused && { by: paused.owner, reason: paused.reason, forMs: ageOf(paused.sinceMs) },
       repairGraceMs: deps.repairGraceMs(),

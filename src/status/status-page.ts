@@ -20,6 +20,7 @@ import type { MemberFile } from '../node/datadir/data-folder.ts';
 import type { Stray } from '../node/membership/strays.ts';
 import type { LeaderView } from '../node/replica/leadership.ts';
 import type { Directory } from '../node/replica/peer-directory.ts';
+import type { ClockWatch } from '../node/trust/clock-watch.ts';
 import type { IdentityClashMonitor } from '../node/trust/identity-clash.ts';
 import type { RefusalLog } from '../node/trust/refusal-log.ts';
 import type { Verifier } from '../node/trust/verifier.ts';
@@ -44,6 +45,7 @@ export interface StatusInput {
   readonly strays: readonly Stray[];
   readonly trust: Verifier;
   readonly clashes: IdentityClashMonitor;
+  readonly clocks: Pick<ClockWatch, 'differences' | 'majorityAheadMs'>;
   readonly refusalLog: RefusalLog;
   readonly warnings: readonly Warning[];
   readonly view: LeaderView;
@@ -67,7 +69,7 @@ export interface StatusInput {
 /** The inputs that determine whether a voter takes part in decisions. */
 export type VotingInput = Pick<
   StatusInput,
-  'consensus' | 'directory' | 'healthOf' | 'clashes' | 'strays' | 'trust'
+  'consensus' | 'directory' | 'healthOf' | 'clashes' | 'clocks' | 'strays' | 'trust'
 >;
 
 /** The peer's health record; null if the peer is down or has not refreshed it in time. */
@@ -158,6 +160,8 @@ export const whyMute = (input: VotingInput, peer: PeerId): string | null =>
 
 /** Whether a voter takes part in decisions, as far as this node knows. The leader knows most. */
 export function votes(input: VotingInput, peer: PeerId): boolean {
+  // It answers probes and its gossip may arrive, but no consensus frame passes.
+  if (input.clocks.differences().some((one) => one.peer === peer && one.isRefused)) return false;
   return canVote({
     state: input.healthOf(peer).state,
     reported: reportedCodesOf(input, peer),

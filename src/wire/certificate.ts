@@ -139,6 +139,10 @@ export interface ClaimsQuestion {
 export const isEarly = ({ nbf }: Claims, wallMs: Ms): boolean =>
   nbf * 1000 - wallMs > clockToleranceMs;
 
+/** Whether a machine with this clock accepts the certificate's dates. */
+export const isTimely = (claims: Claims, wallMs: Ms): boolean =>
+  !isEarly(claims, wallMs) && wallMs - claims.exp * 1000 <= clockToleranceMs;
+
 const hours = (ms: Ms): string => `${(ms / 3_600_000).toFixed(1)} hours`;
 
 /** Why the claims are invalid for this peer now, or null. */
@@ -159,7 +163,7 @@ export function refusalOf(claims: Claims, question: ClaimsQuestion): Refusal | n
     return { code: 'certificate-revoked', detail: `the certificate of ${name} was revoked` };
   const earlyMs = claims.nbf * 1000 - wallMs;
   const lateMs = wallMs - claims.exp * 1000;
-  if (!isEarly(claims, wallMs) && lateMs <= clockToleranceMs) return null;
+  if (isTimely(claims, wallMs)) return null;
   const what = lateMs > 0 ? `ended ${hours(lateMs)} ago` : `begins in ${hours(earlyMs)}`;
   const detail = `the certificate of ${name} ${what} by the clock of this machine`;
   return { code: 'certificate-expired', detail };

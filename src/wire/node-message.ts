@@ -378,6 +378,11 @@ export const dialBackRequest = 'health.dial-back';
 export const dialBackAnswerSchema = z.looseObject({ reached: z.boolean() });
 export type DialBackAnswer = z.infer<typeof dialBackAnswerSchema>;
 
+/** What does your wall clock show? Releases before 0.5 do not answer. */
+export const timeRequest = 'trust.time';
+export const timeAnswerSchema = z.looseObject({ wallMs: z.number() });
+type TimeAnswer = z.infer<typeof timeAnswerSchema>;
+
 export function encodeNodeMessage(
   value:
     | Hello
@@ -399,6 +404,7 @@ export function encodeNodeMessage(
     | Reach
     | ReachAnswer
     | DialBackAnswer
+    | TimeAnswer
     | IndexerAnswer
     | Electable
     | SafetyQuestion

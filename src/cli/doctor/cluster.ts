@@ -154,10 +154,11 @@ export function findingsOf(
 export function isToldBy(incidents: Status['incidents'], { state, what }: Finding): boolean {
   return (
     state === 'problem' &&
-    incidents.some(({ code, nodes }) => {
+    incidents.some(({ code, severity, nodes }) => {
       if (nodes.some((name) => what === `member ${name}`)) return true;
       // Without a quorum, the scores of the agent and its mesh fall too.
-      return code === 'no-quorum' && ['cluster', 'agent', 'mesh'].includes(what);
+      const isCutOff = code === 'no-quorum' || (code === 'clock-wrong' && severity === 'critical');
+      return isCutOff && ['cluster', 'agent', 'mesh'].includes(what);
     })
   );
 }

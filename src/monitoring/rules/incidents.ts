@@ -22,6 +22,7 @@ import { alertText } from '../../wire/event-text.ts';
 import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 import { capitalized } from '../../wire/phrases.ts';
+import { type Clocks, clockIncidents } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
 
 export type Incident = Answer<'Incident'>;
@@ -68,6 +69,7 @@ export interface Situation {
   readonly members: readonly MemberSituation[];
   /** The names of each two running voters without a link. */
   readonly cuts?: readonly (readonly string[])[];
+  readonly clocks?: Clocks;
   /** Members in another epoch. */
   readonly strays: readonly string[];
   readonly pause: { readonly by: string; readonly reason: string; readonly forMs: Ms } | null;
@@ -110,7 +112,8 @@ const roomBytesMin = 1024 * 1024;
 export const isDown = ({ state }: Pick<MemberSituation, 'state'>): boolean =>
   state === 'failed' || state === 'left';
 
-const namesOf = (members: Members): string[] => members.map(({ name }) => name);
+const namesOf = (members: readonly { readonly name: string }[]): string[] =>
+  members.map(({ name }) => name);
 const run = (command: string): string => `\`bellwether ${command}\``;
 const pinsHave = (count: number): string => plural(count, 'pin has', 'pins have');
 const textOf = (sentences: Sentences): string => sentences.filter(Boolean).join(' ');
@@ -221,9 +224,18 @@ const degradedTexts = new Map([
   ],
 ]);
 
+/** The members that run, but whose clocks keep them from working with this node. */
+const refusedByClock = ({ clocks }: Situation): string[] =>
+  namesOf(clocks?.others.filter(({ isRefused }) => isRefused) ?? []);
+
+const leaderless = ['no-quorum', 'no-leader', 'leader-unheard'];
+
 function degraded(situation: Situation): Incident[] {
   const { degradedReason: code, self } = situation;
   if (code === null) return [];
+  // Neither an election nor a new epoch helps a node whose own clock shuts it out.
+  const isShutOut = situation.clocks?.majorityAheadMs && refusedByClock(situation).length > 0;
+  if (isShutOut && leaderless.includes(code)) return [];
   if (code === 'no-quorum') return [noQuorum(situation)];
   const text =
     degradedTexts.get(code)?.(self) ?? `${self} cannot tell its state. Its log says why.`;
@@ -292,8 +304,9 @@ function downRemedy(situation: Situation, down: Members): string {
 function membersDown(situation: Situation): Incident[] {
   const { self, outlook, degradedReason, failureTolerance, strays } = situation;
   const isLost = degradedReason === 'no-quorum';
+  const running = [...strays, ...refusedByClock(situation)];
   const down = situation.members.filter(
-    (member) => isDown(member) && !(isLost && member.isVoter) && !strays.includes(member.name),
+    (member) => isDown(member) && !(isLost && member.isVoter) && !running.includes(member.name),
   );
   if (down.length === 0) return [];
   const base = { code: 'member-down', nodes: namesOf(down), forMs: silentMsOf(down, Math.max) };
@@ -496,9 +509,11 @@ const rulesCovered = ['no-leader', 'member-failed', 'under-replicated', 'daemon-
 
 function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[] {
   const down = namesOf(situation.members.filter(isDown));
+  const isVoterLacking =
+    down.length > 0 || Boolean(situation.cuts?.length) || refusedByClock(situation).length > 0;
   const isTold = ({ rule, node }: OpenAlert): boolean =>
     rulesCovered.includes(rule) ||
-    (rule === 'no-failure-tolerance' && (down.length > 0 || Boolean(situation.cuts?.length))) ||
+    (rule === 'no-failure-tolerance' && isVoterLacking) ||
     (rule === 'storage-damage' && told.some(({ nodes }) => nodes.includes(node ?? ''))) ||
     // The last figures of a member that is down are not current.
     down.includes(node ?? '');
@@ -634,6 +649,7 @@ function maintenance(situation: Situation): Incident[] {
 export function incidentsOf(situation: Situation): Incident[] {
   const ofStores = [...memberAlarms(situation), ...copiesUnknown(situation)];
   const faults = [
+    ...(situation.clocks ? clockIncidents(situation.self, situation.clocks) : []),
     ...degraded(situation),
     ...membersDown(situation),
     ...linksCut(situation),

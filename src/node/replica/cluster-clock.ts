@@ -5,14 +5,14 @@
  * expires while too few are known. A single voter has only its own clock. New expiry times are
  * based on the same clocks.
  */
+
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
 import type { EmitEvent } from '../../wire/event.ts';
+import { apartMsMax } from '../trust/rules/clocks.ts';
 import type { Directory } from './peer-directory.ts';
 
-/** A larger clock difference is reported. */
-const apartMsMax: Ms = 60_000;
 /** The difference must last this long, because after a suspend earlier gossip looks too old. */
 const apartForMs: Ms = 60_000;
 

@@ -24,6 +24,7 @@ function sourcesOf(now: { known: boolean; lost?: string; more?: number }) {
       healthOf: (id: string) => ({ state: stateOf(id), record: null }),
       clashes: { own: () => null, clashes: () => false, isReported: () => false },
       strays: [],
+      clocks: { differences: () => [] },
       trust: { judge: () => ({ refusal: null }) },
     }),
     health: {

@@ -310,3 +310,16 @@ test.each([
   const [text] = textsOf({ 'master-2': reporting({ reasons }) });
   expect(text).toMatch(new RegExp(`^On master-2: why\\. .*${words}`));
 });
+
+test('a wrong clock is named with its difference, from both sides', () => {
+  const aheadMs = minutes(21 * 1440);
+  const behind = { name: 'master-2', aheadMs: -aheadMs, isRefused: true };
+  expect(textsOf({}, { clocks: { majorityAheadMs: 0, others: [behind] } })).toEqual([
+    expect.stringMatching(/^The clock of master-2 is 21 days behind that of master-1\. Cert.*NTP/),
+  ]);
+  const others = ['master-2', 'worker-1'].map((name) => ({ name, aheadMs, isRefused: true }));
+  const clocks = { majorityAheadMs: aheadMs, others };
+  expect(textsOf({ 'worker-1': down }, { clocks, degradedReason: 'no-leader' })).toEqual([
+    expect.stringMatching(/^The clock of master-1 is 21 days behind those of most voters\./),
+  ]);
+});

@@ -1,0 +1,119 @@
+/**
+ * Compares this node's wall clock with those of linked members. Gossip only raises a suspicion,
+ * because a record may be old, and a refused certificate stops gossip altogether. The member is
+ * then asked for its time, which needs no certificate. While all clocks agree, nothing is asked.
+ */
+import type { Ms, PeerId } from '../../base/brand.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Mesh } from '../../mesh/api.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { isTimely } from '../../wire/certificate.ts';
+import {
+  decodeNodeMessage,
+  encodeNodeMessage,
+  timeAnswerSchema,
+  timeRequest,
+} from '../../wire/node-message.ts';
+import type { Directory } from '../replica/peer-directory.ts';
+import type { RequestServer } from './api.ts';
+import { apartMsMax, majorityAheadMs, provenAheadMs } from './rules/clocks.ts';
+import type { Verifier } from './verifier.ts';
+
+const roundMs: Ms = 5000;
+const askTimeoutMs: Ms = 2000;
+
+export interface ClockWatchDeps {
+  readonly clock: Clock;
+  readonly mesh: Pick<Mesh, 'links' | 'request'>;
+  readonly directory: Pick<Directory, 'self' | 'configuration' | 'isMember' | 'wallTimeOf'>;
+  readonly trust: Pick<Verifier, 'own' | 'judge'>;
+  readonly peers: RequestServer;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface ClockDifference {
+  readonly peer: PeerId;
+  /** Negative if its clock is behind this node's. */
+  readonly aheadMs: Ms;
+  /** One of the two refuses the other's certificate. */
+  readonly isRefused: boolean;
+}
+
+export interface ClockWatch {
+  start(): void;
+  stop(): Promise<void>;
+  /** The linked members whose clocks differ from this one. */
+  differences(): ClockDifference[];
+  /** How far the clocks of most voters are ahead of this one; 0 unless they contradict it. */
+  majorityAheadMs(): Ms;
+}
+
+export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
+  const { clock, mesh, directory, trust } = deps;
+  let readings = new Map<PeerId, Ms>();
+  /** By peer, the difference in its gossip when it was last asked. It needs no second question. */
+  let explained = new Map<PeerId, Ms>();
+
+  const voters = (): readonly PeerId[] => directory.configuration().voters;
+
+  const linked = (): PeerId[] =>
+    mesh
+      .links()
+      .flatMap(({ peerId, connected }) => (connected && directory.isMember(peerId) ? peerId : []));
+
+  function gossipedAheadMs(peer: PeerId): Ms {
+    const theirMs = directory.wallTimeOf(peer, clock.now().monoMs);
+    return theirMs === null ? 0 : theirMs - clock.wallMs();
+  }
+
+  function isSuspect(peer: PeerId): boolean {
+    if (readings.get(peer) || trust.judge(peer).refusal !== null) return true;
+    const aheadMs = gossipedAheadMs(peer);
+    const isNews = Math.abs(aheadMs - (explained.get(peer) ?? 0)) > roundMs;
+    return Math.abs(aheadMs) > apartMsMax && isNews;
+  }
+
+  async function ask(peer: PeerId): Promise<void> {
+    const sentMs = clock.now().monoMs;
+    try {
+      const how = { timeoutMs: askTimeoutMs, linkedOnly: true };
+      const answer = await mesh.request(peer, timeRequest, new Uint8Array(0), how);
+      const { wallMs: theirMs } = decodeNodeMessage('time', timeAnswerSchema, answer);
+      const roundTripMs = clock.now().monoMs - sentMs;
+      readings.set(peer, provenAheadMs({ theirMs, receivedMs: clock.wallMs(), roundTripMs }));
+      explained.set(peer, gossipedAheadMs(peer));
+    } catch {
+      // It is slow, or runs a release before 0.5. An earlier reading stays.
+    }
+  }
+
+  async function round(): Promise<undefined> {
+    const peers = linked();
+    const suspects = peers.filter(isSuspect);
+    readings = new Map([...readings].filter(([peer]) => suspects.includes(peer)));
+    explained = new Map([...explained].filter(([peer]) => peers.includes(peer)));
+    await Promise.all(suspects.map(ask));
+  }
+
+  const rounds = createReconcileLoop({
+    periodMs: roundMs,
+    run: round,
+    onFailure: (error) => deps.onFailure('the clocks were not compared', error),
+  });
+  deps.peers.serve(timeRequest, 'nothing', async () =>
+    encodeNodeMessage({ wallMs: clock.wallMs() }),
+  );
+
+  return {
+    start: rounds.start,
+    stop: rounds.stop,
+    differences: () =>
+      [...readings]
+        .filter(([, aheadMs]) => aheadMs !== 0)
+        .map(([peer, aheadMs]) => {
+          const isAccepted = isTimely(trust.own().claims, clock.wallMs() + aheadMs);
+          return { peer, aheadMs, isRefused: !isAccepted || trust.judge(peer).refusal !== null };
+        }),
+    majorityAheadMs: () => majorityAheadMs(readings, voters()),
+  };
+}
