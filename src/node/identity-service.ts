@@ -23,6 +23,7 @@ import type { IssuedCertificates } from './trust/ca/roles.ts';
 import { createTokenCheck } from './trust/ca/token-check.ts';
 import { vaultRow } from './trust/ca/vault.ts';
 import { createCatalogSync } from './trust/catalog-sync.ts';
+import type { ClockWatch } from './trust/clock-watch.ts';
 import { type PublicAuthority, writeAuthority, writeCertificate } from './trust/credentials.ts';
 import type { RefusalLog } from './trust/refusal-log.ts';
 import { kidOf } from './trust/signatures.ts';
@@ -37,6 +38,7 @@ export interface IdentityServiceDeps extends Identity {
   readonly config: Config;
   readonly dir: string;
   readonly clock: Clock;
+  readonly clocks: ClockWatch;
   readonly metrics: AgentMetrics;
   readonly peers: PeerService;
   readonly refusalLog: RefusalLog;
@@ -46,6 +48,8 @@ export interface IdentityServiceDeps extends Identity {
   readonly event: EmitEvent;
   /** This node has a new certificate with another role or zone. */
   readonly onCertified: (certificate: Certificate) => void;
+  /** This node has a new certificate with the same rights. */
+  readonly onRenewed: () => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -213,10 +217,14 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
       keyStore,
       masters: certifiers,
       write: kept.certificate,
-      onRenewed: announceCertificate,
+      onRenewed: () => {
+        announceCertificate();
+        deps.onRenewed();
+      },
     });
     renewal.start();
     trust.authorities.onChanged(renewSoon);
+    deps.clocks.onMisdated(renewSoon);
   }
 
   return {

@@ -49,7 +49,7 @@ export interface NodeDeps {
   readonly fallback: () => string | null;
   readonly event: EmitEvent;
   readonly onRefused: (refusal: LastRefusal) => void;
-  /** This node has a new certificate with another role or zone. */
+  /** This node has a new certificate, which its member record must carry. */
   readonly onCertified: () => void;
   readonly onConsensusEvent: (event: ConsensusEvent, directory: Directory) => void;
   readonly onChanged: (isControl: boolean) => void;
@@ -259,10 +259,12 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       ...deps,
       ...who,
       peers,
+      clocks,
       refusalLog,
       stores,
       dir: folder.path,
       epoch: () => member.epoch,
+      onRenewed: deps.onCertified,
       onCertified: (certificate) => {
         replica?.post({ type: 'certified', certificate });
         deps.onCertified();

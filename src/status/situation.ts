@@ -1,10 +1,12 @@
 /** Gathers what the incidents of the status document are derived from. */
+
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Alert } from '../monitoring/api.ts';
 import { type CopyOutlook, isDown, type Situation } from '../monitoring/rules/incidents.ts';
 import { isStoring } from '../replication/plan/observed.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import { within } from '../system/deadline.ts';
+import { isEarly } from '../wire/certificate.ts';
 import type { StatusPage } from './status-document.ts';
 import { currentRecordOf, cutsOf, type StatusInput, votes } from './status-page.ts';
 
@@ -65,7 +67,9 @@ export function createSituationReader(
 
   return async (input, page) => {
     const { paused } = input;
-    const ageOf = (wallMs: Ms): Ms => Math.max(0, deps.wallMs() - wallMs);
+    const { claims } = input.trust.own();
+    const wallMs = deps.wallMs();
+    const ageOf = (sinceMs: Ms): Ms => Math.max(0, wallMs - sinceMs);
     const voters = new Set(page.election.voters.map(({ name }) => name));
     return {
       self: page.node.name,
@@ -81,6 +85,7 @@ export function createSituationReader(
       cuts: cutsOf(input).map((cut) => cut.map((peer) => input.directory.nameOf(peer))),
       clocks: {
         majorityAheadMs: input.clocks.majorityAheadMs(),
+        certificateEarlyMs: isEarly(claims, wallMs) ? claims.nbf * 1000 - wallMs : null,
         others: input.clocks
           .differences()
           .map(({ peer, ...rest }) => ({ name: input.directory.nameOf(peer), ...rest })),

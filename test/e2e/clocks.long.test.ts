@@ -79,3 +79,32 @@ test('a clock that jumps by minutes is a warning, and its node still counts', as
   setClock('worker-1', '+0');
   await expectSound();
 });
+
+const serial = async () => (await status('master-1'))?.trust.certificate.serial;
+
+test('a master that starts years ahead keeps its certificate', async () => {
+  const before = await serial();
+  await restartAt('master-1', '+730d');
+  await expect
+    .poll(() => texts('master-1'), patiently)
+    .toContainEqual(expect.stringContaining('master-1 is 730 days ahead of those of most voters'));
+  setClock('master-1', '+0');
+  await expectSound();
+  expect(await serial()).toBe(before);
+});
+
+test('one that was alone then replaces it as soon as the others have its time', async () => {
+  const before = await serial();
+  for (const name of names.slice(1)) await cluster.signal(name, 'SIGTERM');
+  await restartAt('master-1', '+730d');
+  await expect.poll(async () => ((await serial()) ?? before) !== before, patiently).toBe(true);
+  setClock('master-1', '+0');
+  await expect
+    .poll(() => texts('master-1'), patiently)
+    .toContainEqual(expect.stringContaining('The certificate of master-1 begins only in 72'));
+  cluster.startAll();
+  await expectSound();
+  const words = ['add', import.meta.filename, '--min', '3', '--max', '3', '--wait', '30s'];
+  const added = await runCommand(cluster.program, [...words, '--data', join(dir, 'master-1')]);
+  expect(added).toMatchObject({ exit: 0 });
+});

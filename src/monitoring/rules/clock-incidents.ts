@@ -1,4 +1,4 @@
-/** The incidents about wrong clocks, as one node sees them. */
+/** The incidents about wrong clocks and the certificates that they have dated. */
 import type { Ms } from '../../base/brand.ts';
 import { spanOf } from '../../base/words.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
@@ -6,6 +6,8 @@ import type { Answer } from '../../wire/answers/answer.ts';
 export interface Clocks {
   /** How far the clocks of most voters are ahead of this node's; 0 unless they contradict it. */
   readonly majorityAheadMs: Ms;
+  /** Set if this node's certificate has not begun: the time until it does. */
+  readonly certificateEarlyMs?: Ms | null;
   /** The linked members whose clocks differ from this node's. */
   readonly others: readonly {
     readonly name: string;
@@ -35,10 +37,21 @@ function incidentOf({ name, aheadMs, isRefused, from }: WrongClock): Answer<'Inc
   return { code: 'clock-wrong', severity, nodes: [name], forMs: null, text };
 }
 
+function earlyCertificate(self: string, earlyMs: Ms): Answer<'Incident'> {
+  const text =
+    `The certificate of ${self} begins only in ${spanOf(earlyMs)}: its clock is behind, or the ` +
+    'clock that dated it was ahead. Check its clock. A master renews the certificate once most ' +
+    'voters have the same time, or else within 20 min.';
+  return { code: 'certificate-early', severity: 'critical', nodes: [self], forMs: null, text };
+}
+
 export function clockIncidents(self: string, clocks: Clocks): Answer<'Incident'>[] {
-  const { majorityAheadMs, others } = clocks;
+  const { majorityAheadMs, others, certificateEarlyMs } = clocks;
   if (majorityAheadMs === 0)
-    return others.map((other) => incidentOf({ ...other, from: `that of ${self}` }));
+    return [
+      ...others.map((other) => incidentOf({ ...other, from: `that of ${self}` })),
+      ...(certificateEarlyMs ? [earlyCertificate(self, certificateEarlyMs)] : []),
+    ];
   const isRefused = others.some((other) => other.isRefused);
   const from = 'those of most voters';
   return [incidentOf({ name: self, aheadMs: -majorityAheadMs, isRefused, from })];

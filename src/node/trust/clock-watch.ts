@@ -3,11 +3,13 @@
  * because a record may be old, and a refused certificate stops gossip altogether. The member is
  * then asked for its time, which needs no certificate. While all clocks agree, nothing is asked.
  */
+
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Mesh } from '../../mesh/api.ts';
+import { pause } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import { isTimely } from '../../wire/certificate.ts';
+import { clockToleranceMs, isEarly, isTimely } from '../../wire/certificate.ts';
 import {
   decodeNodeMessage,
   encodeNodeMessage,
@@ -16,11 +18,14 @@ import {
 } from '../../wire/node-message.ts';
 import type { Directory } from '../replica/peer-directory.ts';
 import type { RequestServer } from './api.ts';
-import { apartMsMax, majorityAheadMs, provenAheadMs } from './rules/clocks.ts';
+import { apartMsMax, isConfirmed, majorityAheadMs, provenAheadMs } from './rules/clocks.ts';
 import type { Verifier } from './verifier.ts';
 
 const roundMs: Ms = 5000;
 const askTimeoutMs: Ms = 2000;
+/** After a start, the links to running voters are open within this time. */
+const linksMsMax: Ms = 10_000;
+const askAgainMs: Ms = 250;
 
 export interface ClockWatchDeps {
   readonly clock: Clock;
@@ -46,6 +51,12 @@ export interface ClockWatch {
   differences(): ClockDifference[];
   /** How far the clocks of most voters are ahead of this one; 0 unless they contradict it. */
   majorityAheadMs(): Ms;
+  /** Asks the voters whether most would refuse what this clock dates. It waits for their links. */
+  isContradicted(): Promise<boolean>;
+  /** Whether this node's certificate has not begun, by a clock that most voters have confirmed. */
+  isMisdated(): boolean;
+  /** One listener, which is called in every round while that is so. */
+  onMisdated(listener: () => void): void;
 }
 
 export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
@@ -53,6 +64,9 @@ export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
   let readings = new Map<PeerId, Ms>();
   /** By peer, the difference in its gossip when it was last asked. It needs no second question. */
   let explained = new Map<PeerId, Ms>();
+  let wasMisdated = false;
+  let onMisdated = (): void => undefined;
+  const stopping = new AbortController();
 
   const voters = (): readonly PeerId[] => directory.configuration().voters;
 
@@ -66,8 +80,12 @@ export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
     return theirMs === null ? 0 : theirMs - clock.wallMs();
   }
 
+  const isOwnEarly = (): boolean => isEarly(trust.own().claims, clock.wallMs());
+  const isMisdated = (): boolean => wasMisdated && isOwnEarly();
+
   function isSuspect(peer: PeerId): boolean {
     if (readings.get(peer) || trust.judge(peer).refusal !== null) return true;
+    if (isOwnEarly() && voters().includes(peer)) return true;
     const aheadMs = gossipedAheadMs(peer);
     const isNews = Math.abs(aheadMs - (explained.get(peer) ?? 0)) > roundMs;
     return Math.abs(aheadMs) > apartMsMax && isNews;
@@ -88,11 +106,30 @@ export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
   }
 
   async function round(): Promise<undefined> {
+    const wasEarly = isOwnEarly();
     const peers = linked();
     const suspects = peers.filter(isSuspect);
-    readings = new Map([...readings].filter(([peer]) => suspects.includes(peer)));
+    readings = new Map([...readings].filter(([peer, aheadMs]) => aheadMs && peers.includes(peer)));
     explained = new Map([...explained].filter(([peer]) => peers.includes(peer)));
     await Promise.all(suspects.map(ask));
+    wasMisdated = wasEarly && isConfirmed(readings, voters(), directory.self);
+    if (isMisdated()) onMisdated();
+  }
+
+  async function isContradicted(): Promise<boolean> {
+    const endMs = clock.now().monoMs + linksMsMax;
+    while (!stopping.signal.aborted) {
+      const all = voters();
+      await Promise.all(linked().flatMap((peer) => (all.includes(peer) ? ask(peer) : [])));
+      if (Math.abs(majorityAheadMs(readings, all)) > clockToleranceMs) return true;
+      const mayDiffer = all.filter(
+        (peer) =>
+          peer !== directory.self && Math.abs(readings.get(peer) ?? Infinity) > clockToleranceMs,
+      );
+      if (2 * mayDiffer.length <= all.length || clock.now().monoMs >= endMs) return false;
+      await pause(askAgainMs, stopping.signal);
+    }
+    return true;
   }
 
   const rounds = createReconcileLoop({
@@ -106,7 +143,15 @@ export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
 
   return {
     start: rounds.start,
-    stop: rounds.stop,
+    stop: () => {
+      stopping.abort();
+      return rounds.stop();
+    },
+    isContradicted,
+    isMisdated,
+    onMisdated: (listener) => {
+      onMisdated = listener;
+    },
     differences: () =>
       [...readings]
         .filter(([, aheadMs]) => aheadMs !== 0)

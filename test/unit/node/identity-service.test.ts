@@ -59,6 +59,8 @@ async function comeBack(authority: AuthorityPair): Promise<string[]> {
     trust,
     credentials,
     peers: { serve: nothing },
+    clocks: { onMisdated: nothing, isMisdated: () => false },
+    onRenewed: nothing,
     networkKeys: { onReport: nothing },
     mesh: {
       peerId: 'w3',

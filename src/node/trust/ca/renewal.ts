@@ -4,13 +4,15 @@
  * the current CA key signs its own; other nodes ask a master. The same loop makes sure that
  * masters, and only masters, hold the CA key.
  */
+
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
 import type { Mesh } from '../../../mesh/api.ts';
 import { decodeClaims, isEarly, refusalOf } from '../../../wire/certificate.ts';
-import { encodeEnrolment, renewSchema } from '../../../wire/enrolment.ts';
+import { type AuthorityPair, encodeEnrolment, renewSchema } from '../../../wire/enrolment.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
+import type { ClockWatch } from '../clock-watch.ts';
 import { renewed, signCertificate } from '../credentials.ts';
 import type { Shown } from '../rules/certificate-policy.ts';
 import { endsSoon, isOutdated } from '../rules/renewal.ts';
@@ -21,7 +23,8 @@ import type { CaKeyStore } from './key-store.ts';
 const checkMs: Ms = 10 * 60_000;
 /**
  * A certificate that stays not yet valid for this long (two checks) has wrong dates. Before that,
- * the local clock may be at fault: a machine can boot in the past and be corrected a minute later.
+ * the local clock may be at fault, unless the voters confirm it: a machine can boot in the past and
+ * be corrected a minute later.
  */
 const earlyMsMax: Ms = 0.9 * checkMs;
 /** The retry delay after a failure, or after an answer signed by a former CA key. */
@@ -35,6 +38,7 @@ export interface RenewalDeps {
   readonly keyStore: Pick<CaKeyStore, 'secret' | 'settle'>;
   readonly mesh: Pick<Mesh, 'request'>;
   readonly clock: Clock;
+  readonly clocks: Pick<ClockWatch, 'isContradicted' | 'isMisdated'>;
   /** Masters that could be asked, the nearest first. */
   readonly masters: () => readonly PeerId[];
   /** Keeps the certificate in the data folder. */
@@ -64,7 +68,8 @@ export function createRenewal(deps: RenewalDeps): Renewal {
   function staysEarly(): boolean {
     const { monoMs } = clock.now();
     earlySinceMs = isEarly(trust.own().claims, clock.wallMs()) ? (earlySinceMs ?? monoMs) : null;
-    return earlySinceMs !== null && monoMs - earlySinceMs >= earlyMsMax;
+    if (earlySinceMs === null) return false;
+    return monoMs - earlySinceMs >= earlyMsMax || deps.clocks.isMisdated();
   }
 
   /**
@@ -114,10 +119,17 @@ export function createRenewal(deps: RenewalDeps): Renewal {
     throw new AgentError(code, `no master renewed the certificate: ${last.message}`);
   }
 
+  /** A wrong clock makes a valid certificate look due, and would date the next one wrongly. */
+  async function signOwn(secret: AuthorityPair): Promise<string> {
+    if (isUntimely() && (await deps.clocks.isContradicted()))
+      throw new AgentError(clocksDiffer, "the clocks of most voters contradict this master's");
+    return signCertificate(secret, renewed(trust.own().claims, clock.wallMs()));
+  }
+
   async function next(): Promise<string> {
     const secret = deps.keyStore.secret();
     if (secret === null) return ask();
-    const sign = () => signCertificate(secret, renewed(trust.own().claims, clock.wallMs()));
+    const sign = () => signOwn(secret);
     if (secret.x === authorities.newest()) return sign();
     try {
       // This master missed a rotation, and the others may no longer accept its key.

@@ -29,3 +29,9 @@ export function majorityAheadMs(readings: Readings, voters: readonly PeerId[]): 
   const half = Math.floor(sorted.length / 2);
   return Math.max(0, sorted.at(-1 - half) ?? 0) + Math.min(0, sorted[half] ?? 0);
 }
+
+/** Whether most voters have this node's time. Its own vote is not enough. */
+export function isConfirmed(readings: Readings, voters: readonly PeerId[], self: PeerId): boolean {
+  const others = voters.filter((peer) => readings.get(peer) === 0).length;
+  return others > 0 && 2 * (others + Number(voters.includes(self))) > voters.length;
+}

@@ -323,3 +323,13 @@ test('a wrong clock is named with its difference, from both sides', () => {
     expect.stringMatching(/^The clock of master-1 is 21 days behind those of most voters\./),
   ]);
 });
+
+test('a certificate that has not begun is named, unless the clock is known to be wrong', () => {
+  const clocks = { majorityAheadMs: 0, others: [], certificateEarlyMs: minutes(729 * 1440) };
+  expect(textsOf({}, { clocks })).toEqual([
+    expect.stringMatching(/^The certificate of master-1 begins only in 729 days: its clock/),
+  ]);
+  expect(textsOf({}, { clocks: { ...clocks, majorityAheadMs: minutes(730 * 1440) } })).toEqual([
+    expect.stringMatching(/^The clock of master-1/),
+  ]);
+});

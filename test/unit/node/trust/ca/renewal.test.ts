@@ -24,6 +24,8 @@ interface World {
   readonly masters?: Readonly<Record<string, AuthorityPair | null>>;
   /** By how much their clocks are ahead of this node's. */
   readonly aheadMs?: Readonly<Record<string, number>>;
+  /** What most voters say of this node's clock. */
+  readonly clockIs?: 'contradicted' | 'confirmed';
 }
 
 function renewalOf(trust: Verifier, secret: AuthorityPair | null, world: World = {}) {
@@ -51,6 +53,10 @@ function renewalOf(trust: Verifier, secret: AuthorityPair | null, world: World =
       },
     },
     clock: { now: () => ({ monoMs: monoMs(), skippedMs: 0 }), wallMs },
+    clocks: {
+      isContradicted: async () => world.clockIs === 'contradicted',
+      isMisdated: () => world.clockIs === 'confirmed',
+    },
     masters: () => Object.keys(masters),
     write: async (text) => {
       done.push(text === trust.own().text ? 'written' : 'another');
@@ -265,5 +271,20 @@ test('a cluster founded on the first day of 1970 starts, and is certified anew b
   await trust.setOwn(await signCertificate(pair, claims));
   wallMs = issuedMs;
   expect(await look(trust, pair)).toEqual(['settled', 'written']);
+  expect(trust.judge('self').refusal).toBeNull();
+});
+
+test('a master keeps its certificate while most voters contradict its clock', async () => {
+  const wallMs = () => issuedMs + 730 * dayMs;
+  const trust = await trustOf('self', { role: 'master', wallMs });
+  const { text } = trust.own();
+  const done = await look(trust, pair, { wallMs, clockIs: 'contradicted' });
+  expect([done.at(-1), trust.own().text]).toEqual([expect.stringContaining('contradict'), text]);
+});
+
+test('a certificate from the future is replaced at once if most voters have the same time', async () => {
+  const wallMs = () => issuedMs - 730 * dayMs;
+  const trust = await trustOf('self', { role: 'master', wallMs });
+  expect(await look(trust, pair, { wallMs, clockIs: 'confirmed' })).toEqual(['settled', 'written']);
   expect(trust.judge('self').refusal).toBeNull();
 });

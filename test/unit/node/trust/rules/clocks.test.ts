@@ -1,6 +1,10 @@
 /** What a comparison of clocks proves, and whose clock is wrong. */
 import { expect, test } from 'vitest';
-import { majorityAheadMs, provenAheadMs } from '../../../../../src/node/trust/rules/clocks.ts';
+import {
+  isConfirmed,
+  majorityAheadMs,
+  provenAheadMs,
+} from '../../../../../src/node/trust/rules/clocks.ts';
 
 test.each([
   ['a small difference', 59_000, 10, 0],
@@ -23,4 +27,13 @@ test.each([
   ['', {}, 0],
 ])('of the voters %s, with %j, most are ahead by %d', (voters, readings, expected) => {
   expect(majorityAheadMs(new Map(Object.entries(readings)), voters.split(' '))).toBe(expected);
+});
+
+test.each([
+  ['self b c', { b: 0 }, true],
+  ['self b c', { b: 7 }, false],
+  ['self', {}, false],
+  ['a b c', { b: 0 }, false],
+])('the voters %s, with %j, confirm this clock: %s', (voters, readings, expected) => {
+  expect(isConfirmed(new Map(Object.entries(readings)), voters.split(' '), 'self')).toBe(expected);
 });
