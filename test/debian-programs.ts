@@ -2,7 +2,15 @@
  * Programs from Debian's packages. A missing package is unpacked into the user's cache and not
  * installed, so that none of its services starts.
  */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+} from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -29,4 +37,13 @@ export async function debianProgram(name: string, program = name): Promise<strin
   if (existsSync(installed)) return installed;
   if (!existsSync(join(cache, name))) await unpack(name);
   return join(cache, name, installed);
+}
+
+/** A server's program, and the environment in which it finds the libraries of these packages. */
+export async function debianServer(name: string, libraries: readonly string[]) {
+  const installed = join('/usr/sbin', name);
+  if (existsSync(installed)) return { program: installed, env: {} };
+  for (const one of [name, ...libraries]) if (!existsSync(join(cache, one))) await unpack(one);
+  const folders = libraries.flatMap((one) => globSync(join(cache, one, 'usr/lib/*-linux-gnu')));
+  return { program: join(cache, name, installed), env: { LD_LIBRARY_PATH: folders.join(':') } };
 }

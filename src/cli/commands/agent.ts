@@ -268,7 +268,10 @@ export function withAgentOptions(command: Command): Command {
       '--gateway-domain <domain>',
       'domain whose subdomains are the public sites; it is remembered',
     )
-    .option('--open-probes', 'serve /livez, /readyz, /leader and /metrics without a token')
+    .option(
+      '--open-probes',
+      'serve /livez, /readyz, /readyz/DAEMON, /leader and /metrics without a token',
+    )
     .option(
       '--mesh-host <address>',
       'listen address of the mesh (default: ::, which is all of IPv4 and IPv6)',

@@ -185,6 +185,7 @@ export const operations = {
   listDaemons: { method: 'GET', path: '/v1/daemons', effect: 'none' },
   getDaemon: { method: 'GET', path: '/v1/daemons/{type}', effect: 'none' },
   updateDaemon: { method: 'PUT', path: '/v1/daemons/{type}', effect: 'node' },
+  getDaemonReadiness: { method: 'GET', path: '/readyz/{type}', effect: 'none', alsoStatus: 503 },
   getDaemonLogs: { method: 'GET', path: '/v1/daemons/{type}/logs', effect: 'none' },
   startDaemon: { method: 'POST', path: '/v1/daemons/{type}/start', effect: 'node' },
   stopDaemon: { method: 'POST', path: '/v1/daemons/{type}/stop', effect: 'node' },

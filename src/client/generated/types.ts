@@ -2204,6 +2204,13 @@ export interface Operations {
     };
     answer: Daemon;
   };
+  /** This node's daemon can serve, as of its last probe; Lotus only while it is synced */
+  getDaemonReadiness: {
+    input: {
+      type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
+    };
+    answer: DaemonReadiness;
+  };
   /** What the daemon printed: the newest lines, or those after a cursor */
   getDaemonLogs: {
     input: {
@@ -3916,6 +3923,11 @@ export interface Daemon {
   checkError: string | null;
   unenforced: string[];
   notes: string[];
+}
+export interface DaemonReadiness {
+  ready: boolean;
+  /** Any of `running`, `answering`, `synced` and `kubo` */
+  unmet: string[];
 }
 export interface DaemonLogs {
   lines: string[];

@@ -83,7 +83,7 @@ export const onlyNameOf = (request: FastifyRequest): string | null =>
 const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /** The paths that `openProbes` opens. */
-const probe = /^\/(livez|readyz|leader|metrics)\/?(\?|$)/;
+const probe = /^\/(livez|readyz(\/\w+)?|leader|metrics)\/?(\?|$)/;
 
 /** Whether a page of another site may load it: a stored page loads its own files in this way. */
 export function isEmbeddable({ params }: FastifyRequest): boolean {

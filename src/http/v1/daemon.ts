@@ -2,7 +2,9 @@
  * Routes for the daemons of this node, or with `node` of another: state, logs, start, stop and
  * restart. Reads return the last probe's result, unless `timeoutMs` asks for a new probe.
  */
+
 import { z } from 'zod';
+import { readinessOf } from '../../daemons/readiness.ts';
 import { carryOut, type DaemonAnswers } from '../../daemons/requests.ts';
 import { type DaemonRequest, daemonActions, logCursor } from '../../wire/daemon-message.ts';
 import { daemonTypes } from '../../wire/enums.ts';
@@ -99,6 +101,25 @@ export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>)
       answers: { 200: { description: 'The daemon', schema: 'Daemon' }, ...refusals },
       handle: ({ params, query: { node, timeoutMs = null } }) =>
         ask(node, { type: 'status', daemon: typeOf(params), timeoutMs }),
+    }),
+    route({
+      operationId: 'getDaemonReadiness',
+      method: 'GET',
+      url: '/readyz/{type}',
+      probe: true,
+      summary: "This node's daemon can serve, as of its last probe; Lotus only while it is synced",
+      access: 'read',
+      params,
+      answers: {
+        200: { description: 'Ready', schema: 'DaemonReadiness' },
+        503: { description: 'Not ready: the unmet conditions by name', schema: 'DaemonReadiness' },
+      },
+      handle: ({ params }, { reply }) => {
+        const { daemons } = agent;
+        const answer = readinessOf(daemons.one(typeOf(params)).view(), daemons.one('ipfs').view());
+        if (!answer.ready) reply.code(503);
+        return answer;
+      },
     }),
     route({
       operationId: 'updateDaemon',

@@ -55,6 +55,10 @@ export const Daemon = z.object({
   notes: texts,
 });
 export const DaemonList = z.object({ daemons: z.array(Daemon) });
+export const DaemonReadiness = z.object({
+  ready: flag,
+  unmet: texts.describe('Any of `running`, `answering`, `synced` and `kubo`'),
+});
 export const DaemonLogs = z.object({ lines: texts, cursor: text });
 
 export const FollowerConfig = z.object({
