@@ -200,6 +200,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
     gateway: () => context.state.gateway,
     bootstrapPeers: config.peers.length,
     dialOutOnly: config.dialOutOnly,
+    leaseMs: config.timing.leaseMs,
   });
 }
 

@@ -1,7 +1,9 @@
 /** Computes the statistics behind the mesh score from the links and the peer directory. */
+
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Mesh, MeshLink } from '../mesh/api.ts';
 import type { Directory } from '../node/replica/peer-directory.ts';
+import type { HealthGossip } from '../wire/health-record.ts';
 import type { MeshReport } from './api.ts';
 import type { MeshStats } from './rules/mesh-score.ts';
 
@@ -38,6 +40,23 @@ export function meshStatsOf(input: {
     oneSided: namesOf(open.filter(({ oneSided, silent }) => oneSided && !silent)),
     silent: namesOf(open.filter(({ peerId, silent }) => silent && input.alive(peerId))),
   };
+}
+
+/** The field `voterLinks` of this node's health record. */
+export function voterLinksField(
+  { mesh, directory }: { readonly mesh: Pick<Mesh, 'links'>; readonly directory: Directory },
+  leaseMs: Ms,
+): Pick<HealthGossip, 'voterLinks'> {
+  const { voters } = directory.configuration();
+  if (!voters.includes(directory.self)) return {};
+  const trips = mesh
+    .links()
+    .flatMap(({ peerId, rttMs }) =>
+      rttMs !== null && voters.includes(peerId)
+        ? [[directory.nameOf(peerId), Math.round(rttMs)]]
+        : [],
+    );
+  return { voterLinks: { leaseMs, roundTripsMs: Object.fromEntries(trips) } };
 }
 
 function portOf(addresses: readonly string[]): number | null {

@@ -66,7 +66,7 @@ export interface HealthWatchDeps {
   readonly bootstrapPeers: number;
   readonly extraFields: () => Pick<
     HealthGossip,
-    'dialable' | 'notDialledBy' | 'networkKeys' | 'figures' | 'gateway'
+    'dialable' | 'notDialledBy' | 'networkKeys' | 'figures' | 'gateway' | 'voterLinks'
   >;
   readonly daemons: () => readonly DaemonHealth[];
   readonly event: EmitEvent;

@@ -1,4 +1,5 @@
 /** Assembles and starts the health monitor of a started node, and registers its metrics. */
+import type { Ms } from '../base/brand.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
@@ -6,6 +7,7 @@ import type { HealthGossip } from '../wire/health-record.ts';
 import type { HealthWatch } from './api.ts';
 import { createDaemonEvaluator } from './daemon-health.ts';
 import { createDialBack } from './dial-back.ts';
+import { voterLinksField } from './mesh-stats.ts';
 import { createHealthWatch, type HealthWatchDeps } from './monitor.ts';
 import { createResources } from './resources.ts';
 import { dialableOf } from './rules/dialable.ts';
@@ -16,6 +18,7 @@ export interface StartHealthDeps
   readonly metrics: AgentMetrics;
   readonly dataFolder: string;
   readonly dialOutOnly: boolean;
+  readonly leaseMs: Ms;
   readonly daemons: () => readonly DaemonView[];
   readonly figures: () => HealthGossip['figures'];
   readonly gateway: () => HealthGossip['gateway'] | null;
@@ -92,6 +95,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
       networkKeys: networkKeysReport(node),
       figures: deps.figures(),
       ...gatewayField(deps.gateway()),
+      ...voterLinksField(node, deps.leaseMs),
     }),
     resources: createResources(deps.dataFolder),
     daemons: () => judge.judge(deps.daemons(), node.certificate().role, clock.now().monoMs),

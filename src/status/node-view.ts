@@ -324,6 +324,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
         daemons: Object.fromEntries((record?.daemons ?? []).map((one) => [one.type, one])),
         daemonsAgeMs: age,
         unreachable: (record?.accused ?? []).map(({ peer }) => directory.nameOf(peer)),
+        ...(record?.voterLinks && { voterLinks: record.voterLinks }),
         resources: record?.resources ?? null,
         resourcesAgeMs: record?.resources ? age : null,
       };

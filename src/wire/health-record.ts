@@ -42,6 +42,12 @@ export const resourcesSchema = z.looseObject({
 });
 export type Resources = z.infer<typeof resourcesSchema>;
 
+/** A voter's round trips to the other voters, by name, and the lease that they must fit into. */
+const voterLinksSchema = z.object({
+  leaseMs: z.number().min(0),
+  roundTripsMs: z.record(short, z.number().min(0)),
+});
+
 /** Limits that keep the record within the size of a gossip message. */
 export const reasonsSaidMax = 8;
 export const detailCharactersMax = 160;
@@ -86,6 +92,8 @@ export const healthGossipSchema = z.looseObject({
   notDialledBy: z.array(z.string().min(1).max(128)).max(8).optional(),
   /** The running voters to which this voter has long had no link. Left out if there is none. */
   unlinked: z.array(z.string().min(1).max(128)).max(16).optional(),
+  /** Left out by nodes that do not vote, and by releases before 0.5. */
+  voterLinks: voterLinksSchema.optional(),
   /** The private network's keys in force, by fingerprint; an older program doesn't say. */
   networkKeys: z
     .looseObject({

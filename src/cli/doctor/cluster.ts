@@ -1,6 +1,6 @@
 /**
  * Turns the agent's status into findings with remedies: degraded mode, this node's health, failed
- * members, missing links, identity clashes and refused connections.
+ * members, missing or slow links, identity clashes and refused connections.
  */
 
 import { asAgentError } from '../../base/error.ts';
@@ -16,6 +16,7 @@ import { degradedReasonText } from '../../wire/health-text.ts';
 import { explained } from '../client/failure.ts';
 import type { Finding } from './machine.ts';
 import { fine, problem } from './machine.ts';
+import { type Measured, roundTripFindings } from './round-trips.ts';
 
 /** Older refusals remain on the status page but are not reported here. */
 const refusedRecentMs = 10 * 60_000;
@@ -28,7 +29,7 @@ export type Page = Pick<Status, 'mode' | 'degradedReason'> & {
   readonly members: readonly (Pick<Member, 'name' | 'state'> & Partial<Member>)[];
   readonly trust?: Partial<Trust>;
 };
-type Links = Pick<MemberDetail, 'name' | 'unreachable'>;
+type Links = Measured & Pick<MemberDetail, 'unreachable'>;
 
 const corruptRemedy =
   'stop its agent and save its data folder first: it may be the only one with the right data, if ' +
@@ -147,6 +148,7 @@ export function findingsOf(
     ...membersFindings(page),
     ...refusedFindings(page, wallMs),
     ...linksFindings(page, members),
+    ...roundTripFindings(members),
   ];
 }
 

@@ -2828,6 +2828,13 @@ export interface MemberDetail extends Member {
   daemonsAgeMs: number | null;
   /** The members that it cannot reach */
   unreachable: string[];
+  /** A voter's lease, and its round trips to the other voters by name */
+  voterLinks?: {
+    leaseMs: number;
+    roundTripsMs: {
+      [k: string]: number;
+    };
+  };
   resources: Resources | null;
   resourcesAgeMs: number | null;
 }

@@ -69,6 +69,10 @@ export const MemberDetail = Member.extend({
   daemons: z.record(text, daemon),
   daemonsAgeMs: number.nullable(),
   unreachable: texts.describe('The members that it cannot reach'),
+  voterLinks: z
+    .object({ leaseMs: number, roundTripsMs: z.record(text, number) })
+    .optional()
+    .describe("A voter's lease, and its round trips to the other voters by name"),
   resources: Resources.nullable(),
   resourcesAgeMs: number.nullable(),
 });

@@ -83,3 +83,23 @@ test('no agent is missing; one that refuses or hangs is a problem', async () => 
   ]);
   await nobody.close();
 });
+
+test.each([
+  ['a LAN', 500, [1, 2], 'ok', null],
+  ['one busy end', 500, [400, 2], 'ok', null],
+  ['distant sites', 500, [120, 125], 'problem', 'timing.preset to wan'],
+  ['distant sites with wan', 1500, [120, 125], 'ok', null],
+  ['sites beyond wan', 1500, [300, 300], 'problem', 'raise timing.leaseMs'],
+] as const)('round trips between voters: %s', (_, leaseMs, [there, back], state, advice) => {
+  const members: Parameters<typeof findingsOf>[1] = [
+    { name: 'm1', unreachable: [], voterLinks: { leaseMs, roundTripsMs: { m2: there, m3: 900 } } },
+    { name: 'm2', unreachable: [], voterLinks: { leaseMs, roundTripsMs: { m1: back } } },
+    { name: 'm3', unreachable: [], stale: true },
+  ];
+  expect(findingsOf(fine, members, 0).at(-1)).toEqual({
+    state,
+    what: 'round trips',
+    detail: expect.stringContaining(`up to ${Math.min(there, back)} ms between voters (m1 and m2)`),
+    remedy: advice && expect.stringContaining(advice),
+  });
+});
