@@ -4,16 +4,14 @@
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { setFlagsFromString } from 'node:v8';
+import { setFirstHeapFlags } from '../system/heap-flags.ts';
 import { nodesWanted, packagedNode, platformRefusal, runsOn } from './node-version.ts';
 
 // The log's fsync shares libuv's thread pool with all file operations of the content thread, which
 // could occupy the default four threads.
 process.env.UV_THREADPOOL_SIZE ??= '16';
 
-// Keeps module loading from growing each thread's young generation, which saves 20 MB. A running
-// agent lets it grow again.
-setFlagsFromString('--semi-space-growth-factor=1');
+setFirstHeapFlags();
 
 /**
  * Re-executes an agent in place with four settings that are read only at process start:

@@ -2,8 +2,9 @@
  * Turns on V8's memory saver mode while the process is idle. All its heaps are then compacted and
  * give their spare pages back. Under load the mode would cost throughput, so it ends at once.
  */
-import { setFlagsFromString } from 'node:v8';
+
 import type { Ms } from '../base/brand.ts';
+import { setHeapFlag } from './heap-flags.ts';
 
 const checkMs: Ms = 500;
 /** An idle agent takes 1 to 5% of a core. */
@@ -15,7 +16,7 @@ export function cpuMsOfProcess(): Ms {
   return (user + system) / 1000;
 }
 
-export function saveMemoryWhenIdle(cpuMs = cpuMsOfProcess, setFlags = setFlagsFromString): void {
+export function saveMemoryWhenIdle(cpuMs = cpuMsOfProcess, setFlags = setHeapFlag): void {
   let lastMs = cpuMs();
   let quietChecks = 0;
   setInterval(() => {

@@ -3,7 +3,9 @@
  * MB, and its maximum can be set only on Node's command line. Its growth factor can be set at any
  * time. An idle process would grow it too, by and by, so it grows only in a busy second.
  */
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+
+import { getHeapSpaceStatistics } from 'node:v8';
+import { setHeapFlag } from './heap-flags.ts';
 import { busyShare, cpuMsOfProcess } from './memory-saver.ts';
 
 /** The next doubling of a larger space would pass the limit. */
@@ -12,7 +14,7 @@ const checkMs = 1000;
 
 export function limitYoungGeneration(): void {
   // By default the old generation may grow to four times its live size between collections.
-  setFlagsFromString('--heap-growing-percent=50');
+  setHeapFlag('--heap-growing-percent=50');
   let factor = 0;
   let lastCpuMs = cpuMsOfProcess();
   const check = (): void => {
@@ -21,7 +23,7 @@ export function limitYoungGeneration(): void {
     lastCpuMs = cpuMs;
     const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
     const wanted = isBusy && (young?.space_size ?? 0) < growsBelowBytes ? 2 : 1;
-    if (wanted !== factor) setFlagsFromString(`--semi-space-growth-factor=${wanted}`);
+    if (wanted !== factor) setHeapFlag(`--semi-space-growth-factor=${wanted}`);
     factor = wanted;
   };
   check();

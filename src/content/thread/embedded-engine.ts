@@ -6,7 +6,6 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { type Backoff, backoffMs } from '../../base/backoff.ts';
@@ -15,6 +14,7 @@ import { AgentError, errorText } from '../../base/error.ts';
 import { workerFile } from '../../base/worker-file.ts';
 import { deserializeError } from '../../system/call-protocol.ts';
 import { type Caller, createCaller } from '../../system/caller.ts';
+import { setHeapFlag } from '../../system/heap-flags.ts';
 import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
 import type {
   AddEntry,
@@ -107,8 +107,8 @@ const heapMbFirst = 64;
  */
 export function spawnContentWorker(options: EmbeddedOptions): Worker {
   // V8 reads these flags when it creates a heap, so they do not affect the main thread's.
-  setFlagsFromString('--external-memory-accounted-in-global-limit');
-  setFlagsFromString(`--initial-heap-size=${heapMbFirst}`);
+  setHeapFlag('--external-memory-accounted-in-global-limit');
+  setHeapFlag(`--initial-heap-size=${heapMbFirst}`);
   const worker = new Worker(workerFile('content-worker', import.meta.url), {
     workerData: options,
     name: 'content',
@@ -116,7 +116,7 @@ export function spawnContentWorker(options: EmbeddedOptions): Worker {
     resourceLimits: { maxYoungGenerationSizeMb: 12 },
   });
   // The catalog's reader threads start later, and each would keep as much garbage.
-  worker.once('online', () => setFlagsFromString('--initial-heap-size=0'));
+  worker.once('online', () => setHeapFlag('--initial-heap-size=0'));
   return worker;
 }
 

@@ -1,0 +1,27 @@
+/** The switch that keeps V8's flags as they are. */
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test, vi } from 'vitest';
+import { setFirstHeapFlags, setHeapFlag } from '../../../src/system/heap-flags.ts';
+
+const { flags } = vi.hoisted(() => ({ flags: [] as string[] }));
+vi.mock('node:v8', () => ({ setFlagsFromString: (flag: string) => flags.push(flag) }));
+
+test.each([
+  ['', ['--semi-space-growth-factor=1', '--later']],
+  ['off', ['--expose-gc']],
+])('with BELLWETHER_HEAP_TUNING=%s the flags are %j', (value, expected) => {
+  vi.stubEnv('BELLWETHER_HEAP_TUNING', value);
+  setFirstHeapFlags();
+  setHeapFlag('--later');
+  vi.unstubAllEnvs();
+  expect(flags.splice(0)).toEqual(expected);
+});
+
+test('no other file sets a flag', () => {
+  const cwd = join(import.meta.dirname, '../../../src');
+  const setting = globSync('**/*.ts', { cwd }).filter((path) =>
+    readFileSync(join(cwd, path), 'utf8').includes('setFlagsFromString'),
+  );
+  expect(setting).toEqual(['system/heap-flags.ts']);
+});
