@@ -1,8 +1,8 @@
 /**
  * Adds content. The blocks are first stored and fsynced here, and sent to the other holders as they
  * are cut. Then one log entry, which the caller plans, creates the pin with its metadata and its
- * allocation. Success means that the blocks are here and the entry is committed. A node without room
- * has another member store them instead (relay/).
+ * allocation. Success means that the blocks are here and the entry is committed. A node without
+ * room has another member store them instead (relay/).
  *
  * If the outcome of the entry is unknown, the caller gets an error and the blocks stay. They may be
  * deleted if only this add needed them, and either its refusal was committed or its entry certainly
