@@ -43,6 +43,8 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
   };
   return {
     name: 'embedded',
+    prepare: () => Promise.reject(new Error('this engine takes no leases')),
+    endLeases: async () => undefined,
     statuses,
     asked,
     leftovers,

@@ -233,13 +233,7 @@ test('a remembered leaf that gets links is found with its new weight', () => {
   db.sql.exec(`UPDATE blocks SET key = '${keyOf(folderBlock({}))}' WHERE id = 2`);
   addFiles([file(1), folder(2)]);
   const below = range(1, 8).map(() => ({ cid, bytes: null }));
-  const weights = () =>
-    new Set(
-      links
-        .findWhole(below)
-        .values()
-        .map(({ weight }) => weight),
-    );
+  const weights = () => new Set([...links.findWhole(below).values()].map(({ weight }) => weight));
   expect(weights()).toEqual(new Set([1]));
   add(folder(2), [file(1)]);
   expect(weights()).toEqual(new Set([2]));

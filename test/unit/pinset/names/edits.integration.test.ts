@@ -4,8 +4,10 @@
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { afterAll, describe, expect, test } from 'vitest';
+import { present } from '../../../../src/base/assert.ts';
 import { lendingOf } from '../../../../src/catalog/names.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
+import type { EditCaller } from '../../../../src/pinset/names/edits.ts';
 import { CopiesTimeout } from '../../../../src/replication/copy-waits.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
 import { featuresOf } from '../../features.ts';
@@ -16,7 +18,7 @@ const nodeOf = useNodes();
 const place = await createEnginePlace();
 afterAll(() => place.close());
 const { engine } = await place.openHere('edits');
-const owner = { id: 'node:master-1', only: null };
+const owner: EditCaller = { id: 'node:master-1', only: null };
 
 function setUp({ isLegacy = false } = {}) {
   const node = nodeOf();
@@ -107,10 +109,10 @@ test("puts keep the previous version's files served, and a removal ends that", a
   await call('PUT', '/v1/names/home', { cid: second.cid });
   await put('index.html', 'newer');
   await put('more.html', 'more');
-  expect(lendingOf(record())?.cid).toBe(first.cid);
+  expect(lendingOf(present(record(), 'the name'))?.cid).toBe(first.cid);
   await agent.pinset.names.edit(owner, { name: 'home' }, [{ type: 'remove', path: 'more.html' }]);
   await put('last.html', 'last');
-  expect(lendingOf(record())).toBeNull();
+  expect(lendingOf(present(record(), 'the name'))).toBeNull();
 });
 
 test("a user's own pin is listed, although it has the name and the expiry of an upload", async () => {
@@ -156,13 +158,14 @@ describe('beside release 0.4', () => {
 
   test('a passed state stays while a slow holder has it or fetches it', async () => {
     const { agent, put, pinnedOf } = setUp({ isLegacy: true });
-    const states = [];
+    const states: string[] = [];
     for (const path of ['a', 'b', 'c', 'd', 'e']) states.push((await put(path, path)).cid);
     const { pin } = agent;
     let ownUpTo = 1;
     agent.pin = async (cid) => {
       const shown = await pin(cid);
-      const slow = { ...shown.copies[0], peerId: 'slow', verified: states.indexOf(cid) <= ownUpTo };
+      const own = present(shown.copies[0], 'a copy');
+      const slow = { ...own, peerId: 'slow', verified: states.indexOf(cid) <= ownUpTo };
       return { ...shown, copies: [...shown.copies, slow] };
     };
     expect(await pinnedOf(...states)).toEqual([states[1], states[2], states[4]]);

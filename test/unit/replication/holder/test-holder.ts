@@ -1,6 +1,7 @@
 /**
  * The real holder on the node `me`, with a real catalog, a store in memory and a scripted leader.
  */
+import { expect } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { createPrng } from '../../../../src/base/prng.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
@@ -39,6 +40,9 @@ export function startHolder(setting: Setting = {}) {
   const loose = new Set<string>();
   const handlers: Handlers<HolderCalls> = {
     query: ({ name, args }) => catalog.ask(name, args),
+    propose: () => expect.unreachable('only a lease makes a holder propose'),
+    'store.prepare': () => expect.unreachable('this store takes no leases'),
+    'store.endLeases': () => expect.unreachable('this store takes no leases'),
     'catalog.catchUp': () => {
       if (node.leader === null) throw new AgentError('no-quorum', 'no leader is known');
     },

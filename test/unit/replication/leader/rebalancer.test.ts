@@ -157,7 +157,7 @@ test.each([
   );
   const fleet = startFleet({ a: capacity, b: capacity }, pins);
   fleet.run(60);
-  expect(fleet.stored().b % largeBytes > 0).toBe(moves);
+  expect(Number(fleet.stored().b) % largeBytes > 0).toBe(moves);
 });
 
 test('a nearly full node gives copies away, and takes no new ones', () => {
