@@ -35,6 +35,8 @@ export interface NameVersion {
   readonly keepsPreviousFiles?: true;
   /** Set if an edit made it: the end of a run of edits, or a state within one (edits/runs.ts). */
   readonly edit?: 'last' | 'step' | 'passed';
+  /** Set if a rollback has brought back content that edits made. */
+  readonly restoresEdits?: true;
   /** Set on the newest state of a run until the leader has it indexed. */
   readonly awaitsIndexing?: true;
 }
@@ -280,6 +282,10 @@ export const namesSearched = defineQuery(z.object({ name: z.string() }), (db, { 
   const record = row && nameRecord(row);
   return record && searchedOf(db, record.versions).cid;
 });
+
+/** Whether edits made the version's content, so that no local folder need have it. */
+export const hasEdits = ({ edit, restoresEdits }: NewVersion): boolean =>
+  edit !== undefined || restoresEdits === true;
 
 /** The entries of the history. */
 export const shownVersions = <Version extends NewVersion>(

@@ -6,7 +6,13 @@ import { z } from 'zod';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
-import { domainsOf, lendingOf, type NameRecord, type NameSettings } from '../../catalog/names.ts';
+import {
+  domainsOf,
+  hasEdits,
+  lendingOf,
+  type NameRecord,
+  type NameSettings,
+} from '../../catalog/names.ts';
 import { carType } from '../../content/formats/media-type.ts';
 import { nameField } from '../../content/formats/name-reference.ts';
 import type { Reading } from '../../pinset/api.ts';
@@ -90,7 +96,7 @@ export function createNameRoutes(
       ...shownSettings(name, cid, settings),
       cidPublic,
       updatedAt: timeText(atMs),
-      edited: versions[0].edit !== undefined,
+      edited: hasEdits(versions[0]),
       follows: settings.follow?.source ?? null,
       followError: settings.follow?.error ?? null,
     };
@@ -192,12 +198,12 @@ export function createNameRoutes(
       answers: { 200: { description: 'Newest first', schema: 'NameHistory' }, 404: absent },
       handle: async ({ params: { name }, query }, exchange) => {
         const { record, fresh } = await read(name, query, exchange);
-        const kept = (await names.history(record)).map(({ cid, version, atMs, edit, pin }) => ({
-          version,
-          cid,
-          createdAt: timeText(atMs),
-          edited: edit !== undefined,
-          pin,
+        const kept = (await names.history(record)).map((one) => ({
+          version: one.version,
+          cid: one.cid,
+          createdAt: timeText(one.atMs),
+          edited: hasEdits(one),
+          pin: one.pin,
         }));
         const versions = await published.mark(kept);
         const previous = shownLending(lendingOf(record));

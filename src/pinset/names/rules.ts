@@ -9,6 +9,7 @@ import { type Holds, release } from '../../catalog/holds.ts';
 import {
   domainsOf,
   type Follow,
+  hasEdits,
   type Lending,
   lendingOf,
   type NameRecord,
@@ -139,9 +140,11 @@ export function moveCommands(
   }
   if (!isFollowing) checkUnfollowed(name, settings);
   const staysPublic = old?.settings.public === true && settings.public;
+  const restored = isRollback ? old?.versions.find((one) => one.cid === cid) : undefined;
   const newest: NewVersion = {
     cid,
     ...keyed,
+    ...(restored && hasEdits(restored) && { restoresEdits: true }),
     ...(staysPublic && settings.previousFilesMs > 0 && !isRollback && { hasPreviousFiles: true }),
   };
   const versions = [newest, ...(old?.versions ?? [])];

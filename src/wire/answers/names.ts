@@ -19,7 +19,7 @@ const previous = z
   .nullable()
   .describe('The previous version, while the public gateway serves the files that only it has');
 
-const edited = flag.describe('Whether edits in place made this version');
+const edited = flag.describe('Whether edits in place made the content of this version');
 
 const fields = {
   name: text,

@@ -140,6 +140,17 @@ test('a sync asks before it discards an edit, and only then', async () => {
   expect(await read('a')).toBe('two');
 });
 
+test('a sync asks before it discards an edit that a rollback has brought back', async () => {
+  const { write, local, cli, json, putFile } = await setUp();
+  write('in/a', 'one');
+  await json('sync', local('in'), 'home');
+  await putFile('b', 'edited');
+  await json('rm', '@home/b');
+  await json('name', 'rollback', 'home');
+  const refused = await cli('sync', local('in'), 'home');
+  expect(refused).toMatchObject({ code: 4, err: expect.stringContaining('discard those of /b;') });
+});
+
 test('nothing private gets into a public name unasked', async () => {
   const { write, local, cli, json, putFile, current } = await setUp();
   write('diary.txt', 'private');
