@@ -51,7 +51,7 @@ export async function partsOf(path: string, io: Pick<Io, 'err'>): Promise<Part[]
 export async function addParts(
   client: Client,
   parts: readonly Part[],
-  policy: { min: number; max: number },
+  policy: { min: number; max: number; index?: boolean },
 ): Promise<{ pins: PinnedPart[]; acceptedMs: number }> {
   const pins: PinnedPart[] = [];
   let acceptedMs = 0;

@@ -74,13 +74,19 @@ async function daemonsOfAll({ cluster, waitFor }: Stage): Promise<Daemon[][]> {
 }
 
 /** Adds the parts, and returns their pins once every allocated copy is verified. */
-async function store({ cluster, leader, waitFor }: Stage, parts: readonly Part[]): Promise<Pin[]> {
+async function store(
+  { cluster, leader, waitFor }: Stage,
+  parts: readonly Part[],
+  index: boolean,
+): Promise<Pin[]> {
   const node = cluster.node(leader.name);
   const name = 'storing the files';
   const cids = new Set<string>();
   for (const part of parts) {
     const adding = { name, detail: () => part.name };
-    const { pins } = await waitFor(adding, () => addParts(node.client(), [part], copies));
+    const { pins } = await waitFor(adding, () =>
+      addParts(node.client(), [part], { ...copies, index }),
+    );
     for (const { cid } of pins) cids.add(cid);
   }
   const stored: Pin[] = [];
@@ -159,13 +165,16 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
         const seen = await daemonsOfAll(stage);
         if (!options.json) own.out(`${daemonsText(stage, seen)}\n`);
       }
-      const pins = await store(stage, parts);
+      // Edits of a name are indexed only if the name is, so it is searched in place of its parts.
+      const isSplit = parts[0]?.path !== options.files;
+      const pins = await store(stage, parts, !isSplit);
       const areOwn = options.files !== shippedFile('docs');
-      const files = { path: options.files, areOwn, cacheFolder: stage.folder };
+      const files = { path: options.files, areOwn, cacheFolder: stage.folder, index: isSplit };
       const publishing = { name: 'storing the files', detail: () => 'publishing them' };
       const { site } = await waitFor(publishing, async () => ({
         site: await publishFiles(cluster.node(gatewayName).client(), files, own),
       }));
+      if (isSplit && site === null) await store(stage, parts, true);
       if (options.json) {
         const leader = await steadyLeader(stage, publishing.name);
         own.out(`${JSON.stringify({ ok: true, nodes: nodeRows(cluster), leader, pins, site })}\n`);

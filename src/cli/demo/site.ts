@@ -16,6 +16,8 @@ interface Files {
   /** Any web page may read from a gateway, so a user's own files get a name that none can guess. */
   readonly areOwn: boolean;
   readonly cacheFolder: string;
+  /** Whether no other pin puts these files into the search index. */
+  readonly index: boolean;
 }
 
 /**
@@ -32,8 +34,7 @@ export async function publishFiles(client: Client, files: Files, io: Io): Promis
     client,
     io: { ...io, watched: false, env: { XDG_CACHE_HOME: files.cacheFolder } },
     args: [],
-    // The demo's other pins have put these files into the search index.
-    options: { public: true, index: false, allowEmpty: true },
+    options: { public: true, index: files.index, allowEmpty: true },
     json: false,
     print: () => undefined,
     exit: () => undefined,
