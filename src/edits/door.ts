@@ -105,7 +105,9 @@ export function createDoor(
     const timeoutMs = logTimeOf(runtime, batch);
     const outcome = yield* attempt(runtime.call('propose', { command, timeoutMs }));
     if (!outcome.ok || !outcome.value.ok)
-      return batch.map(() => unknownOutcome('neither the editor nor a majority has answered'));
+      return batch.map(() =>
+        unknownOutcome('neither the node that was applying it nor a majority has answered'),
+      );
     const { made } = outcome.value.value as TicketRecord;
     return batch.map((_, place) => {
       const found = made.find(({ places }) => places.includes(place));
