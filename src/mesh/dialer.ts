@@ -95,8 +95,9 @@ export async function dialAddress(host: Host, address: string, timeoutMs: Ms): P
 }
 
 /**
- * Whether a peer's port is open. `refused` on all addresses shows that the process is gone, and
- * `accepted` on one that it runs. This takes a millisecond, while each libp2p dial takes several.
+ * Whether a peer's port is open. `refused` on all addresses that have a route shows that the
+ * process is gone, and `accepted` on one that it runs. This takes a millisecond, while each libp2p
+ * dial takes several.
  */
 export async function probePorts(
   addresses: readonly string[],
@@ -118,10 +119,17 @@ export async function probePorts(
   );
   const answers = await Promise.race([...first, all]);
   if (answers.includes('taken')) return 'accepted';
-  return answers.length > 0 && answers.every((answer) => answer === 'refused')
-    ? 'refused'
-    : 'unknown';
+  return answers.includes('refused') && !answers.includes('silent') ? 'refused' : 'unknown';
 }
+
+/** `unroutable`: this machine can't send there, as to IPv6 if it has only IPv4. */
+type ProbeAnswer = 'taken' | 'refused' | 'silent' | 'unroutable';
+
+const answerOfError = new Map<string | undefined, ProbeAnswer>([
+  ['ECONNREFUSED', 'refused'],
+  ['ENETUNREACH', 'unroutable'],
+  ['EAFNOSUPPORT', 'unroutable'],
+]);
 
 /**
  * Opens a TCP connection to `target` and closes it at once. It counts as accepted when `sign`
@@ -132,14 +140,14 @@ function probeTcp(
   target: Multiaddr,
   timeoutMs: Ms,
   sign: 'connect' | 'data',
-): Promise<'taken' | 'refused' | 'silent'> {
+): Promise<ProbeAnswer> {
   const parts = target.getComponents();
   const host = parts.find((part) => /^(ip4|ip6|dns|dns4|dns6)$/.test(part.name))?.value;
   const port = Number(parts.find((part) => part.name === 'tcp')?.value);
   if (host === undefined || !Number.isInteger(port)) return Promise.resolve('silent');
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: timeoutMs });
-    const done = (answer: 'taken' | 'refused' | 'silent'): void => {
+    const done = (answer: ProbeAnswer): void => {
       socket.destroy();
       resolve(answer);
     };
@@ -147,7 +155,7 @@ function probeTcp(
     socket.once('timeout', () => done('silent'));
     socket.once('close', () => done('silent'));
     socket.once('error', (error: NodeJS.ErrnoException) =>
-      done(error.code === 'ECONNREFUSED' ? 'refused' : 'silent'),
+      done(answerOfError.get(error.code) ?? 'silent'),
     );
   });
 }
