@@ -3141,7 +3141,7 @@ export interface Name {
   /** The number of versions that stay pinned */
   keep: number;
   updatedAt: string;
-  /** Whether edits in place made this version */
+  /** Whether edits in place made the content of this version */
   edited: boolean;
   /** The IPNS or DNSLink name that moves it */
   follows: string | null;
@@ -3187,7 +3187,7 @@ export interface NameHistory {
     version: number;
     cid: string;
     createdAt: string;
-    /** Whether edits in place made this version */
+    /** Whether edits in place made the content of this version */
     edited: boolean;
     /** name: it goes when no name or pinning request needs it; user: it stays */
     pin: 'name' | 'user' | 'missing';
