@@ -71,6 +71,17 @@ interface Stored {
   readonly skipped?: Set<NodeId>;
 }
 
+const queuedStatus = (cid: CidText): PinStatus => ({
+  cid,
+  state: 'queued',
+  sinceMs: Date.now(),
+  attempts: 0,
+  bytesDone: 0,
+  bytesTotal: null,
+  blocks: 0,
+  lastError: null,
+});
+
 export function createAdds(deps: AddsDeps): Adds {
   const { store, links, verifiedBlocks, table, leases, runner, addedRoots, host, watch, signal } =
     deps;
@@ -225,7 +236,7 @@ export function createAdds(deps: AddsDeps): Adds {
     });
   }
 
-  const prepare: Adds['prepare'] = ({ cid: text, blocks, lease }) =>
+  const prepare: Adds['prepare'] = ({ cid: text, blocks, lease, more }) =>
     holding(async (gcLease) => {
       const root = parseCid(text, 'cid');
       const cid = cidText(root);
@@ -235,6 +246,7 @@ export function createAdds(deps: AddsDeps): Adds {
       const known = table.find(cid);
       // The commit that completes a new pin syncs its lease too.
       leases.put(cid, lease, known === null ? 'together' : 'durably');
+      if (more && known === null) return queuedStatus(cid);
       const isWorthTrying = known === null || (known.state !== 'pinned' && blocks.length > 0);
       if (isWorthTrying) await pinIfStored(root, gcLease);
       if (table.find(cid)?.state !== 'pinned') deps.fetch(cid);

@@ -159,6 +159,8 @@ export interface LeasedDag {
   readonly cid: CidText;
   readonly blocks: readonly { readonly cid: string; readonly bytes: Uint8Array }[];
   readonly lease: Lease;
+  /** Further blocks follow, so nothing is fetched yet. */
+  readonly more?: boolean | undefined;
 }
 
 export interface LooseRoots {

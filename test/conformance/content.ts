@@ -441,6 +441,20 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       expect(await leaseOn(second, 'later')).toEqual({ cid, ...lease, isOfEpoch: false });
     });
 
+    test('a DAG that is prepared in parts is not fetched meanwhile', async () => {
+      await second.leases('epoch');
+      const file = await first.add(entriesOf({ a: bytesOf(97, 10) }), noProgress);
+      const { cid } = await first.add(entriesOf({ 'parts/a': bytesOf(97, 10) }), noProgress);
+      const partOf = async (of: string) => ({
+        cid,
+        blocks: [{ cid: of, bytes: await first.block({ cid: of, root: cid }, soon) }],
+        lease: { name: 'home', index: 7 },
+      });
+      await second.prepare({ ...(await partOf(file.cid)), more: true });
+      expect(await second.pinsOf([cid])).toEqual([]);
+      expect(await second.prepare(await partOf(cid))).toMatchObject({ state: 'pinned', blocks: 2 });
+    });
+
     test('pinning and unpinning again and again is harmless', async () => {
       const item = await first.add(entriesOf({ again: bytesOf(71, 10) }), noProgress);
       for (let i = 0; i < 3; i++) second.pin(item.cid);

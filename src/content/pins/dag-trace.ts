@@ -86,21 +86,30 @@ export async function traceDag(
   const notHere = (cid: CID): AgentError =>
     new AgentError('not-found', `block ${cidText(cid)} is not here`);
 
-  async function visit(link: DagLink, parent: Frame | null): Promise<NodeId> {
-    const held = parent?.whole.get(link);
-    const node = held ?? links.find(link.cid, blockKey(link.cid));
-    if (node === null || isLost(node)) throw notHere(link.cid);
+  /** Counts the node. Returns false if it was met before. */
+  function meet(node: NodeFigures): boolean {
     const kinds = met.get(blockOf(node.id)) ?? 0;
     const kind = 1 << kindOfNode(node.id);
-    if ((kinds & kind) !== 0) return node.id;
+    if ((kinds & kind) !== 0) return false;
     if (met.size >= blocksMax) throw tooManyBlocks(root);
     met.set(blockOf(node.id), kinds | kind);
     if (kinds === 0) bytes += node.bytes;
+    return true;
+  }
+
+  function stopAt(node: NodeFigures): void {
+    skipped?.add(node.id);
+    whole.push(node);
+  }
+
+  async function visit(link: DagLink, parent: Frame | null): Promise<NodeId> {
+    const node = parent?.whole.get(link) ?? links.find(link.cid, blockKey(link.cid));
+    if (node === null || isLost(node)) throw notHere(link.cid);
+    if (!meet(node)) return node.id;
     if (wholenessOf(node, stamp) === 'whole') {
       // The number of a deleted block is given to another one, and the caller holds the new blocks.
-      if (held === undefined) store.holdNodes(gcLease, [node]);
-      skipped?.add(node.id);
-      whole.push(node);
+      store.holdNodes(gcLease, [node]);
+      stopAt(node);
       return node.id;
     }
     const { cid } = link;
@@ -123,8 +132,15 @@ export async function traceDag(
 
   const rootId = await visit({ cid: root, bytes: null }, null);
   for (let frame = path.at(-1); frame !== undefined; frame = path.at(-1)) {
-    await pace();
     const link = frame.waiting.pop();
+    const held = link && frame.whole.get(link);
+    // A new version of a folder has hundreds of these, and a promise for each doubles its cost.
+    if (held !== undefined && !isLost(held) && wholenessOf(held, stamp) === 'whole') {
+      if (meet(held)) stopAt(held);
+      frame.children.add(held.id);
+      continue;
+    }
+    await pace();
     if (link !== undefined) {
       frame.children.add(await visit(link, frame));
       continue;

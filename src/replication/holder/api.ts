@@ -59,7 +59,9 @@ export interface HolderCalls extends CatalogCalls {
   'store.pinPushed'(args: Cids): unknown;
   /** Returns the CIDs that the store refuses. */
   'store.pin'(args: Cids): readonly { cid: CidText; error: string }[];
-  'store.prepare'(args: Pick<Prepare, 'cid' | 'blocks'> & { lease: LeaseTerms }): CopyStatus;
+  'store.prepare'(
+    args: Pick<Prepare, 'cid' | 'blocks' | 'more'> & { lease: LeaseTerms },
+  ): CopyStatus;
   'store.leases'(args: {
     epoch: EpochId;
   }): readonly (LeaseTerms & { cid: CidText; isOfEpoch: boolean })[];

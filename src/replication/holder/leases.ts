@@ -168,11 +168,14 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     isLoaded = true;
   }
 
-  function* store(cid: CidText, lease: Lease, blocks: Prepare['blocks']): Procedure<CopyStatus> {
+  function* store(
+    dag: Pick<Prepare, 'cid' | 'blocks' | 'more'>,
+    lease: Lease,
+  ): Procedure<CopyStatus> {
     const { name, index } = lease;
     lease.storing += 1;
     try {
-      const copy = yield* runtime.call('store.prepare', { cid, blocks, lease: { name, index } });
+      const copy = yield* runtime.call('store.prepare', { ...dag, lease: { name, index } });
       lease.isStored = true;
       return copy;
     } finally {
@@ -187,7 +190,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     const lease = changed(cid);
     if ('upload' in wantedBy) lease.uploads.set(wantedBy.upload, runtime.nowMs() + wantedBy.forMs);
     else relyOn(lease, wantedBy.name, wantedBy.index);
-    const first = yield* store(cid, lease, blocks);
+    const first = yield* store({ cid, blocks, more }, lease);
     // The store tries a failed copy again, so only a further failure is news.
     const isComing = ({ state, attempts }: CopyStatus): boolean =>
       state === 'queued' ||
@@ -272,7 +275,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     deps.recheck([...ended, ...cidsOf('spend')]);
     const work: Procedure<unknown>[] = (by.get('store') ?? []).flatMap(({ cid, lease }) => {
       lease.isOfEpoch = true;
-      return lease.storing > 0 || deps.isUnpinning(cid) ? [] : store(cid, lease, []);
+      return lease.storing > 0 || deps.isUnpinning(cid) ? [] : store({ cid, blocks: [] }, lease);
     });
     if (ended.length > 0) work.push(runtime.call('store.endLeases', { cids: ended }));
     work.push(fenceOff(seen));
