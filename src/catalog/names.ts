@@ -259,7 +259,7 @@ export const namesWithSurplus = defineQuery(z.object({}), (db) =>
 /** How far search is with the text of a pin. */
 export type Indexing = 'none' | 'waiting' | 'done';
 
-function indexingOf(db: DatabaseSync, cid: CidText): Indexing {
+export function indexingOf(db: DatabaseSync, cid: CidText): Indexing {
   const rowOf = (kind: 'pin' | 'queue' | 'job') =>
     indexGet(db, { index: 'content_metadata', key: prefixOf(kind) + cid })?.value;
   const marker = rowOf('pin');

@@ -8,7 +8,7 @@ import type { CidText } from '../base/brand.ts';
 import { temporaryName } from '../wire/reserved-keys.ts';
 import { shareRows } from '../wire/share.ts';
 import { belongsToHolders, holdsGet, isHeldByNameSql } from './holds.ts';
-import { allNames, searchedOf } from './names.ts';
+import { allNames, indexingOf, searchedOf } from './names.ts';
 import { hasKindSql } from './pin-labels.ts';
 import { allPages, defineQuery } from './query.ts';
 import { indexList } from './query-index.ts';
@@ -38,14 +38,21 @@ export interface SearchedTree {
   readonly names: Record<CidText, string>;
   /** The earlier versions that are the current one of no name, and the pins of shares. */
   readonly folded: CidText[];
+  /** The number of names that are searched as an earlier state until their edits are indexed. */
+  readonly behind: number;
 }
 
 export const treeSearched = defineQuery(z.object({}), (db): SearchedTree => {
   const names: SearchedTree['names'] = {};
   const held = new Set(pinsOfShares(db));
+  let behind = 0;
   for (const { name, versions } of allNames(db)) {
-    names[searchedOf(db, versions).cid] ??= name;
+    const [newest] = versions;
+    const searched = searchedOf(db, versions);
+    const isComing = newest.awaitsIndexing === true || indexingOf(db, newest.cid) === 'waiting';
+    if (searched !== newest && isComing) behind += 1;
+    names[searched.cid] ??= name;
     for (const { cid } of versions) held.add(cid);
   }
-  return { names, folded: [...held].filter((cid) => names[cid] === undefined) };
+  return { names, folded: [...held].filter((cid) => names[cid] === undefined), behind };
 });

@@ -134,12 +134,14 @@ export function createQueries(deps: QueriesDeps): Queries {
         : query.words;
       // Counted first, so that a pin which is finished meanwhile is either searched or reported.
       const hasModel = embedder.model !== null && embedder.isUsable();
-      const pending = await pendingPins(query.mode !== 'text' && hasModel);
+      const queued = await pendingPins(query.mode !== 'text' && hasModel);
       const meaning = query.mode === 'text' ? null : await meaningOf(prose, options.timeoutMs);
       const lack = meaning !== null && 'why' in meaning ? meaning : null;
       const usable = meaning !== null && 'vector' in meaning ? meaning : null;
       const hidesOld = !query.allVersions && query.within === undefined;
-      const { names, folded } = await reader.query('tree.searched', {});
+      const { names, folded, behind } = await reader.query('tree.searched', {});
+      // The last state of a run of edits may be in no queue yet.
+      const pending = Math.max(queued, behind);
       const filtered = { ...query, names, without: hidesOld ? folded : [] };
       const { answer, isBehind } = await ask(files, options, (index) =>
         index.files(filtered, usable),

@@ -9,6 +9,7 @@ import { lendingOf } from '../../../../src/catalog/names.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
 import type { EditCaller } from '../../../../src/pinset/names/edits.ts';
 import { CopiesTimeout } from '../../../../src/replication/copy-waits.ts';
+import { begunMarker, putRow } from '../../../../src/search/plan/rows.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
 import { featuresOf } from '../../features.ts';
 import { useEngine } from '../../http/test-agent.ts';
@@ -40,6 +41,18 @@ function setUp({ isLegacy = false } = {}) {
   const pins = () => queries['pins.list'](bench.db, {}).pins.map(({ cid }) => cid);
   return { ...node, record, put, current, read, pins };
 }
+
+test('search counts a name as behind while its last edit is in no queue yet', async () => {
+  const { agent, bench, put } = setUp();
+  agent.search = ((search) => () => ({ ...search, isEnabled: true }))(agent.search());
+  const behind = () => queries['tree.searched'](bench.db, {}).behind;
+  const { cid } = await put('a', 'one');
+  const marker = putRow('pin', cid, { ...begunMarker, hasText: true });
+  await agent.propose(marker, { idempotency: null, timeoutMs: 1000 });
+  expect(behind()).toBe(0);
+  await put('b', 'two');
+  expect(behind()).toBe(1);
+});
 
 test('an edit takes one entry, which lets go of the passed state without a tombstone', async () => {
   const { bench, put, pins, pinOf } = setUp();
