@@ -18,7 +18,7 @@ import { notMade } from './waiting.ts';
 
 const prepareTimeoutMs: Ms = 15_000;
 /** A holder that has not answered for this long is no longer counted on, and a spare is asked. */
-const silentMs: Ms = 1500;
+export const silentMs: Ms = 1500;
 const watchEveryMs: Ms = 100;
 /** A request carries at most this much, so that it holds up no heartbeat for long. */
 const requestBytesMax = 512 * 1024;

@@ -5,9 +5,10 @@
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { attempt, type Procedure } from '../replication/machine/runtime.ts';
+import type { Refusal } from '../wire/edit-message.ts';
 import { errorCodeOf } from '../wire/frame.ts';
 import type { EditContext, Upload } from './api.ts';
-import type { Copying } from './copies.ts';
+import { type Copying, silentMs } from './copies.ts';
 import { place } from './holders.ts';
 
 const retryMs: Ms = 500;
@@ -27,13 +28,19 @@ export function createUploads(context: EditContext, copying: Copying): Uploads {
     const deadlineMs = runtime.nowMs() + withinMs;
     const goesOn = (): boolean => running.has(id) && runtime.nowMs() < deadlineMs;
     const request = { cid, blocks: [], wantedBy: { upload: id, forMs: withinMs + uploadMarginMs } };
+    let earlier: Refusal | null = null;
     running.set(id, cid);
     for (;;) {
       const { holders } = yield* place(context, name, yield* query('edits.base', { name }));
       if (!running.has(id)) throw new AgentError('stopped', 'the upload has ended');
+      const begunMs = runtime.nowMs();
       const gathered = yield* copying.gather({ stream: id, request, holders, goesOn });
       if ('confirmed' in gathered) return null;
-      const { code, message } = gathered.refusal;
+      // A try that the deadline has cut short knows nothing of the holders.
+      const isCut = !goesOn() && runtime.nowMs() - begunMs < silentMs;
+      const refusal: Refusal = (isCut && earlier) || gathered.refusal;
+      const { code, message } = refusal;
+      earlier = refusal;
       if (gathered.isFinal || !goesOn()) throw new AgentError(errorCodeOf(code), message);
       yield* runtime.sleep(Math.min(retryMs, deadlineMs - runtime.nowMs()));
     }
