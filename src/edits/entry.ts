@@ -74,7 +74,6 @@ export function planEntry(state: NewState, rows: EditRows, moment: Moment): Simp
   const newest: NewVersion = {
     cid,
     edit: 'last',
-    ...(awaitsIndexing && { awaitsIndexing }),
     ...(isLending && !state.hasRemoval && { keepsPreviousFiles: true }),
   };
   const indexingOf = (wanted: CidText) => {
@@ -82,12 +81,18 @@ export function planEntry(state: NewState, rows: EditRows, moment: Moment): Simp
     return indexing[older.findIndex((one) => one.cid === wanted)] ?? 'none';
   };
   const { released } = planFold(
-    [{ ...newest, version: Infinity, atMs: wallMs }, ...older],
+    [
+      { ...newest, ...(awaitsIndexing && { awaitsIndexing }), version: Infinity, atMs: wallMs },
+      ...older,
+    ],
     indexingOf,
   );
   const stays = (one: NameVersion): boolean =>
     !released.has(one.version) || inUse.has(one.cid) || !holds.some((held) => held.cid === one.cid);
-  const versions = [newest, ...older.filter(stays)];
+  const staying = older.filter(stays);
+  // The leader looks only at names that have a passed state.
+  const isDeferred = awaitsIndexing && staying.some(({ edit }) => edit === 'passed');
+  const versions = [{ ...newest, ...(isDeferred && { awaitsIndexing }) }, ...staying];
   checkVersionCount(name, versions.length - 1, true);
   const kept = new Set(versions.map((one) => one.cid));
   const dropped = new Map(holds.flatMap((held) => (kept.has(held.cid) ? [] : [[held.cid, held]])));
@@ -96,6 +101,6 @@ export function planEntry(state: NewState, rows: EditRows, moment: Moment): Simp
     ...writeName(name, record, { versions, settings }),
     ...pinCommands(state, rows),
     ...[...dropped.values()].flatMap((held) => release(held, { name })),
-    ...(wantsIndex && !awaitsIndexing ? [requestIndexing(cid)] : []),
+    ...(wantsIndex && !isDeferred ? [requestIndexing(cid)] : []),
   ];
 }

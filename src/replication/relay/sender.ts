@@ -129,7 +129,7 @@ export function createRelay(deps: RelayDeps): OpenRelay {
       },
       confirm: async (cids) => {
         await ask({ type: 'confirm', cids: [...cids] }).catch((cause: unknown) => {
-          const text = `${name} has stored the upload for this full node, but no longer confirms it`;
+          const text = `${name} stored the upload for this full node, but no longer confirms it`;
           throw new AgentError('outcome-unknown', `${text}; send it again`, { cause });
         });
       },
