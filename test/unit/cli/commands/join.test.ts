@@ -67,7 +67,9 @@ test.each(['token-wrong', 'token-used', 'token-expired', 'conflict'] as const)(
 
 test('nor does a master that is not reached', async () => {
   master.dial.mockRejectedValue(new AgentError('unavailable', 'no'));
-  const message = expect.stringMatching(/127\.0\.0\.1:9 was not reached .*token was not used$/);
+  const message = expect.stringMatching(
+    /127\.0\.0\.1:9 was not reached .*token was not used\. It has only loopback addresses/,
+  );
   await expect(joining()).rejects.toMatchObject({ code: 'unavailable', message });
   expect([master.dial.mock.calls.length, io.err.mock.calls.length]).toEqual([5, 4]);
   expect(readdirSync(root)).toEqual([]);
