@@ -129,7 +129,7 @@ test("a failed release shows npm's error, or the usage", async () => {
 
 test('a command whose install script was blocked prints how to run that script', async () => {
   const installed = join(root, "ann's packages");
-  for (const file of ['main.ts', 'node-version.ts'])
+  for (const file of ['main.ts', 'node-version.ts', '../system/heap-flags.ts'])
     cpSync(join(repository, 'src/cli', file), join(installed, 'dist', file));
   mkdirSync(join(installed, 'scripts'));
   writeFileSync(join(installed, 'scripts/postinstall.mjs'), "console.log('completed')");
