@@ -87,6 +87,8 @@ const oneLanguage = {
     })),
 };
 
+const entryFiles = /src\/(cli\/main|cli\/node-version|system\/heap-flags)\.ts$/;
+
 /**
  * Importing a module of Node's own reads each of its exports, and some are made when they are read
  * (http's WebSocket loads all of undici): a tenth of a second for each start. Here only what is used
@@ -97,7 +99,7 @@ const builtinsAsUsed = {
   setup(b) {
     b.onResolve({ filter: /^node:/ }, ({ path, kind, importer }) =>
       // The entry runs on Nodes that can't do this yet.
-      kind === 'import-statement' && !/src\/cli\/(main|node-version)\.ts$/.test(importer)
+      kind === 'import-statement' && !entryFiles.test(importer)
         ? { path, namespace: 'builtin', sideEffects: false }
         : null,
     );
