@@ -21,8 +21,8 @@ export const identityBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'wire/certificate.ts',
-        find: 'lateMs <= clockToleranceMs) return null;',
-        replace: 'lateMs <= clockToleranceMs * 1e6) return null;',
+        find: 'claims.exp * 1000 <= clockToleranceMs;',
+        replace: 'claims.exp * 1000 <= clockToleranceMs * 1e6;',
       },
     ],
   },
