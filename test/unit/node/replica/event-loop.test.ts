@@ -225,7 +225,9 @@ describe('event loop', () => {
       },
     });
     stop = loop.stop;
-    const made = vi.spyOn(globalThis, 'setTimeout');
+    const timers = vi.spyOn(globalThis, 'setTimeout');
+    // Other code in this process may set a timer meanwhile.
+    const made = () => timers.mock.calls.filter(([callback]) => callback.name === 'wake').length;
     loop.start();
     await turn();
     for (const later of [60, 70, 80]) {
@@ -233,11 +235,11 @@ describe('event loop', () => {
       loop.post(propose(later));
       await turn();
     }
-    expect([steps.length, made.mock.calls.length]).toEqual([4, 1]);
+    expect([steps.length, made()]).toEqual([4, 1]);
     // It comes too early, and the next one on time.
     vi.advanceTimersByTime(79);
     await turn();
-    expect([steps.length, made.mock.calls.length]).toEqual([4, 2]);
+    expect([steps.length, made()]).toEqual([4, 2]);
     vi.advanceTimersByTime(1);
     nextMs = 500;
     await turn();
@@ -249,8 +251,9 @@ describe('event loop', () => {
     nextMs = 500;
     await turn();
     expect(steps.slice(6)).toEqual([[{ type: 'tick' }]]);
+    const pending = vi.getTimerCount();
     loop.stop();
-    expect(vi.getTimerCount()).toBe(0);
+    expect(vi.getTimerCount()).toBe(pending - 1);
   });
 
   test('a broken invariant ends the loop: told once, and nothing leaves any more', async () => {
