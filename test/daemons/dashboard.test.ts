@@ -288,13 +288,22 @@ test('Overview follows a failover, and Alerts and Events tell of it', async () =
   await press('Routine events');
   await sees(/^1 to 25 of \d+$/);
   const older = page.getByRole('button', { name: 'Older' });
+  const items = page.locator('.timeline li');
+  const range = page.getByText(/^\d+ to \d+ of \d+$/);
+  const firstShown = async () => Number.parseInt(await range.innerText(), 10);
+  // The start is not the agent's first event, so it need not be on the last page.
+  const shown = [];
   while (await older.isEnabled()) {
-    expect(await page.locator('.timeline li').count()).toBe(25);
+    const texts = await items.allInnerTexts();
+    expect(texts).toHaveLength(25);
+    shown.push(...texts);
     await checkWords(page, 'a page of events');
+    const before = await firstShown();
     await older.click();
-    await page.getByRole('button', { name: 'Newer', disabled: false }).waitFor();
+    await expect.poll(firstShown, { timeout: 30_000 }).toBeGreaterThan(before);
   }
-  await sees(`Agent started on ${here}`);
+  shown.push(...(await items.allInnerTexts()));
+  expect(shown).toContainEqual(expect.stringContaining(`Agent started on ${here}`));
   await checkWords(page, 'the oldest events');
   await press('Only problems');
   await sees(`${old} has failed`);
