@@ -1,7 +1,7 @@
 /**
  * The pool of reader threads. A thread starts on demand, another when a query has waited for the
  * busy ones, and each exits after a while without work. This keeps an agent small: a thread costs
- * 25 MB and 0.15 s of CPU time to start, and the idle writer answers cheap queries itself. If a
+ * 25 MB and 0.5 s of CPU time to start, and the writer answers cheap queries itself. If a
  * thread dies, its query is rejected and the next query starts a replacement.
  */
 import type { Ms } from '../base/brand.ts';

@@ -9,13 +9,11 @@
 import { existsSync, rmSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
 import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { inlineIfSmall, inlineQueries, isLookup } from '../catalog/inline-queries.ts';
-import type { QueryName, QueryRequest } from '../catalog/queries.ts';
 import { transferOf } from '../system/call-protocol.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { CatalogStore, IndexedResult, LogStore } from './api.ts';
@@ -25,6 +23,7 @@ import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
 import { createDisk, diskError } from './disk.ts';
 import { createRedundantFile, openRedundantFile, type RedundantFile } from './redundant-file.ts';
 import { unsyncedMark } from './synced-files.ts';
+import { createWriterQueries } from './writer-queries.ts';
 
 export interface CatalogStoreOptions {
   readonly dir: string;
@@ -165,44 +164,6 @@ async function writeAnew(dir: string, current: RedundantFile<Current>, writer: C
   await removeSnapshots(dir);
 }
 
-/** With more concurrent queries than this, reader threads are worth their cost. */
-const atOnceMax = 4;
-/** Most batches are applied sooner than this; a writer whose disk hangs is not waited for. */
-const waitMsMax: Ms = 50;
-const pollMs: Ms = 5;
-
-interface InlineQueries {
-  /** The writer's result, or null if the writer is busy and the caller must use a reader. */
-  ask(request: QueryRequest): Promise<IndexedResult<QueryName> | null>;
-}
-
-/**
- * Runs cheap queries on the catalog's writer thread. Every node queries its catalog after each log
- * entry, and a reader thread for that would cost more than the queries themselves.
- */
-export function createInlineQueries(
-  writer: Pick<CatalogThread, 'call' | 'pending'>,
-  /** Whether a reader is running and can answer immediately. */
-  hasReader: () => boolean,
-): InlineQueries {
-  let asked = 0;
-
-  return {
-    ask: async (request) => {
-      for (let waitedMs = 0; writer.pending() > asked || asked >= atOnceMax; waitedMs += pollMs) {
-        if (waitedMs >= waitMsMax || hasReader()) return null;
-        await wait(pollMs);
-      }
-      asked += 1;
-      try {
-        return await writer.call('query', request);
-      } finally {
-        asked -= 1;
-      }
-    },
-  };
-}
-
 /** Opens the catalog of this node, or makes an empty one. */
 export async function openCatalogStore(options: CatalogStoreOptions): Promise<CatalogStore> {
   try {
@@ -259,7 +220,7 @@ async function openNamed(
     idleMs: readerIdleMs,
   });
   const exclusive = createBoundedMutex();
-  const inline = createInlineQueries(writer, readers.any);
+  const inline = createWriterQueries(writer, readers.any);
   let onRowsChanged: Parameters<CatalogStore['onRowsChanged']>[0] = () => undefined;
 
   const apply: CatalogStore['apply'] = (entries) =>

@@ -11,17 +11,32 @@ const checkMs: Ms = 500;
 export const busyShare = 0.25;
 const quietChecksMin = 6;
 
-export function cpuMsOfProcess(): Ms {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1000;
+/**
+ * Returns a clock of the time that the process has worked. In each interval it advances by the CPU
+ * time of all threads, or by the main loop's active time if that is more: a process that waits for
+ * a core on a crowded machine gets little CPU time, and is not idle.
+ */
+export function createWorkClock(): () => Ms {
+  let last = { cpuMs: 0, activeMs: 0 };
+  let workMs = 0;
+  return () => {
+    const { user, system } = process.cpuUsage();
+    const now = {
+      cpuMs: (user + system) / 1000,
+      activeMs: performance.eventLoopUtilization().active,
+    };
+    workMs += Math.max(now.cpuMs - last.cpuMs, now.activeMs - last.activeMs);
+    last = now;
+    return workMs;
+  };
 }
 
-export function saveMemoryWhenIdle(cpuMs = cpuMsOfProcess, setFlags = setHeapFlag): void {
-  let lastMs = cpuMs();
+export function saveMemoryWhenIdle(workMs = createWorkClock(), setFlags = setHeapFlag): void {
+  let lastMs = workMs();
   let quietChecks = 0;
   setInterval(() => {
     const wasSaving = quietChecks >= quietChecksMin;
-    const nowMs = cpuMs();
+    const nowMs = workMs();
     quietChecks = nowMs - lastMs < busyShare * checkMs ? quietChecks + 1 : 0;
     lastMs = nowMs;
     const isSaving = quietChecks >= quietChecksMin;

@@ -14,17 +14,23 @@ const quietChecksMin = 5;
 /** The heap may grow by a quarter between collections, and always by this much. */
 const growthBytesMin = { resting: 5 * 1024 * 1024, busy: 64 * 1024 * 1024 };
 
+/** Not wall time: on a busy machine, the wait for a core would count as work. */
+function cpuMsOfThread(): Ms {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
+}
+
 const heapBytes = (): number => getHeapStatistics().total_physical_size;
 
 export function limitOldGeneration(): void {
   let leastBytes = heapBytes();
-  let usage = performance.eventLoopUtilization();
+  let lastCpuMs = cpuMsOfThread();
   let quietChecks = 0;
   let wasBusy = false;
   setInterval(() => {
-    const before = usage;
-    usage = performance.eventLoopUtilization();
-    const isBusy = performance.eventLoopUtilization(usage, before).utilization > busyShare;
+    const cpuMs = cpuMsOfThread();
+    const isBusy = cpuMs - lastCpuMs > busyShare * checkMs;
+    lastCpuMs = cpuMs;
     quietChecks = isBusy ? 0 : quietChecks + 1;
     wasBusy ||= isBusy;
     const isResting = quietChecks >= quietChecksMin;
@@ -34,6 +40,6 @@ export function limitOldGeneration(): void {
     collectGarbage('major');
     wasBusy = !isResting;
     leastBytes = heapBytes();
-    usage = performance.eventLoopUtilization();
+    lastCpuMs = cpuMsOfThread();
   }, checkMs).unref();
 }

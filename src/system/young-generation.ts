@@ -6,7 +6,7 @@
 
 import { getHeapSpaceStatistics } from 'node:v8';
 import { setHeapFlag } from './heap-flags.ts';
-import { busyShare, cpuMsOfProcess } from './memory-saver.ts';
+import { busyShare, createWorkClock } from './memory-saver.ts';
 
 /** The next doubling of a larger space would pass the limit. */
 const growsBelowBytes = 24 * 1024 * 1024;
@@ -16,11 +16,12 @@ export function limitYoungGeneration(): void {
   // By default the old generation may grow to four times its live size between collections.
   setHeapFlag('--heap-growing-percent=50');
   let factor = 0;
-  let lastCpuMs = cpuMsOfProcess();
+  const workMs = createWorkClock();
+  let lastMs = workMs();
   const check = (): void => {
-    const cpuMs = cpuMsOfProcess();
-    const isBusy = cpuMs - lastCpuMs >= busyShare * checkMs;
-    lastCpuMs = cpuMs;
+    const nowMs = workMs();
+    const isBusy = nowMs - lastMs >= busyShare * checkMs;
+    lastMs = nowMs;
     const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
     const wanted = isBusy && (young?.space_size ?? 0) < growsBelowBytes ? 2 : 1;
     if (wanted !== factor) setHeapFlag(`--semi-space-growth-factor=${wanted}`);

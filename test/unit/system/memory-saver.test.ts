@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { saveMemoryWhenIdle } from '../../../src/system/memory-saver.ts';
+import { createWorkClock, saveMemoryWhenIdle } from '../../../src/system/memory-saver.ts';
 
 afterEach(() => void vi.useRealTimers());
 
@@ -23,4 +23,17 @@ test('saves memory after three quiet seconds, and stops with the first busy chec
   expect(run(10_000, 0.05)).toEqual(['--memory-saver-mode']);
   expect(run(500, 0.5)).toEqual(['--no-memory-saver-mode']);
   expect(run(2500, 0.05)).toEqual([]);
+});
+
+test('a process that waits for a core counts as working', () => {
+  const cpu = vi.spyOn(process, 'cpuUsage');
+  const loop = vi.spyOn(performance, 'eventLoopUtilization');
+  const workMs = createWorkClock();
+  const after = (cpuMs: number, activeMs: number) => {
+    cpu.mockReturnValueOnce({ user: cpuMs * 1000, system: 0 });
+    loop.mockReturnValueOnce({ active: activeMs, idle: 0, utilization: 1 });
+    return workMs();
+  };
+  expect(after(40, 500)).toBe(500);
+  expect(after(440, 510)).toBe(900);
 });
