@@ -76,8 +76,8 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['daemons', /^test\/daemons\//, { ...agents, maxWorkers: 2 }],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
   ['e2e', /^test\/e2e\//, { ...agents, maxWorkers: 2 }],
-  ['sim', /^test\/sim\//, { ...slowModules, ...native }],
   ['integration', /\.integration\.test\.ts$/, slowModules],
+  ['sim', /^test\/(sim|property|virtual-cluster)\//, { ...slowModules, ...native }],
   // npm test
   ['smoke', /^test\/smoke\//, agents],
   ['unit-mocked', replacesModules, modules],

@@ -290,7 +290,7 @@ test('Overview follows a failover, and Alerts and Events tell of it', async () =
   const older = page.getByRole('button', { name: 'Older' });
   const items = page.locator('.timeline li');
   const range = page.getByText(/^\d+ to \d+ of \d+$/);
-  const firstShown = async () => Number.parseInt(await range.innerText(), 10);
+  const firstShown = async () => Number.parseInt(`${await range.textContent()}`, 10);
   // The start is not the agent's first event, so it need not be on the last page.
   const shown = [];
   while (await older.isEnabled()) {

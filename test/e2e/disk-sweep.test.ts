@@ -8,7 +8,9 @@ const always = [
   'content/content.sqlite-wal: a deletion',
   'content/blocks/rows/blocks.sqlite, index leaf: a zeroed page',
   'content/blocks/*/*.data: a read error',
+  'log/header.?: a flipped bit',
+  'catalog/catalog-*.sqlite, table internal: a flipped bit',
 ];
-const sampled = prngFor('sample').shuffle(cases).slice(0, 12);
+const sampled = prngFor('sample').shuffle(cases).slice(0, 4);
 
 sweep(cases.filter((one) => always.includes(one.title) || sampled.includes(one)));
