@@ -23,6 +23,7 @@ import { onAppend, onHeartbeat, refreshState } from './follower.ts';
 import {
   createPendingProposals,
   flushProposals,
+  onLeaderKnown,
   onProposeReply,
   propose,
   tickProposals,
@@ -148,6 +149,7 @@ function dispatch(core: RaftState, event: Event): void {
     case 'link':
       onLinkChange(core.links, event.peer, event.change, core.now.monoMs);
       if (event.change === 'opened' && core.lead) greetSoon(core, core.lead, event.peer);
+      if (event.change === 'opened' && event.peer === core.leader) onLeaderKnown(core);
       // A closed link reveals a restart sooner than a timeout does.
       if (event.change === 'closed' && core.lead) noteRestart(core.lead, event.peer);
       if (event.change === 'closed') onNoAnswer(core, event.peer);

@@ -173,7 +173,7 @@ function flushAnswers(core: RaftState): void {
   answers.clear();
 }
 
-/** Called whenever a leader becomes known, this node included. */
+/** Called when a leader becomes known, this node included, and when the link to it returns. */
 export function onLeaderKnown(core: RaftState): void {
   core.pendingProposals.unsent = [];
   for (const pending of [...core.pendingProposals.pending.values()]) dispatch(core, pending);
@@ -268,7 +268,8 @@ export function tickProposals(core: RaftState): void {
   const queued = new Set(pendingProposals.unsent);
   for (const pending of pendingProposals.pending.values()) {
     if (queued.has(pending.id) || pending.kind === 'transfer') continue;
-    const dueMs = pending.sentMs + after;
+    // A large proposal crosses two links, and its repeat would occupy the first one for as long.
+    const dueMs = pending.sentMs + after + (2 * pending.data.length) / lineBytesPerMs;
     if (dueMs <= nowMs) pendingProposals.unsent.push(pending.id);
     else pendingProposals.resendAtMs = Math.min(pendingProposals.resendAtMs, dueMs);
   }

@@ -27,7 +27,7 @@ import {
 } from './progress.ts';
 import { isVoter, reached } from './quorum.ts';
 import { abandonOwnReads, parts, resolveReads } from './read-index.ts';
-import { chooseDirect, onLost, progressOf } from './replicate.ts';
+import { checkForLoss, chooseDirect, progressOf } from './replicate.ts';
 import { maybeResign, stalledMs } from './resignation.ts';
 import { cannotLead, header, type RaftState, rankOfPeer, send } from './state.ts';
 import { cooldownAtStart, noteLeadershipEnded } from './takeover.ts';
@@ -193,7 +193,7 @@ export function onHeartbeatReply(core: RaftState, from: PeerId, message: Heartbe
   if (message.clockMs !== undefined) progress.clock = { peerMs: message.clockMs, arrivedMs: nowMs };
   acknowledge(core, lead, progress, message.match);
   noteSteady(progress, core.commit, core.now.monoMs);
-  onLost(core, lead, progress, message.received);
+  checkForLoss(core, lead, progress, message.received);
   core.rttMs = slowestVoterMs(core, lead);
   resolveReads(core, lead);
   driveTransfer(core, lead);

@@ -30,6 +30,8 @@ export interface Progress {
   inflightBytes: number;
   /** When the probe was sent or a snapshot was requested; null if the leader may send. */
   waitingSinceMs: Ms | null;
+  /** When an empty append last asked whether those in flight were lost. */
+  checkedMs: Ms;
   sentCommit: LogIndex;
   /** When to send the commit index in an empty append; null if none is pending. */
   commitDueMs: Ms | null;
@@ -57,6 +59,7 @@ export function createProgress(peer: PeerId, lastIndex: LogIndex, nowMs: Ms): Pr
     inflight: [],
     inflightBytes: 0,
     waitingSinceMs: null,
+    checkedMs: nowMs,
     sentCommit: 0,
     commitDueMs: null,
     ackedRound: 0,

@@ -97,10 +97,14 @@ function commitIsDue(core: RaftState, lead: LeaderState, progress: Progress): bo
   return false;
 }
 
+function isOverdue(core: RaftState, progress: Progress, sentMs: Ms): boolean {
+  const timeoutMs = Math.max(core.options.timing.heartbeatMs, 3 * (progress.rttMs ?? 0));
+  return core.now.monoMs - sentMs >= timeoutMs;
+}
+
 /** `made`: the appends of this flush; peers that lack the same get the same one. */
 function flushTo(core: RaftState, lead: LeaderState, progress: Progress, made: Append[]): void {
   const nowMs = core.now.monoMs;
-  const { heartbeatMs } = core.options.timing;
   if (progress.mode === 'snapshot') {
     if (nowMs - (progress.waitingSinceMs ?? 0) < snapshotMsMax) return;
     toProbe(progress, progress.match + 1);
@@ -111,10 +115,10 @@ function flushTo(core: RaftState, lead: LeaderState, progress: Progress, made: A
   }
   if (progress.mode === 'probe') {
     const { waitingSinceMs } = progress;
-    const timeoutMs = Math.max(heartbeatMs, 3 * (progress.rttMs ?? 0));
-    if (waitingSinceMs !== null && nowMs - waitingSinceMs < timeoutMs) return;
+    if (waitingSinceMs !== null && !isOverdue(core, progress, waitingSinceMs)) return;
     progress.waitingSinceMs = nowMs;
-    sendAppend(core, progress, take(core, progress), made);
+    // The first probe may still be on its way, so a repeat carries no entries.
+    sendAppend(core, progress, waitingSinceMs === null ? take(core, progress) : [], made);
     return;
   }
   while (progress.next <= core.log.lastIndex && hasWindowSpace(progress)) {
@@ -178,8 +182,11 @@ export function onSnapshotSent(core: RaftState, to: PeerId, ok: boolean): void {
   progress.waitingSinceMs = core.now.monoMs - snapshotMsMax + pause;
 }
 
-/** Probes again if a heartbeat reply shows that an append, or the peer's memory, was lost. */
-export function onLost(
+/**
+ * A heartbeat reply shows that an append has not arrived. It may be lost, or only slower than the
+ * heartbeat. An empty append behind it tells which: the peer refuses that one only after a loss.
+ */
+export function checkForLoss(
   core: RaftState,
   lead: LeaderState,
   progress: Progress,
@@ -188,7 +195,8 @@ export function onLost(
   const oldest = progress.inflight[0];
   lead.dirty = true;
   if (progress.mode !== 'replicate' || !oldest) return;
-  const timeoutMs = Math.max(core.options.timing.heartbeatMs, 3 * (progress.rttMs ?? 0));
-  if (core.now.monoMs - oldest.sentMs < timeoutMs || received >= oldest.end) return;
-  toProbe(progress, progress.match + 1);
+  if (received >= oldest.end) return;
+  if (!isOverdue(core, progress, Math.max(oldest.sentMs, progress.checkedMs))) return;
+  progress.checkedMs = core.now.monoMs;
+  if (progress.next > core.log.base.index) sendAppend(core, progress, [], []);
 }

@@ -12,6 +12,9 @@ export interface MeshPeer {
   readonly addresses: readonly string[];
 }
 
+/** Frames keep their order within a lane. `bulk` is paced, and `urgent` overtakes it. */
+export type Lane = 'urgent' | 'bulk';
+
 export interface MeshLink {
   readonly peerId: PeerId;
   readonly connected: boolean;
@@ -51,7 +54,7 @@ export interface Clash {
 export interface MeshHandlers {
   /** Whether this key is a member's. Other peers get few connections, for a short time. */
   knows(peer: PeerId): boolean;
-  /** One frame of a peer's consensus stream; in order per connection. */
+  /** One frame of a peer's consensus streams; in order per lane and connection. */
   onFrame(from: PeerId, frame: Uint8Array): void;
   /** `listening`: the peer's port accepted TCP after the link closed, and a redial is under way. */
   onLink(peer: PeerId, change: 'opened' | 'closed' | 'listening' | 'redial-failed'): void;
@@ -106,7 +109,7 @@ export interface Mesh {
    * Queues a consensus frame; false when there is no connection or its queue is full (it is
    * then dropped).
    */
-  send(to: PeerId, frame: Uint8Array): boolean;
+  send(to: PeerId, frame: Uint8Array, lane?: Lane): boolean;
   /** A member without a link is dialled first; `linkedOnly`: it is `unavailable` instead. */
   request(
     to: PeerId,

@@ -19,8 +19,12 @@ import {
 import { createSendWindow } from './send-window.ts';
 
 const chunkBytesMax = 32 * 1024;
-/** The most bytes in flight, however fast the link is. */
-const flightBytesMax = 256 * 1024;
+const windowLimits = {
+  bytesMin: chunkBytesMax,
+  bytesFirst: 2 * chunkBytesMax,
+  bytesMax: 256 * 1024,
+  queueMs: 20,
+};
 /** Bytes buffered for a slow receiver before the stream is paused. */
 const heldBytesMax = 256 * 1024;
 const headerBytesMax = 1024 * 1024;
@@ -38,7 +42,9 @@ export async function sendBytes(
 ): Promise<void> {
   if (header.length > headerBytesMax)
     throw new AgentError('too-large', `stream header of ${header.length} bytes`);
-  const window = createSendWindow({ chunkBytes: chunkBytesMax, bytesMax: flightBytesMax });
+  const window = createSendWindow(windowLimits);
+  const hasRoom = (): boolean =>
+    window.bytesInFlight + chunkBytesMax <= window.bytesAllowed(performance.now());
   let wake = (): void => undefined;
   const verdict = readVerdict(stream, () => {
     window.acknowledged(performance.now());
@@ -55,7 +61,7 @@ export async function sendBytes(
     });
   const sendPaced = async (chunks: AsyncIterable<Uint8Array>): Promise<void> => {
     for await (const chunk of chunks) {
-      while (!window.ready() && stream.writeStatus === 'writable') await acknowledged();
+      while (!hasRoom() && stream.writeStatus === 'writable') await acknowledged();
       window.sent(chunk.length, performance.now());
       await write(stream, chunk);
     }

@@ -15,6 +15,7 @@ import {
 } from '../wire/frame.ts';
 import type { Channel } from './channel.ts';
 import { updateWindowLazily } from './lazy-window.ts';
+import type { Pacer } from './pacer.ts';
 import { createStreamWriter } from './stream-writer.ts';
 
 /** Requests of this node to one peer that wait for their answers. */
@@ -107,10 +108,12 @@ export interface Served {
   /** How many requests of `from` are being worked on, over all its streams. */
   readonly load: { count: number };
   readonly limit: FrameLimit;
+  readonly pacer: Pacer;
 }
 
 /** Answers the requests of one incoming call stream until it closes. */
-export function serveCalls(stream: Stream, { from, onRequest, load, limit }: Served): void {
+export function serveCalls(stream: Stream, served: Served): void {
+  const { from, onRequest, load, limit, pacer } = served;
   const writer = createStreamWriter({ bytesQueuedMax: answerBytesQueuedMax });
   writer.attach(stream);
   stream.addEventListener('close', () => writer.detach(), { once: true });
@@ -122,7 +125,11 @@ export function serveCalls(stream: Stream, { from, onRequest, load, limit }: Ser
   const take = (call: Call): void => {
     if (call.type === 'ping') answer({ type: 'pong', id: call.id });
     else if (call.type !== 'request') stream.abort(new Error(`unexpected ${call.type}`));
-    else void serve(call).then(answer);
+    else {
+      // A stream of pings alone serves the peer's pacer, and must not wait for this node's.
+      writer.paceBy(pacer);
+      void serve(call).then(answer);
+    }
   };
   readCalls(stream, take, limit);
 

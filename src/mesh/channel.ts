@@ -6,6 +6,7 @@
 
 import type { Connection, Stream } from '@libp2p/interface';
 import { type Backoff, backoffMs } from '../base/backoff.ts';
+import { pacerOf } from './pacer.ts';
 import { createStreamWriter } from './stream-writer.ts';
 
 const openTimeoutMs = 5000;
@@ -15,6 +16,8 @@ const reopenBackoff: Backoff = { firstMs: 80, maxMs: 2000 };
 export interface Channel {
   /** False when the queue is full or there is no connection; the frame is dropped. */
   send(frame: Uint8Array): boolean;
+  /** Opens the stream if there is none, unless a failed attempt is being waited out. */
+  open(): void;
   /** A connection came: opens the stream now if there is none. */
   connected(): void;
   close(): void;
@@ -31,7 +34,7 @@ export interface ChannelDeps {
 
 export function createChannel(
   deps: ChannelDeps,
-  options: { protocol: string; bytesQueuedMax: number },
+  options: { protocol: string; bytesQueuedMax: number; isPaced: boolean },
 ): Channel {
   const writer = createStreamWriter({ bytesQueuedMax: options.bytesQueuedMax });
   let stream: Stream | null = null;
@@ -73,6 +76,7 @@ export function createChannel(
       opened.addEventListener('close', () => lost(opened), { once: true });
       opened.addEventListener('remoteCloseWrite', () => opened.abort(new Error('half closed')));
       deps.onOpen?.(opened);
+      if (options.isPaced) writer.paceBy(pacerOf(connection));
       writer.attach(opened);
     } catch {
       // The peer or the connection went away, or it does not speak the protocol: tried again
@@ -96,6 +100,7 @@ export function createChannel(
       refresh();
       return writer.write(frame);
     },
+    open: refresh,
     connected() {
       failures = 0;
       if (timer !== null) clearTimeout(timer);

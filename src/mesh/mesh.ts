@@ -20,8 +20,9 @@ import { createUpkeep } from './link-maintenance.ts';
 import { countStreams, createLinks, type Links, listLinks } from './links.ts';
 import { chooseNeighbours, handfulSize } from './neighbours.ts';
 import { createNewerIncarnations } from './newer-incarnations.ts';
-import { bytesProtocol, createPeerStreams, type PeerStreams } from './peer-streams.ts';
+import { createPeerStreams, type PeerStreams } from './peer-streams.ts';
 import { createSilenceWatch } from './pnet/silence-watch.ts';
+import { bytesProtocol } from './protocols.ts';
 import { createReconnector } from './reconnector.ts';
 import { createRecords } from './records.ts';
 import { serve } from './serving.ts';
@@ -224,7 +225,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
   function linkChanged(peer: PeerId, change: 'opened' | 'closed'): void {
     if (change === 'opened') {
       reconnector.opened(peer);
-      linesTo(peer).frames.connected();
+      linesTo(peer).connected();
       gossip.opened(peer);
     } else {
       lines.get(peer)?.close();
@@ -299,8 +300,8 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     dial: (address, { timeoutMs }) => dialAddress(host, address, timeoutMs),
     reaches: (peer, { timeoutMs }) =>
       reachesPeer(host, peer, { addresses: peers.get(peer)?.addresses ?? [], timeoutMs }),
-    send(to, frame) {
-      const sent = lines.get(to)?.frames.send(frame) ?? false;
+    send(to, frame, lane = 'urgent') {
+      const sent = lines.get(to)?.send(frame, lane) ?? false;
       if (sent) counts.frames_sent_total += 1;
       else counts.frames_dropped_total += 1;
       // Consensus repeats what a voter did not answer.

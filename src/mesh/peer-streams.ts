@@ -1,25 +1,26 @@
 /**
- * The two long-lived streams to a peer, one for consensus frames and one for calls. They are
- * separate so that a large response never delays a heartbeat.
+ * The long-lived streams to a peer: one for heartbeats and votes, one for the consensus frames that
+ * carry entries, and one for calls. The last two are paced, so no write delays a heartbeat.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import type { PeerId } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import { createFrameDecoder, type FrameLimit } from '../wire/frame.ts';
+import type { Lane } from './api.ts';
 import { type Asker, createAsker } from './caller.ts';
 import { type Channel, createChannel } from './channel.ts';
 import { updateWindowLazily } from './lazy-window.ts';
-
-export const frameProtocol = '/bellwether/frame/1';
-export const callProtocol = '/bellwether/call/1';
-export const bytesProtocol = '/bellwether/bytes/1';
+import { callProtocol, frameProtocol } from './protocols.ts';
 
 /** Consensus frames that wait for a peer; more are dropped, consensus sends again. */
 const frameBytesQueuedMax = 16 * 1024 * 1024;
 const callBytesQueuedMax = 16 * 1024 * 1024;
 
 export interface PeerStreams {
-  readonly frames: Channel;
+  /** Opens the stream for heartbeats and votes. */
+  connected(): void;
+  /** False if the frame is dropped. */
+  send(frame: Uint8Array, lane: Lane): boolean;
   readonly asker: Asker;
   /** Requests of the peer being worked on here. */
   readonly load: { count: number };
@@ -31,20 +32,28 @@ export function createPeerStreams(
   onDropped: (frames: number) => void,
 ): PeerStreams {
   const asker = createAsker(() => calls);
-  const frames = createChannel(
-    { connection, onClose: onDropped },
-    { protocol: frameProtocol, bytesQueuedMax: frameBytesQueuedMax },
-  );
+  const framesChannel = (isPaced: boolean): Channel =>
+    createChannel(
+      { connection, onClose: onDropped },
+      { protocol: frameProtocol, bytesQueuedMax: frameBytesQueuedMax, isPaced },
+    );
+  const lanes = { urgent: framesChannel(false), bulk: framesChannel(true) };
   const calls = createChannel(
     { connection, onOpen: (stream) => asker.attach(stream), onClose: () => asker.lost() },
-    { protocol: callProtocol, bytesQueuedMax: callBytesQueuedMax },
+    { protocol: callProtocol, bytesQueuedMax: callBytesQueuedMax, isPaced: true },
   );
   return {
-    frames,
+    connected: lanes.urgent.connected,
+    send(frame, lane) {
+      // Entries follow votes and heartbeats, and should not wait for their stream then.
+      lanes.bulk.open();
+      return lanes[lane].send(frame);
+    },
     asker,
     load: { count: 0 },
     close() {
-      frames.close();
+      lanes.urgent.close();
+      lanes.bulk.close();
       calls.close();
       asker.lost();
     },

@@ -1,48 +1,77 @@
 /**
- * Limits the bytes of a long stream that are in flight. Heartbeats share the connection, so
- * queueing must stay within about 20 ms. The window shrinks when a chunk's round trip exceeds the
- * shortest one seen by more than that.
+ * Limits the bulk bytes in flight on a connection, because heartbeats queue behind them. The window
+ * is what the link delivers in its shortest round trip plus a tolerated delay. The tolerated delay
+ * is one more round trip on a long link, which TCP needs to recover from a loss.
  */
 import type { Ms } from '../base/brand.ts';
 
-/** Queueing that a heartbeat may find before it. */
-const queueMsMax: Ms = 20;
+/** After this long with nothing in flight, the link may have changed, and is measured again. */
+const forgetMs: Ms = 2000;
+/** The most that one late acknowledgement takes away. It may only tell of a busy process. */
+const shrinkFactor = 0.75;
+
+export interface SendWindowOptions {
+  readonly bytesMin: number;
+  readonly bytesFirst: number;
+  readonly bytesMax: number;
+  /** The delay that is tolerated on a short link. */
+  readonly queueMs: Ms;
+}
 
 export interface SendWindow {
-  /** Another chunk may be sent now. One always may when nothing is in flight. */
-  ready(): boolean;
-  sent(bytes: number, nowMs: Ms): void;
-  /** The oldest chunk in flight was taken. */
+  bytesAllowed(nowMs: Ms): number;
+  /** `beganMs`: when the first bytes of the piece were written, if that was earlier. */
+  sent(bytes: number, nowMs: Ms, beganMs?: Ms): void;
+  /** The oldest piece in flight has arrived. */
   acknowledged(nowMs: Ms): void;
-  readonly bytesAllowed: number;
   readonly bytesInFlight: number;
 }
 
-export function createSendWindow(options: { chunkBytes: number; bytesMax: number }): SendWindow {
-  const { chunkBytes, bytesMax } = options;
-  const flight: { bytes: number; atMs: Ms }[] = [];
-  let allowed = Math.min(bytesMax, 2 * chunkBytes);
+interface Piece {
+  readonly bytes: number;
+  readonly beganMs: Ms;
+  readonly sentMs: Ms;
+  readonly deliveredBefore: number;
+}
+
+export function createSendWindow(options: SendWindowOptions): SendWindow {
+  const { bytesMin, bytesFirst, bytesMax, queueMs } = options;
+  const flight: Piece[] = [];
+  let allowed = bytesFirst;
   let inFlight = 0;
+  let delivered = 0;
   let shortestMs = Number.POSITIVE_INFINITY;
+  let acknowledgedMs = 0;
+
+  function bytesAllowed(nowMs: Ms): number {
+    if (flight.length === 0 && nowMs - acknowledgedMs > forgetMs) {
+      allowed = bytesFirst;
+      shortestMs = Number.POSITIVE_INFINITY;
+    }
+    return allowed;
+  }
 
   return {
-    ready: () => flight.length === 0 || inFlight + chunkBytes <= allowed,
-    sent(bytes, nowMs) {
-      flight.push({ bytes, atMs: nowMs });
+    bytesAllowed,
+    sent(bytes, nowMs, beganMs = nowMs) {
+      flight.push({ bytes, beganMs, sentMs: nowMs, deliveredBefore: delivered });
       inFlight += bytes;
     },
     acknowledged(nowMs) {
-      const chunk = flight.shift();
-      if (!chunk) return;
-      inFlight -= chunk.bytes;
-      const tookMs = nowMs - chunk.atMs;
+      const piece = flight.shift();
+      if (!piece) return;
+      inFlight -= piece.bytes;
+      delivered += piece.bytes;
+      acknowledgedMs = nowMs;
+      const tookMs = Math.max(0.01, nowMs - piece.sentMs);
       shortestMs = Math.min(shortestMs, tookMs);
-      const queuedMs = tookMs - shortestMs;
-      if (queuedMs > queueMsMax) allowed = Math.max(chunkBytes, allowed * 0.75);
-      else if (queuedMs < queueMsMax / 2) allowed = Math.min(bytesMax, allowed + chunkBytes / 2);
-    },
-    get bytesAllowed() {
-      return allowed;
+      const targetMs = shortestMs + Math.max(queueMs, shortestMs);
+      const rate = (delivered - piece.deliveredBefore) / Math.max(tookMs, nowMs - piece.beganMs);
+      // A traffic shaper lets a first burst pass at any rate, so the window grows in steps.
+      const fitting = Math.min(rate * targetMs, allowed + 2 * piece.bytes);
+      // A sender with little to send measures a low rate, so only a late piece lowers the window.
+      const kept = tookMs > targetMs ? allowed * shrinkFactor : allowed;
+      allowed = Math.floor(Math.min(bytesMax, Math.max(bytesMin, kept, fitting)));
     },
     get bytesInFlight() {
       return inFlight;

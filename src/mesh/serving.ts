@@ -10,16 +10,12 @@ import { serveCalls } from './caller.ts';
 import { type Gossiper, isExchange } from './gossip.ts';
 import type { Host } from './host.ts';
 import { type Instances, isInstanceRequest } from './instances.ts';
-import {
-  bytesProtocol,
-  callProtocol,
-  frameProtocol,
-  type PeerStreams,
-  readFrames,
-} from './peer-streams.ts';
+import { pacerOf } from './pacer.ts';
+import { type PeerStreams, readFrames } from './peer-streams.ts';
+import { bytesProtocol, callProtocol, frameProtocol } from './protocols.ts';
 
 const framesInMax = 4;
-/** The long-lived one, and questions about the run at the other end of a connection. */
+/** The long-lived one, the pacer's pings, and questions about the peer's instance. */
 const callsInMax = 4;
 const bytesInMax = 8;
 /**
@@ -64,7 +60,9 @@ export async function serve(host: Host, handlers: MeshHandlers, serving: Serving
     callProtocol,
     (stream, connection) => {
       const from = connection.remotePeer.toString();
-      serveCalls(stream, { from, onRequest, load: lines(from).load, limit: limitOf(from) });
+      const { load } = lines(from);
+      const pacer = pacerOf(connection);
+      serveCalls(stream, { from, onRequest, load, limit: limitOf(from), pacer });
     },
     { maxInboundStreams: callsInMax },
   );

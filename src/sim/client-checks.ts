@@ -58,9 +58,10 @@ export interface ClientCheckDeps {
   readonly log: LogChecks;
 }
 
-/** Time that a request gets on its node's clock, and what true time may take at most. */
+/** Time that a request gets on its node's clock. */
 export const requestMs: Ms = 2000;
-const outcomeMsMax: Ms = requestMs * 1.06 + 500;
+/** The true time that such a limit may take at most. */
+const outcomeMsMax = (limitMs: Ms): Ms => Math.max(requestMs, limitMs) * 1.06 + 500;
 
 /** Clocks run at different rates, so a measured age may fall short by this share and time. */
 const ageError = { share: 0.1, ms: 50 };
@@ -148,7 +149,7 @@ export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
       const ref = refs;
       requests.set(ref, request);
       if (request.kind === 'propose') proposals += 1;
-      queue.in(outcomeMsMax, () => {
+      queue.in(outcomeMsMax(timeoutMs), () => {
         const waiting = requests.get(ref) === request && node.state() === 'running';
         if (waiting && node.awakeSinceMs() <= request.sentMs)
           fail('no-outcome', `${node.id} left request ${ref} (${request.kind}) without an end`);

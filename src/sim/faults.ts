@@ -33,6 +33,7 @@ export const faultKinds = [
   'resets',
   'weather',
   'slow-sender',
+  'thin-uplink',
   'slow-disk',
   'stuck-disk',
   'broken-disk',
@@ -238,6 +239,11 @@ export function createFaults(deps: FaultDeps): Faults {
       const { number } = victim();
       network.setSlow(number, prng.range(20, 700));
       after(ms, () => network.setSlow(number, 0));
+    },
+    'thin-uplink': (ms) => {
+      const { number } = victim();
+      network.setRate(number, prng.range(30, 500));
+      after(ms, () => network.setRate(number, Number.POSITIVE_INFINITY));
     },
     'slow-disk': slowDisk,
     'stuck-disk': stuckDisk,

@@ -1,6 +1,7 @@
 /**
  * The network between simulated machines: one directed path per ordered pair, which may be cut,
- * lossy or slow, and one connection per pair, with a separate state at each end.
+ * lossy or slow, and one connection per pair, with a separate state at each end. Each machine has
+ * an uplink with a rate and a queue.
  *
  * It behaves like TCP where that matters to an election. A killed process closes its connections at
  * once and refuses redials, a cut is silent, a frame of an old connection causes a reset, and a
@@ -38,6 +39,8 @@ export interface Network<P> {
   healAll(): void;
   /** Extra delay of everything that `node` sends. */
   setSlow(node: number, delayMs: Ms): void;
+  /** Limits what `node` sends to all others; Infinity lifts the limit. */
+  setRate(node: number, bytesPerMs: number): void;
   /** Closes a healthy connection on both sides; it will be redialled. */
   reset(a: number, b: number): void;
   /** Opens every connection at once, whatever is cut. */
@@ -54,6 +57,8 @@ export interface NetworkDeps<P> {
   readonly prng: Prng;
   readonly ends: NetworkEnds<P>;
   readonly nodes: number;
+  /** The size of a packet that the mesh would pace; null for one that overtakes those. */
+  readonly bulkBytesOf: (packet: P) => number | null;
   /** Whether a connection over a cut path is given up after a while. */
   readonly keepAlive: boolean;
 }
@@ -65,6 +70,15 @@ const lateMsMax: Ms = 3000;
 const streamBytesPerMs = 20_000;
 /** A silent path closes the connection by keep-alive some time after this. */
 const keepAliveMs = 4000;
+
+/** The mesh's smallest send window. An urgent frame waits for at most so many bytes. */
+const pacedBytes = 16 * 1024;
+
+interface Uplink {
+  bytesPerMs: number;
+  /** When the last queued packet will have left. */
+  freeMs: Ms;
+}
 
 interface Side {
   /** Connection that this end believes in; 0: none. */
@@ -79,6 +93,10 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
   const cuts: boolean[] = new Array(nodes * nodes).fill(false);
   const lastArrivalMs: number[] = new Array(nodes * nodes).fill(0);
   const slow: Ms[] = new Array(nodes).fill(0);
+  const uplinks: Uplink[] = Array.from({ length: nodes }, () => ({
+    bytesPerMs: Number.POSITIVE_INFINITY,
+    freeMs: 0,
+  }));
   const sides: Side[] = Array.from({ length: nodes * nodes }, () => ({
     connection: 0,
     dialing: false,
@@ -204,9 +222,31 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
     queue.at(arrival, () => arrive(from, to, connection, packet));
   }
 
+  /** How long the packet waits in the queue of the sender's uplink. */
+  function queuedMs(from: number, packet: P): Ms {
+    const uplink = uplinks[from] as Uplink;
+    const backlogMs = Math.max(0, uplink.freeMs - queue.nowMs());
+    if (backlogMs === 0 && uplink.bytesPerMs === Number.POSITIVE_INFINITY) return 0;
+    const bytes = deps.bulkBytesOf(packet);
+    if (bytes === null) return Math.min(backlogMs, pacedBytes / uplink.bytesPerMs);
+    uplink.freeMs = queue.nowMs() + backlogMs + bytes / uplink.bytesPerMs;
+    return uplink.freeMs - queue.nowMs();
+  }
+
   function send(from: number, to: number, packet: P): void {
     const { connection } = side(from, to);
     if (connection === 0) return;
+    const waitMs = queuedMs(from, packet);
+    if (waitMs === 0) {
+      transmit(from, to, connection, packet);
+      return;
+    }
+    queue.in(waitMs, () => {
+      if (side(from, to).connection === connection) transmit(from, to, connection, packet);
+    });
+  }
+
+  function transmit(from: number, to: number, connection: number, packet: P): void {
     if (cuts[at(from, to)]) return;
     if (weather.loss > 0 && prng.chance(weather.loss)) return;
     deliver(from, to, connection, packet);
@@ -271,9 +311,14 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
     healAll: () => {
       cuts.fill(false);
       slow.fill(0);
+      for (const uplink of uplinks)
+        Object.assign(uplink, { bytesPerMs: Number.POSITIVE_INFINITY, freeMs: 0 });
     },
     setSlow: (node, delayMs) => {
       slow[node] = delayMs;
+    },
+    setRate: (node, bytesPerMs) => {
+      (uplinks[node] as Uplink).bytesPerMs = bytesPerMs;
     },
     reset: (a, b) => {
       close(a, b);

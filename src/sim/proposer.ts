@@ -33,13 +33,13 @@ const timeoutMs: Ms = 700;
 export const epochStartMs: Ms = 1_700_000_000_000;
 
 /** Passes on the first answer to a request, or `lost` if none comes in time. */
-export function firstAnswer(queue: EventQueue, done: OnAnswer): OnAnswer {
+export function firstAnswer(queue: EventQueue, done: OnAnswer, limitMs: Ms = requestMs): OnAnswer {
   let over = false;
   const end = (answer: Answered): void => {
     if (!over) done(answer);
     over = true;
   };
-  queue.in(requestMs + timeoutMs, () => end({ type: 'lost' }));
+  queue.in(limitMs + timeoutMs, () => end({ type: 'lost' }));
   return end;
 }
 
@@ -48,6 +48,7 @@ export function createProposer(
   { queue, clients: checks, log }: World,
   prng: Prng,
   nodes: () => readonly SimNode[],
+  limitMs: Ms = requestMs,
 ): Proposer {
   const session = prng.hex(16);
   let seq = 0;
@@ -78,11 +79,13 @@ export function createProposer(
       later(() => attempt(pending, tries - 1));
       return;
     }
-    const done = firstAnswer(queue, (answer) => {
+    const onAnswer: OnAnswer = (answer) => {
       if (answer.type === 'applied') pending.done(decodeResult(answer.result));
       else later(() => attempt(pending, tries - 1));
-    });
-    checks.send(node, { type: 'propose', data: pending.data }, { floor: pending.floor, done });
+    };
+    const { data, floor } = pending;
+    const done = firstAnswer(queue, onAnswer, limitMs);
+    checks.send(node, { type: 'propose', data }, { floor, done, timeoutMs: limitMs });
   }
 
   function propose(

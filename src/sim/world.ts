@@ -9,7 +9,7 @@ import type { EpochId, LogIndex, PeerId } from '../base/brand.ts';
 import { createPrng, type Prng } from '../base/prng.ts';
 import type { AppliedResult } from '../catalog/api.ts';
 import type { ActingRight, ConsensusOptions, Timing } from '../consensus/api.ts';
-import type { Message } from '../wire/consensus-message.ts';
+import { encodeMessage, isBulk, type Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { Certificate } from '../wire/member.ts';
 import { createEpochChecks, type EpochChecks } from './epoch-checks.ts';
@@ -169,6 +169,10 @@ export function createWorld(options: WorldOptions): World {
     queue,
     prng: prng.fork(),
     nodes: options.certificates.length,
+    bulkBytesOf: (packet) =>
+      packet.type === 'message' && isBulk(packet.message)
+        ? encodeMessage(packet.message).length
+        : null,
     keepAlive: options.patientConnections !== true,
     ends: {
       process: (number) => present(nodes[number], 'a node').state(),

@@ -42,6 +42,14 @@ export type TakeoverReply = MessageOf<'takeover-reply'>;
 export type Release = NonNullable<Vote['transfer']>;
 export type VoteCode = VoteReply['code'];
 
+const bulkTypes = new Set<Message['type']>(['append', 'propose', 'propose-reply', 'fetch-reply']);
+
+/**
+ * Whether messages of this type carry users' data, and so may take long on a slow link. They keep
+ * their order among themselves, and all others may overtake them.
+ */
+export const isBulk = ({ type }: Message): boolean => bulkTypes.has(type);
+
 /** Bytes for one frame. */
 export function encodeMessage(message: Message): Uint8Array {
   if (message.type === 'append' || message.type === 'fetch-reply')

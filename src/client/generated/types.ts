@@ -1477,6 +1477,7 @@ export interface Operations {
         | 'knowledge_graph'
         | 'content_metadata'
         | 'replication_state';
+      /** By default 10 s, and 1 s more for every 20 kB */
       timeoutMs?: number;
       body: {
         operations: (

@@ -33,7 +33,9 @@ export const orDuration = <Count extends z.ZodType>(count: Count, unitMs = 1) =>
     return ms === null ? given : ms / unitMs;
   }, count);
 
-export const timeoutMs = orDuration(wholeNumber(1, timeoutMsMax)).default(timeoutMsDefault);
+const givenTimeoutMs = orDuration(wholeNumber(1, timeoutMsMax));
+export const timeoutMs = givenTimeoutMs.default(timeoutMsDefault);
+export const timeoutMsIfGiven = givenTimeoutMs.optional();
 export const consistency = z.enum(['local', 'linearizable']).default('local');
 export const limit = wholeNumber(1, 1000).default(100);
 export const after = z.string().max(1024).optional();

@@ -5,10 +5,9 @@
 
 import { z } from 'zod';
 import { ProblemError, wrongField } from '../../base/problem-error.ts';
-
+import { timeoutMsDefault } from '../../pinset/api.ts';
 import type { EntryChange } from '../../pinset/index-entries.ts';
 import { indexTypes } from '../../wire/fields.ts';
-
 import { isPrivate, isReserved, kindOf, reservedPrefix } from '../../wire/reserved-keys.ts';
 import type { Agent } from '../agent.ts';
 import { hasScope } from '../server/access.ts';
@@ -21,6 +20,8 @@ import {
   noNumber,
   orDuration,
   timeoutMs,
+  timeoutMsIfGiven,
+  timeoutMsMax,
   wholeNumber,
   withFreshness,
   writeOptionsOf,
@@ -30,6 +31,13 @@ import { createIndexWait, waitMsMax } from './index-wait.ts';
 
 const operationsMax = 1000;
 const keyCharactersMax = 512;
+/** A batch crosses two links, and a long one with loss carries as little as 40 kB a second. */
+const batchBytesPerMs = 20;
+
+function batchTimeoutMs(operations: readonly unknown[]): number {
+  const transitMs = Math.floor(JSON.stringify(operations).length / batchBytesPerMs);
+  return Math.min(timeoutMsMax, timeoutMsDefault + transitMs);
+}
 
 const key = z.string().min(1).max(keyCharactersMax);
 const ownKey = key.refine(
@@ -158,7 +166,9 @@ export function createIndexRoutes(
       summary: `Up to ${operationsMax} operations, all or none`,
       access: 'write',
       params: typeParams,
-      query: z.strictObject({ timeoutMs }),
+      query: z.strictObject({
+        timeoutMs: timeoutMsIfGiven.describe('By default 10 s, and 1 s more for every 20 kB'),
+      }),
       body: z.strictObject({ operations: z.array(operation).min(1).max(operationsMax) }),
       headers: { 'Idempotency-Key': writeHeaders['Idempotency-Key'] },
       answers: {
@@ -170,7 +180,8 @@ export function createIndexRoutes(
       },
       handle: async ({ params, query, body }, { request }) => {
         const { operations } = body;
-        const result = await entries.write(params.type, operations, writeOptionsOf(request, query));
+        const limit = { timeoutMs: query.timeoutMs ?? batchTimeoutMs(operations) };
+        const result = await entries.write(params.type, operations, writeOptionsOf(request, limit));
         const results = result.value as { versions: (number | null)[] };
         return { operations: operations.length, index: result.index, results };
       },

@@ -16,7 +16,8 @@ import type {
   ReadOutcome,
   Ready,
 } from '../../consensus/api.ts';
-import { encodeMessage, type Message } from '../../wire/consensus-message.ts';
+import type { Lane } from '../../mesh/api.ts';
+import { encodeMessage, isBulk, type Message } from '../../wire/consensus-message.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createStageTimings } from './stage-timings.ts';
 import type { StorageQueues } from './storage-queues.ts';
@@ -30,7 +31,7 @@ export interface EventLoopDeps {
   readonly clock: Clock;
   readonly storage: StorageQueues;
   readonly metrics: AgentMetrics;
-  readonly send: (to: PeerId, frame: Uint8Array) => boolean;
+  readonly send: (to: PeerId, frame: Uint8Array, lane: Lane) => boolean;
   readonly onConsensusEvent: (event: ConsensusEvent) => void;
   readonly onOutcome: (ref: number, outcome: Outcome) => void;
   readonly onRead: (ref: number, outcome: ReadOutcome) => void;
@@ -125,7 +126,7 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
       // The same append goes to several peers, one after the other.
       if (message !== last) frame = encodeMessage(message);
       last = message;
-      const sent = deps.send(to, frame);
+      const sent = deps.send(to, frame, isBulk(message) ? 'bulk' : 'urgent');
       metrics.count(sent ? 'frames_sent' : 'frames_dropped');
     }
     const nowMs = performance.now();

@@ -188,7 +188,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
     clock,
     storage,
     metrics,
-    send: (to, frame) => mesh.send(to, frame),
+    send: (to, frame, lane) => mesh.send(to, frame, lane),
     onConsensusEvent: deps.onConsensusEvent,
     onOutcome: (ref, outcome) =>
       ref % 2 === 0

@@ -256,4 +256,40 @@ export const leadershipBugs: readonly PlantedBug[] = [
       },
     ],
   },
+  {
+    name: 'heartbeat-behind-entries',
+    what: 'heartbeats queue behind the entries on a slow link',
+    directed: 'a large write crosses each slow link once, and the leader acts',
+    edits: [
+      {
+        file: 'wire/consensus-message.ts',
+        find: '=> bulkTypes.has(type);',
+        replace: "=> bulkTypes.has(type) || type === 'heartbeat';",
+      },
+    ],
+  },
+  {
+    name: 'slow-append-repeated',
+    what: 'an append that a heartbeat has overtaken is sent again',
+    directed: 'a large write crosses each slow link once, and the leader acts',
+    edits: [
+      {
+        file: 'consensus/replicate.ts',
+        find: 'if (progress.next > core.log.base.index) sendAppend(core, progress, [], []);',
+        replace: 'toProbe(progress, progress.match + 1);',
+      },
+    ],
+  },
+  {
+    name: 'slow-proposal-repeated',
+    what: 'a large proposal is sent again while it is still on its way',
+    directed: 'a large write crosses each slow link once, and the leader acts',
+    edits: [
+      {
+        file: 'consensus/forward.ts',
+        find: ' + (2 * pending.data.length) / lineBytesPerMs;',
+        replace: ';',
+      },
+    ],
+  },
 ];

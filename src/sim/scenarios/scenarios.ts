@@ -27,6 +27,7 @@ import {
   withLeader,
   withStage,
 } from './setup.ts';
+import { slowLinkScenarios } from './slow-link.ts';
 
 export interface ScenarioResult {
   readonly name: string;
@@ -227,6 +228,7 @@ export const scenarios: readonly Scenario[] = [
   ...certificateScenarios,
   ...backupScenarios,
   ...lessonScenarios,
+  ...slowLinkScenarios,
 ];
 
 function runScenario({ name, play }: Scenario): ScenarioResult {

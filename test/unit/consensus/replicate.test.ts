@@ -99,15 +99,17 @@ describe('replication', () => {
     hear('b', { ...answer, ok: true, match: 3, refused: 0, hint: 0 });
     // b became a candidate of this very term, took another entry 3 for its own, and follows again.
     const tried: number[] = [];
-    for (let ms = 1000; ms < 3000; ms += 100)
-      for (const { to, message } of waitUntil(ms).messages) {
+    function answerAll({ messages }: ReturnType<typeof hear>): void {
+      for (const { to, message } of messages) {
         if (to !== 'b') continue;
-        if (message.type === 'heartbeat') hear('b', heartbeatAnswer(message.round));
+        if (message.type === 'heartbeat') answerAll(hear('b', heartbeatAnswer(message.round)));
         if (message.type !== 'append') continue;
         const { prevIndex: refused } = message;
         tried.push(refused);
-        if (refused > 2) hear('b', { ...answer, ok: false, match: 1, refused, hint: 2 });
+        if (refused > 2) answerAll(hear('b', { ...answer, ok: false, match: 1, refused, hint: 2 }));
       }
+    }
+    for (let ms = 1000; ms < 3000; ms += 100) answerAll(waitUntil(ms));
     expect(Math.min(...tried)).toBe(2);
   });
 });

@@ -4,13 +4,14 @@ import { createSendWindow } from '../../../src/mesh/send-window.ts';
 /** A line of `bytesPerMs` with `delayMs` one way: sends as allowed, for `chunks` chunks. */
 function run(bytesPerMs: number, delayMs: number, chunks: number) {
   const chunkBytes = 32 * 1024;
-  const window = createSendWindow({ chunkBytes, bytesMax: 256 * 1024 });
+  const limits = { bytesMin: chunkBytes, bytesFirst: 2 * chunkBytes, bytesMax: 256 * 1024 };
+  const window = createSendWindow({ ...limits, queueMs: 20 });
   const acks: number[] = [];
   let nowMs = 0;
   let lineFreeMs = 0;
   let queuedMsMax = 0;
   for (let sent = 0; sent < chunks; ) {
-    if (window.ready()) {
+    if (window.bytesInFlight + chunkBytes <= window.bytesAllowed(nowMs)) {
       window.sent(chunkBytes, nowMs);
       lineFreeMs = Math.max(lineFreeMs, nowMs) + chunkBytes / bytesPerMs;
       if (sent > chunks / 2) queuedMsMax = Math.max(queuedMsMax, lineFreeMs - nowMs);
@@ -35,15 +36,36 @@ test.each([
   expect(bytesPerMs).toBeGreaterThan(rate * 0.4);
 });
 
-test('one chunk may always go, and the allowance has its bounds', () => {
-  const window = createSendWindow({ chunkBytes: 10, bytesMax: 40 });
-  for (let i = 0; i < 100; i++) {
-    expect(window.ready()).toBe(true);
-    window.sent(10, i * 100);
-    window.acknowledged(i * 100 + (i % 2 ? 90 : 1));
-    expect(window.bytesAllowed).toBeGreaterThanOrEqual(10);
-    expect(window.bytesAllowed).toBeLessThanOrEqual(40);
+const small = { bytesMin: 10, bytesFirst: 20, bytesMax: 400, queueMs: 20 };
+
+/** Fills the window with pieces of 10 bytes, which all take `tookMs`. Returns the time then. */
+function roundTrip(window, nowMs: number, tookMs: number): number {
+  while (window.bytesInFlight + 10 <= window.bytesAllowed(nowMs)) window.sent(10, nowMs);
+  while (window.bytesInFlight > 0) window.acknowledged(nowMs + tookMs);
+  return nowMs + tookMs;
+}
+
+test('the window grows to its maximum on a fast link, and falls to its minimum in a queue', () => {
+  const window = createSendWindow(small);
+  let nowMs = 0;
+  for (let i = 0; i < 5; i++) nowMs = roundTrip(window, nowMs, 1);
+  expect(window.bytesAllowed(nowMs)).toBe(400);
+  for (let i = 0; i < 5; i++) nowMs = roundTrip(window, nowMs, 500);
+  expect(window.bytesAllowed(nowMs)).toBe(10);
+});
+
+test('a link that has rested is measured again', () => {
+  const window = createSendWindow(small);
+  const nowMs = roundTrip(window, 0, 1);
+  expect(window.bytesAllowed(nowMs + 1000)).toBeGreaterThan(20);
+  expect(window.bytesAllowed(nowMs + 3000)).toBe(20);
+});
+
+test('a trickle of small writes says nothing about the rate of the link', () => {
+  const window = createSendWindow(small);
+  for (let nowMs = 500; nowMs < 10_000; nowMs += 500) {
+    window.sent(10, nowMs, nowMs - 499);
+    window.acknowledged(nowMs + 1);
   }
-  window.acknowledged(0);
-  expect(window.bytesInFlight).toBe(0);
+  expect(window.bytesAllowed(10_000)).toBe(20);
 });

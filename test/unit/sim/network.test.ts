@@ -13,6 +13,7 @@ function makeNetwork(nodes = 2) {
     prng: createPrng(1),
     nodes,
     keepAlive: true,
+    bulkBytesOf: (packet) => (packet.startsWith('bulk') ? 100_000 : null),
     ends: {
       process: (node) => states[node] ?? 'absent',
       onPacket: (to, from, packet) => heard.push(`${from}>${to} ${packet}`),
@@ -35,6 +36,17 @@ describe('network', () => {
     queue.runUntil(200);
     const got = heard.filter((line) => line.startsWith('0>1'));
     expect(got).toEqual(Array.from({ length: 50 }, (_, i) => `0>1 m${i}`));
+  });
+
+  test('bulk packets queue in a thin uplink, and urgent ones overtake them', () => {
+    const { queue, heard, network } = makeNetwork();
+    heard.length = 0;
+    network.setRate(0, 100);
+    for (const packet of ['bulk 1', 'bulk 2', 'heartbeat']) network.send(0, 1, packet);
+    queue.runUntil(1200);
+    expect(heard).toEqual(['0>1 heartbeat', '0>1 bulk 1']);
+    queue.runUntil(2200);
+    expect(heard.at(-1)).toBe('0>1 bulk 2');
   });
 
   test('a killed process closes its connections at once and refuses redials', () => {
