@@ -44,6 +44,8 @@ const known = {
     succeeds([...withMounts, 'mount', '-t', 'tmpfs', 'probe', tmpdir()]),
   'a network of its own for a process (unshare --net, ip)': () =>
     succeeds([...withNetwork, 'ip', 'link', 'add', 'type', 'veth']),
+  'a TUN device in a network of its own (/dev/net/tun)': () =>
+    succeeds([...withNetwork, 'ip', 'tuntap', 'add', 'mode', 'tun']),
   'a packet filter in a network of its own (unshare --net, iptables)': () =>
     succeeds([...withNetwork, 'iptables', '-w', '-A', 'INPUT', '-j', 'DROP']),
 };

@@ -8,6 +8,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createLinkProxies, type LinkProxies } from './link-proxy.ts';
 import { line } from './shell.ts';
+import { createWire, type Wire } from './wire.ts';
 
 export const meshPort = 4101;
 export const contentPort = 4102;
@@ -24,7 +25,11 @@ export interface Network {
   loss(share: number): Promise<void>;
   /** A node's link carries so few kilobits a second. */
   thin(node: number, kilobits: number): Promise<void>;
-  /** Every chunk between nodes is late by so much; only where `proxied`. */
+  /** No other node can dial this one, as behind a NAT. Its own connections work. */
+  hide(node: number): Promise<void>;
+  /** null unless packets pass through the wire. */
+  readonly wire: Wire | null;
+  /** Every chunk between nodes is late by so much; only through proxies. */
   delay(ms: number, jitterMs: number): void;
   /** Takes all faults away, delay apart. */
   heal(): Promise<void>;
@@ -32,6 +37,7 @@ export interface Network {
 }
 
 const addressOf = (node: number): string => `10.77.${node + 1}.2`;
+const gatewayOf = (node: number): string => `10.77.${node + 1}.1`;
 const namespaceOf = (node: number): string => `n${node + 1}`;
 const linkOf = (node: number): string => `link${node + 1}`;
 
@@ -39,13 +45,13 @@ async function addNode(node: number): Promise<void> {
   const [link, ns] = [linkOf(node), namespaceOf(node)];
   await line(`ip netns add ${ns}`);
   await line(`ip link add ${link} type veth peer name eth0 netns ${ns}`);
-  await line(`ip addr add 10.77.${node + 1}.1/24 dev ${link}`);
+  await line(`ip addr add ${gatewayOf(node)}/24 dev ${link}`);
   await line(`ip link set ${link} up`);
   for (const command of [
     `ip addr add ${addressOf(node)}/24 dev eth0`,
     'ip link set lo up',
     'ip link set eth0 up',
-    `ip route add default via 10.77.${node + 1}.1`,
+    `ip route add default via ${gatewayOf(node)}`,
   ])
     await line(`ip -n ${ns} ${command.slice(3)}`);
 }
@@ -67,7 +73,7 @@ async function redirect(nodes: number, proxies: LinkProxies): Promise<void> {
 
 export async function createNetwork(options: {
   readonly nodes: number;
-  readonly proxied: boolean;
+  readonly through: 'router' | 'proxies' | 'wire';
 }): Promise<Network> {
   mkdirSync('/run/netns', { recursive: true });
   await line('mount -t tmpfs tmpfs /run/netns');
@@ -75,12 +81,18 @@ export async function createNetwork(options: {
   writeFileSync('/proc/sys/net/ipv4/ip_forward', '1');
   const all = Array.from({ length: options.nodes }, (_, i) => i);
   for (const node of all) await addNode(node);
-  const proxies = options.proxied ? createLinkProxies() : null;
+  const proxies = options.through === 'proxies' ? createLinkProxies() : null;
   if (proxies !== null) await redirect(options.nodes, proxies);
+  const ends = all.map((node) => ({
+    link: linkOf(node),
+    namespace: namespaceOf(node),
+    gateway: gatewayOf(node),
+  }));
+  const wire = options.through === 'wire' ? await createWire(ends) : null;
   const thinned = new Set<number>();
   // Between nodes: forwarded where they talk directly, ours to take in where they are proxied.
   const chain = proxies === null ? 'FORWARD' : 'INPUT';
-  const between = proxies === null ? '' : ` ! --sport ${httpPort}`;
+  const between = proxies === null ? ' -i link+' : ` ! --sport ${httpPort}`;
 
   return {
     address: addressOf,
@@ -105,12 +117,17 @@ export async function createNetwork(options: {
       if (share > 0) await line(`iptables -w -A ${chain} ${rule} ${share} -j DROP`);
     },
     thin: async (node, kilobits) => {
+      if (wire !== null) return wire.uplink(node, kilobits);
       if (thinned.has(node)) return;
       thinned.add(node);
       const rate = `root tbf rate ${kilobits}kbit burst 16kb latency 400ms`;
       await line(`tc qdisc add dev ${linkOf(node)} ${rate}`);
       await line(`tc -n ${namespaceOf(node)} qdisc add dev eth0 ${rate}`);
     },
+    hide: async (node) => {
+      await line(`iptables -w -A FORWARD -d ${addressOf(node)} -p tcp --syn -j DROP`);
+    },
+    wire,
     delay: (ms, jitterMs) => {
       if (proxies === null) throw new Error('only a proxied network can be late');
       proxies.delay(ms, jitterMs);
@@ -119,12 +136,16 @@ export async function createNetwork(options: {
       await line('iptables -w -F FORWARD');
       await line('iptables -w -F INPUT');
       proxies?.heal();
+      for (const node of all) wire?.uplink(node, 0);
       for (const node of thinned) {
         await line(`tc qdisc del dev ${linkOf(node)} root`);
         await line(`tc -n ${namespaceOf(node)} qdisc del dev eth0 root`);
       }
       thinned.clear();
     },
-    close: () => proxies?.close(),
+    close: () => {
+      proxies?.close();
+      wire?.close();
+    },
   };
 }

@@ -210,7 +210,10 @@ async function worldOf(round: Round, prng: Prng) {
   const plain = round.lossy !== null || round.directed !== null;
   const names = plain ? (clusters[0] ?? []) : prng.pick(clusters);
   const proxied = round.lossy !== null || (!plain && prng.chance(0.2));
-  const network = await createNetwork({ nodes: names.length, proxied });
+  const network = await createNetwork({
+    nodes: names.length,
+    through: proxied ? 'proxies' : 'router',
+  });
   const clocks = plain ? [] : [prng.pick(names)];
   const cluster = await createCluster({ dir: round.dir, names, network, clocks, timing });
   say(`round ${round.seed}: ${names.join(', ')}; ${proxied ? 'proxied' : 'routed'}`);

@@ -266,7 +266,14 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     await gone;
   }
 
-  const status = (name: string): Promise<Page | null> => getJson<Page>(`${find(name).url}/status`);
+  /** Beyond loopback the status needs the token, which a node writes at its first start. */
+  function status(name: string): Promise<Page | null> {
+    const { url, data, place } = find(name);
+    const file = join(data, 'http.token');
+    const isNeeded = !place.host.startsWith('127.') && existsSync(file);
+    const token = isNeeded ? readFileSync(file, 'utf8').trim() : undefined;
+    return getJson<Page>(`${url}/status`, { token });
+  }
 
   /** What a wait for a leader tells when it was in vain. */
   const seen = (): Promise<unknown> =>

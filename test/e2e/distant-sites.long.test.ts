@@ -1,0 +1,15 @@
+/** Agents in the lab of distant sites, on the links that the gate leaves out. */
+import { test } from 'vitest';
+import { runInLab } from '../lab/run.ts';
+import { programOfCommit, releasedCommits } from '../upgrade/releases.ts';
+
+test('a large write with 1% loss costs no election', (context) =>
+  runInLab(context, 'largeWrite', { roundTripMs: 150, loss: 0.01 }));
+
+test('a large write at 10 Mbit/s costs no election with the preset lan', (context) =>
+  runInLab(context, 'largeWrite', { roundTripMs: 150, kilobits: 10_000, preset: 'lan' }));
+
+test('a large write to followers of release 0.4.0 costs no election', (context) => {
+  const olderProgram = programOfCommit(releasedCommits['0.4.0']);
+  return runInLab(context, 'largeWrite', { roundTripMs: 150, kilobits: 2000, olderProgram });
+});

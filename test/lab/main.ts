@@ -1,0 +1,12 @@
+/**
+ * Runs one scenario, given by its name and its argument as JSON. It changes interfaces and routes,
+ * so it must run in namespaces of its own (run.ts). Ends with 0 if the agents cope.
+ */
+import { largeWrite } from './large-write.ts';
+
+const scenarios = { largeWrite };
+export type Scenarios = typeof scenarios;
+
+const [name, argument = 'null'] = process.argv.slice(2);
+await scenarios[name as keyof Scenarios](JSON.parse(argument));
+process.exit(0);
