@@ -22,6 +22,9 @@ export const processIo: Io = {
   env: process.env,
 };
 
+/** False if the command runs inside another program, whose heap it must leave alone. */
+export const ownsProcess = (io: Io): boolean => io === processIo;
+
 /** Resolves once standard output has room, so that a slow reader bounds what is held in memory. */
 export async function drained(): Promise<void> {
   if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');

@@ -20,7 +20,7 @@ import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
 import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
-import type { Io } from '../io.ts';
+import { type Io, ownsProcess } from '../io.ts';
 import { repeated } from '../option-values.ts';
 import {
   agentArguments,
@@ -215,8 +215,10 @@ async function runUntilEnd(config: Config, options: Options, io: Io): Promise<nu
   flushCompileCache();
   const started = agent.start().then(
     () => {
-      limitYoungGeneration();
-      saveMemoryWhenIdle();
+      if (ownsProcess(io)) {
+        limitYoungGeneration();
+        saveMemoryWhenIdle();
+      }
       return ended;
     },
     (error: Error): End & { thrown: Error } => ({

@@ -7,6 +7,7 @@ import type { Act, Context } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
+import { ownsProcess } from '../io.ts';
 import { type TreeFilter, treeOf } from '../local-tree.ts';
 import { durationMs, repeated, wholeNumber } from '../option-values.ts';
 import { keepOption, waitOption } from '../pin-options.ts';
@@ -56,7 +57,7 @@ async function sync(context: Context): Promise<void> {
   if (rest !== undefined && watch !== true)
     throw new ExitError('usage', '--rest is the wait of a watch, so it needs --watch');
   // With the young generation of a short command, collections take a quarter of a sync's time.
-  limitYoungGeneration();
+  if (ownsProcess(context.io)) limitYoungGeneration();
   const list = listerOf(context, folder);
   const first = await list();
   if (gitignore === true && allowEmpty !== true && first.tree.files === 0)
