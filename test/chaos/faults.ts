@@ -201,6 +201,17 @@ export const faults: readonly Fault[] = [
   }),
 ];
 
+/** The faults of a round between distant sites. Its thin links queue as a home router does. */
+const distantFaults: readonly Fault[] = [
+  ...faults,
+  network('behind NAT', async ({ network: net }, a, b) => {
+    for (const node of [a, b]) await net.hide(node.number);
+    // The NAT forgets their connections.
+    for (const node of [a, b]) await net.forget(node.number);
+    return nothing;
+  }),
+];
+
 /** What a round tries again and again instead of whatever the seed says. */
 export interface Directed {
   readonly faults: readonly string[];
@@ -229,13 +240,13 @@ async function aim({ prng, cluster, leader }: Scene, directed: Directed): Promis
   return [{ fault, node: follower, other: leads }];
 }
 
-async function choose({ prng, cluster, leader }: Scene): Promise<Choice[]> {
+async function choose({ prng, cluster, leader, network: net }: Scene): Promise<Choice[]> {
   const count = 1 + (prng.chance(0.5) ? 1 : 0) + (prng.chance(0.25) ? 1 : 0);
   const leads = await leader();
   const taken = new Set<ChaosNode>();
   const chosen: Choice[] = [];
   for (let i = 0; i < count; i++) {
-    const fault = prng.pick(faults);
+    const fault = prng.pick(net.wire === null ? faults : distantFaults);
     const node = leads !== null && prng.chance(0.5) ? leads : prng.pick(cluster.nodes);
     const other = prng.pick(cluster.nodes.filter((each) => each !== node));
     if ((fault.exclusive && taken.has(node)) || fault.fits?.(node) === false) continue;

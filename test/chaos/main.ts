@@ -20,6 +20,7 @@ const hangSeconds = 420;
 const profiles: Readonly<Record<string, Round['lossy']>> = {
   fire: null,
   content: null,
+  distant: null,
   // What a bad radio link does: five in a hundred lost, 50 ms late, give or take 50.
   lossy: { loss: 0.05, ms: 50, jitterMs: 50 },
   awful: { loss: 0.2, ms: 200, jitterMs: 100 },
@@ -119,7 +120,7 @@ function tidyUp(dir: string, keep: boolean): void {
   if (kept.length === 0) rmSync(dir, { recursive: true, force: true });
 }
 
-type Kind = Pick<Round, 'plant' | 'directed' | 'lossy' | 'isContent'>;
+type Kind = Pick<Round, 'plant' | 'directed' | 'lossy' | 'isContent' | 'isDistant'>;
 
 interface Wanted {
   readonly seed: number;
@@ -233,7 +234,13 @@ async function main(): Promise<number> {
     endMs: performance.now() + minutes * 60_000,
     fireSeconds: numberOf('seconds', given.seconds, profile === 'content' ? minutes * 60 : 45),
     keep: given.keep,
-    kind: { plant: plant ?? null, directed: null, lossy, isContent: profile === 'content' },
+    kind: {
+      plant: plant ?? null,
+      directed: null,
+      lossy,
+      isContent: profile === 'content',
+      isDistant: profile === 'distant',
+    },
     program: null,
     wanted: null,
   };

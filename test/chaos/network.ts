@@ -27,6 +27,8 @@ export interface Network {
   thin(node: number, kilobits: number): Promise<void>;
   /** No other node can dial this one, as behind a NAT. Its own connections work. */
   hide(node: number): Promise<void>;
+  /** Resets the connections that other nodes have dialled to this one. */
+  forget(node: number): Promise<void>;
   /** null unless packets pass through the wire. */
   readonly wire: Wire | null;
   /** Every chunk between nodes is late by so much; only through proxies. */
@@ -126,6 +128,10 @@ export async function createNetwork(options: {
     },
     hide: async (node) => {
       await line(`iptables -w -A FORWARD -d ${addressOf(node)} -p tcp --syn -j DROP`);
+    },
+    forget: async (node) => {
+      const inbound = `-d ${addressOf(node)} -p tcp -m multiport --dports ${meshPort},${contentPort}`;
+      await line(`iptables -w -A FORWARD ${inbound} -j REJECT --reject-with tcp-reset`);
     },
     wire,
     delay: (ms, jitterMs) => {

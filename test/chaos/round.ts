@@ -28,6 +28,8 @@ export interface Round {
   readonly plant: Plant;
   /** The round of content-round.ts runs instead of this one. */
   readonly isContent: boolean;
+  /** The nodes are far apart, and use the timing of the preset `wan`. */
+  readonly isDistant?: boolean;
   /** The faults to try, and where; null: by the seed. */
   readonly directed: Directed | null;
   /** A network that is bad all the time instead of faults that come and go. */
@@ -59,6 +61,7 @@ const missingMsMax = 30_000;
 const contentBytes = 200_000;
 const pins = 3;
 const timing = { holdMs: 2000, voterGraceMs: 8000, repairGraceMs: 5000 };
+const wanTiming = { heartbeatMs: 300, leaseMs: 1500, electionMsMin: 1680, electionMsMax: 1900 };
 const settledMs = 60_000;
 /** A planted round goes on until there are so many lies, and at most so much longer. */
 const [liesMin, lieMsMax] = [4, 120_000];
@@ -209,14 +212,19 @@ function judge({ cluster, clients, files, findings, settledAtMs }: Judged) {
 async function worldOf(round: Round, prng: Prng) {
   const plain = round.lossy !== null || round.directed !== null;
   const names = plain ? (clusters[0] ?? []) : prng.pick(clusters);
-  const proxied = round.lossy !== null || (!plain && prng.chance(0.2));
-  const network = await createNetwork({
-    nodes: names.length,
-    through: proxied ? 'proxies' : 'router',
-  });
+  const proxied = round.lossy !== null || (!plain && !round.isDistant && prng.chance(0.2));
+  const near = proxied ? 'proxies' : 'router';
+  const through = round.isDistant ? 'wire' : near;
+  const network = await createNetwork({ nodes: names.length, through });
   const clocks = plain ? [] : [prng.pick(names)];
-  const cluster = await createCluster({ dir: round.dir, names, network, clocks, timing });
-  say(`round ${round.seed}: ${names.join(', ')}; ${proxied ? 'proxied' : 'routed'}`);
+  const cluster = await createCluster({
+    dir: round.dir,
+    names,
+    network,
+    clocks,
+    timing: { ...timing, ...(round.isDistant && wanTiming) },
+  });
+  say(`round ${round.seed}: ${names.join(', ')}; through the ${through}`);
   for (const node of cluster.nodes) cluster.start(node);
   await cluster.leader(settleMsMax);
   await addContent(cluster, cluster.nodes[0] as ChaosNode);
@@ -225,6 +233,7 @@ async function worldOf(round: Round, prng: Prng) {
     network.delay(round.lossy.ms, round.lossy.jitterMs);
     await network.loss(round.lossy.loss);
   } else if (proxied) network.delay(prng.range(1, 40), prng.range(0, 20));
+  network.wire?.distance(prng.range(40, 150), prng.pick([0, 0.01]));
   return { network, cluster };
 }
 

@@ -11,6 +11,7 @@ import { line, sh } from './shell.ts';
 export interface Wire {
   /** Sets the round trip between all nodes, and the share of packets that each direction loses. */
   distance(roundTripMs: number, loss?: number): void;
+  between(a: number, b: number, roundTripMs: number): void;
   /** Limits what a node sends; 0 lifts the limit. Its router queues packets for `queueMs`. */
   uplink(node: number, kilobits: number, queueMs?: number): void;
   close(): void;
@@ -43,6 +44,10 @@ export async function createWire(nodes: readonly WiredNode[]): Promise<Wire> {
     distance: (roundTripMs, loss = 0) => {
       for (const from of nodes.keys())
         for (const to of nodes.keys()) tell('path', from, to, roundTripMs / 2, loss);
+    },
+    between: (a, b, roundTripMs) => {
+      tell('path', a, b, roundTripMs / 2, 0);
+      tell('path', b, a, roundTripMs / 2, 0);
     },
     uplink: (node, kilobits, queueMs = 1000) => tell('uplink', node, kilobits, queueMs),
     close: () => void child.stdin.end(),
