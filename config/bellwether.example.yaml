@@ -56,6 +56,7 @@ content:
   storeBytesMax: null # most bytes of blocks on this node; null: the whole disk
   reserveBytes: 268435456 # disk space that content leaves free; more if the catalog exceeds 96 MiB
   scrubPeriodMs: 604800000 # every stored copy is read and hashed again within this time
+  # sendBytesPerSecond: 0 # cluster-wide; limits the blocks to other zones; 0: no limit
   port: 0 # port for block transfers; 0: any free port; set it behind a firewall or NAT
 
 index:

@@ -19,6 +19,7 @@ export function editPortsOf({ clock, onFailure }: Context, services: Services): 
       appliedIndex: node.stores.catalog.appliedIndex,
       leader: () => node.leadership.view().leader,
       members: () => directory.configuration().members,
+      isSendLimited: (peer) => replication.sendLimit.appliesTo(peer),
       isReachable: (peer) => peer === self || health.of(peer).state === 'alive',
       isDraining: started(services.maintenance).maintenanceState.isDraining,
       isSearchEnabled: () => services.search.current()?.isEnabled ?? false,

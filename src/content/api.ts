@@ -126,6 +126,13 @@ export interface Provider {
   readonly tls?: boolean | undefined;
 }
 
+export interface SendSettings {
+  /** null: no limit. */
+  readonly bytesPerSecond: number | null;
+  /** The content hosts in other zones. */
+  readonly hosts: readonly string[];
+}
+
 export type PinState = 'queued' | 'fetching' | 'pinned' | 'failed' | 'unavailable';
 
 export interface PinStatus {
@@ -184,9 +191,11 @@ export interface Damage {
   readonly detail: string;
 }
 
-/** Conditions that lower the node's health for as long as they last. They are not logged. */
+/** Conditions that the node's health and status show while they last. They are not logged. */
 export type ConditionEvent =
   | { readonly type: 'content-silent'; readonly hosts: readonly string[] }
+  /** The bytes a second that pass the send limit. */
+  | { readonly type: 'content-sending'; readonly bytesPerSecond: number }
   | { readonly type: 'content-collecting'; readonly isCollecting: boolean }
   /** The last error of a store that fails every write; null once it no longer does. */
   | { readonly type: 'content-unwritable'; readonly error: string | null }
@@ -295,6 +304,8 @@ export interface PlainOperations {
    * user's unpinned blocks, so it needs `inUsersKubo`.
    */
   reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
+  /** Counts bytes that go to this host by another way, and resolves when the send limit allows. */
+  takeSendTurn(host: string, bytes: number): Promise<void>;
   /** `isRoomUnknown`: kubo is down or not measured yet, and `bytesFree` is 0 for that reason. */
   usage(): { bytesStored: number; bytesFree: number; blocks: number; isRoomUnknown?: boolean };
 }
@@ -312,6 +323,7 @@ export interface ContentEngine extends Remote<PlainOperations> {
   /** This node's content host, as other nodes dial it. */
   provider(): Provider;
   setProviders(providers: readonly Provider[]): void;
+  setSendLimit(settings: SendSettings): void;
   /** Resolves once new connections use these keys. They survive a restart of the engine. */
   setNetworkKeys(keys: NetworkKeys): Promise<void>;
   /** Imports as UnixFS by streaming and pins the root here once every block is fsynced. */

@@ -200,6 +200,7 @@ export async function openContentService(
   let unrepaired: string | null = null;
   let unwritable: string | null = null;
   let hasRehashed = false;
+  let sending = 0;
 
   function signalChanges(): void {
     if (hasRehashed) onBackend({ type: 'content-rehashed' });
@@ -210,6 +211,9 @@ export async function openContentService(
     const error = writes.failure();
     if (error !== unwritable) onBackend({ type: 'content-unwritable', error });
     unwritable = error;
+    const bytesPerSecond = host.limit.rate();
+    if (bytesPerSecond !== sending) onBackend({ type: 'content-sending', bytesPerSecond });
+    sending = bytesPerSecond;
   }
 
   // An error ends the thread, and the next thread opens what is on the disk then.
@@ -317,6 +321,8 @@ export async function openContentService(
       host.setMembers(providers);
       if (exchange.setProviders(providers)) runner.hurry();
     },
+    setSendLimit: host.limit.set,
+    takeSendTurn: (to, bytes) => host.limit.throttleOf(to).turn(bytes),
     setNetworkKeys: (next) => {
       keys = next;
     },
@@ -341,7 +347,8 @@ export async function openContentService(
     pinsOf: (cids) =>
       cids.flatMap((cid) => {
         const row = table.find(cid);
-        return row === null ? [] : [statusOf(row)];
+        if (row === null) return [];
+        return { ...statusOf(row), ...(row.state !== 'pinned' && runner.progressOf(row.cid)) };
       }),
     looseRoots: collector.looseRoots,
     abandoned: (cids) =>

@@ -13,6 +13,7 @@ import type {
   PeekedFile,
   PlainOperations,
   Provider,
+  SendSettings,
   SortedPage,
 } from './api.ts';
 import type { OnPage } from './formats/list-tree.ts';
@@ -31,6 +32,7 @@ export interface ByteStreams {
 export interface ContentService extends PlainOperations, ByteStreams, Adds {
   provider(): Provider;
   setProviders(providers: readonly Provider[]): void;
+  setSendLimit(settings: SendSettings): void;
   /** Applies to new connections. */
   setNetworkKeys(keys: NetworkKeys): void;
   setKubo(link: KuboLink): void;

@@ -57,7 +57,10 @@ export interface Upload {
   readonly id: string;
   readonly name: string;
   readonly cid: CidText;
+  /** It gets this time again and again, for as long as a holder's copy advances. */
   readonly withinMs: Ms;
+  /** This node keeps it on a lease, although it may be no holder. */
+  readonly isLeasedHere?: boolean;
 }
 
 export interface EditServices {
@@ -84,6 +87,8 @@ export interface EditView {
   readonly members: () => readonly Pick<Certificate, 'peerId' | 'name' | 'role'>[];
   /** False if the member is suspected or has failed. It may answer all the same. */
   readonly isReachable: (peer: PeerId) => boolean;
+  /** Whether blocks to this member wait for the send limit. @default false */
+  readonly isSendLimited?: (peer: PeerId) => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly copiesDefault: () => Copies;
   readonly isSearchEnabled: () => boolean;

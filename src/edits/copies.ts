@@ -39,6 +39,8 @@ interface Link {
   /** The DAG that the holder is working on. */
   storing: CidText | null;
   askedMs: Ms;
+  /** What the holder has of a DAG that it is fetching, and when that last grew; otherwise null. */
+  fetched: { readonly bytes: number; readonly grownMs: Ms } | null;
   next: Offer | null;
   /** The blocks that the holder has not been sent, the oldest first. */
   unsent: Blocks;
@@ -72,6 +74,8 @@ export interface Copying {
   inUse(stream: string): Set<CidText>;
   /** Whether the holder has stored the last DAG of the stream that it was sent. */
   isInStep(stream: string, peer: PeerId): boolean;
+  /** Whether a holder is still fetching, and has got further since that time. */
+  hasAdvanced(stream: string, sinceMs: Ms): boolean;
   /** Sends no further request of the stream. Returns the holders that have had one. */
   close(stream: string): PeerId[];
 }
@@ -143,6 +147,12 @@ export function createCopying(context: EditContext): Copying {
     return stream;
   }
 
+  function noteProgress(link: Link, answer: Outcome<CopyStatus>): void {
+    if (!answer.ok || !isComing(answer)) link.fetched = null;
+    else if (answer.value.bytesDone > (link.fetched?.bytes ?? 0))
+      link.fetched = { bytes: answer.value.bytesDone, grownMs: runtime.nowMs() };
+  }
+
   function* send(stream: Stream, to: PeerId, link: Link, offer: Offer): Procedure {
     const unsent = link.unsent.splice(0);
     while (!stream.isClosed) {
@@ -154,6 +164,7 @@ export function createCopying(context: EditContext): Copying {
       const answer = yield* attempt(runtime.call('prepare', { to, request, timeoutMs }));
       if (more && answer.ok) continue;
       offer.answers.set(to, answer);
+      noteProgress(link, answer);
       if (isWhole(answer)) stream.inStep.add(to);
       else stream.inStep.delete(to);
       offer.onAnswer();
@@ -171,7 +182,13 @@ export function createCopying(context: EditContext): Copying {
   }
 
   function ask(stream: Stream, to: PeerId, offer: Offer): void {
-    const link = stream.links.get(to) ?? { storing: null, askedMs: 0, next: null, unsent: [] };
+    const link = stream.links.get(to) ?? {
+      storing: null,
+      askedMs: 0,
+      fetched: null,
+      next: null,
+      unsent: [],
+    };
     stream.links.set(to, link);
     link.next = offer;
     link.unsent = [...newestOf(link.unsent), ...offer.request.blocks];
@@ -221,7 +238,9 @@ export function createCopying(context: EditContext): Copying {
       const answer = answers.get(peer);
       if (isWhole(answer) || hasFailed(answer)) return isWhole(answer);
       const silentForMs = runtime.nowMs() - (stream.links.get(peer)?.askedMs ?? 0);
-      return context.isReachable(peer) && silentForMs < silentMs;
+      // A spare would only lengthen the queue of the send limit.
+      const isPatient = silentForMs < silentMs || context.isSendLimited?.(peer) === true;
+      return context.isReachable(peer) && isPatient;
     }
 
     for (const peer of [...holders.chosen, ...holders.leaving]) add(peer);
@@ -247,6 +266,10 @@ export function createCopying(context: EditContext): Copying {
     inUse: (id) =>
       new Set([...(streams.get(id)?.links.values() ?? [])].flatMap(({ storing }) => storing ?? [])),
     isInStep: (id, peer) => streams.get(id)?.inStep.has(peer) ?? false,
+    hasAdvanced: (id, sinceMs) =>
+      [...(streams.get(id)?.links.values() ?? [])].some(
+        ({ fetched }) => fetched !== null && fetched.grownMs > sinceMs,
+      ),
     close: (id) => {
       const stream = streams.get(id);
       streams.delete(id);

@@ -24,8 +24,8 @@ export function createUploads(context: EditContext, copying: Copying): Uploads {
   const { runtime, query, self } = context;
   const running = new Map<string, CidText>();
 
-  function* spread({ id, name, cid, withinMs }: Upload): Procedure<null> {
-    const deadlineMs = runtime.nowMs() + withinMs;
+  function* spread({ id, name, cid, withinMs, isLeasedHere }: Upload): Procedure<null> {
+    let deadlineMs = runtime.nowMs() + withinMs;
     const goesOn = (): boolean => running.has(id) && runtime.nowMs() < deadlineMs;
     const request = { cid, blocks: [], wantedBy: { upload: id, forMs: withinMs + uploadMarginMs } };
     let earlier: Refusal | null = null;
@@ -41,6 +41,12 @@ export function createUploads(context: EditContext, copying: Copying): Uploads {
       const refusal: Refusal = (isCut && earlier) || gathered.refusal;
       const { code, message } = refusal;
       earlier = refusal;
+      if (!goesOn() && running.has(id) && copying.hasAdvanced(id, deadlineMs - withinMs)) {
+        deadlineMs = runtime.nowMs() + withinMs;
+        // The next round renews the holders' leases.
+        if (isLeasedHere)
+          yield* runtime.call('prepare', { to: self, request, timeoutMs: withinMs });
+      }
       if (gathered.isFinal || !goesOn()) throw new AgentError(errorCodeOf(code), message);
       yield* runtime.sleep(Math.min(retryMs, deadlineMs - runtime.nowMs()));
     }

@@ -19,6 +19,7 @@ import type { WaitForCopies } from './copy-waits.ts';
 import type { StopImpact } from './leader/api.ts';
 import type { PinReport } from './pin-reports.ts';
 import type { Rules } from './rules.ts';
+import type { NodeSendLimit } from './send-limit.ts';
 import type { StoreConditions } from './store-conditions.ts';
 import type { Task } from './tasks.ts';
 import type { Upkeep } from './upkeep.ts';
@@ -58,6 +59,7 @@ export interface Replication {
   finishAdds(): Promise<number>;
   /** For the status document; null until the leader has sent a summary. */
   summary(): ReplicationSummary | null;
+  readonly sendLimit: Pick<NodeSendLimit, 'appliesTo' | 'turn'>;
   /** Where this node's content host listens; null while it doesn't run. */
   provider(): Provider | null;
   /** This node should hold content, and its engine does not run. */

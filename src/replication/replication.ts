@@ -31,9 +31,10 @@ import { createPinReports } from './pin-reports.ts';
 import { isStoring } from './plan/observed.ts';
 import { createUploadRelay } from './relay/relay.ts';
 import { createRules } from './rules.ts';
+import { createNodeSendLimit } from './send-limit.ts';
 import { createSizeRecorder } from './size-recorder.ts';
 import { createStoreConditions } from './store-conditions.ts';
-import { createTakerList } from './taker-list.ts';
+import { createTakerList, type TakerListDeps } from './taker-list.ts';
 import { createTasks } from './tasks.ts';
 import { createUpkeep } from './upkeep.ts';
 
@@ -73,6 +74,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
   const query = createCachedQuery(node.stores.catalog);
   const conditions = createStoreConditions(directory);
   const engine = withFetchSpans(createNodeEngine({ ...deps, onKubo }, onEngine));
+  const sendLimit = createNodeSendLimit(deps, engine);
   const tasks = createTasks(wallMs);
   const leaderSummary = createLeaderSummary(
     () => clock.now().monoMs,
@@ -127,6 +129,13 @@ export function createReplication(deps: ReplicationDeps): Replication {
     bytesFree: () => holder.usage()?.bytesFree ?? null,
     prepare: (request) => holder.request('prepare', request),
   });
+  const takerSource: TakerListDeps = {
+    askLeader: requests.takers,
+    isDraining: deps.isDraining,
+    isAlive: (peer) => peer === self || deps.health.of(peer).state === 'alive',
+    roundTripMs: () =>
+      mesh.links().find(({ peerId }) => peerId === leadership.view().leader)?.rttMs ?? 0,
+  };
   const adding = createAdding({
     engine,
     tasks,
@@ -135,9 +144,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
     wallMs,
     propose,
     place: createAddPlacer({
+      ...takerSource,
       self,
-      askLeader: requests.takers,
-      isDraining: deps.isDraining,
       members: rules.members,
       predecessorOf: async (name) =>
         (await query('pins.predecessors', { pins: [{ name }] }))[0] ?? null,
@@ -181,6 +189,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
   });
 
   function updateProviders(): void {
+    sendLimit.update();
     engine.setProviders(directory.providers((peer) => node.trust.judge(peer).refusal === null));
   }
 
@@ -203,7 +212,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     conditions.note(event);
     noteRestart(event);
     if (event.type === 'content-silent' || event.type === 'content-collecting') return;
-    if (event.type === 'content-unwritable') return;
+    if (event.type === 'content-unwritable' || event.type === 'content-sending') return;
     if (event.type === 'content-abandoned') holder.post({ type: 'blocks-abandoned' });
     else if (event.type === 'content-rehashed') holder.post({ type: 'rehash-advanced' });
     else if (event.type !== 'content-unrepaired') deps.onEngine(event);
@@ -239,6 +248,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     peerRows.start();
     sizes.start();
     rules.start();
+    sendLimit.start();
     if (first.status === 'rejected') throw first.reason;
   }
 
@@ -274,8 +284,11 @@ export function createReplication(deps: ReplicationDeps): Replication {
       : leaderSummary.now();
     const usage = holder.usage();
     if (counts === null || usage === null) return null;
+    const limit = config.content.sendBytesPerSecond;
+    const sending = { bytesPerSecond: conditions.now().sending, limitBytesPerSecond: limit };
     return {
       ...counts,
+      ...(limit > 0 && { sending }),
       checking: counts.checking ?? null,
       unknown: (counts.unknown ?? []).map((one) => ({
         node: directory.nameOf(one.peerId),
@@ -295,6 +308,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     },
     stop: async () => {
       leader.stop();
+      sendLimit.stop();
       await Promise.all([peerRows.stop(), sizes.stop(), rules.stop(), holder.stop()]);
       await engine.stop();
       restart?.resolve();
@@ -309,9 +323,10 @@ export function createReplication(deps: ReplicationDeps): Replication {
     add: (entries, options, plan) => started().then(() => adding.add(entries, options, plan)),
     addCar: (car, options, plan) => started().then(() => adding.addCar(car, options, plan)),
     waitForCopies: createCopyWaits(requests.copies, deps.paused),
-    takers: createTakerList({ askLeader: requests.takers, isDraining: deps.isDraining }),
+    takers: createTakerList(takerSource),
     prepare: (request) => started().then(() => holder.request('prepare', request)),
     endUpload: (upload) => holder.request('endUpload', upload),
+    sendLimit,
     taggedMembers: rules.members,
     upkeep: upkeep.ask,
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),

@@ -1,4 +1,4 @@
-/** Keeps what the content thread has said about its own condition, for the health score. */
+/** Keeps what the content thread has said about its own condition, for health and status. */
 import type { PeerId } from '../base/brand.ts';
 import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import type { Directory } from '../node/replica/peer-directory.ts';
@@ -12,6 +12,8 @@ export interface StoreConditions {
   readonly unrepaired: string | null;
   /** The last error of a store that fails every write. */
   readonly unwritable: string | null;
+  /** The bytes a second that pass the send limit. */
+  readonly sending: number;
   /** Why the engine has ended or did not start; null while it runs. */
   readonly deathCause: string | null;
 }
@@ -22,6 +24,7 @@ export function createStoreConditions(directory: Directory): {
 } {
   let hosts: readonly string[] = [];
   let isCollecting = false;
+  let sending = 0;
   let unrepaired: string | null = null;
   let unwritable: string | null = null;
   let deathCause: string | null = null;
@@ -33,6 +36,7 @@ export function createStoreConditions(directory: Directory): {
     note: (event) => {
       if (event.type === 'content-silent') hosts = event.hosts;
       if (event.type === 'content-collecting') isCollecting = event.isCollecting;
+      if (event.type === 'content-sending') sending = event.bytesPerSecond;
       if (event.type === 'content-unrepaired') unrepaired = event.defect;
       if (event.type === 'content-unwritable') unwritable = event.error;
       if (event.type === 'content-restarted') deathCause = null;
@@ -41,12 +45,13 @@ export function createStoreConditions(directory: Directory): {
       unrepaired = null;
       unwritable = null;
       hosts = [];
+      sending = 0;
       isCollecting = false;
     },
     now: () => {
       const members = directory.configuration().members.map(({ peerId }) => peerId);
       const silentPeers = hosts.length === 0 ? [] : members.filter(isSilent);
-      return { silentPeers, isCollecting, unrepaired, unwritable, deathCause };
+      return { silentPeers, isCollecting, unrepaired, unwritable, sending, deathCause };
     },
   };
 }

@@ -5,7 +5,10 @@ import type { TakersAnswer } from '../wire/node-message.ts';
 
 /** A list is used for this long, and renewed in the background after half of that. */
 const listLastsMs: Ms = 1000;
-/** A caller goes on without a list if the leader does not answer within this time. */
+/** From this distance to the leader on, a question costs an add more than an older list does. */
+const farMs: Ms = 50;
+const farListLastsMs: Ms = 60_000;
+/** A caller goes on without a list if the leader's answer is this late. */
 const patienceMs: Ms = 100;
 const noTakers: TakersAnswer = { term: 0, takers: [] };
 
@@ -14,14 +17,19 @@ export interface TakerListDeps {
   readonly askLeader: () => Promise<TakersAnswer | null>;
   /** Reads the local catalog, which may be newer than the leader's list. */
   readonly isDraining: (peer: PeerId) => boolean;
+  /** Asked only about the nodes of an older list. */
+  readonly isAlive: (peer: PeerId) => boolean;
+  /** The round trip to the leader; 0 if it is unknown. */
+  readonly roundTripMs: () => Ms;
 }
 
 export function createTakerList(
-  { askLeader, isDraining }: TakerListDeps,
+  { askLeader, isDraining, isAlive, roundTripMs }: TakerListDeps,
   onRenewed: (list: TakersAnswer) => void = () => undefined,
 ): () => Promise<TakersAnswer> {
   let list = noTakers;
   let listedMs: Ms = -Infinity;
+  let distanceMs: Ms = 0;
   /** Resolves with the answer, or when patience ends. */
   let renewal: Promise<unknown> | null = null;
 
@@ -34,10 +42,15 @@ export function createTakerList(
 
   return async () => {
     const ageMs = (): Ms => performance.now() - listedMs;
-    if (ageMs() >= listLastsMs / 2)
-      renewal ??= Promise.race([renew(), sleep(patienceMs, undefined, { ref: false })]);
-    if (ageMs() >= listLastsMs) await renewal;
-    if (ageMs() >= listLastsMs) return noTakers;
-    return { term: list.term, takers: list.takers.filter(({ peer }) => !isDraining(peer)) };
+    if (ageMs() >= listLastsMs / 2 && renewal === null) {
+      distanceMs = roundTripMs();
+      renewal = Promise.race([renew(), sleep(patienceMs + distanceMs, undefined, { ref: false })]);
+    }
+    const lastsMs = distanceMs >= farMs && list.takers.length > 0 ? farListLastsMs : listLastsMs;
+    if (ageMs() >= lastsMs) await renewal;
+    if (ageMs() >= lastsMs) return noTakers;
+    const isFresh = ageMs() < listLastsMs;
+    const takes = (peer: PeerId): boolean => !isDraining(peer) && (isFresh || isAlive(peer));
+    return { term: list.term, takers: list.takers.filter(({ peer }) => takes(peer)) };
   };
 }

@@ -53,7 +53,7 @@ export const within = <T>(ms: Ms, what: string, promise: Promise<T>): Promise<T>
   withDeadline(Math.max(0, ms), what, () => promise);
 
 /** The same for a caller that goes on in any case: it resolves when the time is up. */
-export async function atMost(ms: Ms, done: Promise<void>): Promise<void> {
+export async function atMost(ms: Ms, done: Promise<unknown>): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const timer = setTimeout(resolve, ms);
   await Promise.race([done, promise]).finally(() => clearTimeout(timer));

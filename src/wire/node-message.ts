@@ -185,6 +185,8 @@ const summarySchema = z.object({
   /** Pins that keep a copy outside their rule, because too few nodes match it. Absent if none. */
   outsideRule: z.int().min(0).optional(),
   fetching: z.int().min(0),
+  /** What the copies that are being fetched still lack. Absent if nothing. */
+  bytesWaiting: z.number().min(0).optional(),
   failed: z.int().min(0),
   /** Storing members whose copies are all unknown; `overdue` once they count as lost. */
   unknown: z

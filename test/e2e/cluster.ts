@@ -125,6 +125,8 @@ export interface ClusterOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** What else stands in a node's configuration. */
   readonly configOf?: (name: string) => Readonly<Record<string, unknown>>;
+  /** The zone in a node's certificate. @default default */
+  readonly zoneOf?: (name: string) => string;
   /** @default debug */
   readonly logLevel?: string;
   /** Another program for a node; asked at each start. */
@@ -226,6 +228,7 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
       name,
       role,
       data,
+      zone: options.zoneOf?.(name),
       mesh: `/ip4/${place.host}/tcp/${place.meshPort}`,
     }));
   if (certified.length > 0) await bootstrapMembers(certified, Date.now());

@@ -13,3 +13,12 @@ test('a large write to followers of release 0.4.0 costs no election', (context) 
   const olderProgram = programOfCommit(releasedCommits['0.4.0']);
   return runInLab(context, 'largeWrite', { roundTripMs: 150, kilobits: 2000, olderProgram });
 });
+
+test('100 adds behind NAT get their two copies', (context) =>
+  runInLab(context, 'behindNat', { adds: 100 }));
+
+test('a large put succeeds under the send limit, and no repair begins', (context) =>
+  runInLab(context, 'sendLimit', { megabytes: 8 }));
+
+test('adds with wait far from the leader get their copies', (context) =>
+  runInLab(context, 'farAdd', { adds: 10 }));

@@ -2,9 +2,11 @@
  * Runs one scenario, given by its name and its argument as JSON. It changes interfaces and routes,
  * so it must run in namespaces of its own (run.ts). Ends with 0 if the agents cope.
  */
+import { farAdd } from './far-add.ts';
+import { behindNat, sendLimit } from './home.ts';
 import { largeWrite } from './large-write.ts';
 
-const scenarios = { largeWrite };
+const scenarios = { largeWrite, behindNat, sendLimit, farAdd };
 export type Scenarios = typeof scenarios;
 
 const [name, argument = 'null'] = process.argv.slice(2);

@@ -32,7 +32,8 @@ export async function withSites(
   const cluster = await createCluster({
     ...options,
     dir,
-    configOf: (name) => ({ timing: { preset }, zone: `site-${name}`, ...configOf?.(name) }),
+    zoneOf: (name) => `site-${name}`,
+    configOf: (name) => ({ timing: { preset }, ...configOf?.(name) }),
     places: names.map((name, node) => ({
       host: network.address(node),
       httpPort,
@@ -53,9 +54,4 @@ export async function withSites(
     await cluster.stop();
     network.close();
   }
-}
-
-/** The status of a node, which beyond loopback needs the token. */
-export async function statusOf<Page>({ ask }: Sites, name: string): Promise<Page> {
-  return (await ask(name, '/status')).json() as Promise<Page>;
 }

@@ -15,6 +15,17 @@ import { degradedText, incidentsText } from '../incident-text.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
 import { fieldsText, wrapped } from '../terminal.ts';
 
+type Copies = NonNullable<Status['replication']>;
+
+/** The time holds if this node has to send all that waits. Other holders can only shorten it. */
+function sendingText(sending: NonNullable<Copies['sending']>, { bytesWaiting }: Copies): string {
+  const { bytesPerSecond, limitBytesPerSecond: limit } = sending;
+  const rate = `${sizeOf(bytesPerSecond)}/s to other zones, limit ${sizeOf(limit)}/s`;
+  if (bytesWaiting === undefined || bytesPerSecond === 0) return rate;
+  const time = ageOf((bytesWaiting / limit) * 1000);
+  return `${rate}; copies wait for ${sizeOf(bytesWaiting)}, which takes ${time} at the limit`;
+}
+
 /** A member or a former one, of which less is known. */
 type MemberRow = (Member | DepartedMember) &
   Partial<Omit<Member, 'state'>> & { readonly departed?: true };
@@ -137,6 +148,7 @@ function statusText(page: Status): string {
     const short = `under-replicated ${underReplicated}${checking}`;
     lines.push(['pins', `${pins}, ${short}`]);
     lines.push(['copies', `fetching ${fetching}, failed ${failed}`]);
+    if (replication.sending) lines.push(['sending', sendingText(replication.sending, replication)]);
     const moving = replication.rebalance && rebalanceText(replication.rebalance);
     if (moving) lines.push(['balance', moving]);
     lines.push(['store', `${sizeOf(bytesStored)}, free ${sizeOf(bytesFree)}`]);

@@ -2726,6 +2726,13 @@ export interface Replication {
   /** Pins whose rule too few nodes match; absent if none */
   outsideRule?: number;
   fetching: number;
+  /** What those copies still lack; absent if nothing */
+  bytesWaiting?: number;
+  /** This node's blocks to other zones; absent without content.sendBytesPerSecond */
+  sending?: {
+    bytesPerSecond: number;
+    limitBytesPerSecond: number;
+  };
   failed: number;
   /** Storing members whose copies do not count; overdue ones are repaired like a loss */
   unknown?: {

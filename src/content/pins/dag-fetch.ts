@@ -102,7 +102,8 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   let failure: { readonly error: unknown } | null = null;
 
   function fetchBlock({ cid, bytes }: DagLink): Promise<Uint8Array> {
-    return exchange.fetch(options.session, cid, { bytesHint: bytes, isRead: false, signal });
+    const how = { bytesHint: bytes, isRead: false, signal, onQueued: guard.moved };
+    return exchange.fetch(options.session, cid, how);
   }
 
   async function fetchEarly(link: DagLink): Promise<Uint8Array> {

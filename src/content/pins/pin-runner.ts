@@ -67,6 +67,8 @@ export interface PinRunner {
   exclusively<T>(cid: CidText, work: () => Promise<T>): Promise<T>;
   /** Retries unavailable pins soon, for example because a provider appeared. */
   hurry(): void;
+  /** How far a running fetch has got. The table has that only when the attempt ends. */
+  progressOf(cid: CidText): FetchProgress | undefined;
   kick(): void;
   stop(): Promise<void>;
 }
@@ -350,6 +352,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       table.hurry(wallMs(), hurrySpreadMs);
       kick();
     },
+    progressOf: (cid) => jobs.get(cid)?.progress,
     kick,
     stop: async () => {
       stopped = true;

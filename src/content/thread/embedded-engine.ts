@@ -6,6 +6,7 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { type Backoff, backoffMs } from '../../base/backoff.ts';
@@ -22,6 +23,7 @@ import type {
   Listing,
   PinStatus,
   Provider,
+  SendSettings,
   StoredItem,
   StoreSignal,
 } from '../api.ts';
@@ -59,6 +61,7 @@ const forwardedNames = [
   'verify',
   'beginPass',
   'reclaim',
+  'takeSendTurn',
   'usage',
 ] as const;
 
@@ -133,6 +136,7 @@ export function createEmbeddedEngine(
   let ready: Promise<void> | null = null;
   let provider: Provider | null = null;
   let providers: readonly Provider[] = [];
+  let sendLimit: SendSettings = { bytesPerSecond: null, hosts: [] };
   let { networkKey, kubo, format = 4 } = options;
   let sentFormat: StoreFormat | null = null;
   let turn: Promise<void> | null = null;
@@ -241,6 +245,7 @@ export function createEmbeddedEngine(
     });
     sendFormat();
     if (kubo !== undefined) await call('setKubo', [kubo.link]);
+    if (sendLimit.bytesPerSecond !== null) await call('setSendLimit', [sendLimit]);
     if (providers.length > 0) await call('setProviders', [providers]);
   }
 
@@ -377,6 +382,12 @@ export function createEmbeddedEngine(
         const error = errorText(thrown);
         deps.report({ type: 'content-refused', error });
       });
+    },
+    setSendLimit: (settings) => {
+      if (isDeepStrictEqual(settings, sendLimit)) return;
+      sendLimit = settings;
+      // A thread that is not up gets the limit when it is.
+      call('setSendLimit', [settings]).catch(() => undefined);
     },
     setNetworkKeys: async (keys) => {
       networkKey = keys;

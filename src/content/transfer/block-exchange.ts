@@ -46,6 +46,8 @@ export interface FetchOptions {
   /** True if a reader waits for the block. Reads and replication fetches alternate. */
   readonly isRead: boolean;
   readonly signal: AbortSignal;
+  /** Called now and then while the want waits for its turn, and other blocks arrive. */
+  readonly onQueued?: (() => void) | undefined;
 }
 
 export interface BlockExchange {
@@ -70,6 +72,7 @@ interface BlockWant {
   readonly session: FetchSession;
   readonly tried: Set<string>;
   readonly waiters: Waiters<Uint8Array>;
+  readonly onQueued: FetchOptions['onQueued'];
   peer: string | null;
   askedMs: Ms;
 }
@@ -104,6 +107,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
    * The expected size of a single block. It follows a larger block at once, a smaller one slowly.
    */
   let singleBytes = blockBytesGuess;
+  let hasReceived = false;
   const timer = setInterval(tick, tickMs);
   timer.unref();
   const keeping = setInterval(links.keepLinked, keepLinkedMs);
@@ -221,6 +225,8 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
         state.unwantedBytes > unwantedBytesMax;
       if (state.wants.size > 0 && isStalled) dropPeer(peer);
     }
+    if (hasReceived) for (const want of waiting.interleaved()) want.onQueued?.();
+    hasReceived = false;
     lookups.check();
     outbox.flush();
     pump();
@@ -246,6 +252,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
         return;
       }
       expectAnswer(stateOf(from));
+      hasReceived = true;
       if (want.isSingle) singleBytes = Math.max(bytes.length, singleBytesMin, singleBytes * 0.9);
       if (want.peer === from) resizeWindow(stateOf(from), want);
       finish(want);
@@ -284,7 +291,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   };
 
   function begin(session: FetchSession, cid: CID, options: FetchOptions): BlockWant {
-    const { bytesHint, isRead } = options;
+    const { bytesHint, isRead, onQueued } = options;
     const key = blockKey(cid);
     const guess = cid.code === rawCode ? blockBytesGuess : nodeBytesGuess;
     const bytes = Math.min(
@@ -303,6 +310,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       session,
       tried,
       waiters,
+      onQueued,
       peer: null,
       askedMs: 0,
     };

@@ -20,13 +20,15 @@ import {
   type PortOptions,
   remoteAddressOf,
 } from './content-port.ts';
+import { createSendLimit, type SendLimit } from './send-limit.ts';
 import { createTlsTransport, type TlsTransport } from './tls/tls-transport.ts';
 import type { BlockRequests, Transport, TransportDeps } from './transport.ts';
 
 export interface ContentHost
-  extends Pick<TlsTransport, 'dial' | 'connected' | 'send' | 'push' | 'stop'> {
+  extends Pick<TlsTransport, 'dial' | 'connected' | 'isIndirect' | 'send' | 'push' | 'stop'> {
   readonly peerId: string;
   readonly requests: BlockRequests;
+  readonly limit: SendLimit;
   start(serving: Pick<TransportDeps, 'handlers' | 'onRequest' | 'onPush'>): Promise<void>;
   addresses(): string[];
   /** Sets the content hosts of certified members and disconnects all other peers. */
@@ -72,6 +74,7 @@ export function createContentHost(
 ): ContentHost {
   const peerId = peerIdFromPrivateKey(options.privateKey).toString();
   const admission = createAdmission();
+  const limit = createSendLimit();
   /** TLS first, then bitswap if it has been loaded. */
   const transports: Transport[] = [];
   let started: {
@@ -125,12 +128,13 @@ export function createContentHost(
 
   return {
     peerId,
+    limit,
     requests: {
       peers: () => transports.flatMap((transport) => transport.peers()),
       ask: async (peer, request, signal) => linkTo(peer).ask(peer, request, signal),
     },
     start: async (serving) => {
-      const shared = { ...deps, ...options, ...serving, admission, watch };
+      const shared = { ...deps, ...options, ...serving, admission, watch, limit };
       const transport = createTlsTransport(shared);
       transports.push(transport);
       started = { shared, tls: transport, port: await openContentPort(options, onConnection) };
@@ -159,6 +163,7 @@ export function createContentHost(
       await transport.dial(peer, addresses, timeoutMs);
     },
     connected: (peer) => transports.some((transport) => transport.connected(peer)),
+    isIndirect: (peer) => started?.tls.isIndirect(peer) ?? false,
     push: (...block) => tls().push(...block),
     send: async (peer, wants) => linkTo(peer).send(peer, wants),
   };

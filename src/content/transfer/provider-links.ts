@@ -53,6 +53,7 @@ export interface LinkDeps {
     readonly peerId: string;
     addresses(): readonly string[];
     connected(peerId: string): boolean;
+    isIndirect(peerId: string): boolean;
     dial(peerId: string, addresses: readonly string[], timeoutMs: Ms): Promise<void>;
   };
   readonly monoMs: () => Ms;
@@ -112,7 +113,9 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   function connect(peerId: string, reachMin: number = reaches.privateNetwork): void {
     const link = links.get(peerId);
     if (link === undefined || link.dialing || link.reach < reachMin) return;
-    if (deps.host.connected(peerId) || link.notBeforeMs > deps.monoMs()) return;
+    // A direct link replaces one through another member.
+    const isLinked = deps.host.connected(peerId) && !deps.host.isIndirect(peerId);
+    if (isLinked || link.notBeforeMs > deps.monoMs()) return;
     link.dialing = true;
     void dial(peerId, link);
   }
@@ -132,7 +135,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
     const head = `${plural(links.size, 'provider')} known, ${links.size - away.length} connected`;
     const hint =
       away.length === links.size
-        ? '; check that content.port is set and reachable on the providers'
+        ? '; check that content.port is set and reachable on the providers, also through their NAT'
         : '';
     return why === null ? head : `${head}; last dial: ${why}${hint}`;
   }
@@ -140,7 +143,8 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   return {
     set,
     connected: () => [...links.keys()].filter((peerId) => deps.host.connected(peerId)),
-    isDialing: () => [...links.values()].some((link) => link.dialing),
+    isDialing: () =>
+      [...links].some(([peerId, link]) => link.dialing && !deps.host.connected(peerId)),
     connect: (peerId) => connect(peerId),
     connectAll: () => connectAll(),
     keepLinked,

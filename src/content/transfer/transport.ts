@@ -8,6 +8,7 @@ import type { NetworkKeys } from '../../wire/network-key.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { Admission } from './admission.ts';
+import type { SendLimit } from './send-limit.ts';
 
 export type ServedBlocks = Pick<BlockStore, 'bytesOf' | 'get'>;
 
@@ -72,6 +73,7 @@ export interface TransportDeps {
   readonly networkKeys: () => NetworkKeys;
   readonly admission: Admission;
   readonly watch: Pick<SilenceWatch, 'add'>;
+  readonly limit: SendLimit;
   readonly store: ServedBlocks;
   readonly handlers: HostHandlers;
   /** null if this node answers no requests. */

@@ -18,6 +18,7 @@ export const clusterWideKeys: readonly string[] = [
   'replication.max',
   'replication.repairBytesPerSecond',
   'replication.rebalance',
+  'content.sendBytesPerSecond',
   'timing.repairGraceMs',
   'timing.voterGraceMs',
   ...ruleNames.flatMap((rule) =>
@@ -91,8 +92,8 @@ function placeOf(config: Config, key: string): [Section, string] {
 
 export interface LiveConfig {
   /**
-   * Its `timing`, `replication` and `alerts` sections change in place, so read a cluster-wide
-   * setting each time that it is needed.
+   * Its `timing`, `replication`, `content` and `alerts` sections change in place, so read a
+   * cluster-wide setting each time that it is needed.
    */
   readonly config: Config;
   /** Ignores keys and values that this release does not know. */
@@ -100,8 +101,8 @@ export interface LiveConfig {
 }
 
 export function createLiveConfig(own: Config): LiveConfig {
-  const { timing, replication, alerts } = own;
-  const config: Config = { ...own, ...structuredClone({ timing, replication, alerts }) };
+  const { timing, replication, content, alerts } = own;
+  const config: Config = { ...own, ...structuredClone({ timing, replication, content, alerts }) };
   const set = (key: string, value: unknown): void => {
     const [section, name] = placeOf(config, key);
     section[name] = value;

@@ -80,6 +80,9 @@ const timingSchema = z.strictObject({
   repairGraceMs: ms.optional(),
 });
 
+/** Below this rate, a few members that fetch at once would each wait minutes for one block. */
+const sendRateMin = 50_000;
+
 const contentSchema = z.strictObject({
   /** Where this node stores its copies. @default the last `--engine`, else embedded */
   engine: z.enum(engines, { error: `must be one of ${engines.join(', ')}` }).optional(),
@@ -94,6 +97,14 @@ const contentSchema = z.strictObject({
   reserveBytes: z.int().min(0).optional(),
   /** Every stored copy is read and hashed again within this time. @default 604800000 */
   scrubPeriodMs: z.int().min(1000).optional(),
+  /** Limits the blocks that this node sends to other zones; 0: no limit. @default 0 */
+  sendBytesPerSecond: z
+    .int()
+    .min(0)
+    .refine((rate) => rate === 0 || rate >= sendRateMin, {
+      error: `must be at least ${sendRateMin}, or 0 for no limit`,
+    })
+    .optional(),
   /** Port of the content host; 0 takes a free one. @default 0 */
   port: port.optional(),
 });
@@ -216,6 +227,7 @@ export interface Config
     readonly engine: EngineName;
     readonly gateways: readonly string[];
     readonly storeBytesMax: number | null;
+    readonly sendBytesPerSecond: number;
     readonly reserveBytes: number;
     readonly scrubPeriodMs: number;
     readonly port: number;
@@ -254,6 +266,7 @@ export function completeConfig(raw: RawConfig, origins: Config['origins']): Conf
       storeBytesMax: content.storeBytesMax ?? null,
       reserveBytes: content.reserveBytes ?? 268_435_456,
       scrubPeriodMs: content.scrubPeriodMs ?? 604_800_000,
+      sendBytesPerSecond: content.sendBytesPerSecond ?? 0,
       port: content.port ?? 0,
     },
     log: { keepEntries: log.keepEntries ?? 10_000, cutEntries: log.cutEntries ?? 20_000 },

@@ -50,6 +50,7 @@ const descriptions: Readonly<Record<string, string>> = {
   'content.storeBytesMax': 'Most bytes of blocks on this node',
   'content.reserveBytes': 'Disk space that content leaves free',
   'content.scrubPeriodMs': 'How often every stored copy is read and verified',
+  'content.sendBytesPerSecond': 'Rate limit for blocks to other zones; 0 for none',
   'content.port': 'Port for block transfers; 0 picks a free one',
   'index.enabled': 'This node indexes and searches',
   'index.serve': 'Keep a search index here; if false, queries are passed to a member that does',

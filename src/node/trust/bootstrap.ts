@@ -141,6 +141,8 @@ export interface MemberFolder {
   readonly data: string;
   /** Where its mesh listens: a multiaddr. */
   readonly mesh: string;
+  /** @default default */
+  readonly zone?: string | undefined;
 }
 
 /**
@@ -154,14 +156,19 @@ export async function bootstrapMembers(
   const [first, ...others] = plans;
   if (first === undefined || first.role !== 'master')
     throw new AgentError('bad-request', 'the first node of a cluster must be a master');
-  const common = { zone: 'default', rank: 0, workersMayLead: true };
+  const termsOf = ({ name, zone = 'default' }: MemberFolder) => ({
+    name,
+    zone,
+    rank: 0,
+    workersMayLead: true,
+  });
   const folder = openDataFolder(first.data);
   try {
     if (!mayBegin(folder.path, folder.node())) return;
-    const founded = await bootstrapCluster(folder, { ...common, name: first.name }, wallMs);
+    const founded = await bootstrapCluster(folder, termsOf(first), wallMs);
     const peers = [first.mesh];
-    for (const { name, role, data } of others)
-      await addMember(data, founded, { ...common, name, role, peers }, wallMs);
+    for (const other of others)
+      await addMember(other.data, founded, { ...termsOf(other), role: other.role, peers }, wallMs);
   } finally {
     folder.release();
   }

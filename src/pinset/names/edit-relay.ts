@@ -67,15 +67,20 @@ export function serveEdits(
 
 export function relayedCalls(
   { mesh, self }: Pick<Node, 'mesh' | 'self'>,
-  holder: Holder,
+  holder: Holder & Pick<Replication, 'sendLimit'>,
 ): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload'> {
   return {
     take: async ({ to, request, timeoutMs }) => {
-      const body = await mesh.request(to, takeRequest, encode(request), { timeoutMs });
+      // Its deadline runs already, so it only delays the copies that follow.
+      const bytes = encode(request);
+      void holder.sendLimit.turn(to, bytes.length);
+      const body = await mesh.request(to, takeRequest, bytes, { timeoutMs });
       return decodeNodeMessage('edit answer', takenSchema, body);
     },
     prepare: async ({ to, request, timeoutMs }) => {
       if (to === self) return holder.prepare(request);
+      const blockBytes = request.blocks.reduce((sum, { bytes }) => sum + bytes.length, 0);
+      await holder.sendLimit.turn(to, blockBytes);
       const body = await mesh.request(to, prepareRequest, encode(request), { timeoutMs });
       return decodeNodeMessage('prepare answer', preparedSchema, body).copy;
     },

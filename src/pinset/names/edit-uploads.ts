@@ -31,7 +31,12 @@ export function keepOnLeases(
     for (const id of ids.splice(0)) driver.post({ type: 'upload-ended', id });
   }
 
-  async function spread({ name }: Home, root: CID, id: string): Promise<Linked> {
+  async function spread(
+    { name }: Home,
+    root: CID,
+    id: string,
+    isLeasedHere: boolean,
+  ): Promise<Linked> {
     const linked = await linkedOf(root, blockLoader(deps, root));
     ids.push(id);
     const copied = driver.request('spread', {
@@ -39,6 +44,7 @@ export function keepOnLeases(
       name,
       cid: cidText(root),
       withinMs: timeFor(linked.size),
+      isLeasedHere,
     });
     if (signal.aborted) end();
     signal.addEventListener('abort', end);
@@ -54,13 +60,17 @@ export function keepOnLeases(
   return {
     upload: async (home, entries) => {
       const id = randomUUID();
-      const { item } = await deps.add(entries, addOptionsOf(home), async ([root]) => {
-        if (root.isHere) await leaseHere(id, root.cid, root.bytes);
-        return { commands: [], result: () => undefined };
-      });
-      return spread(home, parseCid(item.cid, 'cid'), id);
+      const { item, result: isHere } = await deps.add(
+        entries,
+        addOptionsOf(home),
+        async ([root]) => {
+          if (root.isHere) await leaseHere(id, root.cid, root.bytes);
+          return { commands: [], result: () => root.isHere };
+        },
+      );
+      return spread(home, parseCid(item.cid, 'cid'), id, isHere);
     },
-    link: (home, root) => spread(home, root, randomUUID()),
+    link: (home, root) => spread(home, root, randomUUID(), false),
     end: async () => end(),
   };
 }

@@ -257,12 +257,14 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const totals = [...cluster.nodes.values()]
       .filter(({ state }) => state === 'alive')
       .flatMap(({ peer }) => observed.node(peer)?.totals ?? []);
+    const bytesWaiting = totals.reduce((sum, { bytesQueued }) => sum + bytesQueued, 0);
     const summary = {
       pins: survey.pins,
       underReplicated: short,
       overReplicated: survey.aboveMax,
       ...(survey.outsideRule > 0 && { outsideRule: survey.outsideRule }),
       fetching: totals.reduce((sum, { fetching }) => sum + fetching, 0),
+      ...(bytesWaiting > 0 && { bytesWaiting }),
       failed: totals.reduce((sum, { failed }) => sum + failed, 0),
       unknown: unknownNodesOf(cluster),
     };

@@ -73,6 +73,11 @@ export const Replication = z.object({
   overReplicated: int,
   outsideRule: int.optional().describe('Pins whose rule too few nodes match; absent if none'),
   fetching: int,
+  bytesWaiting: number.optional().describe('What those copies still lack; absent if nothing'),
+  sending: z
+    .object({ bytesPerSecond: number, limitBytesPerSecond: number })
+    .optional()
+    .describe("This node's blocks to other zones; absent without content.sendBytesPerSecond"),
   failed: int,
   unknown: z
     .array(z.object({ node: text, peerId: text, cause: text, forMs: int, overdue: flag }))

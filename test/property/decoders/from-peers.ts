@@ -106,6 +106,8 @@ function decodeContentFrames(bytes: Uint8Array): unknown[] {
     .map(({ type, body }) => {
       if (type === frameTypes.block) return decodeEntry(body);
       if (type === frameTypes.push) return decodeEntry(decodeNumbered(body).rest);
+      if (type === frameTypes.call) return contentFrames.decodeHubCall(body);
+      if (type === frameTypes.meet) return contentFrames.decodePeer(body);
       return type < frameTypes.block ? [...decodeEntries(body)] : decodeNumbered(body);
     });
 }

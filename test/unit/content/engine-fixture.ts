@@ -85,6 +85,8 @@ function engineOf(
     stop: service.stop,
     provider: service.provider,
     setProviders: service.setProviders,
+    setSendLimit: service.setSendLimit,
+    takeSendTurn: service.takeSendTurn,
     setNetworkKeys: async (keys) => service.setNetworkKeys(keys),
     add: service.add,
     addCar: service.addCar,

@@ -6,8 +6,10 @@ import { createUploads } from '../../../src/edits/uploads.ts';
 import { notMade } from '../../../src/edits/waiting.ts';
 import { immediately } from '../../../src/replication/machine/runtime.ts';
 
-test('a refusal names the cause, although the deadline has cut the last try short', () => {
+/** The holders advance until that time. */
+function spreadUntil(advancesUntilMs: number) {
   let nowMs = 0;
+  const calls: string[] = [];
   const context = {
     self: 'a',
     members: () => [{ peerId: 'a', name: 'a', role: 'master' }],
@@ -17,7 +19,10 @@ test('a refusal names the cause, although the deadline has cut the last try shor
     query: () => immediately({ record: null, pin: null, tags: {} }),
     runtime: {
       nowMs: () => nowMs,
-      call: () => immediately({ takers: [], term: 1 }),
+      call: (name: string) => {
+        calls.push(name);
+        return immediately({ takers: [], term: 1 });
+      },
       sleep: (ms: number) => {
         nowMs += ms;
         return immediately(null);
@@ -25,6 +30,7 @@ test('a refusal names the cause, although the deadline has cut the last try shor
     },
   };
   const copying = {
+    hasAdvanced: (_id: string, sinceMs: number) => sinceMs < advancesUntilMs,
     gather: ({ goesOn }: Gathering) => {
       const silence = notMade('a has not answered');
       const refusal = goesOn(silence) ? notMade('a has failed') : silence;
@@ -32,7 +38,15 @@ test('a refusal names the cause, although the deadline has cut the last try shor
     },
   };
   const uploads = createUploads(context as unknown as EditContext, copying as unknown as Copying);
-  const spreading = uploads.spread({ id: 'u', name: 'home', cid: 'c', withinMs: 1200 });
-  expect(() => [...spreading]).toThrow('a has failed');
-  expect(nowMs).toBe(1200);
+  const upload = { id: 'u', name: 'home', cid: 'c', withinMs: 1200, isLeasedHere: true };
+  expect(() => [...uploads.spread(upload)]).toThrow('a has failed');
+  return { nowMs, renewals: calls.filter((name) => name === 'prepare').length };
+}
+
+test('a refusal names the cause, although the deadline has cut the last try short', () => {
+  expect(spreadUntil(0)).toEqual({ nowMs: 1200, renewals: 0 });
+});
+
+test('an upload gets its time again while a copy advances, and its lease here is renewed', () => {
+  expect(spreadUntil(3000)).toEqual({ nowMs: 4800, renewals: 3 });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createSendWindow } from '../../../src/mesh/send-window.ts';
+import { createSendWindow, type SendWindow } from '../../../src/mesh/send-window.ts';
 
 /** A line of `bytesPerMs` with `delayMs` one way: sends as allowed, for `chunks` chunks. */
 function run(bytesPerMs: number, delayMs: number, chunks: number) {
@@ -39,7 +39,7 @@ test.each([
 const small = { bytesMin: 10, bytesFirst: 20, bytesMax: 400, queueMs: 20 };
 
 /** Fills the window with pieces of 10 bytes, which all take `tookMs`. Returns the time then. */
-function roundTrip(window, nowMs: number, tookMs: number): number {
+function roundTrip(window: SendWindow, nowMs: number, tookMs: number): number {
   while (window.bytesInFlight + 10 <= window.bytesAllowed(nowMs)) window.sent(10, nowMs);
   while (window.bytesInFlight > 0) window.acknowledged(nowMs + tookMs);
   return nowMs + tookMs;

@@ -13,6 +13,8 @@ const taker = (peer: string, more: Partial<Taker> = {}): Taker => ({
 });
 
 const catalog = {
+  isAlive: () => true,
+  roundTripMs: () => 0,
   members: async () => [{ peerId: 'b', name: 'b', tags: { disk: 'ssd' } }],
   predecessorOf: async (name: string) =>
     name === 'site' ? { cid: 'old', peers: ['a', 'b'], bytes: 5000 } : null,

@@ -5,7 +5,7 @@
 import type { CID } from 'multiformats/cid';
 import { type BlockKey, blockKey } from '../../formats/cid-text.ts';
 import type { ServedBlocks } from '../transport.ts';
-import type { FrameWriter } from './frame-writer.ts';
+import { type FrameWriter, limitedBacklogBytes } from './frame-writer.ts';
 import { type Entry, encodeEntries, frameTypes, protocolError, wantKinds } from './frames.ts';
 
 /** Limits on what is read and not yet written to the socket. */
@@ -43,10 +43,14 @@ export function createBlockFeed(store: ServedBlocks, writer: FrameWriter): Block
     resume();
   }
 
+  function isFull(): boolean {
+    if (writer.isLimited()) return readingBytes + writer.backlog() >= limitedBacklogBytes;
+    return readingBytes >= readingBytesMax || writer.backlog() >= backlogBytesMax;
+  }
+
   function resume(): void {
     for (const [key, { cid, bytes }] of owed) {
-      const isFull = readingBytes >= readingBytesMax || writer.backlog() >= backlogBytesMax;
-      if (isFull || reading >= readingMax) return;
+      if (isFull() || reading >= readingMax) return;
       owed.delete(key);
       void send(key, cid, bytes);
     }

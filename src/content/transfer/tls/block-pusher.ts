@@ -4,7 +4,7 @@
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../../base/brand.ts';
-import type { FrameWriter } from './frame-writer.ts';
+import { type FrameWriter, limitedBacklogBytes } from './frame-writer.ts';
 import { encodeEntries, encodeNumber, frameTypes } from './frames.ts';
 
 const backlogBytesMax = 4 * 1024 * 1024;
@@ -38,6 +38,8 @@ export function createBlockPusher(writer: FrameWriter): BlockPusher {
     push: async (add, cid, bytes) => {
       isBehind &&= writer.backlog() > 0;
       if (isBehind) return;
+      // The peer would begin to fetch the block while it still waits here.
+      if (writer.isLimited() && writer.backlog() + bytes.length > limitedBacklogBytes) return;
       writer.write(frameTypes.push, [encodeNumber(add), encodeEntries([{ code: 0, cid }]), bytes]);
       if (writer.backlog() < backlogBytesMax) return;
       room ??= { made: Promise.withResolvers(), timer: setTimeout(giveUp, patienceMs) };

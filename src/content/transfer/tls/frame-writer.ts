@@ -4,21 +4,32 @@
  * page faults cost more than the encryption.
  */
 import type { TLSSocket } from 'node:tls';
+import type { Throttle } from '../send-limit.ts';
 import { encodeFrame } from './frames.ts';
 
 /** Below the size from which the allocator maps memory (cli/main.ts). */
-const sliceBytes = 112 * 1024;
+const sliceBytesMax = 112 * 1024;
 /** A peer that keeps asking and does not read is dropped at this backlog. */
 const backlogBytesMax = 128 * 1024 * 1024;
+
+/** Under the send limit, no further block is queued behind this much. */
+export const limitedBacklogBytes = 64 * 1024;
 
 export interface FrameWriter {
   write(type: number, parts: readonly Uint8Array[]): void;
   /** The bytes that wait to be sent. Infinity once the socket is closed. */
   backlog(): number;
+  /** Whether the send limit applies. Frames then queue for long, so the backlog should be small. */
+  isLimited(): boolean;
 }
 
 /** `onSent` is called whenever the backlog has shrunk. */
-export function createFrameWriter(socket: TLSSocket, onSent: () => void): FrameWriter {
+export function createFrameWriter(
+  socket: TLSSocket,
+  throttle: Throttle,
+  onSent: () => void,
+): FrameWriter {
+  const isLimited = (): boolean => throttle.sliceBytes() < Infinity;
   /** Reversed, so that the next part is the last. `queued` follows it in order. */
   let sending: Uint8Array[] = [];
   let queued: Uint8Array[] = [];
@@ -37,6 +48,7 @@ export function createFrameWriter(socket: TLSSocket, onSent: () => void): FrameW
 
   function sendSlice(): void {
     const parts: Uint8Array[] = [];
+    const sliceBytes = Math.min(sliceBytesMax, throttle.sliceBytes());
     let bytes = 0;
     while (bytes < sliceBytes) {
       const part = nextPart(sliceBytes - bytes);
@@ -45,9 +57,15 @@ export function createFrameWriter(socket: TLSSocket, onSent: () => void): FrameW
       bytes += part.length;
     }
     const [first] = parts;
-    socket.write(first?.length === bytes ? first : Buffer.concat(parts, bytes), (error) => {
+    const slice = first?.length === bytes ? first : Buffer.concat(parts, bytes);
+    if (isLimited()) void throttle.turn(bytes).then(() => send(slice));
+    else send(slice);
+  }
+
+  function send(slice: Uint8Array): void {
+    socket.write(slice, (error) => {
       if (error) return;
-      backlog -= bytes;
+      backlog -= slice.length;
       if (backlog > 0) sendSlice();
       onSent();
     });
@@ -63,6 +81,7 @@ export function createFrameWriter(socket: TLSSocket, onSent: () => void): FrameW
         backlog += part.length;
       }
     },
+    isLimited,
     backlog: () => (socket.destroyed ? Infinity : backlog),
   };
 }

@@ -23,10 +23,17 @@ export const frameTypes = {
   cancel: 7,
   /** The number of an add (4 bytes), one entry, and then the block. */
   push: 8,
+  /** These three make circuits (circuits.ts). The first two carry the wanted peer's id. */
+  meet: 9,
+  unmet: 10,
+  /** A token, the other end's flags (1 byte) and its peer id. */
+  call: 11,
 } as const;
 
 export const wantKinds = ['have', 'block', 'cancel'] as const;
 
+export const tokenBytes = 16;
+const peerIdBytesMax = 128;
 const numberBytes = 4;
 const headBytes = 5;
 const entryHeadBytes = 3;
@@ -98,6 +105,28 @@ export function* decodeEntries(body: Buffer): Generator<Entry> {
     yield entry;
     rest = entry.rest;
   }
+}
+
+/** A hub's request to dial it. `flags` are those of the other end's hello. */
+export interface HubCall {
+  readonly token: Buffer;
+  readonly flags: number;
+  readonly peer: string;
+}
+
+export const encodeHubCall = ({ token, flags, peer }: HubCall): Buffer =>
+  Buffer.concat([token, Uint8Array.of(flags), Buffer.from(peer)]);
+
+export function decodeHubCall(body: Buffer): HubCall {
+  if (body.length <= tokenBytes + 1) throw protocolError('a call is cut off');
+  const token = Buffer.from(body.subarray(0, tokenBytes));
+  const peer = decodePeer(body.subarray(tokenBytes + 1));
+  return { token, flags: body.readUInt8(tokenBytes), peer };
+}
+
+export function decodePeer(body: Buffer): string {
+  if (body.length > peerIdBytesMax) throw protocolError('a peer id is too long');
+  return body.toString('latin1');
 }
 
 export interface FrameReader {

@@ -20,8 +20,12 @@ import { encodeFrame, frameTypes, protocolError } from './frames.ts';
 const label = 'bellwether content 1';
 const tlsOptions = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
 const offsets = { flags: 5, publicKey: 6, signature: 38, end: 102 };
-const answersRequests = 1;
-const takesPushes = 2;
+
+/** `isLeg`: the connection is dialled for a circuit, and a token follows (circuits.ts). */
+const helloFlags = { answersRequests: 1, takesPushes: 2, knowsCircuits: 4, isLeg: 8 } as const;
+
+export const hasFlag = (of: Pick<Secured, 'flags'>, flag: keyof typeof helloFlags): boolean =>
+  (of.flags & helloFlags[flag]) !== 0;
 
 type Role = 'dialler' | 'listener';
 export type HandshakeDeps = Pick<
@@ -33,8 +37,7 @@ export type HandshakeDeps = Pick<
 export interface Secured {
   readonly socket: TLSSocket;
   readonly peer: string;
-  readonly answersRequests: boolean;
-  readonly takesPushes: boolean;
+  readonly flags: number;
 }
 
 const pskOf = (networkKey: string): Buffer =>
@@ -48,14 +51,15 @@ function statementOf(socket: TLSSocket, psk: Buffer, role: Role): Buffer {
 const closedEarly = (): AgentError =>
   new AgentError('unavailable', 'the connection was closed during the handshake');
 
-function readHello(socket: TLSSocket): Promise<Buffer> {
+/** Reads the next bytes, and leaves the rest in the socket. */
+export function readExactly(socket: TLSSocket, count: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const read = (): void => {
-      const bytes: Buffer | null = socket.read(offsets.end);
+      const bytes: Buffer | null = socket.read(count);
       if (bytes === null) return;
       socket.off('readable', read);
-      if (bytes.length === offsets.end && bytes[0] === frameTypes.hello) resolve(bytes);
-      else reject(protocolError('it sent no hello'));
+      if (bytes.length === count) resolve(bytes);
+      else reject(closedEarly());
     };
     if (socket.destroyed) return reject(closedEarly());
     socket.on('readable', read);
@@ -65,29 +69,36 @@ function readHello(socket: TLSSocket): Promise<Buffer> {
 
 async function exchangeHellos(
   { privateKey, onRequest, onPush }: HandshakeDeps,
-  { socket, psk, role }: { socket: TLSSocket; psk: Buffer; role: Role },
+  { socket, psk, role, isLeg }: { socket: TLSSocket; psk: Buffer; role: Role; isLeg: boolean },
 ): Promise<Secured> {
   const theirs = statementOf(socket, psk, role === 'dialler' ? 'listener' : 'dialler');
   const signature = await privateKey.sign(statementOf(socket, psk, role));
   const flags = Uint8Array.of(
-    (onRequest === null ? 0 : answersRequests) | (onPush === null ? 0 : takesPushes),
+    (onRequest === null ? 0 : helloFlags.answersRequests) |
+      (onPush === null ? 0 : helloFlags.takesPushes) |
+      helloFlags.knowsCircuits |
+      (isLeg ? helloFlags.isLeg : 0),
   );
   const parts = [flags, privateKey.publicKey.raw, signature];
   socket.write(Buffer.concat(encodeFrame(frameTypes.hello, parts)));
-  const hello = await readHello(socket);
+  const hello = await readExactly(socket, offsets.end);
+  if (hello[0] !== frameTypes.hello) throw protocolError('it sent no hello');
   const publicKey = publicKeyFromRaw(hello.subarray(offsets.publicKey, offsets.signature));
   if (!(await publicKey.verify(theirs, hello.subarray(offsets.signature))))
     throw protocolError('its signature is wrong');
   return {
     socket,
     peer: peerIdFromPublicKey(publicKey).toString(),
-    answersRequests: (hello.readUInt8(offsets.flags) & answersRequests) !== 0,
-    takesPushes: (hello.readUInt8(offsets.flags) & takesPushes) !== 0,
+    flags: hello.readUInt8(offsets.flags),
   };
 }
 
 /** Rejects if the handshake fails or `raw` is destroyed. The caller then destroys `raw`. */
-export async function secureOutbound(deps: HandshakeDeps, raw: Socket): Promise<Secured> {
+export async function secureOutbound(
+  deps: HandshakeDeps,
+  raw: Socket,
+  isLeg = false,
+): Promise<Secured> {
   const { sending } = deps.networkKeys();
   const psk = pskOf(sending);
   const socket = connect({
@@ -102,7 +113,7 @@ export async function secureOutbound(deps: HandshakeDeps, raw: Socket): Promise<
     socket.on('error', reject);
     socket.once('close', () => reject(closedEarly()));
   });
-  return exchangeHellos(deps, { socket, psk, role: 'dialler' });
+  return exchangeHellos(deps, { socket, psk, role: 'dialler', isLeg });
 }
 
 /** Likewise. */
@@ -126,5 +137,5 @@ export async function secureInbound(deps: HandshakeDeps, raw: Socket): Promise<S
   // An error closes the socket, and its user notices that.
   socket.on('error', () => undefined);
   if (psk === undefined) throw protocolError('it used no network key');
-  return exchangeHellos(deps, { socket, psk, role: 'listener' });
+  return exchangeHellos(deps, { socket, psk, role: 'listener', isLeg: false });
 }

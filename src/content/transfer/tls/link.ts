@@ -3,6 +3,7 @@
  * dial still serves its blocks. A wrong block or a malformed frame ends the connection.
  */
 import { blockKey, matchesKey } from '../../formats/cid-text.ts';
+import type { Throttle } from '../send-limit.ts';
 import type { TransportDeps, Want } from '../transport.ts';
 import { createBlockFeed } from './block-feed.ts';
 import { type BlockPusher, createBlockPusher } from './block-pusher.ts';
@@ -17,30 +18,33 @@ import {
   frameTypes,
   wantKinds,
 } from './frames.ts';
-import type { Secured } from './handshake.ts';
+import { hasFlag, type Secured } from './handshake.ts';
 import { createLinkRequests, type LinkRequests } from './link-requests.ts';
 
 /** The socket is not read while pushed blocks of this size wait for the disk. */
 const pushedBytesMax = 4 * 1024 * 1024;
 
-export interface Link extends Pick<Secured, 'answersRequests'>, Pick<LinkRequests, 'ask'> {
+export interface Link extends Pick<Secured, 'peer' | 'flags'>, Pick<LinkRequests, 'ask'> {
   send(wants: readonly Want[]): void;
   /** Sends a block of an add, unless the peer is behind or waits for other blocks. */
   readonly push: BlockPusher['push'];
+  /** Sends a frame about a circuit. */
+  signal(type: number, body: Uint8Array): void;
   close(): void;
 }
 
-export function openLink(
-  { socket, peer, answersRequests, takesPushes }: Secured,
-  {
-    store,
-    handlers,
-    onRequest,
-    onPush,
-  }: Pick<TransportDeps, 'store' | 'handlers' | 'onRequest' | 'onPush'>,
-): Link {
+export interface LinkDeps
+  extends Pick<TransportDeps, 'store' | 'handlers' | 'onRequest' | 'onPush'> {
+  readonly throttle: Throttle;
+  /** Takes a frame about a circuit. Throws if it is malformed. */
+  readonly onSignal: (frame: Frame) => void;
+}
+
+export function openLink(secured: Secured, deps: LinkDeps): Link {
+  const { socket, peer, flags } = secured;
+  const { store, handlers, onRequest, onPush } = deps;
   const close = (): void => void socket.destroy();
-  const writer = createFrameWriter(socket, () => {
+  const writer = createFrameWriter(socket, deps.throttle, () => {
     feed.resume();
     pusher.onSent();
   });
@@ -77,6 +81,7 @@ export function openLink(
     else if (type === frameTypes.presences)
       for (const { code, cid } of decodeEntries(body)) handlers.onPresence(peer, cid, code === 1);
     else if (type >= frameTypes.request && type <= frameTypes.cancel) requests.take(frame);
+    else if (type >= frameTypes.meet && type <= frameTypes.call) deps.onSignal(frame);
   }
 
   socket.on('data', (chunk: Buffer) => {
@@ -93,14 +98,16 @@ export function openLink(
   socket.resume();
 
   return {
-    answersRequests,
+    peer,
+    flags,
+    signal: (type, body) => writer.write(type, [body]),
     ask: requests.ask,
     send: (wants) => {
       const entries = wants.map(({ cid, kind }) => ({ cid, code: wantKinds.indexOf(kind) }));
       writer.write(frameTypes.wants, [encodeEntries(entries)]);
     },
     push: async (...block) => {
-      if (takesPushes && feed.isIdle()) await pusher.push(...block);
+      if (hasFlag(secured, 'takesPushes') && feed.isIdle()) await pusher.push(...block);
     },
     close,
   };

@@ -11,7 +11,10 @@ import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-op
 import { rawCode } from '../../formats/cid-text.ts';
 import { remoteAddressOf, socketOptions } from '../content-port.ts';
 import type { Transport, TransportDeps, Want } from '../transport.ts';
-import { type Secured, secureInbound, secureOutbound } from './handshake.ts';
+import { createCircuitCaller } from './circuit-caller.ts';
+import { createHub } from './circuits.ts';
+import { decodeHubCall, decodePeer, type Frame, frameTypes } from './frames.ts';
+import { hasFlag, type Secured, secureInbound, secureOutbound } from './handshake.ts';
 import { type Link, openLink } from './link.ts';
 
 /** Two hosts may dial each other at once. Beyond this, the oldest connection is closed. */
@@ -34,7 +37,19 @@ function connectTo(address: Multiaddr): { socket: Socket; connected: Promise<unk
   return { socket, connected };
 }
 
+/** How a link came about: the peer dialled, this host dialled it there, or a hub joined them. */
+type Origin =
+  | { readonly type: 'accepted' }
+  | { readonly type: 'dialled'; readonly address: Multiaddr }
+  | { readonly type: 'circuit'; readonly hub: string };
+
+type KnownLink = Link & { readonly origin: Origin };
+
+const isCircuit = ({ origin }: KnownLink): boolean => origin.type === 'circuit';
+
 export interface TlsTransport extends Transport {
+  /** Whether the peer is connected only through another member. */
+  isIndirect(peer: string): boolean;
   /** Sends a block of an add if the peer is connected and can take it now. */
   push(peer: string, ...block: Parameters<Link['push']>): Promise<void>;
 }
@@ -42,17 +57,45 @@ export interface TlsTransport extends Transport {
 export function createTlsTransport(deps: TransportDeps): TlsTransport {
   const { admission, handlers, onRefused } = deps;
   /** Oldest first. Wants go to the newest, because an older one may lead to a dead process. */
-  const links = new Map<string, Link[]>();
+  const links = new Map<string, KnownLink[]>();
   const dialling = new Set<Socket>();
 
-  function add(secured: Secured): void {
+  const linkOf = (peer: string, type: Origin['type']): KnownLink | null =>
+    links.get(peer)?.findLast((one) => one.origin.type === type && hasFlag(one, 'knowsCircuits')) ??
+    null;
+  const hub = createHub({ limit: deps.limit, linkFrom: (peer) => linkOf(peer, 'accepted') });
+  const circuits = createCircuitCaller({
+    hubs: () => [...links.keys()].flatMap((peer) => linkOf(peer, 'dialled') ?? []),
+    admits: admission.has,
+    dialLeg: (peer, timeoutMs, use) => {
+      const origin = linkOf(peer, 'dialled')?.origin;
+      if (origin?.type !== 'dialled') throw new AgentError('unavailable', 'the hub has gone');
+      return dialAt(origin.address, { peer, timeoutMs, isLeg: true }, use);
+    },
+    onJoined: (secured, via) => add(secured, { type: 'circuit', hub: via }),
+  });
+
+  function onSignal(link: KnownLink, { type, body }: Frame): void {
+    if (type === frameTypes.meet) hub.meet(link, decodePeer(body));
+    else if (type === frameTypes.unmet) circuits.unmet(link.peer, decodePeer(body));
+    else circuits.called(link.peer, decodeHubCall(body));
+  }
+
+  function add(secured: Secured, origin: Origin): void {
     const { socket, peer } = secured;
     if (socket.destroyed || !admission.has(peer))
       throw new AgentError('unavailable', 'the connection was closed after the handshake');
-    const link = openLink(secured, deps);
+    const throttle = deps.limit.throttleOf(origin.type === 'circuit' ? origin.hub : peer);
+    const opened = openLink(secured, {
+      ...deps,
+      throttle,
+      onSignal: (frame) => onSignal(link, frame),
+    });
+    const link = { ...opened, origin };
     const all = [...(links.get(peer) ?? []), link];
     links.set(peer, all);
     if (all.length > linksPerPeerMax) all[0]?.close();
+    if (!all.every(isCircuit)) for (const one of all.filter(isCircuit)) one.close();
     socket.once('close', () => {
       const left = (links.get(peer) ?? []).filter((one) => one !== link);
       if (left.length > 0) {
@@ -70,21 +113,27 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
   async function accept(socket: Socket): Promise<void> {
     const address = remoteAddressOf(socket);
     const secured = await secureInbound(deps, socket).catch(() => null);
-    if (secured !== null && (await admission.admits(secured.peer))) return add(secured);
+    if (secured !== null && (await admission.admits(secured.peer)))
+      return hasFlag(secured, 'isLeg') ? hub.enter(secured) : add(secured, { type: 'accepted' });
     socket.destroy();
     if (secured === null) onRefused({ code: 'handshake-failed', address, peer: null });
     else onRefused({ code: 'not-a-member', address, peer: secured.peer });
   }
 
-  async function dialAt(address: Multiaddr, peerId: string, timeoutMs: Ms): Promise<void> {
+  /** `use` takes the connection over. The time limit includes it. */
+  async function dialAt(
+    address: Multiaddr,
+    { peer, timeoutMs, isLeg }: { peer: string; timeoutMs: Ms; isLeg: boolean },
+    use: (secured: Secured) => unknown,
+  ): Promise<void> {
     const { socket, connected } = connectTo(address);
     const late = setTimeout(() => socket.destroy(), timeoutMs);
     dialling.add(socket);
     try {
       await connected;
-      const secured = await secureOutbound(deps, socket);
-      if (secured.peer !== peerId) throw new Error(`${secured.peer} answered there`);
-      add(secured);
+      const secured = await secureOutbound(deps, socket, isLeg);
+      if (secured.peer !== peer) throw new Error(`${secured.peer} answered there`);
+      await use(secured);
     } catch (thrown) {
       socket.destroy();
       throw thrown;
@@ -104,11 +153,14 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
       const leftMs = endMs - performance.now();
       if (leftMs <= 0 || !admission.has(peerId)) break;
       try {
-        return await dialAt(multiaddr, peerId, leftMs);
+        const how = { peer: peerId, timeoutMs: leftMs, isLeg: false };
+        const origin = { type: 'dialled', address: multiaddr } as const;
+        return await dialAt(multiaddr, how, (secured) => add(secured, origin));
       } catch (thrown) {
         why = `${`${multiaddr}`.replace(/\/p2p\/.*/, '')}: ${errorText(thrown)}`;
       }
     }
+    if (!links.has(peerId) && admission.has(peerId) && (await circuits.reach(peerId))) return;
     throw new AgentError('unavailable', why);
   }
 
@@ -120,22 +172,26 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
 
   function dropStrangers(): void {
     for (const [peer, all] of links) if (!admission.has(peer)) for (const one of all) one.close();
+    hub.close((peer) => !admission.has(peer));
   }
 
   return {
     accept,
     dial,
     connected: (peer) => links.has(peer),
+    isIndirect: (peer) => links.get(peer)?.every(isCircuit) ?? false,
     send: async (peer, wants) => newest(peer).send(wants),
     push: async (peer, ...block) =>
       links
         .get(peer)
         ?.at(-1)
         ?.push(...block),
-    peers: () => [...links.keys()].filter((peer) => newest(peer).answersRequests),
+    peers: () => [...links.keys()].filter((peer) => hasFlag(newest(peer), 'answersRequests')),
     ask: async (peer, request, signal) => newest(peer).ask(request, signal),
     dropStrangers,
     stop: async () => {
+      circuits.stop();
+      hub.close(() => true);
       for (const socket of dialling) socket.destroy();
       for (const link of [...links.values()].flat()) link.close();
     },

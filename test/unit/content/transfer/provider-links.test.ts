@@ -9,6 +9,7 @@ function dialledFrom(address: string, others: number): string[] {
     peerId: 'self',
     addresses: () => [address],
     connected: () => false,
+    isIndirect: () => false,
     dial: async (peerId: string) => void dialled.push(peerId),
   };
   const deps = { host, monoMs: () => 0, random: () => 0, onSettled: () => undefined };

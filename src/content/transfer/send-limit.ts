@@ -1,0 +1,66 @@
+/**
+ * Limits the bytes that this node sends to other zones. All connections share one token bucket.
+ * Each reserves one short slice at a time, so they take turns, and the uplink sees no bursts.
+ */
+import type { Ms } from '../../base/brand.ts';
+import type { SendSettings } from '../api.ts';
+
+/** The limit as it applies to one host. */
+export interface Throttle {
+  /** The most bytes for one turn; Infinity if the host is not limited now. */
+  sliceBytes(): number;
+  /** Counts the bytes, and resolves when they may be sent. */
+  turn(bytes: number): Promise<void>;
+}
+
+export interface SendLimit {
+  set(settings: SendSettings): void;
+  throttleOf(host: string): Throttle;
+  /** The limited bytes a second, over the last few seconds. */
+  rate(): number;
+}
+
+const sliceMs: Ms = 50;
+/** A timer that fires this late costs no tokens. */
+const burstMs: Ms = 100;
+const rateMs: Ms = 5000;
+
+const monoMs = (): Ms => performance.now();
+
+export function createSendLimit(): SendLimit {
+  let bytesPerMs = Number.POSITIVE_INFINITY;
+  let hosts = new Set<string>();
+  /** When the bytes that were reserved so far will have had their time. */
+  let freeMs: Ms = Number.NEGATIVE_INFINITY;
+  const sent: { readonly atMs: Ms; readonly bytes: number }[] = [];
+
+  function forgetOld(): void {
+    const sinceMs = monoMs() - rateMs;
+    while (sent[0] !== undefined && sent[0].atMs <= sinceMs) sent.shift();
+  }
+
+  const isLimited = (host: string): boolean => Number.isFinite(bytesPerMs) && hosts.has(host);
+
+  async function turn(bytes: number): Promise<void> {
+    const atMs = Math.max(freeMs, monoMs() - burstMs);
+    freeMs = atMs + bytes / bytesPerMs;
+    if (atMs > monoMs()) await new Promise((resolve) => setTimeout(resolve, atMs - monoMs()));
+    forgetOld();
+    sent.push({ atMs: monoMs(), bytes });
+  }
+
+  return {
+    set: (settings) => {
+      bytesPerMs = (settings.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000;
+      hosts = new Set(settings.hosts);
+    },
+    throttleOf: (host) => ({
+      sliceBytes: () => (isLimited(host) ? Math.ceil(bytesPerMs * sliceMs) : Infinity),
+      turn: async (bytes) => (isLimited(host) ? turn(bytes) : undefined),
+    }),
+    rate: () => {
+      forgetOld();
+      return Math.round((sent.reduce((sum, { bytes }) => sum + bytes, 0) * 1000) / rateMs);
+    },
+  };
+}
