@@ -65,6 +65,8 @@ test('a killed owner that nobody reaped is gone', (context) =>
       const { boot } = processes.self();
       const child = { pid, started: stat()[19] ?? '', boot };
       expect(processes.alive(child)).toBe(true);
+      // Until its `exec`, the shell would reap the process.
+      await expect.poll(() => readFileSync(`/proc/${shell.pid}/comm`, 'utf8')).toBe('sleep\n');
       process.kill(pid, 'SIGKILL');
       await expect.poll(() => stat()[0], { timeout: 60_000 }).toBe('Z');
       await writeFile(join(dir, 'lock.7'), JSON.stringify(child));
