@@ -322,7 +322,7 @@ export async function openContentService(
       if (exchange.setProviders(providers)) runner.hurry();
     },
     setSendLimit: host.limit.set,
-    takeSendTurn: (to, bytes) => host.limit.throttleOf(to).turn(bytes),
+    takeSendTurn: host.limit.turnsFor,
     setNetworkKeys: (next) => {
       keys = next;
     },

@@ -147,10 +147,16 @@ export function createCopying(context: EditContext): Copying {
     return stream;
   }
 
-  function noteProgress(link: Link, answer: Outcome<CopyStatus>): void {
-    if (!answer.ok || !isComing(answer)) link.fetched = null;
-    else if (answer.value.bytesDone > (link.fetched?.bytes ?? 0))
-      link.fetched = { bytes: answer.value.bytesDone, grownMs: runtime.nowMs() };
+  function noteProgress(to: PeerId, link: Link, answer: Outcome<CopyStatus>): void {
+    if (!answer.ok || !isComing(answer)) {
+      link.fetched = null;
+      return;
+    }
+    const { bytesDone, lastError } = answer.value;
+    // Under the send limit it may wait for other copies. The holder fails it if those stand still.
+    const isInLine = lastError === null && context.isSendLimited?.(to) === true;
+    if (isInLine || bytesDone > (link.fetched?.bytes ?? 0))
+      link.fetched = { bytes: bytesDone, grownMs: runtime.nowMs() };
   }
 
   function* send(stream: Stream, to: PeerId, link: Link, offer: Offer): Procedure {
@@ -164,7 +170,7 @@ export function createCopying(context: EditContext): Copying {
       const answer = yield* attempt(runtime.call('prepare', { to, request, timeoutMs }));
       if (more && answer.ok) continue;
       offer.answers.set(to, answer);
-      noteProgress(link, answer);
+      noteProgress(to, link, answer);
       if (isWhole(answer)) stream.inStep.add(to);
       else stream.inStep.delete(to);
       offer.onAnswer();

@@ -30,6 +30,8 @@ interface Link {
   dialing: boolean;
   failures: number;
   notBeforeMs: Ms;
+  /** The last dial failed while a link through another member worked. */
+  failedBesideLink?: boolean;
   lastError: string | null;
 }
 
@@ -101,6 +103,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
       link.lastError = null;
     } catch (thrown) {
       link.failures += 1;
+      link.failedBesideLink = deps.host.connected(peerId);
       link.notBeforeMs =
         deps.monoMs() + backoffMs(dialBackoff, link.failures) * (0.5 + deps.random());
       link.lastError = errorText(thrown);
@@ -113,6 +116,8 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   function connect(peerId: string, reachMin: number = reaches.privateNetwork): void {
     const link = links.get(peerId);
     if (link === undefined || link.dialing || link.reach < reachMin) return;
+    if (link.failedBesideLink && !deps.host.connected(peerId))
+      Object.assign(link, { failures: 0, notBeforeMs: 0, failedBesideLink: false });
     // A direct link replaces one through another member.
     const isLinked = deps.host.connected(peerId) && !deps.host.isIndirect(peerId);
     if (isLinked || link.notBeforeMs > deps.monoMs()) return;

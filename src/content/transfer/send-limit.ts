@@ -3,6 +3,7 @@
  * Each reserves one short slice at a time, so they take turns, and the uplink sees no bursts.
  */
 import type { Ms } from '../../base/brand.ts';
+import { createMutex } from '../../system/mutex.ts';
 import type { SendSettings } from '../api.ts';
 
 /** The limit as it applies to one host. */
@@ -16,6 +17,8 @@ export interface Throttle {
 export interface SendLimit {
   set(settings: SendSettings): void;
   throttleOf(host: string): Throttle;
+  /** Takes turns for bytes that leave by another way. All such callers together are one sender. */
+  turnsFor(host: string, bytes: number): Promise<void>;
   /** The limited bytes a second, over the last few seconds. */
   rate(): number;
 }
@@ -49,15 +52,27 @@ export function createSendLimit(): SendLimit {
     sent.push({ atMs: monoMs(), bytes });
   }
 
+  const sliceBytes = (host: string): number =>
+    isLimited(host) ? Math.ceil(bytesPerMs * sliceMs) : Infinity;
+  const oneAtATime = createMutex();
+
   return {
     set: (settings) => {
       bytesPerMs = (settings.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000;
       hosts = new Set(settings.hosts);
     },
     throttleOf: (host) => ({
-      sliceBytes: () => (isLimited(host) ? Math.ceil(bytesPerMs * sliceMs) : Infinity),
+      sliceBytes: () => sliceBytes(host),
       turn: async (bytes) => (isLimited(host) ? turn(bytes) : undefined),
     }),
+    turnsFor: (host, bytes) =>
+      oneAtATime(async () => {
+        for (let left = bytes; left > 0 && isLimited(host); ) {
+          const slice = Math.min(left, sliceBytes(host));
+          left -= slice;
+          await turn(slice);
+        }
+      }),
     rate: () => {
       forgetOld();
       return Math.round((sent.reduce((sum, { bytes }) => sum + bytes, 0) * 1000) / rateMs);

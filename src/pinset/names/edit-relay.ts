@@ -71,9 +71,8 @@ export function relayedCalls(
 ): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload'> {
   return {
     take: async ({ to, request, timeoutMs }) => {
-      // Its deadline runs already, so it only delays the copies that follow.
       const bytes = encode(request);
-      void holder.sendLimit.turn(to, bytes.length);
+      await holder.sendLimit.turn(to, bytes.length);
       const body = await mesh.request(to, takeRequest, bytes, { timeoutMs });
       return decodeNodeMessage('edit answer', takenSchema, body);
     },

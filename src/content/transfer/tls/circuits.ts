@@ -15,7 +15,8 @@ import { encodeHubCall, frameTypes, type HubCall, protocolError, tokenBytes } fr
 import { readExactly, type Secured } from './handshake.ts';
 import type { Link } from './link.ts';
 
-const circuitsMax = 256;
+/** Enough for every pair of the 32 members that keep a full mesh. */
+const circuitsMax = 512;
 /** Both legs must arrive within this time. */
 export const circuitMsMax: Ms = 8000;
 /** Both ends probe their link much more often, so an idle circuit has lost them. */
@@ -72,6 +73,12 @@ export function createHub({ limit, linkFrom }: HubDeps): Hub {
   }
 
   function meet(from: Link, peer: string): void {
+    // A pair has one circuit. If both ask at once, the calls for the first answer the second too.
+    for (const [key, { ends, legs }] of circuits) {
+      if (peer === from.peer || !ends.includes(peer) || !ends.includes(from.peer)) continue;
+      if (legs.size < ends.length) return;
+      end(key);
+    }
     const to = linkFrom(peer);
     if (to === null || peer === from.peer || circuits.size >= circuitsMax) {
       from.signal(frameTypes.unmet, Buffer.from(peer));

@@ -85,6 +85,8 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
     const { socket, peer } = secured;
     if (socket.destroyed || !admission.has(peer))
       throw new AgentError('unavailable', 'the connection was closed after the handshake');
+    if (origin.type === 'circuit' && links.get(peer)?.every(isCircuit) === false)
+      throw new AgentError('conflict', 'the peer has a direct link');
     const throttle = deps.limit.throttleOf(origin.type === 'circuit' ? origin.hub : peer);
     const opened = openLink(secured, {
       ...deps,
@@ -95,7 +97,7 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
     const all = [...(links.get(peer) ?? []), link];
     links.set(peer, all);
     if (all.length > linksPerPeerMax) all[0]?.close();
-    if (!all.every(isCircuit)) for (const one of all.filter(isCircuit)) one.close();
+    if (!isCircuit(link)) for (const one of all.filter(isCircuit)) one.close();
     socket.once('close', () => {
       const left = (links.get(peer) ?? []).filter((one) => one !== link);
       if (left.length > 0) {

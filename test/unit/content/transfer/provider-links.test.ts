@@ -1,5 +1,5 @@
 /** Whom a content host stays linked with while it fetches nothing. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createProviderLinks } from '../../../../src/content/transfer/provider-links.ts';
 
 /** The hosts that one with this address dials, among `others` with a public and a private one each. */
@@ -29,4 +29,25 @@ test('among few all stay linked, among many only those that the others can not d
   const many = dialledFrom('/ip4/192.168.1.5/tcp/4102', 60);
   expect(many.length).toBeGreaterThan(0);
   expect(many.filter((peerId) => peerId.startsWith('10'))).toEqual([]);
+});
+
+test('a lost link through another member does not wait out the backoff of direct dials', async () => {
+  const host = {
+    peerId: 'self',
+    addresses: () => [],
+    isLinked: true,
+    connected: () => host.isLinked,
+    isIndirect: () => host.isLinked,
+    dial: vi.fn(() => Promise.reject(new Error('no answer'))),
+  };
+  const settled = vi.fn();
+  const links = createProviderLinks({ host, monoMs: () => 0, random: () => 0, onSettled: settled });
+  links.set([{ peerId: 'hidden', addresses: ['/ip4/10.0.0.2/tcp/4102'] }]);
+  links.connectAll();
+  await vi.waitFor(() => expect(settled).toHaveBeenCalledTimes(1));
+  links.connectAll();
+  expect(links.isDialing()).toBe(false);
+  host.isLinked = false;
+  links.connectAll();
+  await vi.waitFor(() => expect(host.dial).toHaveBeenCalledTimes(2));
 });

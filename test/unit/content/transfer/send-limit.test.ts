@@ -46,3 +46,13 @@ test('a host in the own zone neither waits nor counts', async () => {
   await vi.advanceTimersByTimeAsync(6000);
   expect(limit.rate()).toBe(200_000);
 });
+
+test('large requests of edits take half of the rate, and hold up no connection', async () => {
+  const { limit, sent } = sendTo(['a']);
+  const turns = Array.from({ length: 8 }, () => limit.turnsFor('a', 500_000));
+  await vi.advanceTimersByTimeAsync(2000);
+  expect(sent[0]).toBeGreaterThan(180_000);
+  await vi.advanceTimersByTimeAsync(40_000);
+  await Promise.all(turns);
+  expect(limit.rate()).toBe(200_000);
+});

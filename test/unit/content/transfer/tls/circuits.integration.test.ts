@@ -94,3 +94,10 @@ test('the hub closes a leg whose token it has not given out', async () => {
   socket.resume().write(Buffer.alloc(16));
   await expect.poll(() => socket.destroyed).toBe(true);
 });
+
+test('two members that ask at once are joined', async () => {
+  const { a, b } = await threeHosts();
+  await Promise.all([a.dial(b.peerId, nowhere, 10_000), b.dial(a.peerId, nowhere, 10_000)]);
+  await a.send(b.peerId, [{ cid, kind: 'block' }]);
+  await expect.poll(() => a.senders).toEqual([b.peerId]);
+});
