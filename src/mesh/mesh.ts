@@ -222,10 +222,16 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     return made;
   }
 
+  /** A failover should not wait for a new stream. Other members open theirs when they need it. */
+  function prepareForEntries(peer: PeerId): void {
+    if (peers.get(self)?.votes && peers.get(peer)?.votes) lines.get(peer)?.openBulk();
+  }
+
   function linkChanged(peer: PeerId, change: 'opened' | 'closed'): void {
     if (change === 'opened') {
       reconnector.opened(peer);
       linesTo(peer).connected();
+      prepareForEntries(peer);
       gossip.opened(peer);
     } else {
       lines.get(peer)?.close();
@@ -293,6 +299,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
       peers = new Map(list.map((peer) => [peer.peerId, peer]));
       choose(false);
       for (const { peerId, addresses } of list) {
+        prepareForEntries(peerId);
         const known = before.get(peerId)?.addresses ?? [];
         if (addresses.some((address) => !known.includes(address))) reconnector.hurry(peerId);
       }

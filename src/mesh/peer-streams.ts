@@ -19,6 +19,8 @@ const callBytesQueuedMax = 16 * 1024 * 1024;
 export interface PeerStreams {
   /** Opens the stream for heartbeats and votes. */
   connected(): void;
+  /** Opens the stream for entries before its first frame. */
+  openBulk(): void;
   /** False if the frame is dropped. */
   send(frame: Uint8Array, lane: Lane): boolean;
   readonly asker: Asker;
@@ -44,11 +46,8 @@ export function createPeerStreams(
   );
   return {
     connected: lanes.urgent.connected,
-    send(frame, lane) {
-      // Entries follow votes and heartbeats, and should not wait for their stream then.
-      lanes.bulk.open();
-      return lanes[lane].send(frame);
-    },
+    openBulk: lanes.bulk.open,
+    send: (frame, lane) => lanes[lane].send(frame),
     asker,
     load: { count: 0 },
     close() {
