@@ -47,10 +47,18 @@ async function actingShare({ ask }: Sites, work: Promise<unknown>): Promise<numb
 }
 
 export function largeWrite(link: Link): Promise<void> {
-  const programOf = (name: string) => (name === leader ? undefined : link.olderProgram);
+  // A cluster that this release has begun admits no older one.
+  const upgraded = new Set<string>();
+  const programOf = (name: string) => (upgraded.has(name) ? undefined : link.olderProgram);
   return withSites({ names, preset: link.preset, programOf }, async (sites) => {
     const { cluster, wire } = sites;
     cluster.startAll();
+    if (link.olderProgram !== undefined) {
+      await cluster.voters(3);
+      await cluster.signal(leader, 'SIGKILL');
+      upgraded.add(leader);
+      cluster.start(leader);
+    }
     await cluster.leads(leader, 90_000);
     await cluster.voters(3);
     const terms = () =>
