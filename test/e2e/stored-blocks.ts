@@ -29,11 +29,17 @@ export const keyOf = (block: Name): string =>
 
 export const rowFileIn = (dir: string): string => join(dir, 'blocks/rows/blocks.sqlite');
 
+/** The files that a walk keeps open. Opening one for each block would take most of its time. */
+let walked: Map<string, DatabaseSync> | null = null;
+
 /** Runs one statement on the rows. A file that is missing or still being created has none. */
 function query(path: string | null, text: string, ...values: SQLInputValue[]) {
   if (path === null || !existsSync(path)) return [];
   try {
-    using db = new DatabaseSync(path, { readOnly: text.startsWith('SELECT'), timeout: 10_000 });
+    const readOnly = text.startsWith('SELECT');
+    const db = walked?.get(path) ?? new DatabaseSync(path, { readOnly, timeout: 10_000 });
+    walked?.set(path, db);
+    using _single = walked === null ? db : null;
     return db.prepare(text).all(...values);
   } catch (thrown) {
     if (!existsSync(path) || `${thrown}`.includes('no such table')) return [];
@@ -117,6 +123,16 @@ export function storedBlocks(data: string, engine: 'embedded' | 'kubo' = 'embedd
 
 /** All blocks below a root, read from any of these stores; null if one of them is in none. */
 export function blocksOf(root: string, stores: readonly StoredBlocks[]): CID[] | null {
+  walked = new Map();
+  try {
+    return walk(root, stores);
+  } finally {
+    for (const db of walked.values()) db.close();
+    walked = null;
+  }
+}
+
+function walk(root: string, stores: readonly StoredBlocks[]): CID[] | null {
   const found = new Map([[root, CID.parse(root)]]);
   for (const cid of found.values()) {
     const store = stores.find((one) => one.has(cid));
