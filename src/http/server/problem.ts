@@ -157,7 +157,7 @@ function sendDetail(reply: FastifyReply, problem: Problem): FastifyReply {
   const { errors } = problem;
   if (!Array.isArray(errors)) {
     const detail =
-      problem.code === 'bad-request'
+      problem.code === 'bad-request' && problem.status !== 405
         ? [{ loc: ['body'], msg: problem.detail, type: 'value_error' }]
         : null;
     return reply

@@ -25,6 +25,14 @@ export const withoutBody: onSendHookHandler = ({ method }, reply, payload, done)
   done(null, method === 'OPTIONS' ? null : payload);
 };
 
+/** The files of a name are written at one path and read at others. */
+function readingHint(method: string, path: string): string {
+  const [, name, below = ''] = /^\/v1\/names\/([^/]+)\/files(\/.*)?$/.exec(path) ?? [];
+  if (method !== 'GET' || name === undefined) return '';
+  const place = `@${name}${below}`;
+  return `. GET /v1/content/${place} reads a file, and GET /v1/files/${place} lists a folder`;
+}
+
 /** Answers a request whose verb and path are no route's. */
 export function createUnknown(routes: readonly Route[]) {
   const known = routes.map((route) => ({ pattern: patternOf(route), verbs: verbsOf(route) }));
@@ -38,11 +46,12 @@ export function createUnknown(routes: readonly Route[]) {
     const allow = [...new Set([...verbs, 'OPTIONS'])].join(', ');
     reply.header('allow', allow);
     if (method === 'OPTIONS') return reply.code(204).send();
-    const text = `there is no ${method} ${path}; this path takes ${allow}`;
+    const hint = readingHint(method, path);
+    const text = `there is no ${method} ${path}; this path takes ${allow}${hint}`;
     const title = 'The path takes other methods';
     return sendProblem(
       reply,
-      problemOf(new ProblemError('not-found', text, { status: 405, title })),
+      problemOf(new ProblemError('bad-request', text, { status: 405, title })),
     );
   };
 }

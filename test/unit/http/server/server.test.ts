@@ -419,6 +419,14 @@ describe('what goes wrong is told as a problem document', () => {
     expect([options.statusCode, options.headers.allow, options.body]).toEqual([204, allow, '']);
   });
 
+  test.each(['/a/b%20c.txt', ''])('a GET of files%s in a name names the reads', async (below) => {
+    const answer = await portOf().server.inject({ url: `/v1/names/home/files${below}?a=b` });
+    const { code, detail } = answer.json();
+    expect([answer.statusCode, code]).toEqual([405, 'bad-request']);
+    expect(detail).toContain(`GET /v1/content/@home${below} reads a file`);
+    expect(detail).toContain(`GET /v1/files/@home${below} lists a folder`);
+  });
+
   test.each([
     ['DELETE', '/v1/index/embeddings/k', 404],
     ['POST', '/v1/leader/transfer', 200],
