@@ -22,28 +22,45 @@ const operators = [
   [/ > /g, ' <= '],
   [/ < /g, ' >= '],
   [/ >= /g, ' < '],
+  [/ <= /g, ' > '],
   [/(?<=[ (])!(?=\w)/g, ''],
-  [/(?<=^ +)(?:(?:if|for) \(.*\) )?(?:await |throw )?[\w.?]+\(.*\);$/g, ';'],
+  [/(?<=^ +)(?:(?:if|for) \(.*\) |else )?(?:await |throw |yield\* )?[\w.?]+\(.*\);$/g, ';'],
   [/(?<=^ +)if \(.*\) (?:return|continue|throw)\b.*;$/g, ';'],
   [/(?<=^ +)\w+ \+?= .*;/g, ';'],
+  [/(?<=^ +)(?:(?:if|for) \(.*\) )?\w+\.[\w.]+ \+?= .*;$/g, ';'],
   [/(?<=\|\| |=> )\w+(?:\.has)?\(key\)/g, 'false'],
   [/\bNOT /g, ''],
   [/(?<!BETWEEN \S+) AND /g, ' OR '],
 ];
 
-function* mutantsOf({ file, only }) {
+/** The `if (...)` that the line begins with, or an empty text. */
+function conditionOf(line) {
+  if (!/^\s*(else )?if \(/.test(line)) return '';
+  let depth = 0;
+  for (const { index, 0: bracket } of line.matchAll(/[()]/g)) {
+    depth += bracket === '(' ? 1 : -1;
+    if (depth === 0) return line.slice(0, index + 1);
+  }
+  return '';
+}
+
+function* mutantsOf({ file, only, except }) {
   const lines = readFileSync(join(root, file), 'utf8').split('\n');
   const seen = new Set();
   for (const [at, line] of lines.entries()) {
     const isCode = !/^\s*(\/\/|\/?\*|import )/.test(line);
-    if (!isCode || only?.test(line) === false) continue;
+    if (!isCode || only?.test(line) === false || except?.test(line)) continue;
     for (const [pattern, replacement] of operators)
       for (const { index, 0: found } of line.matchAll(pattern)) {
         const changed = line.slice(0, index) + replacement + line.slice(index + found.length);
-        const source = lines.with(at, changed).join('\n');
+        const isDropped = changed.trim() === ';';
+        // An `else` without its `if` is a syntax error, which any test would catch.
+        const keepsCondition = isDropped && /^\s*else\b/.test(lines[at + 1]);
+        const planted = keepsCondition ? `${conditionOf(line)};` : changed;
+        const source = lines.with(at, planted).join('\n');
         if (seen.has(`${at} ${changed}`)) continue;
         seen.add(`${at} ${changed}`);
-        const text = changed.trim() === ';' ? `without ${found}` : changed.trim();
+        const text = isDropped ? `without ${found}` : changed.trim();
         yield { place: `${file}:${at + 1}`, text, source };
       }
   }
@@ -108,13 +125,14 @@ for (const target of chosen) {
     timeoutMs ??= checkOriginal(dir, tests);
     writeFileSync(join(dir, file), source);
     const { status, error } = runTests(dir, tests, timeoutMs);
+    // A signal ends the run here. Otherwise the tests that it has killed would count as failed.
+    await nextTurn();
     cpSync(join(root, file), join(dir, file));
     const caught = error?.code === 'ETIMEDOUT' ? 'hung' : 'caught';
     const verdicts = status === 0 ? ['SURVIVED', 'excused'] : [caught, 'NEEDLESS REASON'];
     const verdict = verdicts[Number(text in reasons)];
     counts[verdict] += 1;
     console.log(`${number} ${verdict} ${place} ${text}`);
-    await nextTurn(); // lets a signal end the run
   }
 }
 if (dir !== null) console.log(counts);

@@ -28,7 +28,7 @@ export function runMachine<Calls, Services, Event>(
   clock = { monoMs: 0, skippedMs: 0 },
 ) {
   const replies = new Map<number, Outcome<unknown>>();
-  const holding = new Set<keyof Calls>();
+  const holding = new Map<keyof Calls, () => boolean>();
   const held: Input<Services, Event>[] = [];
   const events: TypedEvent[] = [];
   const failures: string[] = [];
@@ -45,7 +45,7 @@ export function runMachine<Calls, Services, Event>(
         else if (output.type === 'call') {
           const { ref, name, args } = output.call;
           const outcome = outcomeOf(() => handlers[name](args));
-          (holding.has(name) ? held : inputs).push({ type: 'answer', ref, outcome });
+          (holding.get(name)?.() ? held : inputs).push({ type: 'answer', ref, outcome });
         }
       }
     }
@@ -72,6 +72,11 @@ export function runMachine<Calls, Services, Event>(
     };
   }
 
+  /** Gives the answers that have waited so far. Later ones are still held. */
+  function answerHeld(): void {
+    for (const answer of held.splice(0)) feed(answer);
+  }
+
   return {
     clock,
     events,
@@ -79,11 +84,12 @@ export function runMachine<Calls, Services, Event>(
     pass,
     ask,
     post: (event: Event) => feed({ type: 'event', event }),
-    /** Such calls are carried out, but their answers wait for `release`. */
-    hold: (name: keyof Calls) => void holding.add(name),
+    /** Such calls are carried out. If `isHeld` is true then, the answer waits for `release`. */
+    hold: (name: keyof Calls, isHeld = () => true) => void holding.set(name, isHeld),
+    answerHeld,
     release: () => {
       holding.clear();
-      for (const answer of held.splice(0)) feed(answer);
+      answerHeld();
     },
   };
 }
