@@ -2,6 +2,7 @@
 
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Alert } from '../monitoring/api.ts';
+import { type FullStores, fullStoresAfter } from '../monitoring/rules/full-stores.ts';
 import { type CopyOutlook, isDown, type Situation } from '../monitoring/rules/incidents.ts';
 import { isStoring } from '../replication/plan/observed.ts';
 import type { CatalogQuery } from '../store/api.ts';
@@ -29,6 +30,7 @@ export function createSituationReader(
   deps: SituationDeps,
 ): (input: StatusInput, page: Page) => Promise<Situation> {
   let cached: { key: string; atMs: Ms; outlook: Promise<CopyOutlook | null> } | null = null;
+  let full: FullStores = new Map();
 
   function outlookOf(input: StatusInput, page: Page): Promise<CopyOutlook | null> | null {
     const short = page.replication?.underReplicated ?? 0;
@@ -71,17 +73,20 @@ export function createSituationReader(
     const wallMs = deps.wallMs();
     const ageOf = (sinceMs: Ms): Ms => Math.max(0, wallMs - sinceMs);
     const voters = new Set(page.election.voters.map(({ name }) => name));
+    const members = page.members.map((member) => ({
+      ...member,
+      isVoter: voters.has(member.name),
+      canVote: voters.has(member.name) && votes(input, member.peerId),
+      record: currentRecordOf(input, member.peerId),
+    }));
+    full = fullStoresAfter(full, { members, replication: page.replication }, deps.monoMs());
     return {
       self: page.node.name,
       degradedReason: page.degradedReason,
       quorum: page.election.quorum,
       failureTolerance: page.election.failureTolerance,
-      members: page.members.map((member) => ({
-        ...member,
-        isVoter: voters.has(member.name),
-        canVote: voters.has(member.name) && votes(input, member.peerId),
-        record: currentRecordOf(input, member.peerId),
-      })),
+      members,
+      fullStores: [...full.keys()],
       cuts: cutsOf(input).map((cut) => cut.map((peer) => input.directory.nameOf(peer))),
       clocks: {
         majorityAheadMs: input.clocks.majorityAheadMs(),

@@ -70,6 +70,8 @@ export interface Situation {
   /** The names of each two running voters without a link. */
   readonly cuts?: readonly (readonly string[])[];
   readonly clocks?: Clocks;
+  /** The members whose stores count as full; see full-stores.ts. */
+  readonly fullStores: readonly string[];
   /** Members in another epoch. */
   readonly strays: readonly string[];
   readonly pause: { readonly by: string; readonly reason: string; readonly forMs: Ms } | null;
@@ -106,8 +108,6 @@ type Sentences = readonly (string | false | null)[];
 const incidentsMax = 20;
 /** Every new pin lacks copies for a moment. */
 const shortMsMin: Ms = 10_000;
-/** A store with less room cannot take a block of the usual size. */
-const roomBytesMin = 1024 * 1024;
 
 export const isDown = ({ state }: Pick<MemberSituation, 'state'>): boolean =>
   state === 'failed' || state === 'left';
@@ -421,16 +421,9 @@ function copiesUnknown(situation: Situation): Incident[] {
     });
 }
 
-/** Releases before 0.5 report no room for a store that is down, which has its own incident. */
-function storesFull({ members, replication }: Situation): Incident[] {
-  const isStoreDown = (name: string): boolean =>
-    replication?.unknown?.some(({ node, cause }) => node === name && cause === 'store-down') ??
-    false;
+function storesFull({ members, fullStores }: Situation): Incident[] {
   const stores = members.filter((one) => mayLead(one) && !isDown(one) && !one.draining);
-  const full = stores.filter(
-    ({ name, record }) =>
-      (record?.figures?.bytes_free ?? Infinity) < roomBytesMin && !isStoreDown(name),
-  );
+  const full = stores.filter(({ name }) => fullStores.includes(name));
   if (full.length === 0) return [];
   const isAll = full.length === stores.length;
   const text = textOf([

@@ -1,5 +1,6 @@
 /** The sentences for each kind of incident, and that they agree with the planner's rules. */
 import { expect, test } from 'vitest';
+import { fullStoresAfter } from '../../../../src/monitoring/rules/full-stores.ts';
 import {
   type CopyOutlook,
   incidentsOf,
@@ -49,12 +50,14 @@ function textsOf(
     const plain = { version: '0.3.0', alarms: [], record: null };
     return { name, role, isVoter: at < 3, ...plain, ...well, ...changes[name] };
   });
+  const full = fullStoresAfter(new Map(), { members, replication: more.replication ?? null }, 0);
   return incidentsOf({
     self: 'master-1',
     degradedReason: null,
     quorum: 2,
     failureTolerance: 1,
     members,
+    fullStores: [...full.keys()],
     strays: [],
     pause: null,
     repairGraceMs: minutes(10),

@@ -1,0 +1,45 @@
+/**
+ * Decides which members' stores count as full, with hysteresis. The room that a full store reports
+ * crosses any single limit again and again: other files share its disk, and the blocks of a write
+ * that did not fit are deleted. While a member hears no leader, its room is not known.
+ */
+import type { Ms } from '../../base/brand.ts';
+import { isDown, type MemberSituation, type Situation } from './incidents.ts';
+
+/** A store with less room cannot take a block of the usual size. */
+const roomBytesMin = 1024 * 1024;
+/** A full store has room again at this many bytes, or at this share of a small store. */
+const ampleBytes = 16 * 1024 * 1024;
+const ampleShare = 1 / 10;
+/** A store counts as full for at least this long after it was last seen below the minimum. */
+const holdMs: Ms = 30_000;
+
+/** When each full member was last seen below the minimum, by name. */
+export type FullStores = ReadonlyMap<string, Ms>;
+
+/** False if the member's room is not known. */
+function hasAmpleRoom({ record }: MemberSituation): boolean {
+  const { bytes_free: free, bytes_stored: stored = Infinity } = record?.figures ?? {};
+  return free !== undefined && free >= Math.min(ampleBytes, ampleShare * (stored + free));
+}
+
+export function fullStoresAfter(
+  before: FullStores,
+  { members, replication }: Pick<Situation, 'members' | 'replication'>,
+  nowMs: Ms,
+): FullStores {
+  // Releases before 0.5 report no room for a store that is down, which has its own incident.
+  const isStoreDown = (name: string): boolean =>
+    replication?.unknown?.some(({ node, cause }) => node === name && cause === 'store-down') ??
+    false;
+  const full = new Map<string, Ms>();
+  for (const member of members) {
+    const { name, record } = member;
+    if (isDown(member) || isStoreDown(name)) continue;
+    const isBelow = (record?.figures?.bytes_free ?? Infinity) < roomBytesMin;
+    const seenMs = isBelow ? nowMs : before.get(name);
+    if (seenMs === undefined) continue;
+    if (nowMs - seenMs < holdMs || !hasAmpleRoom(member)) full.set(name, seenMs);
+  }
+  return full;
+}
