@@ -287,6 +287,20 @@ function copySentences(situation: Situation, down: Members): Sentences {
   ];
 }
 
+/** The pins that members' outages put below their minimum, by their allocations. */
+const lackingOf = (outlook: CopyOutlook | null): number =>
+  outlook ? outlook.unreadable + outlook.repairable + outlook.stuck : 0;
+
+/** The status also shows the leader's count, which goes by verified copies and may lag. */
+function otherCountSentence({ outlook, replication }: Situation): string | null {
+  const lacking = lackingOf(outlook);
+  if (replication === null || lacking === 0 || lacking === replication.underReplicated) return null;
+  return (
+    'These numbers go by where copies are allocated. By verified copies, the leader counts ' +
+    `${plural(replication.underReplicated, 'pin')} as under-replicated in all.`
+  );
+}
+
 /** `forget` needs a leader, and is refused for the last master. It would give up the last copy. */
 function downRemedy(situation: Situation, down: Members): string {
   const { members, outlook, degradedReason } = situation;
@@ -313,14 +327,14 @@ function membersDown(situation: Situation): Incident[] {
   const since = downSentences(down, self);
   if (isLost) return [{ ...base, severity: 'warning', text: since }];
   const isLastVoter = failureTolerance === 0 && down.some(({ isVoter }) => isVoter);
-  const lacking = outlook ? outlook.unreadable + outlook.repairable + outlook.stuck : 0;
-  const isPlanned = lacking === 0 && down.every(({ draining }) => draining);
+  const isPlanned = lackingOf(outlook) === 0 && down.every(({ draining }) => draining);
   const text = textOf([
     since,
     isPlanned && `${down.length === 1 ? 'It was' : 'They were'} drained.`,
     ...copySentences(situation, down),
     isLastVoter && 'If one more voter fails, the quorum is lost.',
     downRemedy(situation, down),
+    otherCountSentence(situation),
   ]);
   return [{ ...base, severity: isPlanned ? 'info' : 'critical', text }];
 }
@@ -451,8 +465,9 @@ function absentAdvice(outlook: CopyOutlook | null): string | null {
 function pinsShort(situation: Situation): Incident[] {
   const { replication, outlook } = situation;
   if (replication === null || outlook === null) return [];
-  const { unreadable, repairable, stuck, tooFewNodes } = outlook;
-  const count = replication.underReplicated - unreadable - repairable - stuck;
+  const { tooFewNodes } = outlook;
+  const total = replication.underReplicated;
+  const count = total - lackingOf(outlook);
   const forMs = alertOf(situation, 'under-replicated', null)?.forMs ?? null;
   const isNew = forMs !== null && forMs < shortMsMin;
   if (count <= 0 || (isNew && tooFewNodes === 0)) return [];
@@ -465,6 +480,7 @@ function pinsShort(situation: Situation): Incident[] {
       : `: add a machine, ${outlook.bound > 0 ? 'change the rule, ' : ''}or lower the minimum`;
   const text = textOf([
     `${pinsHave(count)} fewer copies than the minimum.`,
+    count < total && `With those on members that are down, ${total} are under-replicated.`,
     tooFewNodes > 0 && `Too few nodes can take a copy${withinRules(outlook)}${which}${advice}.`,
     absent !== null && absent,
     isCopying && 'Copies are being fetched.',

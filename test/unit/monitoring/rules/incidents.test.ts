@@ -133,8 +133,21 @@ test.each<[string, Partial<Situation>, string]>([
   expect(ofDeadWorker(more)).toContain(words);
 });
 
+test("an incident whose count is not the leader's gives that too, and the difference", () => {
+  const textsAt = (count: number) =>
+    textsOf({ 'worker-2': down }, { outlook: short, replication: leaderSays(count) });
+  expect(textsAt(40)).toEqual([
+    expect.stringMatching(/49 pins have 2 of 3.*allocated.*leader counts 40 pins as under-rep/),
+  ]);
+  expect(textsAt(51)).toEqual([
+    expect.stringMatching(/49 pins have 2 of 3.*leader counts 51 pins as under-replicated/),
+    expect.stringMatching(/^2 pins have fewer.* that are down, 51 are under-replicated/),
+  ]);
+});
+
 test('forget is not proposed where it is refused, or gives up the last copy', () => {
-  expect(ofDeadWorker({ outlook: outlook({ affected: 3, unreadable: 3 }) })).toBe(
+  const lost = { outlook: outlook({ affected: 3, unreadable: 3 }), replication: leaderSays(3) };
+  expect(ofDeadWorker(lost)).toBe(
     'worker-2 has been down for 4 min. 3 pins have no copy on a running node. Start worker-2.',
   );
   const lastMaster = { 'master-1': { role: 'worker' }, 'master-2': down } as const;
