@@ -5,6 +5,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
+import type { Rights } from '../node/access/api.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
 import * as adoption from './adoption.ts';
 import type { PinsetDeps } from './api.ts';
@@ -40,6 +41,7 @@ import {
 import { releaseOldVersions, releaseReplacedPins } from './releases.ts';
 import { createProviderHints } from './requests/provider-hints.ts';
 import { createPinningRequests } from './requests/requests.ts';
+import { needing } from './rights.ts';
 import { releaseShares } from './shares/releases.ts';
 import { createShare, listShares, removeShare } from './shares/shares.ts';
 import { listTree } from './tree.ts';
@@ -142,25 +144,33 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
         history: historyOf,
         diff: diffOf,
         ruleConflict: ruleConflictOf,
-        move: moveName,
-        addVersion,
-        remove: removeName,
-        unfollow,
       }),
+      move: needing('write', moveName.bind(null, deps)),
+      addVersion: needing('write', addVersion.bind(null, deps)),
+      remove: needing('write', removeName.bind(null, deps)),
+      unfollow: needing('write', unfollow.bind(null, deps)),
       edit: (async (...given) => (await edits()).edit(...given)) as Edits['edit'],
       takeEdits: (async (request) => (await edits()).take(request)) as Edits['take'],
       takeLegacyEdits: (async (request) =>
         (await edits()).takeLegacy(request)) as Edits['takeLegacy'],
-      follow: async (change: NameChange & { readonly source: string }) =>
+      follow: needing('write', async (change: NameChange & { readonly source: string }) =>
         (await import('./names/follow.ts')).followName(deps, sources, change),
-      importKey: async (change: NameChange, key: { file: Uint8Array; replaces: boolean }) =>
-        (await keys()).importKey(deps, change, key),
-      exportKey: async (name: string, timeoutMs: Ms) =>
+      ),
+      // Whoever has a name's key controls its IPNS name for good.
+      importKey: needing(
+        'admin',
+        async (change: NameChange, key: { file: Uint8Array; replaces: boolean }) =>
+          (await keys()).importKey(deps, change, key),
+      ),
+      exportKey: needing('admin', async (name: string, timeoutMs: Ms) =>
         (await keys()).exportKey(deps, name, timeoutMs),
-      generateKey: async (change: NameChange) =>
-        (await records()).generateKey(deps, (await edits()).edit, change),
+      ),
+      generateKey: async (caller: Rights, change: NameChange) =>
+        (await records()).generateKey(deps, (await edits()).edit, caller, change),
       keys: async (timeoutMs: Ms) => (await records()).listKeys(deps, timeoutMs),
-      publish: async (wanted: Publication) => (await records()).publishRecord(deps, wanted),
+      publish: needing('write', async (wanted: Publication) =>
+        (await records()).publishRecord(deps, wanted),
+      ),
       publishedPath: async (name: string, timeoutMs: Ms) =>
         (await records()).publishedPath(deps, name, timeoutMs),
     },
@@ -184,7 +194,10 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       mark: <Item extends { readonly cid: string }>(items: readonly Item[]) =>
         withPublicMarks(deps, items),
     },
-    shares: bound(deps, { create: createShare, list: listShares, remove: removeShare }),
+    shares: {
+      ...bound(deps, { create: createShare, list: listShares }),
+      remove: needing('write', removeShare.bind(null, deps)),
+    },
     index: bound(deps, { write: writeEntries }),
     adoption: bound(deps, adoption),
     loops: {

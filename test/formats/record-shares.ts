@@ -19,8 +19,8 @@ const files = [{ path: 'a.txt', content: Buffer.from('shared') }];
 const made = await Array.fromAsync(importer(files, store as never, { wrapWithDirectory: true }));
 const root = `${present(made.at(-1), 'the folder').cid}`;
 await agent.pinset.pins.change([{ action: 'pin', cid: root, fields: {} }], plainWrite);
-const asked = { path: `${root}/a.txt`, ttlMs: 60_000, by: 'node:master-1', timeoutMs: 1000 };
-const { share, secret } = await agent.pinset.shares.create(asked);
+const asked = { path: `${root}/a.txt`, ttlMs: 60_000, timeoutMs: 1000 };
+const { share, secret } = await agent.pinset.shares.create(agent.access.owner, asked);
 const { tokens, owner } = agent.access;
 const { token } = await tokens.create(
   { scope: 'read', name: null, only: 'app', ttlMs: null },

@@ -12,9 +12,8 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { assert } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { ProblemError } from '../../base/problem-error.ts';
 import { isNameReference } from '../../content/formats/name-reference.ts';
-import { type AccessServices, beyondName, type Caller } from '../../node/access/api.ts';
+import { type AccessServices, beyondName, type Caller, checkScope } from '../../node/access/api.ts';
 import { withCallerCheck } from '../../node/access/caller-check.ts';
 import { isLoopback } from '../../system/loopback.ts';
 import { apiTokenPrefix, covers, type Scope } from '../../wire/api-token.ts';
@@ -196,12 +195,7 @@ export function createAccess(rules: AccessRules): Access {
       const caller = await identify(request, write);
       if (caller === null) return null;
       if (caller.only !== null && !forOneName?.(request, caller.only)) throw beyondName(caller);
-      if (!covers(caller.scope, scope))
-        throw new ProblemError(
-          'forbidden',
-          `the API token ${caller.id} has the scope ${caller.scope}, and this needs ${scope}`,
-          { requiredScope: scope },
-        );
+      checkScope(caller, scope);
       callers.set(request, caller);
       return caller;
     },

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { nameField } from '../../content/formats/name-reference.ts';
 import type { Pinset } from '../../pinset/pinset.ts';
+import { callerOf } from '../server/access.ts';
 import { timeoutMs } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
@@ -32,9 +33,9 @@ export function createIpnsRoutes({ names }: Pick<Pinset, 'names'>): Route[] {
         404: absent,
         409: { description: 'The name has another key, or another name has this one' },
       },
-      handle: async ({ params: { name }, query, body }) => {
+      handle: async ({ params: { name }, query, body }, { request }) => {
         const key = { file: Buffer.from(body.secret, 'base64'), replaces: body.replace };
-        return { name, ipns: await names.importKey({ name, ...query }, key) };
+        return { name, ipns: await names.importKey(callerOf(request), { name, ...query }, key) };
       },
     }),
     route({
@@ -50,8 +51,8 @@ export function createIpnsRoutes({ names }: Pick<Pinset, 'names'>): Route[] {
         403: noMaster,
         404: { description: 'No such name, or no key that this cluster can read' },
       },
-      handle: async ({ params: { name }, query }, { reply }) => {
-        const { id, secret } = await names.exportKey(name, query.timeoutMs);
+      handle: async ({ params: { name }, query }, { request, reply }) => {
+        const { id, secret } = await names.exportKey(callerOf(request), name, query.timeoutMs);
         reply.header('cache-control', 'no-store');
         return { name, ipns: id, secret: Buffer.from(secret).toString('base64') };
       },
@@ -70,8 +71,12 @@ export function createIpnsRoutes({ names }: Pick<Pinset, 'names'>): Route[] {
         409: { description: 'The name is public, or the record is older than the last one' },
         503: { description: 'No valid record was found' },
       },
-      handle: async ({ params: { name }, query, body }) => {
-        const { cid, version, settings } = await names.follow({ name, ...body, ...query });
+      handle: async ({ params: { name }, query, body }, { request }) => {
+        const { cid, version, settings } = await names.follow(callerOf(request), {
+          name,
+          ...body,
+          ...query,
+        });
         return { name, cid, version, follows: settings.follow?.source ?? null };
       },
     }),
@@ -87,8 +92,8 @@ export function createIpnsRoutes({ names }: Pick<Pinset, 'names'>): Route[] {
         200: { description: 'Committed and applied', schema: 'NameFollowed' },
         404: absent,
       },
-      handle: async ({ params: { name }, query }) => {
-        const { cid, version } = await names.unfollow({ name, ...query });
+      handle: async ({ params: { name }, query }, { request }) => {
+        const { cid, version } = await names.unfollow(callerOf(request), { name, ...query });
         return { name, cid, version, follows: null };
       },
     }),

@@ -28,6 +28,7 @@ import { asciiDomain, isSiteDomain, takesDomain } from '../../wire/domain.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import { previousFilesMsMax } from '../../wire/previous-files.ts';
 import type { Agent } from '../agent.ts';
+import { callerOf } from '../server/access.ts';
 import {
   confirmMany,
   consistency,
@@ -129,7 +130,7 @@ export function createNameRoutes(
     const identity = JSON.stringify([key, request.method, request.body ?? {}, expected]);
     const keyed = key === null ? null : { request: shortHash(identity), key: shortHash(key) };
     const how = { gatewayDomain, expectedVersion: expected, timeoutMs: query.timeoutMs };
-    const done = await names.move({ ...wanted, ...how, keyed }, to);
+    const done = await names.move(callerOf(request), { ...wanted, ...how, keyed }, to);
     reply.header('etag', `"${done.version}"`);
     return written(wanted.name, done);
   }
@@ -291,7 +292,7 @@ export function createNameRoutes(
         const expected = expectedVersionOf(request, given);
         const change = { name, settings, timeoutMs, gatewayDomain, expectedVersion: expected };
         const done = await reading(source, (body) =>
-          names.addVersion(change, { car: whole(body), min, max, index, bytes }),
+          names.addVersion(callerOf(request), change, { car: whole(body), min, max, index, bytes }),
         );
         return written(name, done);
       },
@@ -326,7 +327,11 @@ export function createNameRoutes(
       },
       handle: async ({ params: { name }, query }, { request }) => {
         const expected = expectedVersionOf(request, query.expectedVersion);
-        const removed = await names.remove({ ...query, name, expectedVersion: expected });
+        const removed = await names.remove(callerOf(request), {
+          ...query,
+          name,
+          expectedVersion: expected,
+        });
         return { ...removed, cidPublic: await published.has(removed.cid) };
       },
     }),

@@ -51,8 +51,8 @@ export function createShareRoutes(
         409: { description: 'A pin that expires sooner, or a member before release 0.4' },
       },
       handle: async ({ query, body: { path, ttlSeconds } }, { request, reply }) => {
-        const asked = { ...query, path, ttlMs: ttlSeconds * 1000, by: callerOf(request).id };
-        const { share, secret } = await shares.create(asked);
+        const asked = { ...query, path, ttlMs: ttlSeconds * 1000 };
+        const { share, secret } = await shares.create(callerOf(request), asked);
         const urlPath = urlPathOf(share, secret);
         reply.code(201).header('cache-control', 'no-store');
         return { ...shown(share), url: shareUrlOf(publicAddress(), urlPath), urlPath };
@@ -82,7 +82,8 @@ export function createShareRoutes(
         200: { description: 'No gateway serves it any more', schema: 'Share' },
         404: { description: 'There is no such share' },
       },
-      handle: async ({ params, query }) => shown(await shares.remove(params.id, query.timeoutMs)),
+      handle: async ({ params, query }, { request }) =>
+        shown(await shares.remove(callerOf(request), params.id, query.timeoutMs)),
     }),
   ];
 }

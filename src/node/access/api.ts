@@ -1,7 +1,8 @@
 /** Who may call the HTTP API, and the record of what they changed. */
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { Scope } from '../../wire/api-token.ts';
+import { ProblemError } from '../../base/problem-error.ts';
+import { covers, type Scope } from '../../wire/api-token.ts';
 import type { TlsCredentials } from './tls-files.ts';
 
 /** The token behind a request. */
@@ -96,3 +97,15 @@ export const beyondName = ({ id, only }: Pick<Caller, 'id' | 'only'>): AgentErro
     `the API token ${id} reaches only the files of @${only}, and only by their paths. ` +
       `It reads a file at /v1/content/@${only}/PATH`,
   );
+
+/** What a caller's rights are decided from. */
+export type Rights = Pick<Caller, 'id' | 'scope' | 'only'>;
+
+export function checkScope({ id, scope: held }: Rights, scope: Scope): void {
+  if (covers(held, scope)) return;
+  throw new ProblemError(
+    'forbidden',
+    `the API token ${id} has the scope ${held}, and this needs ${scope}`,
+    { requiredScope: scope },
+  );
+}

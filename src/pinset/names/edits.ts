@@ -15,7 +15,7 @@ import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { logMsMax } from '../../edits/api.ts';
 import { checkEdit } from '../../edits/rules.ts';
 import { batchBytesMax, bytesOfEdit } from '../../edits/waiting.ts';
-import { beyondName, type Caller } from '../../node/access/api.ts';
+import type { Rights } from '../../node/access/api.ts';
 import { currentCallerCheck } from '../../node/access/caller-check.ts';
 import { createBatcher } from '../../system/batcher.ts';
 import { within } from '../../system/deadline.ts';
@@ -30,6 +30,7 @@ import {
 import type { SignedEdit, Take, Taken } from '../../wire/edit-protocol.ts';
 import { errorCodeOf } from '../../wire/frame.ts';
 import { latestRead, localRead, type PinsetDeps } from '../api.ts';
+import { checkEditor } from '../rights.ts';
 import type { Moved, NameChange } from './changes.ts';
 import { createStaging, type EditContent, type Home, homeOf, type Keeper } from './edit-content.ts';
 import { type EditDriver, startEditDriver } from './edit-driver.ts';
@@ -61,11 +62,9 @@ export interface NameEdit extends Omit<NameChange, 'timeoutMs'> {
   readonly signal?: AbortSignal;
 }
 
-export type EditCaller = Pick<Caller, 'id' | 'only'>;
-
 export interface Edits {
   /** Makes all of the changes or none. Resolves once this node has applied the new version. */
-  edit(caller: EditCaller, change: NameEdit, changes: readonly FileChange[]): Promise<Moved>;
+  edit(caller: Rights, change: NameEdit, changes: readonly FileChange[]): Promise<Moved>;
   /** These two make the edits that another node has passed. */
   take(request: Take): Promise<Taken>;
   takeLegacy(request: EditRequest): Promise<EditOutcome[]>;
@@ -86,15 +85,8 @@ const linksOutside = (name: string, change: FileChange): boolean =>
   change.content.isOwn !== true &&
   nameReferenceOf(change.content.source)?.name !== name;
 
-/** A token for one name reaches no other name, and no content by its CID. */
-function checkReach(caller: EditCaller, name: string, changes: readonly FileChange[]): void {
-  const isOutside = (change: FileChange): boolean => linksOutside(name, change);
-  if (caller.only !== null && (caller.only !== name || changes.some(isOutside)))
-    throw beyondName(caller);
-}
-
 function signed(
-  caller: EditCaller,
+  caller: Rights,
   { name, idempotencyKey: key = null }: NameEdit,
   edit: Edit,
 ): SignedEdit {
@@ -183,7 +175,7 @@ export function createEdits(
   }
 
   async function make(
-    caller: EditCaller,
+    caller: Rights,
     change: NameEdit,
     changes: readonly FileChange[],
   ): Promise<EditOutcome> {
@@ -206,7 +198,8 @@ export function createEdits(
     take: (request) => tracked(machine.request('take', request)),
     takeLegacy: legacy.take,
     edit: async (caller, change, changes) => {
-      checkReach(caller, change.name, changes);
+      const isLinking = changes.some((one) => linksOutside(change.name, one));
+      checkEditor(caller, change.name, isLinking);
       checkChanges(changes);
       if (active >= activeMax)
         throw new AgentError('overloaded', `${activeMax} edits are under way already; try later`);

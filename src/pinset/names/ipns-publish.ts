@@ -10,9 +10,11 @@ import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { isName, takesName } from '../../content/formats/name-reference.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { generateNameKey } from '../../content/ipns/records.ts';
+import type { Rights } from '../../node/access/api.ts';
 import { pagesOf } from '../../system/pages.ts';
 import { latestRead, localRead, type PinsetDeps } from '../api.ts';
 import { existingName, resolvePathCid } from '../references.ts';
+import { checkUnlimited } from '../rights.ts';
 import { moveName, type NameChange } from './changes.ts';
 import type { Edits } from './edits.ts';
 import { importKey, renewRecord } from './ipns-keys.ts';
@@ -38,15 +40,17 @@ function checkMaster({ role }: PinsetDeps): void {
 export async function generateKey(
   deps: PinsetDeps,
   edit: Edits['edit'],
+  caller: Rights,
   change: NameChange,
 ): Promise<ListedKey> {
+  checkUnlimited(caller, 'write');
   const { name, timeoutMs } = change;
   if (!isName(name)) throw wrongField('name', name, takesName);
   const { value: old } = await deps.query('names.get', { name }, latestRead(timeoutMs));
   if (old?.settings.ipns)
     throw new AgentError('conflict', `key with name '${name}' already exists`);
   checkMaster(deps);
-  if (old === null) await edit({ id: 'agent', only: null }, change, [{ type: 'mkdir', path: '' }]);
+  if (old === null) await edit(caller, change, [{ type: 'mkdir', path: '' }]);
   const { secret: file } = await generateNameKey();
   return { name, id: await importKey(deps, change, { file, replaces: false }) };
 }

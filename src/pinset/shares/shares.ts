@@ -6,6 +6,7 @@ import { exactReferenceOf } from '../../content/formats/cid-reference.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
+import type { Rights } from '../../node/access/api.ts';
 import { commit } from '../../node/replica/commit.ts';
 import type { Row } from '../../wire/row.ts';
 import { type ShareRow, shareRows, shareSecretBytes, shareSecretPrefix } from '../../wire/share.ts';
@@ -13,14 +14,13 @@ import { latestRead, localRead, type PinsetDeps, plainWrite, type Reading } from
 import { holdsOf, proposerOf } from '../pins/changes.ts';
 import { blockLoader, resolveName, targetOf } from '../references.ts';
 import { rowPages } from '../requests/rows.ts';
+import { checkUnlimited } from '../rights.ts';
 import { checkNewShare, hasEnded, shareCommands, sourcePinOf } from './rules.ts';
 
 export interface ShareRequest {
   /** A pin's CID or `@NAME`, with or without a path. */
   readonly path: string;
   readonly ttlMs: Ms;
-  /** The id of the caller's token. */
-  readonly by: string;
   readonly timeoutMs: Ms;
 }
 
@@ -64,8 +64,10 @@ async function locate(deps: PinsetDeps, path: string, how: Reading) {
 /** The secret is returned here and stored nowhere. */
 export async function createShare(
   deps: PinsetDeps,
-  { path, ttlMs, by, timeoutMs }: ShareRequest,
+  caller: Rights,
+  { path, ttlMs, timeoutMs }: ShareRequest,
 ): Promise<{ share: ShareRow; secret: string }> {
+  checkUnlimited(caller, 'write');
   const how = latestRead(timeoutMs);
   await deps.features.require('shares');
   checkNewShare((await listShares(deps, how)).length);
@@ -79,7 +81,7 @@ export async function createShare(
       sourceCid: found.cid === root ? null : root,
       path,
       createdAtMs,
-      createdBy: by,
+      createdBy: caller.id,
       expiresAtMs: Math.round(createdAtMs + ttlMs),
       isRemoved: false,
     };

@@ -46,7 +46,7 @@ async function setUp({ pinned, named, removed = 0, scope, role = 'master', isUpg
   const { pins, names } = agent.pinset;
   const how = { timeoutMs: 1000, idempotencyKey: null, confirmMany: false };
   if (pinned) await pins.change([{ action: 'pin', cid: file.v0, fields: pinned }], how);
-  if (named) await names.move({ name: named, ...how }, { cid: file.v0 });
+  if (named) await names.move(agent.access.owner, { name: named, ...how }, { cid: file.v0 });
   const others = Array.from({ length: removed }, (_, at) => nobodysCid(at));
   for (const cid of others) agent.bench.run(pinPut(cid, {}));
   await pins.change(

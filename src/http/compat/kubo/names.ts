@@ -2,6 +2,7 @@
 import { AgentError } from '../../../base/error.ts';
 import { timeoutMsDefault } from '../../../pinset/api.ts';
 import type { Agent } from '../../agent.ts';
+import { callerOf } from '../../server/access.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';
 import { type OptionRules, unsupported } from '../options.ts';
 import { type Call, one, optional, type RpcCommand } from './command.ts';
@@ -14,11 +15,11 @@ const ownKey = 'self';
 const timeoutMs = timeoutMsDefault;
 const inBase36: OptionRules = { fixed: { 'ipns-base': ['base36'] } };
 
-async function generate({ pinset }: Deps, { args: [name = ''] }: Call) {
+async function generate({ pinset }: Deps, { args: [name = ''], request }: Call) {
   // Each publication under the key `mfs` would replace all of its files.
   if (name === ownKey || name === mfsName)
     throw new AgentError('bad-request', `cannot create key with name '${name}'`);
-  const { id } = await pinset.names.generateKey({ name, timeoutMs });
+  const { id } = await pinset.names.generateKey(callerOf(request), { name, timeoutMs });
   return { Name: name, Id: id };
 }
 
@@ -30,7 +31,7 @@ async function list({ pinset }: Deps) {
 async function publish({ pinset }: Deps, { args: [value = ''], options, request }: Call) {
   if (value.startsWith('/ipns/')) throw unsupported('a path under /ipns/');
   const key = options.text('key') ?? ownKey;
-  const { id, path } = await pinset.names.publish({
+  const { id, path } = await pinset.names.publish(callerOf(request), {
     key,
     creates: key === ownKey,
     value,

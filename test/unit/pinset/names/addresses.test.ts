@@ -12,6 +12,7 @@ async function setUp() {
   await node.publish('shop', cid);
   const set = (name: string, settings: WantedSettings) =>
     node.agent.pinset.names.move(
+      node.agent.access.owner,
       { name, settings, gatewayDomain: 'example.org', timeoutMs: 1000 },
       { cid },
     );

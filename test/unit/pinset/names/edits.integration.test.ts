@@ -7,7 +7,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { present } from '../../../../src/base/assert.ts';
 import { lendingOf } from '../../../../src/catalog/names.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
-import type { EditCaller } from '../../../../src/pinset/names/edits.ts';
+import type { Rights } from '../../../../src/node/access/api.ts';
 import { CopiesTimeout } from '../../../../src/replication/copy-waits.ts';
 import { begunMarker, putRow } from '../../../../src/search/plan/rows.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
@@ -19,7 +19,7 @@ const nodeOf = useNodes();
 const place = await createEnginePlace();
 afterAll(() => place.close());
 const { engine } = await place.openHere('edits');
-const owner: EditCaller = { id: 'node:master-1', only: null };
+const owner: Rights = { id: 'node:master-1', scope: 'admin', only: null };
 
 function setUp({ isLegacy = false } = {}) {
   const node = nodeOf();
@@ -86,7 +86,7 @@ test('a repeat with the same key gets the first answer, also for an edit that ch
 test('a token for one name reaches no other name, and no content by its CID', async () => {
   const { agent, put } = setUp();
   const { cid } = await put('a', 'one');
-  const caller = { id: 'a'.repeat(12), only: 'own' };
+  const caller: Rights = { id: 'a'.repeat(12), scope: 'write', only: 'own' };
   const copy = { type: 'put', path: 'b', content: { source: cid } } as const;
   await expect(put('a', 'two', {}, caller)).rejects.toMatchObject({ code: 'forbidden' });
   await expect(agent.pinset.names.edit(caller, { name: 'own' }, [copy])).rejects.toMatchObject({
