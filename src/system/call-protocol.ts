@@ -1,6 +1,7 @@
 /** The messages between a caller (caller.ts) and the thread or process that serves it. */
 import type { Transferable } from 'node:worker_threads';
 import { AgentError, asAgentError, type ErrorCode, systemCode } from '../base/error.ts';
+import { PathError, type RefusedPath } from '../base/path-error.ts';
 
 export type Functions<F> = { [Name in keyof F]: (...args: never[]) => unknown };
 
@@ -19,6 +20,7 @@ export interface SerializedError {
   readonly message: string;
   /** The operating system's code, or an empty string. */
   readonly system: string;
+  readonly refused?: RefusedPath;
 }
 
 export interface Reply {
@@ -32,11 +34,14 @@ export type Send<Item> = (items: readonly Item[], transfer: readonly Transferabl
 
 export function serializeError(thrown: unknown): SerializedError {
   const { code, message, cause } = asAgentError(thrown);
-  return { code, message, system: systemCode(cause) };
+  const fields = thrown instanceof PathError && { refused: thrown.refused };
+  return { code, message, system: systemCode(cause), ...fields };
 }
 
-export const deserializeError = ({ code, message, system }: SerializedError): AgentError =>
-  new AgentError(code, message, system === '' ? undefined : { cause: { code: system } });
+export function deserializeError({ code, message, system, refused }: SerializedError): AgentError {
+  if (refused !== undefined) return new PathError(refused);
+  return new AgentError(code, message, system === '' ? undefined : { cause: { code: system } });
+}
 
 /** A view that owns its whole buffer can be transferred instead of copied. */
 export function transferOf(bytes: Uint8Array): ArrayBuffer[] {

@@ -15,7 +15,7 @@ import type { AddEntry, SmallFile } from '../api.ts';
 import { type Attributes, attributeFields } from './attributes.ts';
 import { countFolderLinks, misbuilt } from './built-nodes.ts';
 import { rawCode } from './cid-text.ts';
-import { entryNames } from './entry-path.ts';
+import { checkPaths, entryNames } from './entry-path.ts';
 import {
   type FileNode,
   type PutBlock,
@@ -31,7 +31,6 @@ import {
 } from './import-profile.ts';
 
 const filesAtOnceMax = 8;
-const entriesMax = 2_000_000;
 /** The default profile shards a folder whose block would be larger. */
 const flatFolderBytesMax = 256 * 1024;
 
@@ -42,37 +41,6 @@ export interface Imported {
 }
 
 type Progress = (bytes: number) => void;
-
-/** Refuses a path twice, and one name as a file and as a folder. */
-function createPathLedger() {
-  const kinds = new Map<string, 'file' | 'directory'>();
-
-  function note(path: string, kind: 'file' | 'directory', twice: boolean): void {
-    const known = kinds.get(path);
-    if (known !== undefined && (known !== kind || twice)) {
-      const text = `path ${JSON.stringify(path)} appears twice`;
-      throw new AgentError(
-        'bad-request',
-        known === kind ? text : `${text}, as ${known} and ${kind}`,
-      );
-    }
-    if (known === undefined && kinds.size >= entriesMax)
-      throw new AgentError('too-large', `more than ${entriesMax} entries`);
-    kinds.set(path, kind);
-  }
-
-  return ({ path, content, link }: AddEntry): void => {
-    if (link?.type === 'hard' && kinds.get(link.target) !== 'file')
-      throw new AgentError(
-        'bad-request',
-        `path ${JSON.stringify(path)} is a hard link to no earlier file`,
-      );
-    const isFile = content !== null || link !== undefined;
-    const names = entryNames(path);
-    for (let i = 1; i < names.length; i++) note(names.slice(0, i).join('/'), 'directory', false);
-    note(path, isFile ? 'file' : 'directory', isFile);
-  };
-}
 
 async function* countingContent(content: AsyncIterable<Uint8Array>, onBytes: Progress) {
   for await (const chunk of content) {
@@ -151,7 +119,6 @@ export async function importUnixfs(
   profile: ImportProfile = importProfileDefault,
 ): Promise<Imported> {
   const shape = shapeOf(profile);
-  const note = createPathLedger();
   let bytes = 0;
   let files = 0;
   const onBytes = (count: number): void => {
@@ -174,13 +141,6 @@ export async function importUnixfs(
       path,
       file: await storeFile(put, shape, countingContent(content, onBytes), attributes),
     };
-  }
-
-  async function* checkPaths(source: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
-    for await (const entry of source) {
-      note(entry);
-      yield entry;
-    }
   }
 
   const root = await pipe(

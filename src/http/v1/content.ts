@@ -7,6 +7,7 @@ import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { present } from '../../base/assert.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
+import { PathError } from '../../base/path-error.ts';
 import { ProblemError, wrongField } from '../../base/problem-error.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import {
@@ -117,6 +118,8 @@ async function* oneFile(
   yield { path, content: whole(content), attributes };
 }
 
+const wrapper = 'folder';
+
 /**
  * Wraps the entries in one folder. The engine takes a single top entry as the root, which would
  * change a folder with one entry or none.
@@ -125,18 +128,19 @@ export async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterabl
   let isEmpty = true;
   for await (const { path, content, link: own, attributes } of entries) {
     isEmpty = false;
-    const link = own?.type === 'hard' ? { ...own, target: `folder/${own.target}` } : own;
-    const inside = path === '' ? 'folder' : `folder/${path}`;
+    const link = own?.type === 'hard' ? { ...own, target: `${wrapper}/${own.target}` } : own;
+    const inside = path === '' ? wrapper : `${wrapper}/${path}`;
     yield { path: inside, content: content && swept(content), link, attributes };
   }
-  if (isEmpty) yield { path: 'folder', content: null };
+  if (isEmpty) yield { path: wrapper, content: null };
 }
 
 /** The engine's refusal of a path names the wrapping folder, which the user has never seen. */
-export function withoutWrapper(thrown: unknown): never {
-  const wrapped = /^path "folder\//;
-  if (!(thrown instanceof AgentError) || !wrapped.test(thrown.message)) throw thrown;
-  throw new AgentError(thrown.code, thrown.message.replace(wrapped, 'path "'), { cause: thrown });
+export function withPathAsSent(thrown: unknown): never {
+  if (!(thrown instanceof PathError)) throw thrown;
+  const { path, why } = thrown.refused;
+  if (!path.startsWith(`${wrapper}/`)) throw thrown;
+  throw new PathError({ path: path.slice(wrapper.length + 1), why });
 }
 
 function rootOf(text: string): string {
@@ -209,7 +213,7 @@ async function add(
     return { entries: oneFolder(readTar(body, query.preserve ? preserving : {})) };
   }
   const adding = reading(source, (body) => pins.add(contentOf(body), upload));
-  const { item, roots, ...added } = await adding.catch(withoutWrapper);
+  const { item, roots, ...added } = await adding.catch(withPathAsSent);
   if (query.wait) {
     const timeoutMs = query.waitMs ?? waitMsFor(item.bytes);
     const how = { timeoutMs, isSmall: item.blocks === 1, signal: whenGone(reply) };

@@ -23,7 +23,7 @@ import {
 import { byNameParam } from '../server/name-tokens.ts';
 import { reading, whenGone, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
-import { oneFolder, withoutWrapper } from './content.ts';
+import { oneFolder, withPathAsSent } from './content.ts';
 
 const tarType = 'application/x-tar';
 const bodyTypes = ['application/octet-stream', tarType];
@@ -156,7 +156,7 @@ export function createNameFileRoutes(
             : { file: whole(body) };
           return edit(exchange, how, [{ type: 'put', ...put, content }]);
         });
-        return written(name, await editing.catch(withoutWrapper), exchange);
+        return written(name, await (isTar ? editing.catch(withPathAsSent) : editing), exchange);
       },
     }),
     route({

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { AddEntry, AddedItem } from '../../content/api.ts';
+import { checkPaths } from '../../content/formats/entry-path.ts';
 import { type Part, sendEntries } from '../../content/thread/part-stream.ts';
 import type { Rule } from '../../wire/pin-rule.ts';
 import {
@@ -98,7 +99,7 @@ async function sendAll(
 }
 
 export function createRelay(deps: RelayDeps): OpenRelay {
-  function relayedTo(keeper: PeerId, id: string): Relayed {
+  function relayedTo(keeper: PeerId, id: string, how: RelayedImport): Relayed {
     const name = deps.nameOf(keeper);
 
     /** Errors about the content are the client's, and pass unchanged. */
@@ -119,7 +120,9 @@ export function createRelay(deps: RelayDeps): OpenRelay {
       send: async (entries, onProgress) => {
         const alive = setInterval(tell, relayIdleMs / 4, { type: 'parts', parts: [] });
         try {
-          return await sendAll(entries, ask, onProgress);
+          // The keeper's refusal of a path would arrive without its fields.
+          const checked = how.type === 'files' ? checkPaths(entries) : entries;
+          return await sendAll(checked, ask, onProgress);
         } catch (thrown) {
           tell({ type: 'abort' });
           throw thrown;
@@ -145,7 +148,7 @@ export function createRelay(deps: RelayDeps): OpenRelay {
       const copyTo = [...deps.hostsOf(holders.filter((peer) => peer !== keeper))];
       const step = { type: 'open', bytes, import: how, copyTo } as const;
       const [opened] = await Promise.allSettled([deps.ask(keeper, { id, step }, openTimeoutMs)]);
-      if (opened.status === 'fulfilled') return relayedTo(keeper, id);
+      if (opened.status === 'fulfilled') return relayedTo(keeper, id, how);
     }
     return null;
   };

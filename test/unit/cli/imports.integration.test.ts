@@ -67,6 +67,22 @@ test('a gzipped tar with hard links gives what add gives, and a path in it can b
   expect((await run(['pin', 'add', `/ipfs/${cid}/none`])).err).toContain('does not exist');
 });
 
+test('a refused path is named as it was sent', async () => {
+  const { write, home, url } = await setUp();
+  write('folder/a', 'leaf');
+  const twice = execFileSync('tar', ['-c', '--hard-dereference', '-C', home, 'folder/a', 'folder/a']);
+  async function refusalOf(method: string, path: string, type: string): Promise<unknown> {
+    const headers = { authorization: `Bearer ${token}`, 'content-type': `application/${type}` };
+    return (await fetch(url + path, { method, headers, body: twice })).json();
+  }
+  const refused = { code: 'bad-request', detail: 'path "folder/a" appears twice' };
+  expect(await refusalOf('POST', '/v1/content?name=t', 'x-tar')).toMatchObject(refused);
+  expect(await refusalOf('PUT', '/v1/names/t/files/in', 'x-tar')).toMatchObject(refused);
+  expect(await refusalOf('PUT', '/v1/names/t/files/folder//a', 'octet-stream')).toMatchObject({
+    detail: 'path "folder//a" holds an empty name',
+  });
+});
+
 test('adding pinned content under another name says that its pin is renamed', async () => {
   const { run, write, names } = await setUp();
   expect((await run(['add', write('first.txt', 'leaf')])).err).toBe('');

@@ -102,6 +102,16 @@ test('an upload that breaks off leaves no block on the other member', async () =
   await expect.poll(async () => (await engine.usage()).blocks).toBe(0);
 });
 
+test('a refused path has its fields, as it has from the local content thread', async () => {
+  const { engine, open } = await setUp();
+  async function* twice(): AsyncGenerator<AddEntry> {
+    for (const seed of [1, 2]) yield* entriesOf({ 'd/a': bytesOf(seed, 10) });
+  }
+  const error = { code: 'bad-request', refused: { path: 'd/a', why: 'appears twice' } };
+  await expect(engine.add(twice(), noProgress)).rejects.toMatchObject(error);
+  await expect((await open())?.send(twice(), noProgress)).rejects.toMatchObject(error);
+});
+
 test('an upload that fits nowhere is not passed on', async () => {
   const { open } = await setUp();
   expect(await open({ bytesTotal: 2 ** 50 })).toBeNull();
