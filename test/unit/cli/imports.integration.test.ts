@@ -67,6 +67,20 @@ test('a gzipped tar with hard links gives what add gives, and a path in it can b
   expect((await run(['pin', 'add', `/ipfs/${cid}/none`])).err).toContain('does not exist');
 });
 
+test('an add waits until the leader knows the minimum of copies', async () => {
+  const { agent, url } = await setUp();
+  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/octet-stream' };
+  const add = () =>
+    fetch(`${url}/v1/content?name=t&wait=true&waitMs=50`, { method: 'POST', headers, body: 'leaf' });
+  agent.verifiedCopiesOf = () => 1;
+  expect(await (await add()).json()).toMatchObject({
+    code: 'timeout',
+    detail: expect.stringContaining('1 of its 2 copies are verified'),
+  });
+  agent.verifiedCopiesOf = (cid) => (cid === `${leaf.cid}` ? 2 : 0);
+  expect((await add()).status).toBe(201);
+});
+
 test('a refused path is named as it was sent', async () => {
   const { write, home, url } = await setUp();
   write('folder/a', 'leaf');

@@ -18,6 +18,7 @@ import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
 import type { EditPorts } from '../../../src/pinset/api.ts';
 import { createPinset } from '../../../src/pinset/pinset.ts';
 import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
+import { createCopyWaits } from '../../../src/replication/copy-waits.ts';
 import { createPinReports } from '../../../src/replication/pin-reports.ts';
 import { createTasks, type Tasks } from '../../../src/replication/tasks.ts';
 import type { SearchApi } from '../../../src/search/api.ts';
@@ -165,7 +166,8 @@ function editPortsOf(agent: () => TestAgent): EditPorts {
   };
 }
 
-function reportsOf(agent: () => TestAgent) {
+/** Answers as a leader that knows `verifiedCopiesOf`. */
+function leaderOf(agent: () => TestAgent) {
   const copiesOf = (cid: string) =>
     Array.from({ length: agent().verifiedCopiesOf(cid) }, (_, at) => ({
       peerId: `peer-${at + 1}`,
@@ -174,16 +176,20 @@ function reportsOf(agent: () => TestAgent) {
       unasked: false,
       ageMs: 0,
     }));
+  return async (cids: readonly string[]) => ({
+    leads: true,
+    gathering: false,
+    pins: cids.map((cid) => ({ cid, copies: copiesOf(cid) })),
+  });
+}
+
+function reportsOf(agent: () => TestAgent) {
   return createPinReports({
     self: leaderNode.peerId,
     engine: { pinsOf: async () => [] },
     query: queryOf(agent),
     nameOf: (peer) => peer.replace('peer', 'master'),
-    askLeader: async (cids) => ({
-      leads: true,
-      gathering: false,
-      pins: cids.map((cid) => ({ cid, copies: copiesOf(cid) })),
-    }),
+    askLeader: leaderOf(agent),
   });
 }
 
@@ -428,8 +434,9 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
   return agent;
 }
 
-/** Gives the agent a real engine, so that CIDs are real. No add waits for copies. */
+/** Gives the agent a real engine, so that CIDs are real. Waits go by `verifiedCopiesOf`. */
 export function useEngine(agent: TestAgent, engine: ContentEngine): void {
   agent.engine = engine;
-  Object.assign(agent, { waitForCopies: async () => undefined });
+  const askLeader = leaderOf(() => agent);
+  Object.assign(agent, { waitForCopies: createCopyWaits(askLeader, () => false) });
 }

@@ -123,7 +123,8 @@ test('recover and ipfs gc reach the stores', async () => {
 });
 
 test('a client of kubo adds, reads, pins by path and updates', async () => {
-  const { ipfs, pinned } = await setUp();
+  const { ipfs, pinned, agent } = await setUp();
+  agent.verifiedCopiesOf = (cid) => agent.pinOf(cid)?.min ?? 0;
   const large = randomBytes(600_000);
   const files = [
     { path: 'site/a b+ü.txt', content: 'hello world' },
