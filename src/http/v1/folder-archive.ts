@@ -1,6 +1,10 @@
 /**
  * A stored folder as a tar stream. Each run of small files is read with one call, because a stream
  * from the content thread costs far more than such a file.
+ *
+ * It begins with a whole listing, so that a folder that is too large is refused before the first
+ * byte. The gateway walks as it sends instead (gateway/archives.ts), because a visitor may not hold
+ * a listing in memory. Both write through `writeTar`.
  */
 import type { Readable } from 'node:stream';
 import { present } from '../../base/assert.ts';

@@ -1,6 +1,6 @@
 /** Archives and paths as people have them, through the commands and routes to a real engine. */
 import { execFileSync } from 'node:child_process';
-import { linkSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { chmodSync, linkSync, readdirSync, readFileSync, readlinkSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { encode } from '@ipld/dag-cbor';
 import { encode as encodePb } from '@ipld/dag-pb';
@@ -67,11 +67,34 @@ test('a gzipped tar with hard links gives what add gives, and a path in it can b
   expect((await run(['pin', 'add', `/ipfs/${cid}/none`])).err).toContain('does not exist');
 });
 
+test("the API's tar and the gateway's have the same entries, modes and times", async () => {
+  const { run, write, home, url } = await setUp();
+  const script = write('site/ä/run', 'leaf');
+  chmodSync(script, 0o4750);
+  symlinkSync('ä/run', join(home, 'site/link'));
+  write('site/large', 'x'.repeat(1_100_000));
+  const { cid } = JSON.parse((await run(['add', '--preserve', '--json', `${home}/site`])).out);
+  async function entriesAt(path: string): Promise<string[]> {
+    const input = Buffer.from(await (await fetch(url + path)).arrayBuffer());
+    const lines = execFileSync('tar', ['-tv', '--full-time'], { input, encoding: 'utf8' });
+    // The first entry is the folder itself, which the gateway names by its CID.
+    return lines.replaceAll(`${cid}/`, '').replace(/\/$/gm, '').trim().split('\n').slice(1);
+  }
+  const entries = await entriesAt(`/v1/content/${cid}`);
+  expect(entries).toHaveLength(4);
+  expect(entries.join()).toContain('-rwxr-x---');
+  expect(await entriesAt(`/ipfs/${cid}/?format=tar`)).toEqual(entries);
+});
+
 test('an add waits until the leader knows the minimum of copies', async () => {
   const { agent, url } = await setUp();
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/octet-stream' };
   const add = () =>
-    fetch(`${url}/v1/content?name=t&wait=true&waitMs=50`, { method: 'POST', headers, body: 'leaf' });
+    fetch(`${url}/v1/content?name=t&wait=true&waitMs=50`, {
+      method: 'POST',
+      headers,
+      body: 'leaf',
+    });
   agent.verifiedCopiesOf = () => 1;
   expect(await (await add()).json()).toMatchObject({
     code: 'timeout',
@@ -84,7 +107,14 @@ test('an add waits until the leader knows the minimum of copies', async () => {
 test('a refused path is named as it was sent', async () => {
   const { write, home, url } = await setUp();
   write('folder/a', 'leaf');
-  const twice = execFileSync('tar', ['-c', '--hard-dereference', '-C', home, 'folder/a', 'folder/a']);
+  const twice = execFileSync('tar', [
+    '-c',
+    '--hard-dereference',
+    '-C',
+    home,
+    'folder/a',
+    'folder/a',
+  ]);
   async function refusalOf(method: string, path: string, type: string): Promise<unknown> {
     const headers = { authorization: `Bearer ${token}`, 'content-type': `application/${type}` };
     return (await fetch(url + path, { method, headers, body: twice })).json();
