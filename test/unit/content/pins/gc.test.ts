@@ -105,6 +105,16 @@ test('a block is busy and known while it is written or deleted', async () => {
   expect(state()).toEqual([false, false]);
 });
 
+test('a block that two leases hold is busy until both have ended', () => {
+  const { store } = setUp();
+  const key = keyOf(leaf);
+  for (const gcLease of [-1, -2]) store.hold(gcLease, key);
+  store.endGcLease(-1);
+  expect(store.busy(key)).toBe(true);
+  store.endGcLease(-2);
+  expect(store.busy(key)).toBe(false);
+});
+
 test('a flush stores a hold, unless its lease has ended or its block is unwritten', async () => {
   const { store, files, table, hold } = setUp();
   await hold(-1, [leaf]);
