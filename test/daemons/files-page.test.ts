@@ -10,6 +10,7 @@ import { type Client, createClient } from '../../src/client/index.ts';
 import { until } from '../e2e/ask.ts';
 import { type Cluster, createCluster, freePorts } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { serve } from '../http-server.ts';
 import { checkLooks, openBrowser } from './browser.ts';
 
 const here = 'master-1';
@@ -348,4 +349,31 @@ test('the list of tokens shows the one name that a token reaches', async () => {
   await visit('cluster');
   const scopes = page.getByRole('region', { name: 'API tokens' }).locator('[data-heading=Scope]');
   expect(await scopes.textContent()).toBe(`write, only @${name}`);
+});
+
+test('a page of another origin loads no script or image of a private name', async () => {
+  const put = (path: string, body: string) => client.putNameFile({ name: 'private', path, body });
+  await put('config.js', 'window.secret = "read"');
+  const image = '<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7"/>';
+  const { cid } = await put('photo.svg', image);
+  const site = await serve(({ url = '' }, response) => {
+    const folder = `${cluster.node(here).url}/v1/content${url}`;
+    response.setHeader('content-type', 'text/html');
+    response.end(`<script src="${folder}/config.js"></script><img src="${folder}/photo.svg">`);
+  });
+  onTestFinished(site.close);
+  const visitor = await page.context().browser()?.newPage();
+  if (visitor === undefined) throw new Error('no second context');
+  onTestFinished(() => visitor.close());
+  async function loadedBy(url: string): Promise<unknown> {
+    await visitor?.goto(url);
+    return visitor?.evaluate('[window.secret ?? null, document.images[0].naturalWidth]');
+  }
+
+  // To a browser, another port is the same site and another host name is not.
+  for (const origin of [site.url, site.url.replace('127.0.0.1', 'localhost')]) {
+    expect(await loadedBy(`${origin}/@private`), origin).toEqual([null, 0]);
+    // The same files load by their CID, so neither their types nor the browser is the obstacle.
+    expect(await loadedBy(`${origin}/${cid}`), origin).toEqual(['read', 7]);
+  }
 });
