@@ -31,6 +31,7 @@ import type { SmallPins } from './pins/small-pins.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { BlockLinks } from './stores/block-links.ts';
 import type { BlockStore } from './stores/block-store.ts';
+import type { Row } from './stores/embedded/block-rows.ts';
 import type { StoreWatch } from './stores/embedded/store-watch.ts';
 import type { NodeId } from './stores/node-id.ts';
 import type { ContentHost } from './transfer/content-host.ts';
@@ -69,6 +70,8 @@ export interface AddsDeps {
 interface Stored {
   readonly gcLease: number;
   readonly skipped?: Set<NodeId>;
+  /** Blocks that it has hashed and stored, and that need not be read back for their links. */
+  readonly given?: ReadonlyMap<BlockKey, Uint8Array>;
 }
 
 const queuedStatus = (cid: CidText): PinStatus => ({
@@ -122,7 +125,9 @@ export function createAdds(deps: AddsDeps): Adds {
 
   async function pinRoot(root: CID, how: Stored): Promise<StoredItem> {
     const cid = cidText(root);
-    const { row, isNew } = await traceAndRecord(deps, root, { ...how, signal }, (trace) =>
+    const read = async (key: BlockKey) => how.given?.get(key) ?? verifiedBlocks.read(key);
+    const reading = { links, store, verifiedBlocks: { read } };
+    const { row, isNew } = await traceAndRecord(reading, root, { ...how, signal }, (trace) =>
       runner.exclusively(cid, () => pinTraced(trace)),
     );
     const given = root.version === 0 && { given: root.toString() };
@@ -180,7 +185,7 @@ export function createAdds(deps: AddsDeps): Adds {
   };
 
   /** Makes sure that a block of `base` is here and intact. Its holders need no push. */
-  function supplierOf({ gcLease, skipped }: Required<Stored>, base: CID): Supply {
+  function supplierOf({ gcLease, skipped }: Required<Omit<Stored, 'given'>>, base: CID): Supply {
     const load = deps.loaderOf(base);
     return {
       block: async (cid) => {
@@ -220,18 +225,19 @@ export function createAdds(deps: AddsDeps): Adds {
       return pinStored(roots, how);
     });
 
-  async function putChecked(gcLease: number, block: LeasedDag['blocks'][number]): Promise<void> {
+  async function putChecked(gcLease: number, block: LeasedDag['blocks'][number]): Promise<Row> {
     const key = blockKey(parseCid(block.cid, 'cid'));
     if (!(await matchesKey(key, block.bytes)))
       throw new AgentError('bad-request', `block ${block.cid} does not match its hash`);
     await verifiedBlocks.put(gcLease, key, block.bytes);
+    return [key, block.bytes];
   }
 
   /** Pins the root if all its blocks are here. Nobody has hashed those that are not whole. */
-  async function pinIfStored(root: CID, gcLease: number): Promise<void> {
+  async function pinIfStored(root: CID, how: Stored): Promise<void> {
     const node = links.find(root, blockKey(root));
     if (node === null) return;
-    await pinRoot(root, { gcLease, skipped: new Set([node.id]) }).catch((thrown: unknown) => {
+    await pinRoot(root, { ...how, skipped: new Set([node.id]) }).catch((thrown: unknown) => {
       if (!(thrown instanceof AgentError) || thrown.code !== 'not-found') throw thrown;
     });
   }
@@ -240,7 +246,7 @@ export function createAdds(deps: AddsDeps): Adds {
     holding(async (gcLease) => {
       const root = parseCid(text, 'cid');
       const cid = cidText(root);
-      await Promise.all(blocks.map((block) => putChecked(gcLease, block)));
+      const given = new Map(await Promise.all(blocks.map((block) => putChecked(gcLease, block))));
       if (blocks.length > 0) await store.flush(gcLease);
       watch.checkOpenFiles();
       const known = table.find(cid);
@@ -248,7 +254,7 @@ export function createAdds(deps: AddsDeps): Adds {
       leases.put(cid, lease, known === null ? 'together' : 'durably');
       if (more && known === null) return queuedStatus(cid);
       const isWorthTrying = known === null || (known.state !== 'pinned' && blocks.length > 0);
-      if (isWorthTrying) await pinIfStored(root, gcLease);
+      if (isWorthTrying) await pinIfStored(root, { gcLease, given });
       if (table.find(cid)?.state !== 'pinned') deps.fetch(cid);
       return statusOf(present(table.find(cid), 'the prepared pin'));
     });

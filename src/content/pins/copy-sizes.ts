@@ -28,15 +28,24 @@ export interface CountedCopy extends BlockCount {
   isUnchanged(): boolean;
 }
 
-/** Some of the pins above a node, as parents, the newest first. */
-export function pinsAbove(links: BlockLinks, node: NodeId): NodeId[] {
-  const met = new Set([node]);
-  for (const one of met) {
-    if (met.size >= climbedMax) break;
-    if (one > 0) for (const parent of links.parentsOf(one)) met.add(parent);
+/**
+ * Some of the pins above a node, as parents. It climbs by the newest parent first, so the first pin
+ * is usually the newest, and is found in a few steps however many versions share the node.
+ */
+export function* pinsAbove(links: BlockLinks, node: NodeId): Generator<NodeId> {
+  const met = new Set<NodeId>();
+  const waiting = [node];
+  for (let one = waiting.pop(); one !== undefined && met.size < climbedMax; one = waiting.pop()) {
+    if (met.has(one)) continue;
+    met.add(one);
+    if (isPin(one)) yield one;
+    else if (one > 0) waiting.push(...newestLast(links.parentsOf(one)).slice(-climbedMax));
   }
-  return [...met].filter(isPin).sort((a, b) => a - b);
 }
+
+/** A pin's number is negated, and a higher one is newer. */
+const newestLast = (parents: NodeId[]): NodeId[] =>
+  parents.sort((a, b) => Math.abs(a) - Math.abs(b));
 
 async function countOf(nodes: AsyncIterable<StoredNode>): Promise<BlockCount> {
   const blocks = new Set<number>();

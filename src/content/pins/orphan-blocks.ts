@@ -11,6 +11,7 @@
  * a crash. They are not held, but the holder pins those that the catalog wants before it collects.
  */
 import type { Ms } from '../../base/brand.ts';
+import type { BlockKey } from '../formats/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { ContentDb } from '../stores/content-db.ts';
 import type { BlockFiles } from '../stores/embedded/block-files.ts';
@@ -36,13 +37,18 @@ export async function indexOrphans(
   gcLease: number,
 ): Promise<number> {
   let found = 0;
+  const page: BlockKey[] = [];
+
+  async function indexPage(): Promise<void> {
+    for (const key of store.unlisted(page.splice(0))) if (store.adopt(gcLease, key)) found += 1;
+    await store.flush(gcLease);
+  }
+
   for await (const key of files.keys()) {
     signal?.throwIfAborted();
-    if (!store.adopt(gcLease, key)) continue;
-    found += 1;
-    if (found % batchMax === 0) await store.flush(gcLease);
+    if (page.push(key) === batchMax) await indexPage();
   }
-  await store.flush(gcLease);
+  await indexPage();
   return found;
 }
 

@@ -34,6 +34,8 @@ export interface BlockStore {
   hold(gcLease: number, key: BlockKey): void;
   /** Like `hold`, but in memory only. It is for nodes that a pin needs now. */
   holdNodes(gcLease: number, nodes: Iterable<{ readonly id: NodeId }>): void;
+  /** Those of the keys that the table does not list as stored, found in one query. */
+  unlisted(keys: readonly BlockKey[]): BlockKey[];
   /** Indexes, with the next flush, a stored block that the table lacks. Returns false otherwise. */
   adopt(gcLease: number, key: BlockKey): boolean;
   flush(gcLease: number): Promise<void>;
@@ -75,6 +77,10 @@ export function createBlockStore(
 ): BlockStore {
   const { sql } = deps.db;
   const selectBlock = sql.prepare('SELECT id, bytes FROM blocks WHERE key = ?');
+  const selectUnlisted = sql.prepare(
+    `SELECT value FROM json_each(?) e
+     WHERE NOT EXISTS (SELECT 1 FROM blocks b WHERE b.key = e.value AND ${isStoredSql})`,
+  );
   const insertBlock = sql.prepare(
     `INSERT INTO blocks (key, bytes) VALUES (?, ?)
      ON CONFLICT (key) DO UPDATE SET bytes = excluded.bytes`,
@@ -315,6 +321,7 @@ export function createBlockStore(
     put,
     hold,
     holdNodes,
+    unlisted: (keys) => selectUnlisted.all(JSON.stringify(keys)).map(({ value }) => String(value)),
     adopt,
     flush,
     settle,
