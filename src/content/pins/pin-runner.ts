@@ -319,20 +319,23 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
 
   async function exclusively<T>(cid: CidText, work: () => Promise<T>): Promise<T> {
     const before = claims.get(cid);
+    let isComplete = false;
     const claim = (async () => {
       await before?.catch(() => undefined); // its own caller gets the error
       await smallPins.underWay(cid);
       const job = jobs.get(cid);
       job?.abort.abort(new Error('the pin is being changed'));
       await job?.done;
-      return work();
+      const result = await work();
+      isComplete = table.find(cid)?.state === 'pinned';
+      return result;
     })();
     claims.set(cid, claim);
     try {
       return await claim;
     } finally {
       if (claims.get(cid) === claim) claims.delete(cid);
-      kick();
+      if (!isComplete) kick();
     }
   }
 

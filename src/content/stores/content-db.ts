@@ -66,6 +66,8 @@ function connect(path: string, keepsLists: boolean): DatabaseSync | string {
   try {
     file = openDatabase(path, { timeout: busyMsMax });
     file.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -8000;');
+    // Many small statements need a temporary table, and would each prepare a file for it.
+    file.exec('PRAGMA temp_store = MEMORY');
     // A checkpoint blocks for two syncs, so it waits for 16 MB of log.
     file.exec('PRAGMA wal_autocheckpoint = 4000');
     file.exec(schema);
