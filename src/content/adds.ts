@@ -111,7 +111,7 @@ export function createAdds(deps: AddsDeps): Adds {
     const isNew = known === null;
     if (known?.state === 'pinned') return { row: known, isNew };
     // If the process ends before the add's entry, only the lease lets this copy go.
-    if (isNew && trace.count?.blocks !== 1) leases.putForAdd(cid);
+    if (isNew) leases.putForAdds([cid]);
     const { id } = known ?? present(table.ensure([cid], Date.now())[0], 'the new pin');
     await completePin(deps, id, trace, Date.now()).catch(async (thrown: unknown) => {
       if (isNew) await table.remove(id);
@@ -174,7 +174,7 @@ export function createAdds(deps: AddsDeps): Adds {
     if (!store.has(key))
       await Promise.all(copyTo.map((peer) => host.push(peer, smallFileAdd, root, bytes)));
     addedRoots.claim(cid);
-    if (await deps.smallPins.pin({ cid, key, bytes }))
+    if (await deps.smallPins.pin({ cid, key, bytes, awaitsEntry: true }))
       return { cid, bytes: bytes.length, blocks: 1, files: 1, isNew: true };
     addedRoots.unclaim([cid]);
     await deps.smallPins.underWay(cid);

@@ -144,10 +144,12 @@ export async function openContentService(
   const { forPins, forReads } = backend.exchanges(exchange, host.requests);
   const onAbandoned = (): void => onBackend({ type: 'content-abandoned' });
   const pushed = createPushedBlocks({ store, verifiedBlocks, monoMs, newGcLease, onAbandoned });
+  const leases = createLeaseTable(db);
   const smallPins = createSmallPins({
     store,
     verifiedBlocks,
     table,
+    leases,
     pushed,
     watch,
     isEmbedded: local !== null,
@@ -237,7 +239,6 @@ export async function openContentService(
     ...createSharedByReads(),
   };
   const addedRoots = createAddedRoots();
-  const leases = createLeaseTable(db);
 
   function pin(cids: readonly CidText[]): void {
     const texts = cids.map((cid) => cidText(parseCid(cid, 'cid')));

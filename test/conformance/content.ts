@@ -435,6 +435,7 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       const leaseOn = async (engine: ContentEngine, epoch = 'epoch') =>
         (await engine.leases(epoch)).find((one) => one.cid === cid);
       expect(await leaseOn(first)).toEqual({ cid, name: '', index: 0, isOfEpoch: true });
+      expect((await first.leases('epoch')).map((one) => one.cid)).toContain(file.cid);
       await Promise.all([first, second].map((engine) => engine.endLeasesOfAdds([cid])));
       await third.unpin(cid);
       expect([await leaseOn(first), await leaseOn(third)]).toEqual([undefined, undefined]);

@@ -12,8 +12,8 @@ export interface LeaseTable {
   open(epoch: EpochId): StoredLease[];
   /** The row is durable with the next durable transaction, or at once with `durably`. */
   put(cid: CidText, lease: Lease, how: 'together' | 'durably'): void;
-  /** Leases the copy of an add, unless it has a lease. */
-  putForAdd(cid: CidText): void;
+  /** Leases the copies of adds, apart from those that have a lease. */
+  putForAdds(cids: readonly CidText[]): void;
   remove(cids: readonly CidText[]): void;
   /** Like `remove`, but only for leases on which no edit relies. */
   removeOfAdds(cids: readonly CidText[]): void;
@@ -25,7 +25,9 @@ export function createLeaseTable(db: ContentDb): LeaseTable {
     `INSERT INTO leases VALUES (?1, ?2, ?3, ?4) ON CONFLICT DO UPDATE
      SET name = ?2, at_index = ?3, epoch = ?4 WHERE (name, at_index, epoch) <> (?2, ?3, ?4)`,
   );
-  const insertForAdd = sql.prepare("INSERT OR IGNORE INTO leases VALUES (?, '', 0, ?)");
+  const insertForAdds = sql.prepare(
+    "INSERT OR IGNORE INTO leases SELECT value, '', 0, ?2 FROM json_each(?1)",
+  );
   const among = 'cid IN (SELECT value FROM json_each(?))';
   const remove = sql.prepare(`DELETE FROM leases WHERE ${among}`);
   const removeOfAdds = sql.prepare(`DELETE FROM leases WHERE ${among} AND at_index = 0`);
@@ -43,7 +45,7 @@ export function createLeaseTable(db: ContentDb): LeaseTable {
       }));
     },
     put: (cid, { name, index }, how) => db[how](() => void upsert.run(cid, name, index, current)),
-    putForAdd: (cid) => void insertForAdd.run(cid, current),
+    putForAdds: (cids) => void insertForAdds.run(JSON.stringify(cids), current),
     remove: (cids) => void remove.run(JSON.stringify(cids)),
     removeOfAdds: (cids) => void removeOfAdds.run(JSON.stringify(cids)),
   };

@@ -11,6 +11,7 @@ import type { PinStatus } from '../api.ts';
 import { type BlockKey, blockKey, rawCode, wantedCid } from '../formats/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { StoreWatch } from '../stores/embedded/store-watch.ts';
+import type { LeaseTable } from './lease-table.ts';
 import type { PinTable } from './pin-table.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
@@ -20,6 +21,8 @@ export interface SmallPin {
   readonly cid: CidText;
   readonly key: BlockKey;
   readonly bytes: Uint8Array;
+  /** The catalog has no pin of it yet, so its copy gets a lease. */
+  readonly awaitsEntry?: boolean;
 }
 
 export interface SmallPins {
@@ -35,6 +38,7 @@ export interface SmallPinsDeps {
   readonly store: BlockStore;
   readonly verifiedBlocks: VerifiedBlocks;
   readonly table: PinTable;
+  readonly leases: Pick<LeaseTable, 'putForAdds'>;
   readonly pushed: Pick<PushedBlocks, 'smallFile' | 'takeSmallFile'>;
   readonly watch: Pick<StoreWatch, 'checkOpenFiles'>;
   readonly isEmbedded: boolean;
@@ -51,6 +55,8 @@ export function createSmallPins(deps: SmallPinsDeps): SmallPins {
     await Promise.all(files.map(({ key, bytes }) => deps.verifiedBlocks.put(gcLease, key, bytes)));
     await store.flush(gcLease);
     deps.watch.checkOpenFiles();
+    const added = files.flatMap(({ cid, awaitsEntry }) => (awaitsEntry ? cid : []));
+    if (added.length > 0) deps.leases.putForAdds(added);
     const pinned = table.pinBlocks(files, Date.now());
     store.endGcLease(gcLease);
     pinned.forEach(deps.onPinChange);

@@ -14,6 +14,7 @@ function setUp({ format = 4 as 3 | 4, isEmbedded = true } = {}) {
   const watch = { checkOpenFiles: (): void => undefined };
   const smallPins = createSmallPins({
     ...storage,
+    leases: { putForAdds: (cids) => changed.push(`leased ${cids}`) },
     isEmbedded,
     watch,
     pushed: {
@@ -51,6 +52,14 @@ test('files that wait together share one sync, and are pinned only after it', as
   expect(changed).toEqual([a, b].map((one) => `pinned ${one.cid}`));
   expect(smallPins.underWay(cidOf(a))).toBeUndefined();
   expect([rows('holds WHERE block > 0'), contradictions()]).toEqual([0, []]);
+});
+
+test('only a file that awaits its entry gets a lease, and before its pin', async () => {
+  const { smallPins, changed } = setUp();
+  const pin = (one: Block, awaitsEntry: boolean) =>
+    smallPins.pin({ cid: cidOf(one), key: keyOf(one), bytes: one.bytes, awaitsEntry });
+  await Promise.all([pin(a, true), pin(b, false)]);
+  expect(changed).toEqual([`leased ${a.cid}`, `pinned ${a.cid}`, `pinned ${b.cid}`]);
 });
 
 test('each file of a batch gets its own answer', async () => {
