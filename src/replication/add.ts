@@ -2,7 +2,7 @@
  * Adds content. The blocks are first stored and fsynced here, and sent to the other holders as they
  * are cut. Then one log entry, which the caller plans, creates the pin with its metadata and its
  * allocation. Success means that the blocks are here and the entry is committed. A node without
- * room has another member store them instead (relay/).
+ * room, or without the previous version of a sync, has another member store them instead (relay/).
  *
  * If the outcome of the entry is unknown, the caller gets an error and the blocks stay. They may be
  * deleted if only this add needed them, and either its refusal was committed or its entry certainly
@@ -22,6 +22,7 @@ import { carFilesOf } from '../content/thread/part-stream.ts';
 import { commit, idempotencyOf, type Plan } from '../node/replica/commit.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { CatalogQuery } from '../store/api.ts';
+import { createBatcher } from '../system/batcher.ts';
 import { partsOf } from '../wire/adds-command.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { Rule } from '../wire/pin-rule.ts';
@@ -149,6 +150,12 @@ interface Source {
 
 export function createAdding(deps: AddingDeps): Adding {
   const { engine, tasks } = deps;
+  const endLease = createBatcher<CidText, void>({
+    run: async (batch) => {
+      await engine.endLeasesOfAdds(batch.map(({ item }) => item));
+      for (const { resolve } of batch) resolve();
+    },
+  });
   let active = 0;
 
   async function rootOf(
@@ -240,9 +247,9 @@ export function createAdding(deps: AddingDeps): Adding {
     } finally {
       if (add.isHere) deps.onAdd({ type: 'add-ended', cids, end });
     }
-    // A single block has no lease. The holder ends any that is left over after its next start.
-    const leased = items.flatMap(({ cid, isNew, blocks }) => (isNew && blocks > 1 ? cid : []));
-    if (isProposed && leased.length > 0) engine.endLeasesOfAdds(leased).catch(() => undefined);
+    // The holder ends any lease that is left over after its next start.
+    for (const { cid, isNew } of items)
+      if (isProposed && isNew) endLease(cid).catch(() => undefined);
     // A reused key gets its old result, although the pin may have been removed since.
     for (const cid of cids)
       if (isProposed && entry.index <= above && !(await deps.isPinned(cid)))
@@ -279,6 +286,7 @@ export function createAdding(deps: AddingDeps): Adding {
         bytesTotal,
         on: on ?? [],
         holders,
+        base: staysHere ? options.replaces : undefined,
         import: source.import,
       });
       const entries = source.entries(seen);

@@ -126,6 +126,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     engine,
     hostsOf,
     members: rules.members,
+    holdersOf: async (cid) => (await query('pins.get', { cid }))?.allocation.peers ?? [],
     bytesFree: () => holder.usage()?.bytesFree ?? null,
     prepare: (request) => holder.request('prepare', request),
   });

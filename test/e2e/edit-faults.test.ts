@@ -233,6 +233,18 @@ test('a put of the intact file repairs its only, damaged copy', async () => {
   await put(first, 'damaged/next', 'another edit');
 });
 
+test('a sync through a node without the name brings none of its blocks there', async () => {
+  const texts = { kept: 'a file that stays', changed: 'before' };
+  const holders = holdersOf(await make('elsewhere', texts, 'min=2&max=2', 2));
+  const door = present(except(...holders)[0], 'a node without the name');
+  await control.catchUp(door);
+  const { json, text } = await sync(door, 'elsewhere', { ...texts, changed: 'after' });
+  const cid = present(json.cid, text);
+  await copied(cid, 2);
+  expect(holdersOf(cid)).toEqual(holders);
+  expect(storeOf(door).has(await rawCid(texts.kept))).toBe(false);
+});
+
 test('edits leave no tombstones, and no events that push out the others', async () => {
   const edits = 100;
   const lastEvent = async () => {

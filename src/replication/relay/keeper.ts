@@ -1,5 +1,5 @@
 /**
- * Stores the uploads that full nodes pass to this one. Each is imported like a local add, and then
+ * Stores the uploads that other nodes pass to this one. Each is imported like a local add, and then
  * kept on a lease (holder/leases.ts). The node that has the client commits the pin.
  */
 import { MessageChannel } from 'node:worker_threads';
@@ -25,6 +25,8 @@ const answerMsMax: Ms = 5000;
 /** A copy is leased for this long, and for the time that passing it on takes at this rate. */
 const leaseMsMin: Ms = 120_000;
 const bytesPerMsMin = 1000;
+/** The pin is committed by then. A longer lease would only delay the copy's removal. */
+const confirmedMs: Ms = 5000;
 
 export interface KeeperDeps {
   readonly engine: Pick<ContentEngine, 'add' | 'addCar' | 'unclaimAdded' | 'usage'>;
@@ -137,7 +139,7 @@ export function createKeeper({ engine, prepare }: KeeperDeps): Keeper {
     if (step.type === 'open') await open(key, step);
     else if (step.type === 'abort') close(key);
     else if (step.type === 'confirm')
-      for (const cid of step.cids) await lease(key, cid, leaseMsMin);
+      for (const cid of step.cids) await lease(key, cid, confirmedMs);
     else return proceed(key, step);
     return {};
   };

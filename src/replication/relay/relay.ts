@@ -1,9 +1,9 @@
 /** Connects both sides of passed uploads to the mesh and the content engine. */
-import type { PeerId } from '../../base/brand.ts';
+import type { CidText, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { encode } from '../../wire/cbor.ts';
 import { decodeNodeMessage } from '../../wire/node-message.ts';
-import { matches, type Tagged } from '../../wire/pin-rule.ts';
+import { matches, type Rule, type Tagged } from '../../wire/pin-rule.ts';
 import { relayAnswerSchema, relayRequest, relaySchema } from '../../wire/relay-message.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import { isStoring } from '../plan/observed.ts';
@@ -12,6 +12,8 @@ import { createRelay, type OpenRelay, type RelayDeps } from './sender.ts';
 
 export interface RelayPorts extends KeeperDeps, Pick<RelayDeps, 'hostsOf'> {
   readonly members: () => Promise<readonly (Tagged & { readonly peerId: PeerId })[]>;
+  /** The allocation of a pin; empty if there is none. */
+  readonly holdersOf: (cid: CidText) => Promise<readonly PeerId[]>;
   /** The free bytes as last measured; null before that. */
   readonly bytesFree: () => number | null;
 }
@@ -29,7 +31,18 @@ export function createUploadRelay(
   const mayKeep = (peer: PeerId): boolean =>
     peer !== self && stores(peer) && health.of(peer).state === 'alive' && !isDraining(peer);
 
+  async function candidates(on: Rule): Promise<PeerId[]> {
+    const allowed = (await ports.members()).filter((member) => matches(on, member));
+    return allowed.map(({ peerId }) => peerId).filter(mayKeep);
+  }
+
   const open = createRelay({
+    candidates,
+    holdersElsewhere: async (cid, on) => {
+      const holders = await ports.holdersOf(cid);
+      if (holders.includes(self) || !stores(self)) return [];
+      return (await candidates(on)).filter((peer) => holders.includes(peer));
+    },
     hostsOf: ports.hostsOf,
     nameOf: directory.nameOf,
     hasRoom: async (bytes) => {
@@ -37,10 +50,6 @@ export function createUploadRelay(
       // The add reports a store that is down.
       const usage = await ports.engine.usage().catch(() => null);
       return usage === null || usage.bytesFree >= bytes;
-    },
-    candidates: async (on) => {
-      const allowed = (await ports.members()).filter((member) => matches(on, member));
-      return allowed.map(({ peerId }) => peerId).filter(mayKeep);
     },
     ask: async (to, request, timeoutMs) => {
       const body = await mesh.request(to, relayRequest, encode(request), { timeoutMs });

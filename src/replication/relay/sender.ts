@@ -1,4 +1,7 @@
-/** Passes an upload that does not fit on this node to a member with room, piece by piece. */
+/**
+ * Passes an upload to another member, piece by piece: to one with room if it does not fit on this
+ * node, and to a holder of its previous version if this node would have to fetch all of that.
+ */
 import { randomUUID } from 'node:crypto';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
@@ -26,6 +29,8 @@ export interface RelayDeps {
   readonly hasRoom: (bytes: number) => Promise<boolean>;
   /** The other members that answer, and that the rule allows to store content. */
   readonly candidates: (on: Rule) => Promise<readonly PeerId[]>;
+  /** The other members that answer and hold this pin. None if this node is to hold it. */
+  readonly holdersElsewhere: (cid: CidText, on: Rule) => Promise<readonly PeerId[]>;
   readonly hostsOf: (members: readonly PeerId[]) => readonly string[];
   readonly nameOf: (peer: PeerId) => string;
   readonly ask: (to: PeerId, request: Relay, timeoutMs: Ms) => Promise<RelayAnswer>;
@@ -36,6 +41,8 @@ export interface WantedRelay {
   readonly on: Rule;
   /** The nodes that were chosen to hold the content. They are asked first. */
   readonly holders: readonly PeerId[];
+  /** The version whose blocks the upload leaves out. */
+  readonly base?: CidText | undefined;
   readonly import: RelayedImport;
 }
 
@@ -49,7 +56,7 @@ export interface Relayed {
   confirm(cids: readonly CidText[]): Promise<void>;
 }
 
-/** Resolves with null if this node has room, or no other has. */
+/** Resolves with null if this node should store the upload, or no other takes it. */
 export type OpenRelay = (wanted: WantedRelay) => Promise<Relayed | null>;
 
 /** Cuts a part into pieces that fit into a request. */
@@ -99,7 +106,7 @@ async function sendAll(
 }
 
 export function createRelay(deps: RelayDeps): OpenRelay {
-  function relayedTo(keeper: PeerId, id: string, how: RelayedImport): Relayed {
+  function relayedTo(keeper: PeerId, id: string, how: RelayedImport, why: string): Relayed {
     const name = deps.nameOf(keeper);
 
     /** Errors about the content are the client's, and pass unchanged. */
@@ -109,7 +116,7 @@ export function createRelay(deps: RelayDeps): OpenRelay {
       } catch (thrown) {
         const { code, message } = asAgentError(thrown);
         if (['bad-request', 'too-large', 'not-found'].includes(code)) throw thrown;
-        const text = `this node is full, and passing the upload to ${name} has failed: ${message}`;
+        const text = `this node ${why}, and passing the upload to ${name} has failed: ${message}`;
         throw new AgentError(code === 'disk-full' ? code : 'unavailable', text, { cause: thrown });
       }
     }
@@ -132,23 +139,27 @@ export function createRelay(deps: RelayDeps): OpenRelay {
       },
       confirm: async (cids) => {
         await ask({ type: 'confirm', cids: [...cids] }).catch((cause: unknown) => {
-          const text = `${name} stored the upload for this full node, but no longer confirms it`;
+          const text = `${name} stored the upload for this node, but no longer confirms it`;
           throw new AgentError('outcome-unknown', `${text}; send it again`, { cause });
         });
       },
     };
   }
 
-  return async ({ bytesTotal, on, holders, import: how }) => {
+  return async ({ bytesTotal, on, holders: chosen, base, import: how }) => {
     const bytes = Math.max(1, bytesTotal ?? unknownBytes);
-    if (await deps.hasRoom(bytes)) return null;
-    const keepers = [...new Set([...holders, ...(await deps.candidates(on))])];
+    const ofBase = base === undefined ? [] : await deps.holdersElsewhere(base, on);
+    const hasRoom = await deps.hasRoom(bytes);
+    if (hasRoom && ofBase.length === 0) return null;
+    const why = hasRoom ? 'lacks the previous version' : 'is full';
+    const holders = ofBase.length > 0 ? ofBase : chosen;
+    const keepers = [...new Set([...holders, ...(hasRoom ? [] : await deps.candidates(on))])];
     for (const keeper of keepers.slice(0, keepersMax)) {
       const id = randomUUID();
       const copyTo = [...deps.hostsOf(holders.filter((peer) => peer !== keeper))];
       const step = { type: 'open', bytes, import: how, copyTo } as const;
       const [opened] = await Promise.allSettled([deps.ask(keeper, { id, step }, openTimeoutMs)]);
-      if (opened.status === 'fulfilled') return relayedTo(keeper, id, how);
+      if (opened.status === 'fulfilled') return relayedTo(keeper, id, how, why);
     }
     return null;
   };

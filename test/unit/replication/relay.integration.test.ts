@@ -31,6 +31,7 @@ async function setUp() {
   const openRelay = createRelay({
     hasRoom: async () => false,
     candidates: async () => ['roomy'],
+    holdersElsewhere: async () => [],
     hostsOf: () => [],
     nameOf: (peer) => peer,
     ask: async (to, request) => {
