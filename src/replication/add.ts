@@ -32,7 +32,7 @@ import type { AddPlacement, PlaceAdd } from './add-placement.ts';
 import type { AddEnd, AddEvent } from './holder/api.ts';
 import { firstAllocation, isAllocationRefused } from './plan/first-allocation.ts';
 import { metadataCommand, pathsMax } from './plan/metadata.ts';
-import type { OpenRelay } from './relay/sender.ts';
+import type { OpenRelay, Relayed } from './relay/sender.ts';
 import type { Tasks } from './tasks.ts';
 
 const proposeTimeoutMs = 30_000;
@@ -134,7 +134,8 @@ interface Add {
   readonly options: AddOptions;
   readonly seen: Seen;
   readonly placement: AddPlacement;
-  readonly isHere: boolean;
+  /** null if this node has stored the content. */
+  readonly relay: Relayed | null;
 }
 
 /** What an add imports, and how this node's engine does that. */
@@ -160,9 +161,10 @@ export function createAdding(deps: AddingDeps): Adding {
 
   async function rootOf(
     stored: StoredItem,
-    { options, seen, placement, isHere }: Add,
+    { options, seen, placement, relay }: Add,
     attempt: number,
   ): Promise<StoredRoot> {
+    const isHere = relay === null;
     const { isNew, ...item } = stored;
     const { name, keepsMetadata } = options;
     const { bytes, blocks } = item;
@@ -196,10 +198,10 @@ export function createAdding(deps: AddingDeps): Adding {
   }
 
   /** Proposes a batch, and again without its allocations if only those were refused. */
-  async function proposeBatch(command: Command, idempotency: Idempotency, tookMs: number) {
+  async function proposeBatch(command: Command, idempotency: Idempotency, retry: Retry) {
     const propose = (commands: SimpleCommand[], key: Idempotency): Promise<CommandResult> => {
       const how = { idempotency: key, timeoutMs: proposeTimeoutMs, isAdd: true };
-      return proposeLong(() => deps.propose({ type: 'batch', commands }, how), tookMs);
+      return proposeLong(() => deps.propose({ type: 'batch', commands }, how), retry);
     };
     const commands = [...partsOf(command)];
     const result = await propose(commands, idempotency);
@@ -218,10 +220,11 @@ export function createAdding(deps: AddingDeps): Adding {
     let end: AddEnd = { type: 'refused', index: 0 };
     let entry: CommandResult = { ok: true, index: above, version: null, value: null };
     let isProposed = false;
+    const retry = { tookMs, before: async () => add.relay?.renew(cids) };
 
     async function propose(command: Command, attempt: number): Promise<CommandResult> {
       const idempotency = idempotencyOf(idempotencyKey, request, attempt);
-      const result = await proposeBatch(command, idempotency, tookMs).catch((thrown: unknown) => {
+      const result = await proposeBatch(command, idempotency, retry).catch((thrown: unknown) => {
         if (!neverAppended.has(asAgentError(thrown).code)) end = { type: 'unknown' };
         throw thrown;
       });
@@ -231,7 +234,7 @@ export function createAdding(deps: AddingDeps): Adding {
       return result;
     }
 
-    if (add.isHere) {
+    if (add.relay === null) {
       deps.onAdd({ type: 'add-stored', roots: items });
       engine.unclaimAdded(cids);
     }
@@ -245,7 +248,8 @@ export function createAdding(deps: AddingDeps): Adding {
       });
       end = { type: 'committed', index: isProposed ? entry.index : deps.appliedIndex() };
     } finally {
-      if (add.isHere) deps.onAdd({ type: 'add-ended', cids, end });
+      if (add.relay === null) deps.onAdd({ type: 'add-ended', cids, end });
+      else if (end.type === 'refused') add.relay.release(cids);
     }
     // The holder ends any lease that is left over after its next start.
     for (const { cid, isNew } of items)
@@ -275,7 +279,7 @@ export function createAdding(deps: AddingDeps): Adding {
     source: Source,
     onProgress: (bytes: number) => void,
   ): Promise<Omit<AddResult<T>, 'task'>> {
-    const { name = '', on, bytesTotal, staysHere, profile } = options;
+    const { name = '', on, bytesTotal, staysHere, profile, replaces } = options;
     const seen: Seen = { directory: false, head: [], headBytes: 0, paths: [], tops: new Set() };
     const begunMs = performance.now();
     const copies = copiesOf(options, deps.copiesDefault ?? copiesDefault);
@@ -286,7 +290,7 @@ export function createAdding(deps: AddingDeps): Adding {
         bytesTotal,
         on: on ?? [],
         holders,
-        base: staysHere ? options.replaces : undefined,
+        base: staysHere && replaces !== undefined ? { name, cid: replaces } : undefined,
         import: source.import,
       });
       const entries = source.entries(seen);
@@ -297,7 +301,7 @@ export function createAdding(deps: AddingDeps): Adding {
       if (source.import.type === 'files' && profile === 'unixfs-v0-2015')
         for (const one of items) Object.assign(one, { given: cidV0Text(one.cid) });
       const { isNew: _, ...item } = present(items[0], 'the root of an add');
-      const add = { options, seen, placement, isHere: relay === null };
+      const add = { options, seen, placement, relay };
       const pinned = await pinRoots(items, add, plan, performance.now() - begunMs);
       await relay?.confirm(pinned.roots);
       return { item, ...pinned };
@@ -360,11 +364,18 @@ const shownAdd = ({ task, item, roots, entry }: AddResult<unknown>): object => (
   result: entry,
 });
 
+interface Retry {
+  /** How long the storing took. */
+  readonly tookMs: number;
+  /** Throws if the content is no longer stored. */
+  readonly before: () => Promise<void>;
+}
+
 const againMs = 1000;
 const waitMsMax = 3_600_000;
 
 /** Retries for as long as the storing took, so that a minute without a leader can't waste hours. */
-async function proposeLong(propose: () => Promise<CommandResult>, tookMs: number) {
+async function proposeLong(propose: () => Promise<CommandResult>, { tookMs, before }: Retry) {
   const endMs = performance.now() + Math.min(waitMsMax, tookMs);
   for (;;)
     try {
@@ -372,6 +383,7 @@ async function proposeLong(propose: () => Promise<CommandResult>, tookMs: number
     } catch (thrown) {
       if (!neverTaken.has(asAgentError(thrown).code) || performance.now() >= endMs) throw thrown;
       await wait(againMs);
+      await before();
     }
 }
 

@@ -126,7 +126,10 @@ export function createReplication(deps: ReplicationDeps): Replication {
     engine,
     hostsOf,
     members: rules.members,
-    holdersOf: async (cid) => (await query('pins.get', { cid }))?.allocation.peers ?? [],
+    holdersOf: async ({ name, cid }) => {
+      const found = await query('pins.predecessors', { pins: [{ name, replaces: cid }, { name }] });
+      return found.find((one) => one !== null && one.peers.length > 0) ?? null;
+    },
     bytesFree: () => holder.usage()?.bytesFree ?? null,
     prepare: (request) => holder.request('prepare', request),
   });

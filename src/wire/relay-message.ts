@@ -50,14 +50,23 @@ const stepSchema = z.discriminatedUnion('type', [
     bytes: count,
     import: importSchema,
     copyTo: z.array(peerId).max(100),
+    /** The member must also have a complete copy of the CAR's base. */
+    needsBase: z.boolean().optional(),
   }),
   /** Without parts it only shows that the upload goes on. */
   z.object({ type: z.literal('parts'), parts: z.array(partSchema).max(relayPartsMax) }),
   /** Repeated until the answer has the items. */
   z.object({ type: z.literal('finish') }),
   z.object({ type: z.literal('abort') }),
-  /** Fails unless the member has these copies. It then keeps them until it has seen their pins. */
-  z.object({ type: z.literal('confirm'), cids: z.array(cid).max(100) }),
+  /**
+   * Fails unless the member has these copies. It then keeps them until it has seen their pins.
+   * With `isAwaited` their entry is still to come, and their leases are renewed.
+   */
+  z.object({
+    type: z.literal('confirm'),
+    cids: z.array(cid).max(100),
+    isAwaited: z.boolean().optional(),
+  }),
 ]);
 export type RelayStep = z.infer<typeof stepSchema>;
 

@@ -25,11 +25,11 @@ const answerMsMax: Ms = 5000;
 /** A copy is leased for this long, and for the time that passing it on takes at this rate. */
 const leaseMsMin: Ms = 120_000;
 const bytesPerMsMin = 1000;
-/** The pin is committed by then. A longer lease would only delay the copy's removal. */
+/** The entry is decided by then. A longer lease would only delay the copy's removal. */
 const confirmedMs: Ms = 5000;
 
 export interface KeeperDeps {
-  readonly engine: Pick<ContentEngine, 'add' | 'addCar' | 'unclaimAdded' | 'usage'>;
+  readonly engine: Pick<ContentEngine, 'add' | 'addCar' | 'unclaimAdded' | 'usage' | 'pinsOf'>;
   readonly prepare: (request: Prepare) => Promise<CopyStatus>;
 }
 
@@ -90,7 +90,14 @@ export function createKeeper({ engine, prepare }: KeeperDeps): Keeper {
     upload?.writer.fail(new AgentError('stopped', 'the upload was given up'));
   }
 
+  async function hasBase({ import: how }: Opening): Promise<boolean> {
+    const bases = how.type === 'car' && how.base !== undefined ? [how.base] : [];
+    return (await engine.pinsOf(bases)).some(({ state }) => state === 'pinned');
+  }
+
   async function open(key: string, opening: Opening): Promise<void> {
+    if (opening.needsBase && !(await hasBase(opening)))
+      throw new AgentError('unavailable', 'it lacks the previous version');
     if ((await engine.usage()).bytesFree < opening.bytes)
       throw new AgentError('disk-full', `${opening.bytes} bytes do not fit`);
     if (uploads.size >= uploadsMax || uploads.has(key))
@@ -139,7 +146,7 @@ export function createKeeper({ engine, prepare }: KeeperDeps): Keeper {
     if (step.type === 'open') await open(key, step);
     else if (step.type === 'abort') close(key);
     else if (step.type === 'confirm')
-      for (const cid of step.cids) await lease(key, cid, confirmedMs);
+      for (const cid of step.cids) await lease(key, cid, step.isAwaited ? leaseMsMin : confirmedMs);
     else return proceed(key, step);
     return {};
   };

@@ -1,6 +1,7 @@
 /** Connects both sides of passed uploads to the mesh and the content engine. */
-import type { CidText, PeerId } from '../../base/brand.ts';
+import type { PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import type { Predecessor } from '../../catalog/query-fleet.ts';
 import { encode } from '../../wire/cbor.ts';
 import { decodeNodeMessage } from '../../wire/node-message.ts';
 import { matches, type Rule, type Tagged } from '../../wire/pin-rule.ts';
@@ -8,12 +9,12 @@ import { relayAnswerSchema, relayRequest, relaySchema } from '../../wire/relay-m
 import type { ReplicationDeps } from '../deps.ts';
 import { isStoring } from '../plan/observed.ts';
 import { createKeeper, type KeeperDeps } from './keeper.ts';
-import { createRelay, type OpenRelay, type RelayDeps } from './sender.ts';
+import { type Base, createRelay, type OpenRelay, type RelayDeps } from './sender.ts';
 
 export interface RelayPorts extends KeeperDeps, Pick<RelayDeps, 'hostsOf'> {
   readonly members: () => Promise<readonly (Tagged & { readonly peerId: PeerId })[]>;
-  /** The allocation of a pin; empty if there is none. */
-  readonly holdersOf: (cid: CidText) => Promise<readonly PeerId[]>;
+  /** The allocation of this version, or else of the name's newest version that has one. */
+  readonly holdersOf: (base: Base) => Promise<Predecessor | null>;
   /** The free bytes as last measured; null before that. */
   readonly bytesFree: () => number | null;
 }
@@ -38,10 +39,11 @@ export function createUploadRelay(
 
   const open = createRelay({
     candidates,
-    holdersElsewhere: async (cid, on) => {
-      const holders = await ports.holdersOf(cid);
-      if (holders.includes(self) || !stores(self)) return [];
-      return (await candidates(on)).filter((peer) => holders.includes(peer));
+    findElsewhere: async (base, on) => {
+      const held = await ports.holdersOf(base);
+      if (held === null || held.peers.includes(self) || !stores(self)) return null;
+      const holders = (await candidates(on)).filter((peer) => held.peers.includes(peer));
+      return { holders, bytes: held.bytes ?? 0 };
     },
     hostsOf: ports.hostsOf,
     nameOf: directory.nameOf,

@@ -22,15 +22,28 @@ import { relayIdleMs } from './keeper.ts';
 const openTimeoutMs: Ms = 3000;
 const stepTimeoutMs: Ms = 30_000;
 const keepersMax = 4;
+/** A member whose upload has failed gets no other for this long, unless this node is full. */
+const shunMs: Ms = 60_000;
 /** The room that an upload of unknown size is taken to need. */
 const unknownBytes = 16 * 1024 * 1024;
+
+/** The version of a name whose blocks an upload leaves out. */
+export interface Base {
+  readonly name: string;
+  readonly cid: CidText;
+}
+
+export interface Elsewhere {
+  readonly holders: readonly PeerId[];
+  readonly bytes: number;
+}
 
 export interface RelayDeps {
   readonly hasRoom: (bytes: number) => Promise<boolean>;
   /** The other members that answer, and that the rule allows to store content. */
   readonly candidates: (on: Rule) => Promise<readonly PeerId[]>;
-  /** The other members that answer and hold this pin. None if this node is to hold it. */
-  readonly holdersElsewhere: (cid: CidText, on: Rule) => Promise<readonly PeerId[]>;
+  /** Where a version is, if it has other holders that answer, and this node is none. */
+  readonly findElsewhere: (base: Base, on: Rule) => Promise<Elsewhere | null>;
   readonly hostsOf: (members: readonly PeerId[]) => readonly string[];
   readonly nameOf: (peer: PeerId) => string;
   readonly ask: (to: PeerId, request: Relay, timeoutMs: Ms) => Promise<RelayAnswer>;
@@ -41,8 +54,7 @@ export interface WantedRelay {
   readonly on: Rule;
   /** The nodes that were chosen to hold the content. They are asked first. */
   readonly holders: readonly PeerId[];
-  /** The version whose blocks the upload leaves out. */
-  readonly base?: CidText | undefined;
+  readonly base?: Base | undefined;
   readonly import: RelayedImport;
 }
 
@@ -54,6 +66,10 @@ export interface Relayed {
    * there afterwards stays, because a holder catches up before it drops one.
    */
   confirm(cids: readonly CidText[]): Promise<void>;
+  /** Renews the leases before another try of the entry. Throws if a copy is gone. */
+  renew(cids: readonly CidText[]): Promise<void>;
+  /** Shortens the leases, because no entry will come. */
+  release(cids: readonly CidText[]): void;
 }
 
 /** Resolves with null if this node should store the upload, or no other takes it. */
@@ -106,6 +122,9 @@ async function sendAll(
 }
 
 export function createRelay(deps: RelayDeps): OpenRelay {
+  const shunnedUntilMs = new Map<PeerId, Ms>();
+  const isShunned = (peer: PeerId): boolean => (shunnedUntilMs.get(peer) ?? 0) > performance.now();
+
   function relayedTo(keeper: PeerId, id: string, how: RelayedImport, why: string): Relayed {
     const name = deps.nameOf(keeper);
 
@@ -116,6 +135,7 @@ export function createRelay(deps: RelayDeps): OpenRelay {
       } catch (thrown) {
         const { code, message } = asAgentError(thrown);
         if (['bad-request', 'too-large', 'not-found'].includes(code)) throw thrown;
+        shunnedUntilMs.set(keeper, performance.now() + shunMs);
         const text = `this node ${why}, and passing the upload to ${name} has failed: ${message}`;
         throw new AgentError(code === 'disk-full' ? code : 'unavailable', text, { cause: thrown });
       }
@@ -137,6 +157,9 @@ export function createRelay(deps: RelayDeps): OpenRelay {
           clearInterval(alive);
         }
       },
+      renew: async (cids) =>
+        void (await ask({ type: 'confirm', cids: [...cids], isAwaited: true })),
+      release: (cids) => tell({ type: 'confirm', cids: [...cids] }),
       confirm: async (cids) => {
         await ask({ type: 'confirm', cids: [...cids] }).catch((cause: unknown) => {
           const text = `${name} stored the upload for this node, but no longer confirms it`;
@@ -146,21 +169,48 @@ export function createRelay(deps: RelayDeps): OpenRelay {
     };
   }
 
-  return async ({ bytesTotal, on, holders: chosen, base, import: how }) => {
-    const bytes = Math.max(1, bytesTotal ?? unknownBytes);
-    const ofBase = base === undefined ? [] : await deps.holdersElsewhere(base, on);
-    const hasRoom = await deps.hasRoom(bytes);
-    if (hasRoom && ofBase.length === 0) return null;
-    const why = hasRoom ? 'lacks the previous version' : 'is full';
-    const holders = ofBase.length > 0 ? ofBase : chosen;
-    const keepers = [...new Set([...holders, ...(hasRoom ? [] : await deps.candidates(on))])];
+  async function openAtFirst(
+    keepers: readonly PeerId[],
+    holders: readonly PeerId[],
+    opening: Omit<Extract<RelayStep, { type: 'open' }>, 'copyTo'>,
+  ): Promise<Relayed | null> {
+    const why = opening.needsBase ? 'lacks the previous version' : 'is full';
     for (const keeper of keepers.slice(0, keepersMax)) {
       const id = randomUUID();
       const copyTo = [...deps.hostsOf(holders.filter((peer) => peer !== keeper))];
-      const step = { type: 'open', bytes, import: how, copyTo } as const;
+      const step = { ...opening, copyTo };
       const [opened] = await Promise.allSettled([deps.ask(keeper, { id, step }, openTimeoutMs)]);
-      if (opened.status === 'fulfilled') return relayedTo(keeper, id, how, why);
+      if (opened.status === 'fulfilled') return relayedTo(keeper, id, opening.import, why);
     }
     return null;
-  };
+  }
+
+  async function openAtHolder({
+    base,
+    on,
+    bytesTotal,
+    import: how,
+  }: WantedRelay): Promise<Relayed | null> {
+    const found = base === undefined ? null : await deps.findElsewhere(base, on);
+    if (found === null) return null;
+    const { holders } = found;
+    // A holder needs room only for what has changed, which is at least the growth.
+    const bytes = Math.max(1, (bytesTotal ?? 0) - found.bytes);
+    const keepers = holders.filter((peer) => !isShunned(peer));
+    return openAtFirst(keepers, holders, { type: 'open', bytes, import: how, needsBase: true });
+  }
+
+  async function openIfFull({
+    bytesTotal,
+    on,
+    holders,
+    import: how,
+  }: WantedRelay): Promise<Relayed | null> {
+    const bytes = Math.max(1, bytesTotal ?? unknownBytes);
+    if (await deps.hasRoom(bytes)) return null;
+    const keepers = [...new Set([...holders, ...(await deps.candidates(on))])];
+    return openAtFirst(keepers, holders, { type: 'open', bytes, import: how });
+  }
+
+  return async (wanted) => (await openAtHolder(wanted)) ?? openIfFull(wanted);
 }

@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { pinPut } from '../../../src/catalog/pin-request.ts';
 import type { AddEntry } from '../../../src/content/api.ts';
@@ -251,6 +251,30 @@ test('an add is planned again after a conflict, and its outcome is that of the l
   expect(ended).toMatchObject({ end: { type: 'committed', index: 6 } });
 });
 
+test('an entry is not tried again once the other member has lost its copy', async () => {
+  const steps: string[] = [];
+  const now = vi.spyOn(performance, 'now').mockReturnValue(0);
+  onTestFinished(() => now.mockRestore());
+  const adding = addingWith({
+    propose: async () => {
+      steps.push('entry');
+      throw new AgentError('no-quorum', 'no leader');
+    },
+    openRelay: async () => ({
+      send: async () => {
+        now.mockReturnValue(60_000);
+        return [{ cid: 'bafkreielsewhere', bytes: 1, blocks: 1, files: 1 }];
+      },
+      renew: () => Promise.reject(new AgentError('unavailable', 'its copy is gone')),
+      release: () => steps.push('release'),
+      confirm: () => expect.unreachable(),
+    }),
+  });
+  const added = adding.add(noEntries(), { bytesTotal: 1, idempotencyKey: null });
+  await expect(added).rejects.toThrow('its copy is gone');
+  expect(steps).toEqual(['entry']);
+});
+
 test('an add that another member has stored succeeds only if that confirms it after the entry', async () => {
   const steps: string[] = [];
   const adding = addingWith({
@@ -261,6 +285,8 @@ test('an add that another member has stored succeeds only if that confirms it af
     },
     openRelay: async () => ({
       send: async () => [{ cid: 'bafkreielsewhere', bytes: 1, blocks: 1, files: 1 }],
+      renew: () => expect.unreachable(),
+      release: () => expect.unreachable(),
       confirm: async (cids) => {
         steps.push(`confirm ${cids}`);
         throw new AgentError('outcome-unknown', 'gone');

@@ -21,7 +21,7 @@ const noProgress = (): void => undefined;
 const read = { timeoutMs: 10_000 };
 
 /** The member `silent` does not answer, and `roomy` has the engine. */
-async function setUp() {
+async function setUp({ hasRoom = false } = {}) {
   const { engine } = await place.open('keeper');
   const seen = { largestBytes: 0, steps: [] as string[] };
   const keep = createKeeper({
@@ -29,9 +29,9 @@ async function setUp() {
     prepare: ({ cid }) => engine.prepare({ cid, blocks: [], lease: { name: '', index: 0 } }),
   });
   const openRelay = createRelay({
-    hasRoom: async () => false,
+    hasRoom: async () => hasRoom,
     candidates: async () => ['roomy'],
-    holdersElsewhere: async () => [],
+    findElsewhere: async () => ({ holders: ['roomy'], bytes: 2 ** 50 }),
     hostsOf: () => [],
     nameOf: (peer) => peer,
     ask: async (to, request) => {
@@ -116,6 +116,26 @@ test('a refused path has its fields, as it has from the local content thread', a
 test('an upload that fits nowhere is not passed on', async () => {
   const { open } = await setUp();
   expect(await open({ bytesTotal: 2 ** 50 })).toBeNull();
+});
+
+test('a holder takes a new version if it has the last one, and none after it has failed', async () => {
+  const { engine, open } = await setUp({ hasRoom: true });
+  const { cid } = await engine.add(entriesOf({ f: bytesOf(1, 10) }), noProgress);
+  const openAfter = (base: string) =>
+    open({
+      bytesTotal: 2 ** 50,
+      base: { name: 'site', cid: base },
+      import: { type: 'car', base },
+    });
+  const lacking = await engine.add(entriesOf({ f: bytesOf(2, 10) }), noProgress);
+  engine.unclaimAdded([lacking.cid]);
+  await engine.unpin(lacking.cid);
+  await engine.collectGarbage([]);
+  expect(await openAfter(lacking.cid)).toBeNull();
+  const relay = await openAfter(cid);
+  await relay?.renew([cid]);
+  await expect(relay?.renew([lacking.cid])).rejects.toThrow('lacks the previous version, and');
+  expect(await openAfter(cid)).toBeNull();
 });
 
 test('a copy that was dropped before its entry is not confirmed', async () => {
