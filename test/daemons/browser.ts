@@ -12,6 +12,9 @@ export function chromiumPath(): string {
   return execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
 }
 
+/** A preview waits 2 s for an index that is catching up, and then goes on without its text. */
+const previewGivesUp = /status of 504 .*\/v1\/search\/text\?.*&timeoutMs=2000$/;
+
 export async function openBrowser() {
   const browser = await chromium.launch({ executablePath: chromiumPath() });
   const page = await browser.newPage({ viewport: { width: 1360, height: 900 } });
@@ -19,7 +22,8 @@ export async function openBrowser() {
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(String(error)));
   page.on('console', (message) => {
-    if (message.type() === 'error') errors.push(`${message.text()} ${message.location().url}`);
+    const text = `${message.text()} ${message.location().url}`;
+    if (message.type() === 'error' && !previewGivesUp.test(text)) errors.push(text);
   });
   return { page, errors, close: () => browser.close() };
 }
