@@ -1,4 +1,4 @@
-/** The requests with which a full node has another member store an upload. */
+/** The requests with which a node has another member store an upload. */
 import { z } from 'zod';
 import { cid, peerId } from './fields.ts';
 
