@@ -2,9 +2,13 @@
  * Every write operation in every state of a cluster, through every node that answers. While a quorum
  * and `min` holders are left, each succeeds. Otherwise it is refused within its time limit, with the
  * cause, and has no effect later. A new write operation gets a row in `operations`.
+ *
+ * The gate's sample has every operation in every kind of state. Each fault hits one node, and each
+ * operation goes through one node, which changes from state to state.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
+import { sampleOf } from '../tables.ts';
 import { cidOfFile } from './folders.ts';
 import { createNameCluster, eventually, except, type NodeName, nodes } from './name-cluster.ts';
 import type { Answer } from './requests.ts';
@@ -203,6 +207,14 @@ const faults = {
   }),
 } satisfies Record<string, (node: NodeName) => Omit<State, 'title'>>;
 
+/** The node that each fault hits in the sample. */
+const sampledVictims: Record<string, NodeName> = {
+  killed: 'master-1',
+  stopping: 'master-2',
+  frozen: 'master-1',
+  full: 'worker-1',
+} satisfies Record<keyof typeof faults, NodeName>;
+
 /** Each state begins while master-1 leads. */
 const states: State[] = [
   {
@@ -212,7 +224,10 @@ const states: State[] = [
     leave: () => must('master-1', 'DELETE /v1/pause'),
   },
   ...Object.entries(faults).flatMap(([fault, stateOf]) =>
-    nodes.map((node) => ({ title: `${node} is ${fault}`, ...stateOf(node) })),
+    sampleOf(nodes, (node) => node === sampledVictims[fault]).map((node) => ({
+      title: `${node} is ${fault}`,
+      ...stateOf(node),
+    })),
   ),
   {
     title: 'a majority has restarted, and master-2 stays away',
@@ -310,10 +325,17 @@ async function checkCopiesAtRest({ title, operation, cell, isDone }: Case): Prom
   });
 }
 
+function doorsOf(state: State, rowAt: number): NodeName[] {
+  const sampledAt = (states.indexOf(state) + rowAt) % state.doors.length;
+  return sampleOf(state.doors, (_, at) => at === sampledAt);
+}
+
 test.for(states.map((state) => [state.title, state] as const))('%s', async ([, state]) => {
   await control.lead('master-1');
   const own = await Promise.all(
-    Object.keys(operations).flatMap((row) => state.doors.map((door) => prepare(state, row, door))),
+    Object.keys(operations).flatMap((row, at) =>
+      doorsOf(state, at).map((door) => prepare(state, row, door)),
+    ),
   );
   cases.push(...own);
   await Promise.all(nodes.map(catchUp));
