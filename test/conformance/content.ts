@@ -18,7 +18,9 @@ export type Tree = Record<string, Uint8Array | null>;
 
 export function bytesOf(seed: number, length: number): Uint8Array {
   const prng = createPrng(seed);
-  return Buffer.from(prng.hex(length), 'hex');
+  const bytes = Buffer.alloc(4 * Math.ceil(length / 4));
+  for (let at = 0; at < length; at += 4) bytes.writeUInt32BE(prng.int(2 ** 32), at);
+  return bytes.subarray(0, length);
 }
 
 export async function* entriesOf(tree: Tree, pieceBytes = 50_000): AsyncGenerator<AddEntry> {
