@@ -68,6 +68,24 @@ test('the holders keep an upload until it ends, and are told of that once', () =
   expect(ends).toEqual([...'abc'].map((to) => ({ to, request: { cid: 'c', upload: 'u' } })));
 });
 
+test('the leases of a stored upload are renewed until it ends', () => {
+  const node = startNode({ holders: 'bc' });
+  expect(spread(node)()).toBeNull();
+  const asked = () =>
+    node
+      .sent('prepare')
+      .slice(2)
+      .sort((one, other) => one.to.localeCompare(other.to));
+  node.pass(uploadMarginMs / 2);
+  const wantedBy = { upload: 'u', forMs: 1200 + uploadMarginMs };
+  expect(asked()).toMatchObject([...'abc'].map((to) => ({ to, request: { cid: 'c', wantedBy } })));
+  node.pass(uploadMarginMs / 3);
+  expect(asked()).toHaveLength(6);
+  endUpload(node);
+  node.pass(uploadMarginMs);
+  expect(asked()).toHaveLength(6);
+});
+
 test('an upload that has ended gets no lease', () => {
   const node = startNode();
   node.hold('takers');
