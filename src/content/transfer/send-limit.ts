@@ -3,6 +3,7 @@
  * Each reserves one short slice at a time, so they take turns, and the uplink sees no bursts.
  */
 import type { Ms } from '../../base/brand.ts';
+import { refill, type TokenBucket } from '../../base/token-bucket.ts';
 import { createMutex } from '../../system/mutex.ts';
 import type { SendSettings } from '../api.ts';
 
@@ -33,8 +34,8 @@ const monoMs = (): Ms => performance.now();
 export function createSendLimit(): SendLimit {
   let bytesPerMs = Number.POSITIVE_INFINITY;
   let hosts = new Set<string>();
-  /** When the bytes that were reserved so far will have had their time. */
-  let freeMs: Ms = Number.NEGATIVE_INFINITY;
+  /** In bytes. It is in debt by those that were reserved and still wait. */
+  const bucket: TokenBucket = { left: 0, countedMs: Number.NEGATIVE_INFINITY };
   const sent: { readonly atMs: Ms; readonly bytes: number }[] = [];
 
   function forgetOld(): void {
@@ -45,9 +46,10 @@ export function createSendLimit(): SendLimit {
   const isLimited = (host: string): boolean => Number.isFinite(bytesPerMs) && hosts.has(host);
 
   async function turn(bytes: number): Promise<void> {
-    const atMs = Math.max(freeMs, monoMs() - burstMs);
-    freeMs = atMs + bytes / bytesPerMs;
-    if (atMs > monoMs()) await new Promise((resolve) => setTimeout(resolve, atMs - monoMs()));
+    refill(bucket, burstMs * bytesPerMs, 1 / bytesPerMs, monoMs());
+    const waitMs = -bucket.left / bytesPerMs;
+    bucket.left -= bytes;
+    if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs));
     forgetOld();
     sent.push({ atMs: monoMs(), bytes });
   }
