@@ -90,7 +90,7 @@ interface DetectorRules extends ProbeRules {
   readonly suspectMsMax: Ms;
   /** With this many other accusers a suspicion lasts `suspectMsMin`, whatever the local health. */
   readonly confirmations: number;
-  /** A member that was never heard is marked failed after this. */
+  /** A member that was never heard is marked failed after this, times the multiplier. */
   readonly unheardMs: Ms;
   /**
    * In a larger cluster, a node waits up to this times the square of the number of members beyond
@@ -190,7 +190,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   function failsAtMs(peer: PeerId, member: Member): Ms {
     const accusers = accusations.of(peer, member).length;
     if (member.heardMs === null && !member.accused && accusers === 0)
-      return member.sinceMs + rules.unheardMs;
+      return member.sinceMs + doubt.stretch(rules.unheardMs);
     // If there are fewer possible confirmers than the rules require, all of them are enough.
     const witnesses = living - Number(member.state === 'alive');
     const settled = accusers > 0 && accusers >= Math.min(rules.confirmations, witnesses);

@@ -13,12 +13,17 @@ import type { Verifier } from '../trust/verifier.ts';
 import { hopeless, type JoinBlocker } from './join-blocker.ts';
 
 export const admitTimeoutMs: Ms = 5000;
-const retryMs: Ms = 100;
 /**
  * How long `authority-retired` is retried. A node that missed a CA rotation learns of it from any
  * peer and renews its certificate in the background, which may take several tries.
  */
 const renewalMsMax: Ms = 60_000;
+
+/**
+ * The pause before a newcomer asks again. It grows, so that many newcomers leave a member that is
+ * still starting the time to do so, and it adds at most a tenth to their wait.
+ */
+export const retryAfterMs = (waitedMs: Ms): Ms => Math.min(2000, Math.max(100, waitedMs / 10));
 
 export interface AdmissionDeps {
   readonly config: { readonly data: string };
@@ -85,7 +90,7 @@ export async function askAdmission(
         last = error.message;
       }
     joinBlocker.met('this node was not admitted', last);
-    await pause(retryMs, signal);
+    await pause(retryAfterMs(clock.now().monoMs - sinceMs), signal);
   }
   throw new AgentError('stopped', `stopped before this node was admitted: ${last}`);
 }

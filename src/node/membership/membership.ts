@@ -29,12 +29,11 @@ import {
 import type { Config } from '../config/config.ts';
 import type { Directory } from '../replica/peer-directory.ts';
 import type { Verifier } from '../trust/verifier.ts';
-import { admitTimeoutMs, askAdmission } from './admission.ts';
+import { admitTimeoutMs, askAdmission, retryAfterMs } from './admission.ts';
 import { createJoinBlocker, hopeless } from './join-blocker.ts';
 import type { ProposalLimiter } from './proposal-limiter.ts';
 
 const helloTimeoutMs = 3000;
-const retryMs = 100;
 /** The search for a cluster ends after this many refusals by the configured peers. */
 const refusalsMax = 5;
 /** The most peer failures that one message lists. */
@@ -111,6 +110,8 @@ export function createMembership(deps: MembershipDeps): Membership {
   const { config, mesh, directory, clock, trust } = deps;
   const joinBlocker = createJoinBlocker(deps);
   const exclusive = createMutex();
+  /** The decisions that wait or run, by the certificate's text. */
+  const deciding = new Map<string, Promise<Certificate>>();
 
   function chainPart(): Pick<Hello, 'chain'> {
     const chain = trust.authorities.chain();
@@ -189,11 +190,14 @@ export function createMembership(deps: MembershipDeps): Membership {
     return encodeNodeMessage(ownHello());
   }
 
+  const recordOf = (member: Certificate): Certificate | undefined =>
+    directory.configuration().members.find((known) => encodesSame(known, member));
+
   /** The leader's decision to admit a certified node. Calls are serialized. */
   async function decide(member: Certificate): Promise<Certificate> {
     const { members } = directory.configuration();
-    const known = members.find(({ peerId }) => peerId === member.peerId);
-    if (known !== undefined && encodesSame(known, member)) return known;
+    const known = recordOf(member);
+    if (known !== undefined) return known;
     const namesake = members.find(({ name }) => name === member.name);
     if (namesake !== undefined && namesake.peerId !== member.peerId)
       throw new AgentError(
@@ -204,6 +208,20 @@ export function createMembership(deps: MembershipDeps): Membership {
     const change = { type: 'admit', member } as const;
     await deps.pace.write(member.peerId, 'admit', () => deps.reconfigure(change, admitTimeoutMs));
     return member;
+  }
+
+  /**
+   * A newcomer that has waited too long asks again. It keeps its place in the queue, and needs none
+   * if it was admitted meanwhile.
+   */
+  function admitInTurn(member: Certificate, text: string): Promise<Certificate> {
+    const queued = deciding.get(text);
+    if (queued !== undefined) return queued;
+    const known = recordOf(member);
+    if (known !== undefined) return Promise.resolve(known);
+    const decided = exclusive(() => decide(member)).finally(() => deciding.delete(text));
+    deciding.set(text, decided);
+    return decided;
   }
 
   /** Refuses a newcomer that could not apply the log. Every release gives up on this error code. */
@@ -229,7 +247,7 @@ export function createMembership(deps: MembershipDeps): Membership {
     const member = await trust.learn(admit.peerId, admit.certificate);
     checkNewcomer(member);
     if (deps.leads())
-      return encodeNodeMessage({ certificate: await exclusive(() => decide(member)) });
+      return encodeNodeMessage({ certificate: await admitInTurn(member, admit.certificate) });
     const leader = deps.leader();
     if (admit.forwarded || leader === null)
       throw new AgentError('not-leader', `${config.nodeId} knows no leader to admit a member`);
@@ -249,6 +267,7 @@ export function createMembership(deps: MembershipDeps): Membership {
 
   async function findCluster(peers: readonly string[], signal: AbortSignal): Promise<FoundCluster> {
     const addresses = peers.map(multiaddrOf);
+    const sinceMs = clock.now().monoMs;
     let refusals = 0;
     while (!signal.aborted) {
       const answers = await Promise.allSettled(addresses.map(greetAt));
@@ -274,7 +293,7 @@ export function createMembership(deps: MembershipDeps): Membership {
         'no member was reached at the given peers',
         whys.slice(0, whysMax).join('; '),
       );
-      await pause(retryMs, signal);
+      await pause(retryAfterMs(clock.now().monoMs - sinceMs), signal);
     }
     throw new AgentError('stopped', 'stopped while searching for a cluster');
   }

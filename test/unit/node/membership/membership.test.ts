@@ -39,6 +39,8 @@ async function setUp(
     dial?: (address: string) => Promise<string>;
     answer?: (to: string, name: string, body: Uint8Array) => Promise<Uint8Array>;
     monoMs?: () => number;
+    /** Is awaited before each change of the configuration. */
+    committed?: () => Promise<void>;
     onFailure?: (text: string, error: unknown) => void;
   } = {},
 ) {
@@ -83,6 +85,7 @@ async function setUp(
     leads: () => options.leads ?? true,
     reconfigure: async (change) => {
       changes.push(change);
+      await options.committed?.();
       if (change.type !== 'admit') return;
       const { members, ...rest } = directory.configuration();
       const others = members.filter(({ peerId }) => peerId !== change.member.peerId);
@@ -113,6 +116,20 @@ async function admitOf(peerId: string, name: string, change: Record<string, unkn
   const certificate = await certify(peerId, { name });
   return encodeNodeMessage({ peerId, certificate, epoch, forwarded: false, ...change });
 }
+
+test('a member that asks again for admission does not wait behind a newcomer', async () => {
+  const commit = Promise.withResolvers<void>();
+  const commits = [Promise.resolve(), commit.promise];
+  const { membership, changes } = await setUp({ committed: async () => commits.shift() });
+  const [early, late] = [await admitOf('early', 'early'), await admitOf('late', 'late')];
+  const first = await membership.onAdmit('early', early);
+  const waiting = [membership.onAdmit('late', late), membership.onAdmit('late', late)];
+  await expect.poll(() => changes).toHaveLength(2);
+  expect(await membership.onAdmit('early', early)).toEqual(first);
+  commit.resolve();
+  await Promise.all(waiting);
+  expect(changes).toHaveLength(2);
+});
 
 describe('hello', () => {
   test('both sides learn who the other is and whom it knows', async () => {
