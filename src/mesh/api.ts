@@ -10,6 +10,8 @@ export interface MeshPeer {
   readonly votes: boolean;
   /** Multiaddrs, best first. */
   readonly addresses: readonly string[];
+  /** Whether this node takes it as a neighbour, apart from its two voters. @default at random */
+  readonly pick?: 'first' | 'never';
 }
 
 /** Frames keep their order within a lane. `bulk` is paced, and `urgent` overtakes it. */

@@ -32,7 +32,7 @@ const refreshMs: Ms = 5 * 60 * 1000;
 /**
  * It stops at this many links, since old links stay open and would end up going to every member.
  */
-const linksEnough = 3 * handfulSize;
+const linksEnough = 2 * handfulSize;
 const openStreamTimeoutMs: Ms = 5000;
 /** The timeout of an on-demand dial for a frame. */
 const visitMsMax: Ms = 5000;

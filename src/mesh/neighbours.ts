@@ -1,7 +1,7 @@
 /**
  * Chooses the peers to keep links to. A voter links to all voters. Any other node links to a few
  * random members, replaced one at a time, so that there are no hubs. At least two of them are
- * voters, so that the log reaches every node.
+ * voters, so that the log reaches every node. `MeshPeer.pick` narrows the choice of the others.
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
@@ -37,10 +37,12 @@ export function chooseNeighbours(options: {
   };
   const votersHeld = (): number => voters.filter((peer) => handful.has(peer)).length;
   fill(voters, () => votersHeld() >= Math.min(votersInHandful, voters.length));
-  fill(
-    [...known].filter((peer) => !options.last.includes(peer)),
-    () => handful.size >= handfulSize,
-  );
-  fill([...known], () => handful.size >= handfulSize);
+  const open = others.filter(({ pick }) => pick !== 'never');
+  const fresh = open.filter(({ peerId }) => !options.last.includes(peerId));
+  for (const from of [fresh.filter(({ pick }) => pick === 'first'), fresh, open])
+    fill(
+      from.map(({ peerId }) => peerId),
+      () => handful.size >= handfulSize,
+    );
   return [...handful];
 }

@@ -6,6 +6,10 @@
  * eligible to vote, all of them count as voters here. When there are many, a node that knows no
  * leader for longer than an election takes widens its search step by step. If it dialled all at
  * once, the death of a leader would make every node dial every other.
+ *
+ * Links stay open, so those of a leecher are bounded only if few nodes pick it. In a large cluster
+ * the leechers therefore form a chain and a binary tree, in the order in which they joined. Each is
+ * picked by at most three others, and gossip has short paths however few nodes store content.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Mesh, MeshPeer } from '../../mesh/api.ts';
@@ -18,12 +22,36 @@ const fullMeshMax = 16;
 const widenEveryMs: Ms = 5000;
 /** The extra members after the first interval. The number doubles with each further one. */
 const furtherFirst = 4;
+/** A newcomer that has found no leader in this many intervals links to any members. */
+const newcomerPausesMax = 6;
 
 /** The peers that follow this node by id, so that not all nodes pick the same few. */
 function nextAfter(self: PeerId, peers: readonly PeerId[], count: number): PeerId[] {
   const sorted = [...peers].sort();
   const after = sorted.filter((peer) => peer > self);
   return [...after, ...sorted.filter((peer) => peer < self)].slice(0, count);
+}
+
+/** Returns the rule for `MeshPeer.pick`. */
+function picksOf(
+  directory: Directory,
+  known: number,
+  pauses: number,
+): (peer: PeerId) => MeshPeer['pick'] {
+  const { members } = directory.configuration();
+  // Until a newcomer has read the log up to its own record, it does not know the roles.
+  if (!directory.isMember(directory.self)) {
+    const waits = (members.length > 0 || known > fullMeshMax) && pauses < newcomerPausesMax;
+    return () => (waits ? 'never' : undefined);
+  }
+  if (known <= fullMeshMax) return () => undefined;
+  const leechers = members.flatMap(({ peerId, role }) => (role === 'leecher' ? peerId : []));
+  const before = leechers.indexOf(directory.self) - 1;
+  const parents = before < 0 ? [] : [leechers[before], leechers[Math.floor(before / 2)]];
+  return (peer) => {
+    if (directory.certificateOf(peer)?.role !== 'leecher') return undefined;
+    return parents.includes(peer) ? 'first' : 'never';
+  };
 }
 
 /** `pauses`: how often this node has widened its search since it last knew a leader. */
@@ -43,7 +71,11 @@ export function linkTargets(
     const count = furtherFirst * 2 ** (pauses - 1);
     for (const peer of nextAfter(directory.self, eligible, count)) asVoters.add(peer);
   }
-  return known.map((peer) => ({ ...peer, votes: peer.votes || asVoters.has(peer.peerId) }));
+  const pickOf = picksOf(directory, known.length, pauses);
+  return known.map((peer) => {
+    const pick = pickOf(peer.peerId);
+    return { ...peer, votes: peer.votes || asVoters.has(peer.peerId), ...(pick && { pick }) };
+  });
 }
 
 /**

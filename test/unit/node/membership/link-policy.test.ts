@@ -1,11 +1,17 @@
 import { expect, test, vi } from 'vitest';
+import { createPrng } from '../../../../src/base/prng.ts';
 import type { MeshPeer } from '../../../../src/mesh/api.ts';
+import { chooseNeighbours } from '../../../../src/mesh/neighbours.ts';
 import { keepLinks, linkTargets } from '../../../../src/node/membership/link-policy.ts';
 import { createLeadership } from '../../../../src/node/replica/leadership.ts';
 import { createDirectory } from '../../../../src/node/replica/peer-directory.ts';
 import { type Certificate, type Role, rankOf, rightsOf } from '../../../../src/wire/member.ts';
 
-function directoryOf(counts: { workers: number; leechers: number }, voters: readonly string[]) {
+function directoryOf(
+  counts: { workers: number; leechers: number },
+  voters: readonly string[],
+  self = 'w0',
+) {
   const make = (role: Role, name: string): Certificate => {
     const rights = rightsOf(role, true);
     return { peerId: name, name, role, rank: rankOf(role), zone: 'z', ...rights };
@@ -14,7 +20,9 @@ function directoryOf(counts: { workers: number; leechers: number }, voters: read
     ...Array.from({ length: counts.workers }, (_, i) => make('worker', `w${i}`)),
     ...Array.from({ length: counts.leechers }, (_, i) => make('leecher', `l${i}`)),
   ];
-  const directory = createDirectory('w0', () => make('worker', 'w0'));
+  const directory = createDirectory(self, () =>
+    make(self.startsWith('l') ? 'leecher' : 'worker', self),
+  );
   directory.setConfiguration({ members, voters, outgoing: null });
   return directory;
 }
@@ -42,6 +50,37 @@ test('the death of a leader makes nobody dial everybody; who finds none looks ev
   expect(linked(many, null, 1)).toEqual(['w0', 'w1', 'w2', 'w3', 'w10', 'w11', 'w12']);
   expect(linked(many, null, 2).length).toBeLessThan(14);
   expect(linked(many, null, 5)).toHaveLength(40);
+});
+
+const threeVoters = ['w0', 'w1', 'w2'];
+
+function neighboursOf(self: string, counts: { workers: number; leechers: number }, pauses = 0) {
+  const peers = linkTargets(directoryOf(counts, threeVoters, self), pauses ? null : 'w0', pauses);
+  return chooseNeighbours({ self, peers, last: [], refresh: false, prng: createPrng(1) });
+}
+
+test.each([3, 40])(
+  'beside %i workers, at most three nodes pick each of 100 leechers',
+  (workers) => {
+    const counts = { workers, leechers: 100 };
+    const { members } = directoryOf(counts, threeVoters).configuration();
+    const picked = members
+      .flatMap(({ peerId }) => neighboursOf(peerId, counts))
+      .filter((peer) => peer.startsWith('l'));
+    const times = [...Map.groupBy(picked, (peer) => peer).values()].map(({ length }) => length);
+    expect(Math.max(...times)).toBe(3);
+    // All but the newest, so gossip can pass along them.
+    expect(times).toHaveLength(99);
+  },
+);
+
+test('a newcomer links to two voters only, unless it finds no leader', () => {
+  const counts = { workers: 3, leechers: 100 };
+  expect(neighboursOf('late', counts)).toEqual([
+    expect.stringMatching(/^w/),
+    expect.stringMatching(/^w/),
+  ]);
+  expect(neighboursOf('late', counts, 6)).toHaveLength(5);
 });
 
 test('it looks further while no leader is known, and no more once there is one', () => {
