@@ -1,6 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
@@ -56,6 +57,7 @@ const replacesModules = containing(/\bvi\.(mock|doMock|hoisted|resetModules)\b/)
 const changesProcess = containing(
   /\bglobalThis\b|'node:v8'|\bprocess\.(on|chdir|env\.\w+ (\?\?)?= )/,
 );
+const isIntegration = (file: string): boolean => file.endsWith('.integration.test.ts');
 const stubs = containing(/\bvi\.(?!fn|waitFor)/);
 
 /**
@@ -70,14 +72,16 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['containers', /^test\/containers\//, slowAgents],
   ['daemons-long', /^test\/daemons\/.*\.long\.test\.ts$/, agents],
   ['disk-faults', /^test\/disk-faults\/.*\.long\.test\.ts$/, slowAgents],
+  ['modules-long', /^test\/unit\/.*\.long\.test\.ts$/, slowModules],
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
   ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, maxWorkers: 2 }],
   ['daemons', /^test\/daemons\//, { ...agents, maxWorkers: 2 }],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
   ['e2e', /^test\/e2e\//, { ...agents, maxWorkers: 2 }],
-  ['integration', /\.integration\.test\.ts$/, slowModules],
-  ['sim', /^test\/(sim|property|virtual-cluster)\//, { ...slowModules, ...native }],
+  ['integration-mocked', (file) => isIntegration(file) && replacesModules(file), slowModules],
+  ['integration', isIntegration, { ...slowModules, ...native }],
+  ['sim', /^test\/(sim|property|virtual-cluster)\/|\.sim\.test\.ts$/, { ...slowModules, ...native }],
   // npm test
   ['smoke', /^test\/smoke\//, agents],
   ['unit-mocked', replacesModules, modules],
@@ -92,15 +96,59 @@ const filesByProject = Map.groupBy(
     projects.find(([, files]) => (files instanceof RegExp ? files.test(file) : files(file)))?.[0],
 );
 
+/** The projects of one family share their workers, so that none idles between them. */
+const familyOf = (name: string): string => /^(unit|integration)\b/.exec(name)?.[0] ?? name;
+const families = projects.map(([name]) => familyOf(name));
+
+/**
+ * The slowest files of each stage, which start first so that the workers end together. Without the
+ * times of an earlier run, vitest would go by the sizes of the files.
+ */
+const slowest = [
+  'e2e/operations-by-states',
+  'e2e/disk-sweep',
+  'e2e/edits',
+  'e2e/content',
+  'e2e/backup',
+  'e2e/backup-names',
+  'e2e/first-steps',
+  'e2e/dropped-packets',
+  'e2e/kills',
+  'e2e/many-pins',
+  'e2e/shared',
+  'upgrade/sharing',
+  'formats/agent',
+  'upgrade/rolling',
+  'upgrade/names',
+  'upgrade/dropped-packets',
+  'daemons/dashboard',
+  'daemons/files-page',
+  'daemons/engine-collection',
+  'sim/replication',
+  'conformance/content.integration',
+  'formats/formats.integration',
+].map((name) => join('test', `${name}.test.ts`));
+
+class SlowestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const placeOf = ({ moduleId }: TestSpecification): number => {
+      const at = slowest.indexOf(relative(root, moduleId));
+      return at < 0 ? slowest.length : at;
+    };
+    return (await super.sort(files)).sort((a, b) => placeOf(a) - placeOf(b));
+  }
+}
+
 export default defineConfig({
   test: {
-    projects: projects.map(([name, , options], i) => ({
+    sequence: { sequencer: SlowestFirst },
+    projects: projects.map(([name, , options]) => ({
       test: {
         name,
         execArgv,
         include: filesByProject.get(name) ?? [],
-        // Projects run one after another, from the last to the first: nothing runs beside agents.
-        sequence: { groupOrder: projects.length - i },
+        // Families run one after another, from the last to the first: nothing runs beside agents.
+        sequence: { groupOrder: families.length - families.indexOf(familyOf(name)) },
         ...options,
       },
     })),
