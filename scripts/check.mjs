@@ -1,6 +1,6 @@
 // The static checks: types of src/, lint and format of all code, dead code. Prints one line per check
 // and exits with code 1 if any failed. `.ci/long types` checks the types of everything else.
-import { spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -11,19 +11,27 @@ const checks = [
   ['lint and format', ['biome', 'check', '--error-on-warnings', '.']],
   ['dead code', ['knip', '--no-progress']],
 ];
-let failed = 0;
-for (const [name, [command, ...args]] of checks) {
-  const { status, stdout, stderr } = spawnSync(join(root, 'node_modules/.bin', command), args, {
-    cwd: root,
-    encoding: 'utf8',
-    env: { ...process.env, PATH: `${join(root, 'node_modules/.bin')}:${process.env.PATH}` },
+const bin = join(root, 'node_modules/.bin');
+const env = { ...process.env, PATH: `${bin}:${process.env.PATH}` };
+
+/** Resolves to null if the command succeeds, and otherwise to its output. */
+const failureOf = ([command, ...args]) =>
+  new Promise((resolve) => {
+    execFile(join(bin, command), args, { cwd: root, env, maxBuffer: Infinity }, (error, out, err) =>
+      resolve(error && (out + err || error.message)),
+    );
   });
-  if (status === 0) {
+
+const running = checks.map(([name, words]) => [name, failureOf(words)]);
+let failed = 0;
+for (const [name, ended] of running) {
+  const failure = await ended;
+  if (failure === null) {
     console.log(`ok      ${name}`);
     continue;
   }
   failed++;
-  console.log(`FAILED  ${name}\n${stdout ?? ''}${stderr ?? ''}`);
+  console.log(`FAILED  ${name}\n${failure}`);
 }
 console.log(`${checks.length - failed} passed, ${failed} failed`);
 process.exit(failed === 0 ? 0 : 1);
