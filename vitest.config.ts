@@ -58,6 +58,20 @@ const changesProcess = containing(
   /\bglobalThis\b|'node:v8'|\bprocess\.(on|chdir|env\.\w+ (\?\?)?= )/,
 );
 const isIntegration = (file: string): boolean => file.endsWith('.integration.test.ts');
+/** These integration tests spend most of their time on timeouts, and leave the processor idle. */
+const waiting = [
+  'client/liveness',
+  'content/transfer/tls/tls-transport',
+  'daemons/lotus/lotus',
+  'daemons/managed-daemon',
+  'daemons/process',
+  'mesh/ask-peer-id',
+  'mesh/mesh',
+  'mesh/pnet/protector',
+  'node/access/tls',
+  'replication/federation/federation',
+  'replication/federation/mirror',
+].map((name) => join('test/unit', `${name}.integration.test.ts`));
 const stubs = containing(/\bvi\.(?!fn|waitFor)/);
 
 /**
@@ -79,9 +93,18 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['daemons', /^test\/daemons\//, { ...agents, maxWorkers: 2 }],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
   ['e2e', /^test\/e2e\//, { ...agents, maxWorkers: 2 }],
+  [
+    'integration-waiting',
+    (file) => waiting.includes(file),
+    { ...slowModules, ...native, maxWorkers: 4 },
+  ],
   ['integration-mocked', (file) => isIntegration(file) && replacesModules(file), slowModules],
   ['integration', isIntegration, { ...slowModules, ...native }],
-  ['sim', /^test\/(sim|property|virtual-cluster)\/|\.sim\.test\.ts$/, { ...slowModules, ...native }],
+  [
+    'sim',
+    /^test\/(sim|property|virtual-cluster)\/|\.sim\.test\.ts$/,
+    { ...slowModules, ...native },
+  ],
   // npm test
   ['smoke', /^test\/smoke\//, agents],
   ['unit-mocked', replacesModules, modules],
@@ -97,7 +120,8 @@ const filesByProject = Map.groupBy(
 );
 
 /** The projects of one family share their workers, so that none idles between them. */
-const familyOf = (name: string): string => /^(unit|integration)\b/.exec(name)?.[0] ?? name;
+const familyOf = (name: string): string =>
+  /^(unit|integration(?!-waiting))/.exec(name)?.[0] ?? name;
 const families = projects.map(([name]) => familyOf(name));
 
 /**
