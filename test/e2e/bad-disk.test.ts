@@ -9,6 +9,7 @@ import { type BadDisk, createBadDisk } from '../disk-faults/bad-disk.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { addFile, copiesWhere, pinOf } from './pins.ts';
+import { send } from './requests.ts';
 import { blocksOf, embeddedBlocks, keyOf, rowFileIn } from './stored-blocks.ts';
 
 const names = ['master-1', 'master-2', 'worker-1'];
@@ -62,27 +63,30 @@ async function post(name: string, bytes: Uint8Array) {
   return { status: response.status, text: await response.text() };
 }
 
-/** Adds a file with two copies, and returns it with its holders. */
-async function addPair(bytes: number) {
-  const cid = await addFile(cluster, 'master-1', 2, 2, bytes);
-  const allocated = async () => (await pinOf(cluster, 'master-1', cid))?.allocations ?? [];
-  await eventually('it has two holders', async () => (await allocated()).length === 2);
-  return { cid, holders: await copiesWhere(cluster, cid, 'two', (on) => on.length === 2) };
+/** Adds a file with its two copies on these holders, and then allows them to move anywhere. */
+async function addPair(holders: readonly string[], bytes: number): Promise<string> {
+  const to = { url: cluster.node('master-1').url, token: cluster.token('master-1') };
+  const rule = holders.map((name) => `on=${name}`).join('&');
+  const added = await send(to, `POST /v1/content?name=file&min=2&max=2&${rule}`, {
+    body: randomBytes(bytes),
+  });
+  const cid = present(added.json.cid, added.text);
+  const placed = () => copiesWhere(cluster, cid, `${holders}`, (on) => `${on}` === `${holders}`);
+  await placed();
+  const freed = await send(to, `PUT /v1/pins/${cid}`, { body: { min: 2, max: 2, on: [] } });
+  expect(freed.ok, freed.text).toBe(true);
+  await placed();
+  return cid;
 }
 
 test('bad blocks are repaired and no pin moves, although the re-hash outlasts the grace time', async () => {
-  const large = await addPair(30 * 2 ** 20);
-  const victim = present(large.holders.at(-1), 'a holder');
-  const small: string[] = [];
-  while (small.length < 2) {
-    const { cid, holders } = await addPair(30_000);
-    if (holders.includes(victim)) small.push(cid);
-  }
+  const victim = 'master-2';
+  const holders = ['master-1', victim];
+  const large = await addPair(holders, 30 * 2 ** 20);
+  const small = [await addPair(holders, 30_000), await addPair(holders, 30_000)];
   const allocations = () =>
     Promise.all(
-      [large.cid, ...small].map(
-        async (cid) => (await pinOf(cluster, 'master-1', cid))?.allocations,
-      ),
+      [large, ...small].map(async (cid) => (await pinOf(cluster, 'master-1', cid))?.allocations),
     );
   const before = await allocations();
   const store = storeOf(victim);
@@ -107,9 +111,7 @@ test('bad blocks are repaired and no pin moves, although the re-hash outlasts th
   disk.slowReads(false);
   await eventually('it vouches again', async () => (await unknownOf()) === undefined);
   expect(await allocations()).toEqual(before);
-  expect(await copiesWhere(cluster, large.cid, 'both', (on) => on.length === 2)).toEqual(
-    large.holders,
-  );
+  expect(await copiesWhere(cluster, large, 'both', (on) => on.length === 2)).toEqual(holders);
 });
 
 test('a copy that cannot be read is no copy, and reads go to another node', async () => {
