@@ -2,27 +2,36 @@
  * Five real agents: they come up to one leader, survive losing it, survive losing all, and the
  * leecher never leads.
  */
-import { afterEach, describe, expect, test } from 'vitest';
+import { randomUUID } from 'node:crypto';
+import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { reportTiming } from '../timing.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const five = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
 let cluster: Cluster | null = null;
+/** Each test writes keys of its own. */
+let prefix = '';
 
-afterEach(async () => {
+beforeEach(() => {
+  prefix = `${randomUUID()}-`;
+});
+
+/** A test that has passed with all five running leaves its cluster to the next one. */
+afterEach(async ({ task }) => {
+  if (task.result?.state === 'pass' && cluster?.nodes.every((node) => node.running())) return;
   await cluster?.stop();
   cluster = null;
 });
+afterAll(() => cluster?.stop());
 
 async function startFive(): Promise<Cluster> {
   const timing = { holdMs: 2000, takeoverCooldownMs: 2000, voterGraceMs: 3000 };
-  const made = await createCluster({ names: five, timing });
-  cluster = made;
-  made.startAll();
-  await made.leader();
-  await allMembers(made);
-  return made;
+  cluster ??= await createCluster({ names: five, timing });
+  cluster.startAll();
+  await cluster.leader();
+  await allMembers(cluster);
+  return cluster;
 }
 
 /** Everybody is in, three vote, both masters are of them, a master leads, and one may be lost. */
@@ -57,7 +66,7 @@ async function sameOn(of: Cluster, name: string, acknowledged: ReadonlyMap<strin
   return until(
     `${name} has every acknowledged write`,
     async () => {
-      const result = compare(acknowledged, await readIndex(of.node(name).url, 'k'));
+      const result = compare(acknowledged, await readIndex(of.node(name).url, prefix));
       return result.lost.length === 0 ? result : null;
     },
     { deadlineMs: 30_000 },
@@ -69,7 +78,7 @@ describe('a flock of five', () => {
     const it = await startFive();
     const leader = await masterLeads(it);
     const target = { url: it.node('worker-1').url, token: it.token('worker-1') };
-    const writer = createWriter({ target: () => target, prefix: 'k' });
+    const writer = createWriter({ target: () => target, prefix });
     await until('writes flow', () => (writer.acknowledged.size > 20 ? true : null), {
       deadlineMs: 30_000,
     });
@@ -92,28 +101,6 @@ describe('a flock of five', () => {
     expect(leecher?.node.cannotLeadReason).not.toBeNull();
   });
 
-  test('kill -9 of all five, then start: same cluster, nothing acknowledged lost', async () => {
-    const it = await startFive();
-    const target = { url: it.node('worker-2').url, token: it.token('worker-2') };
-    const writer = createWriter({ target: () => target, prefix: 'k' });
-    await until('writes flow', () => (writer.acknowledged.size > 50 ? true : null), {
-      deadlineMs: 30_000,
-    });
-    const before = await it.status('master-1');
-    await Promise.all(five.map((name) => it.signal(name, 'SIGKILL')));
-    const stopped = writer.stop();
-    it.startAll();
-    await stopped;
-    await masterLeads(it);
-    for (const name of five) {
-      const page = await it.status(name);
-      expect(page?.cluster).toEqual(before?.cluster);
-      expect(page?.members.map((member) => member.name).sort()).toEqual([...five].sort());
-      const result = await sameOn(it, name, writer.acknowledged);
-      expect(result).toMatchObject({ lost: [], doubled: [] });
-    }
-  });
-
   test('a worker leads when no master can, and a master that returns gets the lead back', async () => {
     const it = await startFive();
     const votes = (name: string) => async () => {
@@ -128,38 +115,18 @@ describe('a flock of five', () => {
     await it.signal('master-2', 'SIGKILL');
     expect(await it.leader()).toMatch(/^worker-/);
     const target = { url: it.node('worker-1').url, token: it.token('worker-1') };
-    const writer = createWriter({ target: () => target, prefix: 'k' });
+    const writer = createWriter({ target: () => target, prefix });
     it.start('master-1');
     await it.leads('master-1');
     await writer.stop();
     expect(await sameOn(it, 'master-1', writer.acknowledged)).toMatchObject({ doubled: [] });
   });
 
-  test('SIGTERM hands the lead over; nobody waits for an election', async () => {
-    const it = await startFive();
-    const target = { url: it.node('worker-1').url, token: it.token('worker-1') };
-    const writer = createWriter({ target: () => target, prefix: 'k' });
-    await until('writes flow', () => (writer.acknowledged.size > 20 ? true : null), {
-      deadlineMs: 30_000,
-    });
-    const leader = await masterLeads(it);
-    await it.signal(leader, 'SIGTERM');
-    await it.leads(otherMaster(leader));
-    const after = writer.acknowledged.size;
-    await until('writes flow again', () => (writer.acknowledged.size > after + 20 ? true : null), {
-      deadlineMs: 30_000,
-    });
-    await writer.stop();
-    expect(await sameOn(it, 'worker-2', writer.acknowledged)).toMatchObject({ doubled: [] });
-    // A stop is not a leave.
-    const page = await it.status(otherMaster(leader));
-    expect(page?.members).toHaveLength(5);
-  });
-
+  // These three share one cluster.
   test('a leader that was stopped for three leases does not act when it wakes', async () => {
     const it = await startFive();
     const target = { url: it.node('worker-1').url, token: it.token('worker-1') };
-    const writer = createWriter({ target: () => target, prefix: 'k' });
+    const writer = createWriter({ target: () => target, prefix });
     await until('writes flow', () => (writer.acknowledged.size > 20 ? true : null), {
       deadlineMs: 30_000,
     });
@@ -195,5 +162,48 @@ describe('a flock of five', () => {
     await writer.stop();
     for (const name of ['master-1', 'master-2', 'worker-1', 'worker-2'])
       expect(await sameOn(it, name, writer.acknowledged)).toMatchObject({ lost: [], doubled: [] });
+  });
+
+  test('kill -9 of all five, then start: same cluster, nothing acknowledged lost', async () => {
+    const it = await startFive();
+    const target = { url: it.node('worker-2').url, token: it.token('worker-2') };
+    const writer = createWriter({ target: () => target, prefix });
+    await until('writes flow', () => (writer.acknowledged.size > 50 ? true : null), {
+      deadlineMs: 30_000,
+    });
+    const before = await it.status('master-1');
+    await Promise.all(five.map((name) => it.signal(name, 'SIGKILL')));
+    const stopped = writer.stop();
+    it.startAll();
+    await stopped;
+    await masterLeads(it);
+    for (const name of five) {
+      const page = await it.status(name);
+      expect(page?.cluster).toEqual(before?.cluster);
+      expect(page?.members.map((member) => member.name).sort()).toEqual([...five].sort());
+      const result = await sameOn(it, name, writer.acknowledged);
+      expect(result).toMatchObject({ lost: [], doubled: [] });
+    }
+  });
+
+  test('SIGTERM hands the lead over; nobody waits for an election', async () => {
+    const it = await startFive();
+    const target = { url: it.node('worker-1').url, token: it.token('worker-1') };
+    const writer = createWriter({ target: () => target, prefix });
+    await until('writes flow', () => (writer.acknowledged.size > 20 ? true : null), {
+      deadlineMs: 30_000,
+    });
+    const leader = await masterLeads(it);
+    await it.signal(leader, 'SIGTERM');
+    await it.leads(otherMaster(leader));
+    const after = writer.acknowledged.size;
+    await until('writes flow again', () => (writer.acknowledged.size > after + 20 ? true : null), {
+      deadlineMs: 30_000,
+    });
+    await writer.stop();
+    expect(await sameOn(it, 'worker-2', writer.acknowledged)).toMatchObject({ doubled: [] });
+    // A stop is not a leave.
+    const page = await it.status(otherMaster(leader));
+    expect(page?.members).toHaveLength(5);
   });
 });
