@@ -1,9 +1,12 @@
-/** Slow links, and bad links to release 0.3.0, which sends no probes of its own. */
+/** Slow and silent links, also to release 0.3.0, which sends no probes of its own. */
 import { test } from 'vitest';
 import { programOfCommit, releasedCommits } from '../upgrade/releases.ts';
 import { runBadLinks } from './run-bad-links.ts';
 
 const older = (): string => programOfCommit(releasedCommits['0.3.0']);
+
+test('a content connection that loses every packet is reported and replaced', (context) =>
+  runBadLinks(context, 'content'));
 
 test('a slow content connection is not cut', (context) => runBadLinks(context, 'slow-to'));
 

@@ -1,7 +1,13 @@
-/** Agents in the lab of distant sites, on the links that the gate leaves out. */
+/** Agents in the lab of distant sites. */
 import { test } from 'vitest';
 import { runInLab } from '../lab/run.ts';
 import { programOfCommit, releasedCommits } from '../upgrade/releases.ts';
+
+test('a large write at 150 ms and 2 Mbit/s is acknowledged, and costs no election', (context) =>
+  runInLab(context, 'largeWrite', { roundTripMs: 150, kilobits: 2000 }));
+
+test('two workers behind NAT exchange copies, and read from each other', (context) =>
+  runInLab(context, 'behindNat', { adds: 10 }));
 
 test('a large write with 1% loss costs no election', (context) =>
   runInLab(context, 'largeWrite', { roundTripMs: 150, loss: 0.01 }));

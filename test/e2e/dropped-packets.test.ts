@@ -1,8 +1,6 @@
+/** The gate runs the scenario of the content connection in upgrade/dropped-packets.test.ts. */
 import { test } from 'vitest';
 import { runBadLinks } from './run-bad-links.ts';
-
-test('a content connection that loses every packet is reported and replaced', (context) =>
-  runBadLinks(context, 'content'));
 
 test('a mesh connection that loses every packet is reported and replaced', (context) =>
   runBadLinks(context, 'mesh'));

@@ -1,4 +1,4 @@
-/** Follows the README's walk-through and the everyday tasks, with the real embedding model. */
+/** Follows Getting started, and with the real embedding model the README and the everyday tasks. */
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -9,6 +9,14 @@ const withModel = {
   BELLWETHER_INDEX_EMBEDDER: 'local',
   XDG_CACHE_HOME: process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'),
 };
+
+test('Getting started builds a cluster whose file outlives its leader, and stops it', async () => {
+  const blocks = blocksOf(readPage('docs/getting-started.md'));
+  const terminal = await openTerminal();
+  await terminal.follow(blocks);
+  // `wait` returns once all agents have ended.
+  expect(await terminal.run('wait; ls -d m? w?')).toContain('m1\nm2\nw1\n');
+});
 
 test("the README's walk-through works on the demo", async () => {
   const terminal = await openTerminal(withModel);
