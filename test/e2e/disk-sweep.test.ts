@@ -1,8 +1,7 @@
-/** A seeded sample of the sweep of disk faults, and the cases that could cost content. */
-import { prngFor } from '../disk-faults/harm.ts';
+/** The cases of the sweep of disk faults that could cost content. sweep.long.test.ts has all. */
 import { cases, sweep } from '../disk-faults/sweep.ts';
 
-const always = [
+const sample = [
   'content/content.sqlite, index leaf: a flipped bit',
   'content/content.sqlite, header: a zeroed page',
   'content/content.sqlite-wal: a deletion',
@@ -11,6 +10,5 @@ const always = [
   'log/header.?: a flipped bit',
   'catalog/catalog-*.sqlite, table internal: a flipped bit',
 ];
-const sampled = prngFor('sample').shuffle(cases).slice(0, 4);
 
-sweep(cases.filter((one) => always.includes(one.title) || sampled.includes(one)));
+sweep(cases.filter(({ title }) => sample.includes(title)));

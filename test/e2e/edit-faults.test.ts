@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { CID } from 'multiformats/cid';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
+import { sampleOf } from '../tables.ts';
 import { cidOfFile } from './folders.ts';
 import { createNameCluster, eventually, except, type NodeName, nodes } from './name-cluster.ts';
 import type { Answer } from './requests.ts';
@@ -80,8 +81,12 @@ describe('while nodes stop and return under edits', () => {
 
   beforeAll(() => make(name, { name }, 'min=2&max=3', 3).then(() => undefined));
 
-  const stops = nodes.flatMap((node) =>
-    (['SIGKILL', 'SIGTERM'] as const).map((signal) => ({ node, signal })),
+  // The sample has each node once, and the signals take turns.
+  const stops = nodes.flatMap((node, nodeAt) =>
+    sampleOf(['SIGKILL', 'SIGTERM'] as const, (_, at) => at === nodeAt % 2).map((signal) => ({
+      node,
+      signal,
+    })),
   );
   test.for(stops)(
     'no edit through another node fails: $signal to $node',

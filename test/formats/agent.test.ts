@@ -9,6 +9,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { sampleOf } from '../tables.ts';
 import { readJson } from './readers.ts';
 import {
   createLoneMaster,
@@ -20,6 +21,12 @@ import {
 } from './recorded-agent.ts';
 
 const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent*'));
+
+/** The sample restores one backup of each release, and the engines take turns. */
+const releases = [...Map.groupBy(folders.toSorted(), (folder) => dirname(folder)).values()];
+const restoredFolders = releases.flatMap((own, releaseAt) =>
+  sampleOf(own, (_, at) => at === releaseAt % own.length),
+);
 
 /** Certificates, silences and the history expire, so the clock continues from the recording. */
 function clockAt(wallMs: number): Record<string, string> {
@@ -99,7 +106,7 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
       );
     });
 
-    test('its backup restores completely', async () => {
+    test.runIf(restoredFolders.includes(folder))('its backup restores completely', async () => {
       const cluster = await createLoneMaster({ env, engine, hasGateway });
       onTestFinished(cluster.end);
       const backup = join(folder, 'cluster.backup');

@@ -3,17 +3,22 @@ import { expect, test } from 'vitest';
 import { runReplicationSeed } from '../../src/sim/replication/run-replication.ts';
 import { replicationScenarios } from '../../src/sim/replication/scenarios.ts';
 import { runScenarios } from '../../src/sim/scenarios/scenarios.ts';
+import { runsWholeTables } from '../tables.ts';
+
+const seeds = runsWholeTables ? 20 : 8;
 
 test('every directed scenario passes', () => {
   expect(runScenarios(replicationScenarios).filter(({ failure }) => failure !== null)).toEqual([]);
 });
 
-test('20 fixed seeds find nothing, although they add, show and delete copies', () => {
-  const reports = Array.from({ length: 20 }, (_, i) => runReplicationSeed(1 + i));
+test('fixed seeds find nothing, although they add, show and delete copies', () => {
+  const reports = Array.from({ length: seeds }, (_, i) => runReplicationSeed(1 + i));
   const failed = reports.flatMap(({ seed, failure }) => (failure ? `${seed}: ${failure}` : []));
   expect(failed, 'repeat: npm run sim -- --replication --seed N').toEqual([]);
   for (const key of ['adds', 'edits', 'drops', 'releases', 'shown'] as const)
-    expect(reports.reduce((sum, { copies }) => sum + (copies?.[key] ?? 0), 0)).toBeGreaterThan(200);
+    expect(reports.reduce((sum, { copies }) => sum + (copies?.[key] ?? 0), 0)).toBeGreaterThan(
+      10 * seeds,
+    );
 });
 
 test.each([

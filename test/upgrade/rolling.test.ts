@@ -1,7 +1,11 @@
-/** The rolling upgrades from the latest releases. rolling.long.test.ts has the earlier ones. */
+/**
+ * The rolling upgrades from the latest releases. rolling.long.test.ts has the earlier ones. The
+ * gate's sample leaves out 0.3.0, whose cluster sharing.test.ts upgrades node by node.
+ */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { createClient } from '../../src/client/index.ts';
+import { sampleOf } from '../tables.ts';
 import { newcomer, type Upgraded, upgradeFrom } from './rolling-upgrade.ts';
 
 const patience = { timeout: 60_000, interval: 250 };
@@ -37,7 +41,7 @@ async function expectOldReleaseIsTurnedAway({ cluster, upgraded, enrol }: Upgrad
     .toMatchObject({ node: { cannotLeadReason: 'version' } });
 }
 
-test.for(['0.3.0', '0.4.0'] as const)(
+test.for(sampleOf(['0.3.0', '0.4.0'] as const, (release) => release !== '0.3.0'))(
   'a rolling upgrade from %s loses nothing, and the log records the new release',
   async (release) => {
     const upgraded = await upgradeFrom(release);

@@ -1,5 +1,6 @@
 /** What a member sends hardly grows with the members, by the agents' own code on a virtual clock. */
 import { expect, test } from 'vitest';
+import { sampleOf } from '../tables.ts';
 import { createGossipCluster } from './gossip-cluster.ts';
 
 const settledMs = 20_000;
@@ -16,7 +17,9 @@ async function bytesPerSecond(count: number): Promise<number> {
 }
 
 // Beyond some 300 it does grow (docs/decisions/0028).
-test.each([25, 200])('a member of %i sends about as much as one of five', async (count) => {
+const counts = sampleOf([25, 200], (count) => count === 25);
+
+test.each(counts)('a member of %i sends about as much as one of five', async (count) => {
   const [few, many] = [await bytesPerSecond(5), await bytesPerSecond(count)];
   expect(many).toBeLessThan(1.5 * few);
 });

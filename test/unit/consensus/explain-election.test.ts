@@ -10,6 +10,7 @@ import { recount, reportOf, whyNotIn } from '../../../src/consensus/explain-elec
 import { goodConditions } from '../../../src/consensus/state.ts';
 import { ballotSchema } from '../../../src/wire/ballot-record.ts';
 import { formed } from '../../scenario/cluster.ts';
+import { runsWholeTables } from '../../tables.ts';
 
 const answer = (from: string, extra: Partial<Ballot['answers'][number]> = {}) => ({
   from,
@@ -142,9 +143,10 @@ function ballotsOf(seed: number): Ballot[] {
 }
 
 test('over simulated elections the recount is what happened, and nobody is told it won', () => {
+  const seeds = runsWholeTables ? 120 : 20;
   let wins = 0;
   let losses = 0;
-  for (let seed = 1; seed <= 120; seed++)
+  for (let seed = 1; seed <= seeds; seed++)
     for (const ballot of ballotsOf(seed)) {
       const account = reportOf(ballot);
       const what = `seed ${seed}: ${JSON.stringify(account)}`;
@@ -157,6 +159,6 @@ test('over simulated elections the recount is what happened, and nobody is told 
       if (ballot.won) wins += 1;
       else losses += 1;
     }
-  expect(wins).toBeGreaterThan(200);
-  expect(losses).toBeGreaterThan(50);
+  expect(wins / seeds).toBeGreaterThan(200 / 120);
+  expect(losses / seeds).toBeGreaterThan(50 / 120);
 });

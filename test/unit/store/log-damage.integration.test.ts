@@ -8,9 +8,12 @@ import { describe, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import type { LogStore } from '../../../src/store/api.ts';
 import { openLogStore } from '../../../src/store/log-store.ts';
+import { runsWholeTables } from '../../tables.ts';
 import { clusterId, entries, epoch, hardState, identity, job, metaAt } from './log-fixture.ts';
 import { MemoryDisk } from './memory-disk.ts';
 
+/** The sample takes every third byte and length, in every file and at every bit position. */
+const step = runsWholeTables ? 1 : 3;
 const lastBatchEntries = 3;
 const processes = {
   self: () => ({ pid: 1, started: '1', boot: '1' }),
@@ -91,7 +94,7 @@ async function everyByte(whole: Image): Promise<Map<string, Record<Finding, numb
   const seen = new Map<string, Record<Finding, number>>();
   for (const [name, bytes] of whole.files) {
     const counts = { same: 0, noted: 0, refused: 0, cut: 0 };
-    for (let at = 0; at < bytes.length; at++) {
+    for (let at = 0; at < bytes.length; at += step) {
       const changed = Buffer.from(bytes);
       const flip = 1 << (at % 8);
       changed[at] = (changed[at] ?? 0) ^ flip;
@@ -106,7 +109,7 @@ async function everyLength(whole: Image): Promise<Map<string, Record<Finding, nu
   const seen = new Map<string, Record<Finding, number>>();
   for (const [name, bytes] of whole.files) {
     const counts = { same: 0, noted: 0, refused: 0, cut: 0 };
-    for (let length = 0; length < bytes.length; length++)
+    for (let length = 0; length < bytes.length; length += step)
       counts[await open(whole, name, bytes.subarray(0, length), `${name} cut to ${length}`)] += 1;
     seen.set(name, counts);
   }
@@ -128,7 +131,7 @@ describe.each([
       if (!name.startsWith('segment')) expect(counts.refused, name).toBe(0);
     }
     const cut = segments.reduce((sum, [, counts]) => sum + counts.cut, 0);
-    if (!closed) expect(cut).toBeGreaterThan(80);
+    if (!closed) expect(cut).toBeGreaterThan(80 / step);
   });
 
   test('every file cut to every length', async () => {

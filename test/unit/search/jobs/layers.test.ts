@@ -4,6 +4,7 @@ import { createPrng } from '../../../../src/base/prng.ts';
 import { planLayer } from '../../../../src/search/plan/layers.ts';
 import { requestIndexing } from '../../../../src/search/plan/rows.ts';
 import { readProblems } from '../../../../src/search/problems.ts';
+import { sampleOf } from '../../../tables.ts';
 import { type Files, openName } from './indexed-name.ts';
 
 type Name = ReturnType<typeof openName>;
@@ -92,7 +93,7 @@ test('a file of a removed base is found by meaning, by labels and by links as on
   ]);
 });
 
-test.each([1, 2, 3])(
+test.each(sampleOf([1, 2, 3], (seed) => seed === 1))(
   'random edits with seed %i leave each version right, and nothing behind',
   async (seed) => {
     const prng = createPrng(seed);
