@@ -122,6 +122,7 @@ alerts:
   #   follower-out-of-sync: { severity: warning, forMs: 10m, threshold: 0 } # pins
   #   certificate-expiring: { severity: warning, forMs: 5m, threshold: 14 } # days
   #   ipns-expiring: { severity: warning, forMs: 10m, threshold: 3 } # days
+  #   backup-stale: { severity: warning, forMs: 0, threshold: 36 } # hours
   #   storage-damage: { severity: critical, forMs: 0, threshold: 0 } # repairs in an hour
 
 history:

@@ -43,6 +43,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} pins are below their minimum of copies"
+      - alert: BellwetherBackupStale
+        expr: min by (job) (bellwether_backup_age_seconds) > 36 * 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has had no complete backup for 36 hours"
       - alert: BellwetherDiskFull
         expr: bellwether_disk_used_ratio > 0.9
         for: 1m

@@ -42,6 +42,7 @@ export function createFacade(context: Context, services: Services): Facade {
     sortedPage: async (folder, order) => content().sortedPage(folder, order),
     distinctBytes: async (cids) => content().distinctBytes(cids),
     catEach: (files) => content().catEach(files),
+    blockBatch: (wanted) => content().blockBatch(wanted),
     ls: async (cid, path, options) => content().ls(cid, path, options),
     pin: async (cid) => {
       const pin = await content().pin(cid);

@@ -220,6 +220,7 @@ function viewOf(context: Context, services: Services): NodeView {
     kuboDown: () => state.kuboDown,
     warnings: services.access.warnings,
     alerts: () => services.monitoring.current()?.knownAlerts() ?? [],
+    backup: () => services.monitoring.current()?.backups.status() ?? null,
     events: context.events.newest,
     holdsContent: () => (replication.current()?.provider() ?? null) !== null,
     maintenanceState: () => services.maintenance.current()?.maintenanceState ?? null,

@@ -5,6 +5,7 @@
  * depend on the table's size. The exceptions are `pins.sorted` and `tree.sorted`.
  */
 
+import { backupsHeld } from './backup-holds.ts';
 import { clusterPinsGet, clusterPinsList } from './cluster-pins.ts';
 import { holdsGet } from './holds.ts';
 import {
@@ -70,6 +71,7 @@ import { ballotsGet, idempotencyHas, stats } from './query-records.ts';
 import { treeSearched } from './tree.ts';
 
 const table = {
+  'backups.held': backupsHeld,
   'nodes.tags': nodesTags,
   'pins.list': pinsList,
   'pins.packs': pinsPacks,

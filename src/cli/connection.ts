@@ -9,7 +9,7 @@ import type { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
-import { asAgentError, errorText } from '../base/error.ts';
+import { asAgentError, type ErrorCode, errorText } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
 import { connect } from '../client/connect.ts';
 import type { AddressOptions, Client } from '../client/index.ts';
@@ -134,7 +134,7 @@ const folderInEnv = (env: Io['env']): string | null =>
   env.BELLWETHER_DATA ? expandHome(env.BELLWETHER_DATA, env) : null;
 
 /** The data folder of the agent that a command means on this machine. */
-function localFolder({ data }: ConnectionOptions, env: Io['env']): string | null {
+export function localFolder({ data }: ConnectionOptions, env: Io['env']): string | null {
   const home = homeFolder(env);
   return data ?? folderInEnv(env) ?? (home === null ? null : join(home, '.bellwether'));
 }
@@ -242,11 +242,13 @@ export function reportError(error: unknown, io: Io, json: boolean): number {
   return exit;
 }
 
-interface Outcome {
+export interface Outcome {
   readonly value: object;
   readonly text: string;
   /** What is missing from a partial result; the command then exits with `not now`. */
   readonly lacks?: string | null;
+  /** Gives a partial result another exit code. */
+  readonly code?: ErrorCode;
 }
 
 /** Runs a command that manages its own client, and prints its result or error. */
@@ -257,9 +259,9 @@ export async function runAndReport(
   work: () => Promise<Outcome>,
 ): Promise<void> {
   try {
-    const { value, text, lacks = null } = await work();
-    const ending = exitCodes[lacks === null ? 'ok' : 'not now'];
-    const failure = { ok: false, code: 'unavailable', detail: lacks, exit: ending };
+    const { value, text, lacks = null, code = 'unavailable' } = await work();
+    const ending = lacks === null ? exitCodes.ok : exitCodeOf(code);
+    const failure = { ok: false, code, detail: lacks, exit: ending };
     const head = lacks === null ? { ok: true } : failure;
     io.out(json ? `${JSON.stringify({ ...head, ...value })}\n` : text);
     if (lacks !== null) io.err(`bellwether: ${lacks}\n`);

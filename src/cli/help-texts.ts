@@ -92,7 +92,7 @@ export const lookAlikes: readonly Readonly<Record<string, string>>[] = [
     repair: 'mends the damaged data folder of one stopped node',
     recover: 'continues from a surviving node after the quorum is lost for good',
     rejoin: 'brings a stopped node into the cluster that recover has continued',
-    restore: 'makes a new cluster from a backup file',
+    restore: 'makes a new cluster from a backup, or brings content back from one',
   },
   {
     rm: 'removes files from a name, and makes a new version of it',
@@ -133,6 +133,16 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   events: ['events -f --type member'],
   'what-if': ['what-if lose worker-1 worker-2', 'what-if --zone rack-a', 'what-if add --bytes 4TB'],
   daemon: ['daemon ls --watch', 'daemon restart ipfs'],
+  backup: [
+    'backup --to s3://bucket/cluster --key-file backup.key',
+    'backup schedule --to /mnt/backup/cluster --key-file /root/backup.key',
+    'backup ls --from /mnt/backup/cluster --key-file backup.key',
+    'backup cluster.backup --with-blocks',
+  ],
+  restore: [
+    'restore --from /mnt/backup/cluster --key-file backup.key --only @family/photos',
+    'restore --from s3://bucket/cluster --key-file backup.key --data /var/lib/bellwether',
+  ],
   drain: ['drain worker-2 --reason "new disk"'],
   completion: [
     'completion bash >> ~/.bash_completion',

@@ -1,6 +1,6 @@
 /** Parsers for option values. When one throws, commander names the option and the value. */
 import { InvalidArgumentError } from 'commander';
-import { parseDuration } from '../base/units.ts';
+import { parseDuration, parseSize } from '../base/units.ts';
 
 export function wholeNumber(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
@@ -30,6 +30,13 @@ export function durationMsOrNever(text: string): number {
   throw new InvalidArgumentError(
     'It takes a duration with its unit, such as 90s or 30d, or never.',
   );
+}
+
+/** A rate as bytes a second. It needs a unit. */
+export function bytesPerSecond(text: string): number {
+  const bytes = parseSize(text.replace(/\/s$/, ''));
+  if (bytes !== null && bytes >= 1000) return bytes;
+  throw new InvalidArgumentError('It takes a size for each second, from 1kB on, such as 20MB.');
 }
 
 /** The values of an option that may be repeated. */

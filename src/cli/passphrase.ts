@@ -1,5 +1,5 @@
 /**
- * Reads the passphrase that seals a backup's IPNS keys. It is never an argument or a variable,
+ * Reads the passphrase of a backup or its target. It is never an argument or a variable,
  * since other users can see those in the process list.
  */
 import { isUtf8 } from 'node:buffer';
@@ -51,7 +51,7 @@ async function readAll(source: Readable, what: string): Promise<Buffer> {
 
 async function ask(io: Io, isNew: boolean): Promise<Buffer> {
   if (!process.stdin.isTTY) return readAll(process.stdin, 'standard input');
-  const questions = ['Passphrase for the IPNS keys: ', ...(isNew ? ['The same again: '] : [])];
+  const questions = ['Passphrase of the backup: ', ...(isNew ? ['The same again: '] : [])];
   const answers = await askUnseen(io, questions);
   if (answers.length < questions.length) throw new ExitError('usage', 'no passphrase was typed');
   if (new Set(answers).size > 1) throw new ExitError('usage', 'the two passphrases differ');

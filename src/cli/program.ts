@@ -12,7 +12,7 @@ import { addAgentCommand } from './commands/agent.ts';
 import { addAlertCommands } from './commands/alert.ts';
 import { addApiTokenCommands } from './commands/api-token.ts';
 import { addAuthorityCommands } from './commands/authority.ts';
-import { addBackupCommands } from './commands/backup.ts';
+import { addBackupCommands } from './commands/backups.ts';
 import { addConfigCommands } from './commands/config.ts';
 import { addContentCommands } from './commands/content.ts';
 import { addDaemonCommands } from './commands/daemon.ts';

@@ -43,7 +43,7 @@ const notPassedOn = new Set(
   ['URL', 'TOKEN', 'CA_FILE', 'DATA', 'NODE_ID', 'LAUNCHER'].map((name) => `BELLWETHER_${name}`),
 );
 /** Other programs' variables that the agent reads. They may hold passwords. */
-const foreignVariable = /^((https?|no)_proxy|NODE_EXTRA_CA_CERTS|HF_ENDPOINT|OTEL_\w+)$/i;
+export const foreignVariable = /^((https?|no)_proxy|NODE_EXTRA_CA_CERTS|HF_ENDPOINT|OTEL_\w+)$/i;
 /** A URL with a login or a query. */
 const secretValue = /:\/\/[^/]*@|:\/\/.*\?/;
 /** The names of options and variables that hold a path. */
@@ -77,16 +77,17 @@ export function agentArguments({ options }: Pick<Service, 'options'>): string[] 
 }
 
 /** Quotes an argument for a unit file, where systemd expands escapes and `%` specifiers. */
-function unitArgument(word: string): string {
+export function unitArgument(word: string): string {
   const escaped = word.replace(/%/g, '%%');
   if (/^[\w@%+=:,./-]+$/.test(escaped)) return escaped;
   return `"${escaped.replace(/(["\\])/g, '\\$1').replace(/\n/g, '\\n')}"`;
 }
 
 /** In a command line systemd also expands variables. */
-const commandArgument = (word: string): string => unitArgument(word.replaceAll('$', () => '$$'));
+export const commandArgument = (word: string): string =>
+  unitArgument(word.replaceAll('$', () => '$$'));
 
-const shellArgument = (word: string): string =>
+export const shellArgument = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
 /** systemd follows no links, and the disk to wait for may be behind one. */
@@ -112,7 +113,7 @@ function mountLines({ options, folders = [] }: Service): string {
     .join('\n');
 }
 
-const systemFolders = { running: '/run/systemd/system', units: '/etc/systemd/system' };
+export const systemFolders = { running: '/run/systemd/system', units: '/etc/systemd/system' };
 
 const environmentFileOf = ({ name }: Service, units: string): string =>
   join(units, `bellwether-${name}.env`);
@@ -173,7 +174,7 @@ export function checkService(command: 'agent' | 'join', { running, units } = sys
 }
 
 /** Prefers the packaged Node: one that was installed by hand may move with its next update. */
-function programOf(data: string): string[] {
+export function programOf(data: string): string[] {
   // A unit must not name an automatic update, which is deleted after later ones.
   const installed = ownRelease === null ? undefined : readState(data)?.installed;
   if (installed !== undefined) return [installed.node, installed.program];

@@ -118,6 +118,15 @@ export interface BlockPlace {
   readonly root: CidText | null;
 }
 
+/** A block that a backup asks for. */
+export interface WantedBlock {
+  readonly cid: CidText;
+  /** The pin that it belongs to, whose holders are asked for it. */
+  readonly root: CidText;
+  /** Its size at most, as far as that is known. */
+  readonly bytes: number;
+}
+
 /** Where blocks can be fetched: another node's content host. */
 export interface Provider {
   readonly peerId: string;
@@ -376,6 +385,8 @@ export interface ContentEngine extends Remote<PlainOperations> {
    * has another size than the given one is refused with `bad-request`.
    */
   catEach(files: readonly ListedFile[], options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
+  /** These blocks as a CAR without roots, in order. It leaves out those that no node has. */
+  blockBatch(wanted: readonly WantedBlock[], options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
   /** The whole DAG as a CAR stream, for another engine; fetches what is missing, as `cat` does. */
   car(cid: CidText, options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
   /** Lists the tree below `path` in order, or throws `too-large`. Use `cat` to read the files. */

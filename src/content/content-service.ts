@@ -11,6 +11,7 @@ import { onlyNetworkKey } from '../wire/network-key.ts';
 import { createAdds } from './adds.ts';
 import { type BlockCount, type PinStatus, type Provider, pinPageMax } from './api.ts';
 import { type BackendDeps, openBackend } from './backend.ts';
+import { readBlockBatch } from './block-batch.ts';
 import { withoutOwnAddresses } from './foreign-addresses.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
@@ -333,6 +334,7 @@ export async function openContentService(
     cat: (where, read) => readFile(reading, where, read),
     peek: (where, read) => peekFile(reading, where, read),
     catEach: (files, read) => readEach(reading, files, read),
+    blockBatch: (wanted, read) => readBlockBatch(reading, wanted, read),
     car: (cid, read) => readCar(reading, cid, read),
     ls: (where, read, onPage) => listTree(reading, where, read, onPage),
     sortedPage: (folder, order, read) =>

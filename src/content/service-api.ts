@@ -15,6 +15,7 @@ import type {
   Provider,
   SendSettings,
   SortedPage,
+  WantedBlock,
 } from './api.ts';
 import type { OnPage } from './formats/list-tree.ts';
 import type { FilePart, ReadOptions } from './reads.ts';
@@ -25,6 +26,7 @@ import type { StoreFormat } from './stores/options.ts';
 export interface ByteStreams {
   cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
   catEach(files: readonly ListedFile[], options: ReadOptions): AsyncGenerator<Uint8Array>;
+  blockBatch(wanted: readonly WantedBlock[], options: ReadOptions): AsyncGenerator<Uint8Array>;
   car(cid: CidText, options: ReadOptions): AsyncGenerator<Uint8Array>;
   exportCar(cids: readonly CidText[], options: ReadOptions): AsyncGenerator<Uint8Array>;
 }

@@ -12,6 +12,7 @@ import type {
   PeekedFile,
   SortedPage,
   Span,
+  WantedBlock,
 } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
@@ -56,6 +57,8 @@ export interface Agent extends CatalogReader, Pick<PinsetDeps, 'clusterWallMs' |
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
   /** Small files, each in one piece. */
   catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
+  /** See `ContentEngine.blockBatch`. */
+  blockBatch(wanted: readonly WantedBlock[]): AsyncIterable<Uint8Array>;
   /** See `ContentEngine.peek`. */
   peek(cid: CidText, path: string): Promise<PeekedFile | null>;
   /** See `ContentEngine.sortedPage`. */

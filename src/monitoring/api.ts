@@ -55,7 +55,27 @@ export interface HistoryQuery {
   readonly stepMs: Ms;
 }
 
+export type BackupStatus = Answer<'BackupStatus'>;
+
+export interface CompleteBackup {
+  readonly snapshot: string;
+  /** The time since its snapshot was taken. */
+  readonly tookMs: Ms;
+  /** The names that it is limited to, or null. */
+  readonly only: readonly string[] | null;
+}
+
+export interface BackupRecords {
+  /** null until a backup is recorded or scheduled. It is answered from memory. */
+  status(): BackupStatus | null;
+  record(backup: CompleteBackup, timeoutMs: Ms): Promise<void>;
+  schedule(only: string[] | null, timeoutMs: Ms): Promise<void>;
+  /** Forgets the last backup too. */
+  unschedule(timeoutMs: Ms): Promise<void>;
+}
+
 export interface Monitoring {
+  readonly backups: BackupRecords;
   readonly alerts: Alerts;
   readonly settings: Settings;
   history(query: HistoryQuery): Promise<Point[]>;

@@ -24,6 +24,7 @@ import type { HealthGossip } from '../wire/health-record.ts';
 import type { MonitoringRows } from '../wire/monitoring-rows.ts';
 import { createAlerting } from './alerts.ts';
 import type { Alert, Monitoring } from './api.ts';
+import { createBackupRecords } from './backup-record.ts';
 import { daemonFigures, known, memberFigures } from './figures.ts';
 import { createHistory } from './history/history.ts';
 import { type Sample, sampleMs } from './history/metrics.ts';
@@ -149,6 +150,7 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
     onChange,
   });
   const silences = createSilences(rows, wallMs, isMember);
+  const backups = createBackupRecords(rows, wallMs);
   const cluster = `bellwether-${node.member.clusterId.slice(0, 8)}`;
   const alerting = createAlerting({
     config: config.alerts,
@@ -193,7 +195,7 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
     run: async () => {
       const begunMs = performance.now();
       if (!isReading) void read();
-      alerting.round({ ...factsOf(deps), ipnsEnds });
+      alerting.round({ ...factsOf(deps), ipnsEnds, backup: backups.status() });
       const slot = Math.floor(wallMs() / sampleMs);
       const own = slot === sampledSlot ? null : recordOf(deps, node.self);
       if (own !== null) {
@@ -209,9 +211,14 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
     const alerts = firing();
     return perRule((name) => alerts.filter(({ rule }) => rule === name).length);
   });
+  deps.metrics.gauge('backup_age_seconds', 'Age of the last complete backup to a target', () => {
+    const status = backups.status();
+    return status && status.ageMs / 1000;
+  });
 
   return {
     knownAlerts: alerting.known,
+    backups,
     settings: createSettings(config, rows, wallMs),
     alerts: {
       report: async () => {

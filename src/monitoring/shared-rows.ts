@@ -47,11 +47,12 @@ export interface SharedRows {
 }
 
 export function createSharedRows(deps: SharedRowsDeps): SharedRows {
-  const versions = { settings: 0, silences: 0, alerts: 0 };
+  const versions = { settings: 0, silences: 0, alerts: 0, backup: 0 };
   let rows: MonitoringRows = {
     settings: { values: {}, changes: [] },
     silences: { silences: [] },
     alerts: { alerts: [], deliveries: [] },
+    backup: { last: null, schedule: null },
   };
   let readIndex = -1;
 

@@ -9,6 +9,8 @@ import type { Rights } from '../node/access/api.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
 import * as adoption from './adoption.ts';
 import type { PinsetDeps } from './api.ts';
+import { endExpiredHolds, endHold, putHold } from './backups/holds.ts';
+import { pinsWithoutCopy, supplyContent } from './backups/supply.ts';
 import { writeEntries } from './index-entries.ts';
 import { addVersion, moveName, type NameChange, removeName, unfollow } from './names/changes.ts';
 import type { Edits } from './names/edits.ts';
@@ -113,6 +115,7 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
     loopOf(() => releaseReplacedPins(deps), releaseEveryMs),
     loopOf(() => releaseOldVersions(deps), releaseEveryMs),
     loopOf(() => releaseShares(deps), releaseEveryMs),
+    loopOf(() => endExpiredHolds(deps), exchangeEveryMs),
     loopOf(createTicketExpiry(deps), exchangeEveryMs),
     loopOf(upkeep.sign, signEveryMs),
     loopOf(upkeep.hand, exchangeEveryMs),
@@ -197,6 +200,12 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
     shares: {
       ...bound(deps, { create: createShare, list: listShares }),
       remove: needing('write', removeShare.bind(null, deps)),
+    },
+    backups: {
+      hold: needing('admin', putHold.bind(null, deps)),
+      endHold: needing('admin', endHold.bind(null, deps)),
+      withoutCopy: needing('admin', pinsWithoutCopy.bind(null, deps)),
+      supply: needing('admin', supplyContent.bind(null, deps)),
     },
     index: bound(deps, { write: writeEntries }),
     adoption: bound(deps, adoption),

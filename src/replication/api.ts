@@ -10,6 +10,7 @@ import type {
   PeekedFile,
   Provider,
   Span,
+  WantedBlock,
 } from '../content/api.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { EndUpload, Prepare } from '../wire/edit-protocol.ts';
@@ -42,6 +43,7 @@ export interface Replication {
   block(where: BlockPlace): Promise<Uint8Array>;
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
   catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
+  blockBatch(wanted: readonly WantedBlock[]): AsyncIterable<Uint8Array>;
   /** See `ContentEngine.peek`. */
   peek(cid: CidText, path: string): Promise<PeekedFile | null>;
   sortedPage(folder: BlockPlace, order: FolderOrder): ReturnType<ContentEngine['sortedPage']>;

@@ -343,6 +343,10 @@ export function createReplication(deps: ReplicationDeps): Replication {
       await started();
       yield* engine.catEach(files, { timeoutMs: readTimeoutMs });
     },
+    async *blockBatch(wanted) {
+      await started();
+      yield* engine.blockBatch(wanted, { timeoutMs: readTimeoutMs });
+    },
     car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }),
     ls: async (cid, path, options) => {
       await started();

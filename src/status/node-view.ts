@@ -9,7 +9,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Status } from '../consensus/api.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
-import type { Alert } from '../monitoring/api.ts';
+import type { Alert, BackupStatus } from '../monitoring/api.ts';
 import { incidentsOf } from '../monitoring/rules/incidents.ts';
 import type { Config } from '../node/config/config.ts';
 import {
@@ -61,6 +61,7 @@ export interface NodeViewDeps {
   /** The warnings about API access and TLS. */
   readonly warnings: () => Warning[];
   readonly alerts: () => readonly Alert[];
+  readonly backup: () => BackupStatus | null;
   readonly health: HealthWatch;
   readonly replication: () => ReplicationSummary | null;
   /** Why this machine's kubo can't be used, or null. */
@@ -279,7 +280,9 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
   async function build(): Promise<StatusPage> {
     const known = await input();
     const page = statusPage(known);
-    return { incidents: incidentsOf(await situationOf(known, page)), ...page };
+    const incidents = incidentsOf(await situationOf(known, page));
+    const backup = deps.backup();
+    return { incidents, ...page, ...(backup && { backup }) };
   }
 
   const { metrics, health, replication } = deps;

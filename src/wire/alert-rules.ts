@@ -100,6 +100,13 @@ const definitions = {
     unit: 'days',
     condition: "a public name's IPNS record is outdated, or expires sooner than the threshold",
   },
+  'backup-stale': {
+    severity: 'warning',
+    forMs: 0,
+    threshold: 36,
+    unit: 'hours',
+    condition: 'the last complete backup is older than the threshold',
+  },
   'storage-damage': {
     severity: 'critical',
     forMs: 0,
@@ -130,6 +137,7 @@ export const ruleTitle = phrasesOf<RuleName>(
     'follower-out-of-sync': 'Follower out of sync',
     'certificate-expiring': 'Certificate expires soon',
     'ipns-expiring': 'IPNS record expires soon',
+    'backup-stale': 'No recent backup',
     'storage-damage': 'Damaged storage',
   },
   spaced,

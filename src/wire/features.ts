@@ -39,6 +39,8 @@ const features = {
   'pin-kinds': { release: '0.5', what: 'a pin has its kind stored' },
   // Refuse an allocation that the other members apply.
   'awaited-copies': { release: '0.5', what: 'an add gets its copies during a pause' },
+  // Drop the copies that a running backup has yet to read.
+  'backup-holds': { release: '0.5', what: 'a backup to a target can be made' },
   // Stop applying the log, and refuse the peer requests of an edit.
   'edit-entries': { release: '0.5', what: 'an edit takes one log entry' },
 } as const satisfies Record<string, { release: Release; what: string }>;

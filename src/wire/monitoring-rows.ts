@@ -1,5 +1,5 @@
 /**
- * The three reserved index rows that hold the cluster-wide settings, the silences and the alerts.
+ * The reserved index rows of the cluster-wide settings, the silences, the alerts and the backups.
  * Names of rules and settings are plain text here, so that a row of a newer release still reads.
  */
 import { z } from 'zod';
@@ -66,13 +66,21 @@ export const monitoringRowSchemas = {
   }),
   silences: z.looseObject({ silences: listOf(silence) }),
   alerts: z.looseObject({ alerts: listOf(alert), deliveries: listOf(delivery) }),
+  backup: z.looseObject({
+    last: z.looseObject({ snapshot: z.string(), atMs: wallMs }).nullable().catch(null),
+    /** `only`: the names that the timer's backups are limited to. */
+    schedule: z
+      .looseObject({ sinceMs: wallMs, only: z.array(z.string()).nullable() })
+      .nullable()
+      .catch(null),
+  }),
 };
 export type MonitoringRowName = keyof typeof monitoringRowSchemas;
 export type MonitoringRows = {
   readonly [Name in MonitoringRowName]: z.infer<(typeof monitoringRowSchemas)[Name]>;
 };
 
-export const monitoringRowNames = ['settings', 'silences', 'alerts'] as const;
+export const monitoringRowNames = ['settings', 'silences', 'alerts', 'backup'] as const;
 
 export const monitoringRowOf = (name: MonitoringRowName) =>
   ({ index: 'content_metadata', key: `${reservedPrefix}monitoring/${name}` }) as const;

@@ -1,7 +1,7 @@
 /** The `status`, `members` and `leader` commands. */
 
 import type { Command } from 'commander';
-import { plural } from '../../base/words.ts';
+import { plural, spanOf } from '../../base/words.ts';
 import type { Client, DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
 import { isLoopbackUrl } from '../../system/loopback.ts';
 import { shortId } from '../../system/release.ts';
@@ -110,6 +110,11 @@ function canLeadText({ canLead, cannotLeadReason }: Status['node']): string {
   return `${lastResort.test(reason) ? 'only as a last resort' : 'no'}: ${obstacleText(reason)}`;
 }
 
+const backupText = ({ snapshot, ageMs }: NonNullable<Status['backup']>): string =>
+  snapshot === null
+    ? `none is complete yet; scheduled ${spanOf(ageMs)} ago`
+    : `${spanOf(ageMs)} old, snapshot ${snapshot}`;
+
 /** Agents of release 0.1.0 leave some of the fields out. */
 function statusText(page: Status): string {
   const { cluster, node, election, log, replication } = page;
@@ -153,6 +158,7 @@ function statusText(page: Status): string {
     if (moving) lines.push(['balance', moving]);
     lines.push(['store', `${sizeOf(bytesStored)}, free ${sizeOf(bytesFree)}`]);
   }
+  if (page.backup) lines.push(['backup', backupText(page.backup)]);
   const { engine = 'embedded' } = page.content ?? {};
   lines.push(['engine', engine]);
   const { removalsHeld = 0, queued = 0 } = page.federation?.mirror ?? {};

@@ -1888,6 +1888,7 @@ export interface Operations {
           | 'follower-out-of-sync'
           | 'certificate-expiring'
           | 'ipns-expiring'
+          | 'backup-stale'
           | 'storage-damage';
         node?: string | null;
         durationMs: number;
@@ -2174,6 +2175,90 @@ export interface Operations {
       };
     };
     answer: ForcedEpoch;
+  };
+  /** Keeps the copies of a backup's snapshot for five minutes, or all copies before it */
+  putBackupHold: {
+    input: {
+      id: string;
+      body: {
+        snapshot: {
+          /** Its log entry. The copies of pins removed after it are held */
+          index: number;
+          /** The last 8 characters of each CID that an edit has made; those leave no tombstone */
+          states: string[];
+        } | null;
+      };
+    };
+    answer: BackupHold;
+  };
+  /** Ends the hold of a backup */
+  deleteBackupHold: {
+    input: {
+      id: string;
+    };
+    answer: BackupHold;
+  };
+  /** The listed blocks in their order, without those that no node has */
+  readBackupBlocks: {
+    input: {
+      body: {
+        blocks: {
+          cid: string;
+          /** The pin that it belongs to */
+          root: string;
+          /** Its size at most, as far as that is known */
+          bytes: number;
+        }[];
+      };
+    };
+    download: unknown;
+  };
+  /** Records a complete backup, for the status and the alert `backup-stale` */
+  recordBackup: {
+    input: {
+      body: {
+        snapshot: string;
+        /** The time since its snapshot was taken */
+        tookMs: number;
+        /** The names that it is limited to */
+        only: string[] | null;
+      };
+    };
+    answer: BackupState;
+  };
+  /** Records that a timer makes backups, so that `backup-stale` fires if none is made */
+  putBackupSchedule: {
+    input: {
+      body: {
+        /** The names that it is limited to */
+        only: string[] | null;
+      };
+    };
+    answer: BackupState;
+  };
+  /** Forgets the timer and the last backup, which ends `backup-stale` */
+  deleteBackupSchedule: {
+    input: Record<string, never>;
+    answer: BackupState;
+  };
+  /** Those of the CIDs that are pinned, and of which no node has a whole copy */
+  findPinsWithoutCopy: {
+    input: {
+      body: {
+        cids: string[];
+      };
+    };
+    answer: BackupCids;
+  };
+  /** Stores the DAGs of a CAR and changes no pin; a root without one is pinned for a day */
+  supplyBackupContent: {
+    input: {
+      bytes: number;
+      on?: string | string[];
+      contentType?: 'application/vnd.ipld.car';
+    };
+    upload: true;
+    answer: BackupCids;
   };
   /** The daemons of a node, as of their last probe */
   listDaemons: {
@@ -2619,6 +2704,7 @@ export interface Status {
     reason: string;
     until: string | null;
   } | null;
+  backup?: BackupStatus;
 }
 export interface Incident {
   code: string;
@@ -2810,6 +2896,15 @@ export interface HealthComponent {
   name: string;
   score: number;
   weight: number;
+}
+/** Absent until a backup to a target is made or scheduled */
+export interface BackupStatus {
+  /** The last complete one; null if a timer has made none yet */
+  snapshot: string | null;
+  /** When that snapshot was taken */
+  at: string | null;
+  /** The time since then, or else since the timer was installed */
+  ageMs: number;
 }
 export interface MemberList {
   members: Member[];
@@ -3882,6 +3977,23 @@ export interface ForcedEpoch {
   epoch: number;
   epochId: string;
   parentEpochId: string;
+}
+export interface BackupHold {
+  until: string | null;
+}
+export interface BackupState {
+  backup: BackupStatus1 | null;
+}
+export interface BackupStatus1 {
+  /** The last complete one; null if a timer has made none yet */
+  snapshot: string | null;
+  /** When that snapshot was taken */
+  at: string | null;
+  /** The time since then, or else since the timer was installed */
+  ageMs: number;
+}
+export interface BackupCids {
+  cids: string[];
 }
 export interface DaemonList {
   daemons: Daemon[];

@@ -195,6 +195,7 @@ function handlersOf(service: ContentService): Operations & ThisType<CallContext>
       service.sortedPage(folder, order, { timeoutMs, signal: stopping.signal }),
     cat: sendingBytes(service.cat),
     catEach: sendingBytes(service.catEach),
+    blockBatch: sendingBytes(service.blockBatch),
     car: sendingBytes(service.car),
     exportCar: sendingBytes(service.exportCar),
     ls: (where, timeoutMs, stream) =>

@@ -423,6 +423,7 @@ export function createEmbeddedEngine(
       endOfTurn().then(() => call('peek', [{ cid, path }, timeoutMs])),
     sortedPage: (folder, order, { timeoutMs }) => call('sortedPage', [folder, order, timeoutMs]),
     catEach: (files, { timeoutMs }) => received('catEach', files, { timeoutMs }),
+    blockBatch: (wanted, { timeoutMs }) => received('blockBatch', wanted, { timeoutMs }),
     exportCar: (cids, { timeoutMs }) => received('exportCar', cids, { timeoutMs }),
     car: (cid, { timeoutMs }) => received('car', cid, { timeoutMs }),
     ls: async (cid, path, how) => {

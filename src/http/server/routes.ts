@@ -8,6 +8,7 @@ import { createAdoptionRoutes } from '../v1/adoption.ts';
 import { createAlertRoutes } from '../v1/alert.ts';
 import { createApiTokenRoutes } from '../v1/api-token.ts';
 import { createAuthorityRoutes } from '../v1/authority.ts';
+import { createBackupTargetRoutes } from '../v1/backup-target.ts';
 import { createContentRoutes } from '../v1/content.ts';
 import { createDaemonRoutes } from '../v1/daemon.ts';
 import { createDashboardRoutes } from '../v1/dashboard.ts';
@@ -78,6 +79,7 @@ export function routesOf(
     ...createOperationRoutes(agent),
     ...createUpdateRoutes(agent),
     ...createRecoveryRoutes(agent),
+    ...createBackupTargetRoutes(agent),
     ...createDaemonRoutes(agent),
     ...createCompatRoutes(agent),
     ...createAdoptionRoutes(pinset),

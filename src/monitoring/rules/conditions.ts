@@ -5,7 +5,7 @@
  */
 
 import type { Ms } from '../../base/brand.ts';
-import { plural } from '../../base/words.ts';
+import { plural, spanOf } from '../../base/words.ts';
 import type { AlertRules, RuleName } from '../../wire/alert-rules.ts';
 import { unknownCopyText } from '../../wire/copy-text.ts';
 import { daemonStateText, daemonTitle } from '../../wire/daemon-text.ts';
@@ -35,6 +35,8 @@ export interface Facts {
   readonly members: readonly MemberFacts[];
   /** When the record of each public name's current version ends; null if it has none. */
   readonly ipnsEnds?: readonly { readonly name: string; readonly endMs: Ms | null }[] | null;
+  /** null if no backup was recorded or scheduled. `snapshot` is null before the first. */
+  readonly backup?: { readonly snapshot: string | null; readonly ageMs: Ms } | null;
 }
 
 /** A description of the problem, false if there is none, or null if that is unknown. */
@@ -166,6 +168,14 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
       `no master has signed the IPNS record of ${plural(late.length, 'name')} anew ` +
         `(${names.join(', ')}); start a master, or after a restore run name import`
     );
+  });
+  check('backup-stale', null, (threshold) => {
+    const { backup } = facts;
+    if (!backup || backup.ageMs <= threshold * 3_600_000) return false;
+    const age = spanOf(backup.ageMs);
+    return backup.snapshot === null
+      ? `no backup has completed since the timer was installed ${age} ago`
+      : `the last complete backup is ${age} old`;
   });
   for (const member of facts.members) {
     const { name, record } = member;

@@ -22,6 +22,7 @@ import type { MemberFile } from '../../node/datadir/data-folder.ts';
 import { makeAuthority } from '../../node/trust/bootstrap.ts';
 import { type ExtractedBackup, extractBackup } from '../../store/backup-file.ts';
 import { createDisk } from '../../store/disk.ts';
+import { freeBytesOf } from '../../system/disk-space.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { makeFolder } from '../../system/make-folder.ts';
 import { withTempFiles } from '../../system/temp-files.ts';
@@ -186,10 +187,13 @@ export interface Restored extends BackupInfo {
 /** Verifies and imports the backup's blocks, so that their pins need no fetching. */
 async function takeBlocks(
   content: string,
-  { blocksPath }: ExtractedBackup,
-  wallMs: number,
+  { blocksPath, catalogPath }: ExtractedBackup,
+  { otherBlocks, wallMs }: RestoreOptions,
 ): Promise<CarStats | null> {
-  if (blocksPath === null) return null;
+  if (blocksPath === null) {
+    const car = await otherBlocks?.(await freeBytesOf(dirname(catalogPath)));
+    return car ? importBlocks(content, car, wallMs) : null;
+  }
   const facts = await importBlocks(content, createReadStream(blocksPath), wallMs);
   await rm(blocksPath);
   return facts;
@@ -202,6 +206,10 @@ export interface RestoreOptions {
   readonly name: string | null;
   /** Whether to take the blocks that are in it. @default true */
   readonly withBlocks?: boolean;
+  /** Gives a CAR for a file that has no blocks, or null, as when they would not fit. */
+  readonly otherBlocks?:
+    | ((freeBytes: number) => Promise<AsyncIterable<Uint8Array> | null>)
+    | undefined;
   /** Without it, the IPNS keys are left out. */
   readonly passphrase?: Uint8Array | undefined;
   readonly wallMs: number;
@@ -250,7 +258,7 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
   // Existing blocks stay, and the backup's blocks are added to them.
   const own = join(data, contentName);
   const content = existsSync(own) ? own : join(dir, contentName);
-  const car = await takeBlocks(content, extracted, options.wallMs);
+  const car = await takeBlocks(content, extracted, options);
   const { peerId } = await loadIdentity(dir, { create: true });
   await loadNetworkKey(join(dir, 'network.key'), { create: true });
   const certificate = firstMaster(peerId, name);

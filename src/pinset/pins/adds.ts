@@ -23,7 +23,7 @@ import {
   wantedPinOf,
 } from './rules.ts';
 
-const temporaryMs: Ms = 86_400_000;
+export const temporaryMs: Ms = 86_400_000;
 
 export type Content = { readonly entries: AsyncIterable<AddEntry> } | { readonly car: CarSource };
 

@@ -11,6 +11,8 @@
  * Without a lease, a pin's absence proves nothing. Nor does a catalog that may have missed a later
  * pin of the same content: after a partition this node may hold the last copy of something that was
  * removed and pinned again. So the catalog catches up first.
+ *
+ * A running backup postpones the drop of a copy that it may have to read (catalog/backup-holds.ts).
  */
 import { assert } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
@@ -25,6 +27,9 @@ import type { AddedCopies } from './uncommitted-adds.ts';
 
 type Reason = 'removed' | 'refused' | 'allocated-elsewhere' | 'lease-ended';
 
+/** How often the copies that a backup holds are considered again. */
+const heldAgainMs: Ms = 5000;
+
 export interface Drops {
   /** The leader confirms exactly these copies as surplus, answering a report sent at `sentMs`. */
   release(cids: readonly CidText[], sentMs: Ms): void;
@@ -33,6 +38,8 @@ export interface Drops {
   isCandidate(cid: CidText, pin: PinRecord | null): boolean;
   /** Drops those of the copies for which there is a committed reason. */
   drop(cids: readonly CidText[]): Procedure;
+  /** Hands out the copies that stayed for a backup, once they are due for another check. */
+  takeHeld(): CidText[];
   /** Such a copy may go at any moment, so it proves nothing to the leader. */
   isDropping(cid: CidText): boolean;
   /** The store has been told to remove the copy, and has not answered yet. */
@@ -52,6 +59,9 @@ export function createDrops(context: HolderContext, deps: DropsDeps): Drops {
   let releasedUntilMs: Ms = -Infinity;
   let dropping: ReadonlySet<CidText> = new Set();
   const unpinning = new Set<CidText>();
+  /** The slow scan finds those that do not fit. */
+  const held = new Set<CidText>();
+  let heldDueMs: Ms = 0;
 
   const isProtected = (cid: CidText, isPinned: boolean): boolean =>
     added.isProtected(cid) || leases.protects(cid, isPinned);
@@ -104,12 +114,27 @@ export function createDrops(context: HolderContext, deps: DropsDeps): Drops {
     return cids.filter((_, i) => reasons[i]?.ok !== true || reasons[i].value !== null);
   }
 
+  function* withoutHeld(cids: CidText[]): Procedure<CidText[]> {
+    if (cids.length === 0) return cids;
+    const staying = yield* query('backups.held', { cids });
+    for (const cid of staying) if (held.size < limits.checks) held.add(cid);
+    return cids.filter((cid) => !staying.includes(cid));
+  }
+
+  function takeHeld(): CidText[] {
+    if (runtime.nowMs() < heldDueMs) return [];
+    heldDueMs = runtime.nowMs() + heldAgainMs;
+    const cids = [...held];
+    held.clear();
+    return cids;
+  }
+
   function* drop(cids: readonly CidText[]): Procedure {
     assert(dropping.size === 0, 'one drop runs at a time');
     const dropped: { cid: CidText; reason: Reason }[] = [];
     try {
       for (let at = 0; at < cids.length; at += limits.drops) {
-        const group = yield* withReason(cids.slice(at, at + limits.drops));
+        const group = yield* withoutHeld(yield* withReason(cids.slice(at, at + limits.drops)));
         if (group.length === 0) continue;
         // A proof that began before this mark is for an allocation that the catalog will show.
         dropping = new Set(group);
@@ -138,6 +163,7 @@ export function createDrops(context: HolderContext, deps: DropsDeps): Drops {
     },
     isCandidate: (cid, pin) => !isProtected(cid, pin !== null) && (pin === null || isSurplus(pin)),
     drop,
+    takeHeld,
     isDropping: (cid) => dropping.has(cid),
     isUnpinning: (cid) => unpinning.has(cid),
   };

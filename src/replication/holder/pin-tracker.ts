@@ -224,6 +224,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
     const before = open.size;
     caughtUp ??= changes.through();
     for (const cid of added.settle(context.appliedIndex())) open.add(cid);
+    for (const cid of drops.takeHeld()) open.add(cid);
     do for (const cid of yield* changes.next(limits.page)) open.add(cid);
     while (changes.more() && open.size < limits.checks);
     if (!changes.more()) caughtUp = changes.through();

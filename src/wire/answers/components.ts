@@ -5,6 +5,7 @@
  */
 
 export * from './adoption.ts';
+export * from './backups.ts';
 export * from './cluster.ts';
 export * from './compat.ts';
 export * from './content.ts';

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { severities } from '../alert-rules.ts';
 import { engines } from '../enums.ts';
 import { rebalanceSchema } from '../node-message.ts';
+import { BackupStatus } from './backups.ts';
 import {
   Health,
   HealthComponent,
@@ -181,4 +182,7 @@ export const Status = z.object({
   /** null if this node serves no MCP. */
   mcp: z.object({ running: flag, port: int.nullable() }).nullable(),
   paused: z.object({ by: text, reason: text, until: time.nullable() }).nullable(),
+  backup: BackupStatus.optional().describe(
+    'Absent until a backup to a target is made or scheduled',
+  ),
 });

@@ -96,6 +96,7 @@ function engineOf(
       service.cat({ cid, path, span }, { timeoutMs, signal }),
     peek: (cid, path, { timeoutMs }) => service.peek({ cid, path }, { timeoutMs, signal }),
     catEach: (files, { timeoutMs }) => service.catEach(files, { timeoutMs, signal }),
+    blockBatch: (wanted, { timeoutMs }) => service.blockBatch(wanted, { timeoutMs, signal }),
     car: (cid, { timeoutMs }) => service.car(cid, { timeoutMs, signal }),
     exportCar: (cids, { timeoutMs }) => service.exportCar(cids, { timeoutMs, signal }),
     ls: (cid, path, read) =>

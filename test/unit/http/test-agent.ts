@@ -308,6 +308,9 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     waitForCopies: () => Promise.reject(new AgentError('not-built', 'no copies here')),
     block: (where) => agent.engine.block(where, briefly),
     cat: (cid, path, span) => agent.engine.cat(cid, path, { ...briefly, span }),
+    blockBatch: () => {
+      throw new AgentError('unavailable', 'nothing to back up here');
+    },
     catEach: (files) => agent.engine.catEach(files, briefly),
     // Through the agent's own reads, which a test may replace.
     peek: (cid, path) => peekWith(agent, cid, path),

@@ -25,6 +25,7 @@ function createWorld(receivers = [hook('ops')]) {
       settings: { values: {}, changes: [] },
       silences: { silences: [] },
       alerts: { alerts: [], deliveries: [] },
+      backup: { last: null, schedule: null },
     } as MonitoringRows,
     behaviour: new Map<string, 'refuses' | 'hangs'>(),
     refusals: new Map<string, number>(),

@@ -79,6 +79,9 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     cat: () => {
       throw new AgentError('not-built', 'the fake reads nothing');
     },
+    blockBatch: () => {
+      throw new AgentError('not-built', 'the fake reads nothing');
+    },
     catEach: () => {
       throw new AgentError('not-built', 'the fake reads nothing');
     },

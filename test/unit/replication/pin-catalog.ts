@@ -6,6 +6,8 @@ import { labelsText } from '../../../src/catalog/pin-labels.ts';
 import { type QueryArgs, type QueryName, queries } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
 import { createTables, peersOf } from '../../../src/catalog/tables.ts';
+import { type BackupHold, backupHoldRows } from '../../../src/wire/backup-hold.ts';
+import { encode } from '../../../src/wire/cbor.ts';
 
 export function pinRecord(
   cid: string,
@@ -74,6 +76,15 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
     allocate: (cid: string, change: Partial<PinRecord['allocation']>) => {
       const pin = present(ask('pins.get', { cid }), cid);
       put({ ...pin, allocation: { ...pin.allocation, ...change, version: ++index } });
+    },
+    /** Writes or removes the hold of a backup. */
+    hold: (hold: BackupHold | null) => {
+      const { index: type, key } = backupHoldRows.at('0');
+      const old = tables.index.get(type, key);
+      index += 1;
+      if (hold !== null)
+        tables.index.put({ type, key, version: index, at_ms: 0, value: encode(hold) }, old);
+      else if (old !== null) tables.index.remove(old);
     },
     remove: (cid: string) => {
       remove(cid);

@@ -1,6 +1,7 @@
 /** The first page: who leads, how much can fail, and what needs attention. */
 
 import type { VNode } from 'preact';
+import { spanOf } from '../../../src/base/words.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 import { ruleTitle } from '../../../src/wire/alert-rules.ts';
@@ -25,8 +26,8 @@ function membersNote({ counts, members }: StatusPage): string {
   return parts.filter(Boolean).join(', ') || 'all healthy';
 }
 
-function Figures({ status }: { status: StatusPage }): VNode {
-  const { election, counts, replication, indexing } = status;
+function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale: boolean }): VNode {
+  const { election, counts, replication, indexing, backup } = status;
   const { leader, voters, quorum, failureTolerance: spare } = election;
   const up = voters.filter(({ state }) => ['leader', 'follower', 'alive'].includes(state)).length;
   const hasQuorum = status.degradedReason !== 'no-quorum';
@@ -70,6 +71,14 @@ function Figures({ status }: { status: StatusPage }): VNode {
         }
         tone={indexing.failed > 0 ? 'warn' : 'plain'}
       />
+      {backup && (
+        <Stat
+          label="Last backup"
+          value={backup.snapshot === null ? 'none yet' : `${spanOf(backup.ageMs)} ago`}
+          note={backup.snapshot ?? `scheduled ${spanOf(backup.ageMs)} ago`}
+          tone={isBackupStale ? 'warn' : 'plain'}
+        />
+      )}
     </dl>
   );
 }
@@ -83,7 +92,10 @@ export function Overview({ status, alerts }: PageProps): VNode {
   );
   return (
     <>
-      <Figures status={status} />
+      <Figures
+        status={status}
+        isBackupStale={current.some(({ rule }) => rule === 'backup-stale')}
+      />
       <div class="columns">
         <Card title="Cluster" aside={<a href={linkTo('nodes')}>All nodes</a>}>
           <ClusterMap status={status} />

@@ -66,6 +66,14 @@ test.each<[string, Facts]>([
     ),
   ],
   ['ipns-expiring null: null', factsWith({}, { ipnsEnds: null })],
+  [
+    'backup-stale null: the last complete backup is 37 h old',
+    factsWith({}, { backup: { snapshot: 's', ageMs: 37 * 3_600_000 } }),
+  ],
+  [
+    'backup-stale null: no backup has completed since the timer was installed 2 days ago',
+    factsWith({}, { backup: { snapshot: null, ageMs: 48 * 3_600_000 } }),
+  ],
   ['storage-damage b: entry 7', reporting({ reasons: [corrupt] })],
   [
     'storage-damage b: damaged data was found 2 times within an hour',

@@ -38,6 +38,24 @@ describe('a removed pin', () => {
     expect(holder.copies.has('a')).toBe(true);
   });
 
+  test.each([
+    ['before its snapshot', null, true],
+    ['whose snapshot has the pin', { index: 10, states: [] }, true],
+    ['whose snapshot has it as a state', { index: 99, states: ['12345678'] }, true],
+    ['whose snapshot is of a later time', { index: 99, states: [] }, false],
+  ])('and a backup %s', (_, snapshot, stays) => {
+    const cid = 'bafy12345678';
+    const holder = startHolder({ pins: [pinRecord(cid, ['me'])], held: [cid] });
+    holder.catalog.hold({ untilMs: 0, snapshot });
+    holder.catalog.remove(cid);
+    holder.applied();
+    holder.pass(20_000);
+    expect(holder.copies.has(cid)).toBe(stays);
+    holder.catalog.hold(null);
+    holder.pass(11_000);
+    expect(holder.copies.has(cid)).toBe(false);
+  });
+
   test.each([{ leader: null }, { paused: true }])(
     'stays while %j, and goes afterwards',
     (state) => {

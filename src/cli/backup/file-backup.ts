@@ -1,26 +1,29 @@
 /**
- * The `backup` and `restore` commands. A backup gets its name only after it has been read back from
- * the disk. Verifying and restoring need no agent, and their code is loaded on demand.
+ * Makes, verifies and restores a backup in one file. It gets its name only after it has been read
+ * back from the disk. Verifying and restoring need no agent, and their code is loaded on demand.
  */
 
 import { existsSync, lstatSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import type { Command } from 'commander';
 import { listOf, plural } from '../../base/words.ts';
 import { type Client, ClientError } from '../../client/index.ts';
 import type { Secrets } from '../../operations/recovery/name-keys.ts';
-import type { BackupInfo, ReadBackup, Restored } from '../../operations/recovery/restore.ts';
+import type {
+  BackupInfo,
+  ReadBackup,
+  Restored,
+  RestoreOptions,
+} from '../../operations/recovery/restore.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import { intoFile, writeAtomically } from '../atomic-output.ts';
 import { nullIfMissing } from '../client/failure.ts';
-import type { Run } from '../command.ts';
-import { runAndReport, withClient, withConnection } from '../connection.ts';
+import { namesIn } from '../commands/name.ts';
+import { withClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import { passphraseOf, withPassphraseOptions } from '../passphrase.ts';
+import { passphraseOf } from '../passphrase.ts';
 import { programText } from '../program-name.ts';
-import { namesIn } from './name.ts';
 
 const publicShownMax = 100;
 
@@ -33,7 +36,7 @@ function missingText({ pinsMissing }: BackupInfo): string {
   return `NOT in it: the blocks of ${plural(count, 'pin')}: ${first.join(', ')}${more}\n`;
 }
 
-const keysOf = (names: readonly string[]): string =>
+export const keysOf = (names: readonly string[]): string =>
   `the IPNS ${names.length === 1 ? 'key' : 'keys'} of ${listOf(names.map((name) => `@${name}`))}`;
 
 function keysText({ ipnsKeys: { included, leftOut } }: BackupInfo): string {
@@ -62,7 +65,7 @@ function backupText(facts: BackupInfo): string {
   );
 }
 
-type Options = Readonly<Record<string, unknown>> & { readonly json?: boolean };
+export type Options = Readonly<Record<string, unknown>> & { readonly json?: boolean };
 
 /** The path to write to. It must be a regular file or absent, since the backup replaces it. */
 function targetOf(file: string): string {
@@ -141,7 +144,7 @@ async function secretsOf(client: Client): Promise<Secrets> {
   return secrets;
 }
 
-async function download(
+export async function download(
   client: Client,
   options: Options,
   passphrase: Uint8Array | undefined,
@@ -150,10 +153,11 @@ async function download(
   if (passphrase === undefined) return (await client.getBackup(query)).body;
   const { withSealedKeys } = await import('../../operations/recovery/name-keys.ts');
   const secrets = await secretsOf(client);
-  return withSealedKeys((await client.getBackup(query)).body, secrets, passphrase);
+  const { body } = await client.getBackup(query);
+  return secrets.size === 0 ? body : withSealedKeys(body, secrets, passphrase);
 }
 
-async function makeBackup(file: string, options: Options, io: Io) {
+export async function makeBackup(file: string, options: Options, io: Io) {
   const path = targetOf(file);
   const passphrase = await passphraseOf(options, io, { isNew: true });
   const make = async (client: Client, draft: string) => {
@@ -177,7 +181,7 @@ async function makeBackup(file: string, options: Options, io: Io) {
   return withClient(options, io, (client) => writeAtomically(path, (draft) => make(client, draft)));
 }
 
-async function verify(file: string, options: Options, io: Io) {
+export async function verify(file: string, options: Options, io: Io) {
   const passphrase = await passphraseOf(options, io, { isNew: false });
   const { verifyBackup } = await loadRestore();
   const facts = await verifyBackup(resolve(file), passphrase);
@@ -226,8 +230,11 @@ function rulesText({ pins, nodes }: Restored['absentInRules']): string {
   );
 }
 
-async function restore(file: string, options: Options, io: Io) {
-  const passphrase = await passphraseOf(options, io, { isNew: false });
+export async function restore(
+  file: string,
+  options: Options,
+  { passphrase, otherBlocks }: Pick<RestoreOptions, 'passphrase' | 'otherBlocks'>,
+) {
   const { restoreBackup } = await loadRestore();
   const made = await restoreBackup({
     file: resolve(file),
@@ -235,6 +242,7 @@ async function restore(file: string, options: Options, io: Io) {
     name: typeof options.name === 'string' ? options.name : null,
     withBlocks: options.blocks !== false,
     passphrase,
+    otherBlocks,
     wallMs: Date.now(),
   });
   const text =
@@ -248,44 +256,4 @@ async function restore(file: string, options: Options, io: Io) {
     'The others join it anew, with their blocks after `repair --as-new-node --force` on each; ' +
     'the old cluster is untouched and knows nothing of it.\n';
   return { value: made, text, lacks: keysAbsent(made, passphrase) };
-}
-
-export function addBackupCommands(program: Command, io: Io, exit: Run): void {
-  const backup = program
-    .command('backup')
-    .argument('<file>', 'file to write, or `verify` to check an existing backup')
-    .argument('[backup-file]', 'the file to verify')
-    .option(
-      '--with-blocks',
-      'include the blocks of all pins; the agent fetches those that it lacks',
-    )
-    .description('write and verify a consistent backup of a running cluster')
-    .action(async (file: string, other: string | undefined, options: Options) => {
-      const work = async () => {
-        if (file === 'verify' && other !== undefined) return verify(other, options, io);
-        if (file !== 'verify' && other === undefined) return makeBackup(file, options, io);
-        throw new ExitError(
-          'usage',
-          `backup: got '${[file, other].join(' ').trimEnd()}'. It takes FILE to make a backup, ` +
-            'or verify FILE to read one back (./verify is a file of that name)',
-        );
-      };
-      await runAndReport(io, exit, options, work);
-    });
-  withConnection(withPassphraseOptions(backup, 'seal the IPNS keys, or check them,'));
-  const restoreCommand = program
-    .command('restore')
-    .argument('<file>', 'a backup')
-    .requiredOption(
-      '--data <folder>',
-      'a new or empty folder, or one reset by `repair --as-new-node`',
-    )
-    .option('--name <name>', 'name of the first master (default: the node that made the backup)')
-    .option('--no-blocks', 'skip the blocks, if other nodes have them or space is short')
-    .option('--json', 'print the result as JSON')
-    .description('create the first master of a new cluster from a backup')
-    .action((file: string, options: Options) =>
-      runAndReport(io, exit, options, () => restore(file, options, io)),
-    );
-  withPassphraseOptions(restoreCommand, 'open the IPNS keys');
 }

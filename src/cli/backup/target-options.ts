@@ -1,0 +1,106 @@
+/** What the commands on a target share: its passphrase, and the choice of a snapshot. */
+import { join } from 'node:path';
+import { AgentError } from '../../base/error.ts';
+import { isName } from '../../content/formats/name-reference.ts';
+import { openRepository, type Repository } from '../../operations/backups/repository.ts';
+import { type Snapshot, snapshotsIn } from '../../operations/backups/snapshots.ts';
+import type { Target } from '../../operations/backups/targets/api.ts';
+import { openTarget } from '../../operations/backups/targets/open-target.ts';
+import { type Workspace, withWorkspace } from '../../operations/backups/workspace.ts';
+import { cacheFolder, homeFolder } from '../../system/home.ts';
+import { ExitError } from '../exit-code.ts';
+import type { Io } from '../io.ts';
+import { passphraseOf } from '../passphrase.ts';
+import type { Options } from './file-backup.ts';
+
+export interface Opened {
+  readonly target: Target;
+  readonly passphrase: Uint8Array;
+  readonly workspace: Workspace;
+}
+
+export interface Unlocked extends Opened {
+  readonly repository: Repository;
+}
+
+/** For `--to` or `--from`. */
+export async function withTarget<T>(
+  options: Options,
+  io: Io,
+  work: (opened: Opened) => Promise<T>,
+): Promise<T> {
+  const rate = typeof options.limitRate === 'number' ? options.limitRate : undefined;
+  const target = await openTarget(String(options.to ?? options.from), io.env, rate);
+  try {
+    const passphrase = await passphraseOf(options, io, { isNew: options.to !== undefined });
+    if (passphrase === undefined)
+      throw new ExitError(
+        'usage',
+        'a target is encrypted, so it needs --key-file FILE or --ask-passphrase. For a new key: ' +
+          '(umask 077; head -c 32 /dev/urandom | base64 > backup.key)',
+      );
+    const hasCache = io.env.XDG_CACHE_HOME || homeFolder(io.env) !== null;
+    const cache = hasCache ? join(cacheFolder(io.env, ''), 'backups') : null;
+    return await withWorkspace(cache, (workspace) => work({ target, passphrase, workspace }));
+  } finally {
+    await target.close();
+  }
+}
+
+export const withRepository = <T>(
+  options: Options,
+  io: Io,
+  work: (unlocked: Unlocked) => Promise<T>,
+): Promise<T> =>
+  withTarget(options, io, async (opened) =>
+    work({ ...opened, repository: await openRepository(opened.target, opened.passphrase) }),
+  );
+
+/** The names of `backup --only`, or null. */
+export function onlyNamesOf({ only }: Options): string[] | null {
+  if (!Array.isArray(only)) return null;
+  const names = only.map((text: string) => {
+    const name = text.replace(/^@/, '');
+    if (isName(name)) return name;
+    throw new ExitError('usage', `--only: got '${text}'. A backup takes a whole name, as @NAME`);
+  });
+  return [...new Set(names)];
+}
+
+/** The one of `--snapshot`, or else all, newest first. */
+export async function* candidatesOf(
+  repository: Repository,
+  { snapshot: id }: Options,
+  io: Io,
+): AsyncGenerator<Snapshot> {
+  const generations = repository.generations.map((generation) => ({
+    ...generation,
+    snapshots: generation.snapshots.filter((one) => id === undefined || one === id),
+  }));
+  if (generations.every(({ snapshots }) => snapshots.length === 0)) {
+    const which = id === undefined ? 'yet' : `${id}; 'bellwether backup ls' lists them`;
+    throw new AgentError('not-found', `${repository.target.shown} has no snapshot ${which}`);
+  }
+  yield* snapshotsIn(repository, generations, (problem) => {
+    if (id !== undefined) throw new AgentError('damaged', problem);
+    io.err(`bellwether: a snapshot is skipped: ${problem}\n`);
+  });
+}
+
+/** The newest snapshot of the whole cluster, or else the newest of some names. */
+export async function snapshotOfCluster(
+  repository: Repository,
+  options: Options,
+  io: Io,
+): Promise<Snapshot> {
+  let limited: Snapshot | undefined;
+  for await (const snapshot of candidatesOf(repository, options, io)) {
+    if (snapshot.manifest.only === null) return snapshot;
+    limited ??= snapshot;
+  }
+  if (limited !== undefined) return limited;
+  throw new AgentError('damaged', `no snapshot in ${repository.target.shown} can be read`);
+}
+
+export const snapshotText = ({ manifest }: Snapshot): string =>
+  `snapshot ${manifest.id} of ${manifest.createdAt}`;

@@ -1,0 +1,91 @@
+/** `backup --to TARGET`. Only a complete snapshot is recorded in the cluster. */
+
+import { errorText } from '../../base/error.ts';
+import { plural, sizeOf } from '../../base/words.ts';
+import { type MadeSnapshot, makeSnapshot } from '../../operations/backups/make-snapshot.ts';
+import { claimRepository } from '../../operations/backups/repository.ts';
+import { isComplete, type Manifest } from '../../operations/backups/snapshots.ts';
+import { type Outcome, withClient } from '../connection.ts';
+import type { Io } from '../io.ts';
+import { createProgress, type Progress } from '../progress.ts';
+import { firstOf } from '../table.ts';
+import { withClusterSource } from './cluster-source.ts';
+import { keysOf, type Options } from './file-backup.ts';
+import { onlyNamesOf, withTarget } from './target-options.ts';
+
+const shownMax = 10;
+
+/** Why a snapshot is incomplete, or null. */
+export function lackOf({ pinsMissing, keysLeftOut, linearizable }: Manifest): string | null {
+  const lacks = [
+    pinsMissing.length > 0 &&
+      `no member had all blocks of ${plural(pinsMissing.length, 'pin')} ` +
+        `(${firstOf(pinsMissing, shownMax)})`,
+    keysLeftOut.length > 0 && `the agent could not give ${keysOf(keysLeftOut)}`,
+    !linearizable && 'no leader could be asked, so it may lack what was written last',
+  ];
+  return lacks.filter(Boolean).join('; ') || null;
+}
+
+function outcomeOf(
+  target: string,
+  { manifest, generation, sentBlocks, problems }: MadeSnapshot,
+): Outcome {
+  const { id, createdAt, names, pins, sentBytes, only, pinsMissing, keysLeftOut } = manifest;
+  const complete = isComplete(manifest);
+  const text =
+    problems.map((problem) => `${problem}; what is still pinned of it was sent again\n`).join('') +
+    `snapshot ${id} is in ${target}, generation ${generation}\n` +
+    `${only === null ? '' : 'only '}${plural(names, 'name')} and ${plural(pins, 'pin')}; ` +
+    `sent ${sizeOf(sentBytes)}, with ${plural(sentBlocks, 'new block')}\n`;
+  const counts = { names, pins, sentBytes, sentBlocks };
+  return {
+    value: {
+      target,
+      snapshot: id,
+      generation,
+      createdAt,
+      only,
+      complete,
+      ...counts,
+      pinsMissing,
+      keysLeftOut,
+      problems,
+    },
+    text,
+    lacks: complete ? null : `the snapshot is incomplete: ${lackOf(manifest)}. The rest is in it`,
+  };
+}
+
+export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
+  const only = onlyNamesOf(options);
+  return withTarget(options, io, ({ target, passphrase, workspace }) =>
+    withClient(options, io, async (client) => {
+      const clusterId = (await client.getStatus()).cluster.id;
+      const repository = await claimRepository(target, { passphrase, clusterId });
+      const begunMs = performance.now();
+      let progress: Progress | undefined;
+      const made = await withClusterSource(client, passphrase, (source) =>
+        makeSnapshot(repository, source, {
+          only,
+          isNewGeneration: options.newGeneration === true,
+          workspace,
+          onBegin: (bytes) => {
+            progress = createProgress(io, target.shown, bytes);
+            return progress.add;
+          },
+        }),
+      ).finally(() => progress?.end());
+      const tookMs = Math.round(performance.now() - begunMs);
+      const outcome = outcomeOf(target.shown, made);
+      if (!isComplete(made.manifest)) return outcome;
+      return client.recordBackup({ body: { snapshot: made.manifest.id, tookMs, only } }).then(
+        () => outcome,
+        (thrown: unknown) => ({
+          ...outcome,
+          lacks: `the snapshot is complete, but was not recorded: ${errorText(thrown)}`,
+        }),
+      );
+    }),
+  );
+}

@@ -1,0 +1,157 @@
+/**
+ * The `backup` and `restore` commands. Each works on one file, or on a target, which is a folder or
+ * a bucket. This file tells their forms apart; the code for targets is loaded on demand.
+ */
+import type { Command } from 'commander';
+import { present } from '../../base/assert.ts';
+import { makeBackup, type Options, restore, verify } from '../backup/file-backup.ts';
+import type { Run } from '../command.ts';
+import { type Outcome, runAndReport, withConnection } from '../connection.ts';
+import { ExitError } from '../exit-code.ts';
+import type { Io } from '../io.ts';
+import { bytesPerSecond, repeated } from '../option-values.ts';
+import { passphraseOf, withPassphraseOptions } from '../passphrase.ts';
+
+const backupFlags = [
+  'to',
+  'from',
+  'only',
+  'limitRate',
+  'newGeneration',
+  'withBlocks',
+  'at',
+  'remove',
+];
+const restoreFlags = ['only', 'missing', 'snapshot', 'name', 'blocks'];
+
+const flagOf = (name: string): string =>
+  name === 'blocks' ? '--no-blocks' : `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`;
+
+/** Refuses those of `flags` that this form of the command would ignore. */
+function takesOnly(
+  form: string,
+  taken: readonly string[],
+  flags: readonly string[],
+  options: Options,
+): void {
+  const isGiven = (name: string): boolean =>
+    name === 'blocks' ? !options.blocks : options[name] !== undefined;
+  const other = flags.find((name) => isGiven(name) && !taken.includes(name));
+  if (other !== undefined) throw new ExitError('usage', `${form} does not take ${flagOf(other)}`);
+}
+
+async function runBackup(words: readonly string[], options: Options, io: Io): Promise<Outcome> {
+  const [first, second] = words;
+  const takes = (form: string, ...taken: string[]): void =>
+    takesOnly(`backup ${form}`, taken, backupFlags, options);
+  const isWord = ['verify', 'ls', 'prune', 'schedule'].includes(first ?? '');
+  if (first === undefined && options.to !== undefined) {
+    takes('--to', 'to', 'only', 'limitRate', 'newGeneration');
+    return (await import('../backup/to-target.ts')).backUpToTarget(options, io);
+  }
+  if (first === 'verify' && second !== undefined) {
+    takes('verify FILE', 'withBlocks');
+    return verify(second, options, io);
+  }
+  if (first !== undefined && !isWord && second === undefined) {
+    takes('FILE', 'withBlocks');
+    return makeBackup(first, options, io);
+  }
+  if (words.join() === 'schedule' && options.remove) {
+    takes('schedule --remove', 'remove');
+    return (await import('../backup/schedule.ts')).removeSchedule(options, io);
+  }
+  if (words.join() === 'schedule' && options.to !== undefined) {
+    takes('schedule', 'to', 'only', 'limitRate', 'at');
+    return (await import('../backup/schedule.ts')).installSchedule(options, io);
+  }
+  const isInspection = first === 'ls' || first === 'verify' || first === 'prune';
+  if (isInspection && options.from !== undefined && second === undefined) {
+    takes(first, 'from');
+    return (await import('../backup/inspect-target.ts')).inspections[first](options, io);
+  }
+  throw new ExitError(
+    'usage',
+    `backup: got '${words.join(' ')}'. It takes FILE to make a backup, or verify FILE to read ` +
+      'one back (./verify is a file of that name). For a target it takes --to TARGET, ' +
+      'schedule --to TARGET, or ls, verify or prune with --from TARGET',
+  );
+}
+
+async function runRestore(file: string | undefined, options: Options, io: Io): Promise<Outcome> {
+  const takes = (form: string, ...taken: string[]): void =>
+    takesOnly(`restore ${form}`, taken, restoreFlags, options);
+  if ((file === undefined) === (options.from === undefined))
+    throw new ExitError('usage', 'restore takes either a backup FILE or --from TARGET');
+  if (file === undefined && (options.only !== undefined || options.missing)) {
+    const flag = options.missing ? 'missing' : 'only';
+    takes(`--${flag}`, flag, 'snapshot');
+    const { restoreOnly } = await import('../backup/restore-only.ts');
+    const { restoreMissing } = await import('../backup/restore-missing.ts');
+    return (options.missing ? restoreMissing : restoreOnly)(options, io);
+  }
+  if (file !== undefined) takes('FILE', 'name', 'blocks');
+  if (options.data === undefined)
+    throw new ExitError(
+      'usage',
+      "restore: required option '--data <folder>' not specified; it takes a new folder",
+    );
+  if (file === undefined)
+    return (await import('../backup/restore-cluster.ts')).restoreCluster(options, io);
+  return restore(file, options, { passphrase: await passphraseOf(options, io, { isNew: false }) });
+}
+
+export function addBackupCommands(program: Command, io: Io, exit: Run): void {
+  const backup = program
+    .command('backup')
+    .argument('[file]', 'file to write, or one of `ls`, `verify`, `prune` and `schedule`')
+    .argument('[backup-file]', 'the file to verify')
+    .option('--to <target>', 'send what is new, encrypted, to a folder or to s3://BUCKET/PREFIX')
+    .option('--from <target>', 'the target for `ls`, `verify` and `prune`')
+    .option('--only <@name>', 'with --to: only the content of this name; may be repeated', repeated)
+    .option(
+      '--limit-rate <size>',
+      'with --to: send at most this much a second, such as 20MB',
+      bytesPerSecond,
+    )
+    .option(
+      '--new-generation',
+      'with --to: send everything again, so that `prune` can delete the older sets',
+    )
+    .option('--at <time>', 'for `schedule`: the local time of day (default: 02:20)')
+    .option('--remove', 'for `schedule`: remove the timer, and end the alert backup-stale')
+    .option(
+      '--with-blocks',
+      'for a file: include the blocks of all pins; the agent fetches those that it lacks',
+    )
+    .description(
+      'back up a running cluster to a target or a file; list, verify or schedule backups',
+    )
+    .action((file: string | undefined, other: string | undefined, options: Options) => {
+      const words = [file, other].filter((word) => word !== undefined);
+      return runAndReport(io, exit, options, () => runBackup(words, options, io));
+    });
+  withConnection(withPassphraseOptions(backup, "seal or open the target, or a file's IPNS keys,"));
+  const restoreCommand = program
+    .command('restore')
+    .argument('[file]', 'a backup file')
+    .option('--from <target>', 'a folder or s3://BUCKET/PREFIX, in place of the file')
+    .option('--snapshot <id>', 'one that `backup ls` shows (default: the newest)')
+    .option(
+      '--only <what>',
+      'bring @NAME, @NAME/path or a CID back into the running cluster; may be repeated',
+      repeated,
+    )
+    .option('--missing', 'send the running cluster the content of all its pins that have no copy')
+    .option('--name <name>', 'name of the first master (default: the node that made the backup)')
+    .option('--no-blocks', 'skip the blocks, if other nodes have them or space is short')
+    .description('create the first master of a new cluster from a backup, or bring content back')
+    .action((file: string | undefined, options: Options) =>
+      runAndReport(io, exit, options, () => runRestore(file, options, io)),
+    );
+  withConnection(withPassphraseOptions(restoreCommand, "open the target, or a file's IPNS keys,"));
+  const data = restoreCommand.options.find(({ long }) => long === '--data');
+  present(data, 'the option --data').description =
+    'for a new cluster: a new or empty folder, or one reset by `repair --as-new-node`; with ' +
+    "--only or --missing: the running agent's";
+}

@@ -1,0 +1,57 @@
+/**
+ * Reads a list of blocks for a backup, which walks the DAGs itself because only it knows what its
+ * target has. The result is a CAR in the order of the list, without the blocks that no node has.
+ */
+import type { CID } from 'multiformats/cid';
+import { AgentError } from '../base/error.ts';
+import type { WantedBlock } from './api.ts';
+import { type BlockLoader, carHeader, sectionHead } from './formats/car-file.ts';
+import { parseCid } from './formats/cid-text.ts';
+import { readAhead } from './formats/read-ahead.ts';
+import { aheadBlockBytes } from './formats/read-memory.ts';
+import { createLoader, type ReadDeps, type ReadOptions } from './reads.ts';
+
+const aheadLimits = { itemsMax: 64, bytesMax: 8 * 1024 * 1024 };
+/** Small blocks are joined up to this size, since each part is a message to the main thread. */
+const partBytesMin = 512 * 1024;
+
+export async function* readBlockBatch(
+  deps: ReadDeps,
+  wanted: readonly WantedBlock[],
+  options: ReadOptions,
+): AsyncGenerator<Uint8Array> {
+  const loaders = new Map<string, BlockLoader>();
+
+  async function read({ cid: text, root }: WantedBlock): Promise<[CID, Uint8Array] | null> {
+    const cid = parseCid(text, 'cid');
+    const load = loaders.get(root) ?? createLoader(deps, parseCid(root, 'root'), options);
+    loaders.set(root, load);
+    try {
+      return [cid, await load(cid)];
+    } catch (thrown) {
+      const isMissing = thrown instanceof AgentError && thrown.code === 'unavailable';
+      if (isMissing && !options.signal.aborted) return null;
+      throw thrown;
+    }
+  }
+
+  const bytesOf = ({ bytes }: WantedBlock): number => Math.min(bytes, aheadBlockBytes);
+  const how = { read, bytesOf, ...aheadLimits, share: deps.memory.share() };
+  yield carHeader([]);
+  let part: Uint8Array[] = [];
+  let partBytes = 0;
+  for await (const [, found] of readAhead(wanted, how)) {
+    if (found === null) continue;
+    const [cid, bytes] = found;
+    part.push(sectionHead(cid.bytes, bytes.length));
+    const isLarge = bytes.length >= partBytesMin;
+    if (!isLarge) part.push(bytes);
+    partBytes += bytes.length;
+    if (partBytes < partBytesMin) continue;
+    yield Buffer.concat(part);
+    if (isLarge) yield bytes;
+    part = [];
+    partBytes = 0;
+  }
+  if (part.length > 0) yield Buffer.concat(part);
+}

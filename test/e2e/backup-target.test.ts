@@ -1,0 +1,81 @@
+/** A user backs up to a folder, deletes a name, loses the machine, and gets both back. */
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { Status } from '../../src/client/index.ts';
+import { bytesOf } from '../conformance/content.ts';
+import { createCluster, getJson } from './cluster.ts';
+import { commandsOn, filesBelow, type Made, writeTree } from './shared/backup-target.ts';
+
+const cluster = await createCluster({
+  names: ['master-1', 'master-9'],
+  bare: ['master-9'],
+  configOf: () => ({ index: { enabled: false } }),
+});
+const { run, cli, json, startAlone, expectContent } = commandsOn(cluster);
+const folder = join(cluster.dir, 'family');
+const target = join(cluster.dir, 'target');
+const first = {
+  'photos/beach-2019.jpg': bytesOf(1, 2_500_000),
+  'photos/empty': '',
+  'letter.txt': 'dear grandmother',
+};
+const second = { ...first, 'letter.txt': 'dear grandfather' };
+let cid = '';
+let made: Made;
+
+beforeAll(async () => {
+  await startAlone('master-1');
+  writeTree(folder, first);
+  await cli('master-1', 'sync', folder, 'family', '--min', '1');
+  made = await json<Made>('master-1', 'backup', '--to', target);
+});
+afterAll(cluster.stop);
+
+test('a second run sends only what is new, and the cluster shows its age', async () => {
+  writeTree(folder, second);
+  ({ cid } = await json<{ cid: string }>('master-1', 'sync', folder, 'family'));
+  const next = await json<Made>('master-1', 'backup', '--to', target);
+  expect([made.complete, next.complete, next.sentBlocks]).toEqual([true, true, 2]);
+
+  const { url } = cluster.node('master-1');
+  expect((await getJson<Status>(`${url}/status`))?.backup?.snapshot).toBe(next.snapshot);
+  expect(await (await fetch(`${url}/metrics`)).text()).toMatch(/_backup_age_seconds(\{.*\})? \d/);
+});
+
+test('the target shows no name, path, CID or content, and only to its owner', () => {
+  for (const path of filesBelow(target)) {
+    const seen = path + readFileSync(join(target, path), 'latin1');
+    for (const hidden of ['family', 'beach-2019', cid, 'grandmother'])
+      expect(seen).not.toContain(hidden);
+    expect(statSync(join(target, path)).mode & 0o077).toBe(0);
+  }
+});
+
+test('a wrong key changes nothing', async () => {
+  const wrong = join(cluster.dir, 'wrong.key');
+  writeFileSync(wrong, 'another passphrase');
+  const before = filesBelow(target);
+  const refused = await run('master-1', 'backup', '--to', target, '--key-file', wrong);
+  expect(refused).toMatchObject({ exit: 6, err: expect.stringContaining('does not open') });
+  expect(filesBelow(target)).toEqual(before);
+});
+
+test('a deleted name comes back, and so does an older file of it', async () => {
+  await cli('master-1', 'name', 'rm', 'family');
+  await cli('master-1', 'gc');
+  const { out } = await cli('master-1', 'restore', '--from', target, '--only', '@family');
+  expect(out).toContain('is back');
+  const older = ['--only', '@family/letter.txt', '--snapshot', made.snapshot];
+  await cli('master-1', 'restore', '--from', target, ...older);
+  await expectContent('master-1', '@family', first);
+});
+
+test('the target alone makes a new cluster, which must back up elsewhere', async () => {
+  await cluster.signal('master-1', 'SIGKILL');
+  await cli('master-9', 'restore', '--from', target, '--name', 'master-9');
+  await startAlone('master-9');
+  await expectContent('master-9', '@family', second);
+  const refused = await run('master-9', 'backup', '--to', target);
+  expect(refused).toMatchObject({ exit: 6, err: expect.stringContaining('of the cluster') });
+});
