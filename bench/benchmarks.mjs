@@ -16,6 +16,7 @@ export const benchmarks = {
   update: { folder: 'consensus', smallest: '' },
   'status-load': { folder: 'consensus', smallest: '--seconds 1' },
   get: { folder: 'content', smallest: '' },
+  backup: { folder: 'content', smallest: '--count 100 --no-peer' },
   gateway: { folder: 'content', smallest: '--seconds 1' },
   sync: { folder: 'content', smallest: '--only link,large,edits --count 100' },
   search: { folder: 'search', smallest: '--corpus CORPUS' },

@@ -17,6 +17,7 @@ const asked = {
   numpy: { command: ['python3', '-c', 'import numpy; print(numpy.__version__)'], version: /(\S+)/ },
   wrk: { command: ['wrk', '--version'], version: /^wrk (\S+)/ },
   garage: { command: ['garage', '--version'], version: /^garage (\S+)/ },
+  restic: { command: ['restic', 'version'], version: /^restic (\S+)/ },
   seaweedfs: { command: ['weed', 'version'], version: /^version \S+ (\S+)/ },
   serf: { command: ['serf', 'version'], version: /^(?:Serf )?v?(\d\S*)/ },
 };
