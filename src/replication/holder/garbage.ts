@@ -12,6 +12,7 @@ import { mayDrop } from '../../catalog/query-pins.ts';
 import type { Outcome } from '../machine/api.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { Collected, HolderContext } from './api.ts';
+import type { Leases } from './leases.ts';
 
 const collectAfterMs: Ms = 30_000;
 /** A collection reads all loose blocks' rows, so the next waits this multiple of its duration. */
@@ -29,7 +30,7 @@ export interface Garbage {
   forMs(): Ms | null;
 }
 
-export function createGarbage(context: HolderContext): Garbage {
+export function createGarbage(context: HolderContext, leases: Pick<Leases, 'adopt'>): Garbage {
   const { runtime, query, self, limits } = context;
   /** When each recently dropped copy was dropped, oldest first. Its blocks stay for a while. */
   const recent = new Map<CidText, Ms>();
@@ -53,6 +54,9 @@ export function createGarbage(context: HolderContext): Garbage {
         if (needed.length === 0) continue;
         const abandoned = yield* runtime.call('store.abandoned', { cids: needed });
         yield* runtime.call('store.pin', { cids: abandoned });
+        // A state leaves no tombstone, and its pin may be gone before the tracker sees this copy.
+        for (const pin of pins)
+          if (pin?.kind === 'state' && abandoned.includes(pin.cid)) leases.adopt(pin);
       }
       after = page.next;
     }

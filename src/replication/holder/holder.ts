@@ -37,7 +37,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
   let advancedMs: Ms | null = null;
 
   const added = createAddedCopies(options.limits.unsettledAdds);
-  const garbage = createGarbage(context);
+  const garbage = createGarbage(context, { adopt: (pin) => leases.adopt(pin) });
   const exceptions = createExceptions(
     (cid, status) => reporter.exceptionChanged(cid, status),
     options.limits.exceptions,
