@@ -24,7 +24,7 @@ const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
 const voterCount = 3;
 const stopMsMax = 45_000;
 
-function programOf() {
+export function programOf() {
   const program = process.env.BELLWETHER_PROGRAM ?? join(root, 'dist/bellwether.mjs');
   if (!existsSync(program)) throw new Error(`${program} is not built: npm run build`);
   return program;

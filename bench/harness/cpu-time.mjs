@@ -1,5 +1,5 @@
-// The CPU time of processes and threads, as the kernel counts it.
-import { readdirSync, readFileSync } from 'node:fs';
+// The CPU time, memory and sockets of processes, as the kernel counts them.
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
 /** USER_HZ is 100 on every Linux. */
 const ticksPerSecond = 100;
@@ -31,6 +31,19 @@ export function threadSecondsOf(pid) {
       if (thrown.code !== 'ENOENT' && thrown.code !== 'ESRCH') throw thrown;
     }
   return threads;
+}
+
+/** The open sockets of every kind, also those that listen. */
+export function socketsOf(pid) {
+  return readdirSync(`/proc/${pid}/fd`).filter((fd) => {
+    try {
+      return readlinkSync(`/proc/${pid}/fd/${fd}`).startsWith('socket:');
+    } catch (thrown) {
+      // It was closed since the listing.
+      if (thrown.code !== 'ENOENT') throw thrown;
+      return false;
+    }
+  }).length;
 }
 
 export const peakMegabytesOf = ({ pid }) =>

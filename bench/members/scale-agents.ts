@@ -20,7 +20,7 @@ export type Asked =
   | { readonly type: 'start'; readonly agents: readonly Planned[] }
   /** It takes the lead over, if the leader gives it. */
   | { readonly type: 'lead'; readonly name: string }
-  /** `about`: null asks only who leads, which costs next to nothing. */
+  /** `about` names a member whose state is wanted. Without it, a look costs next to nothing. */
   | { readonly type: 'look'; readonly about: string | null };
 
 export interface Sample {
@@ -28,6 +28,10 @@ export interface Sample {
   readonly leader: string | null;
   readonly acting: boolean;
   readonly members: number;
+  /** Its links in the mesh. */
+  readonly links: number;
+  /** How often it has called a member failed. */
+  readonly failures: number;
   /** How this agent sees the member it was asked about, if any. */
   readonly state: string | null;
 }
@@ -45,6 +49,7 @@ export type AgentMessage =
 
 const counters = globalThis as unknown as { gossipBytes?: number };
 const agents = new Map<string, Agent>();
+const failures = new Map<string, number>();
 let lagMs = 0;
 
 const say = (said: AgentMessage): void => void process.send?.(said);
@@ -59,26 +64,35 @@ async function start({ name, role, data, port, seed }: Planned): Promise<void> {
     logLevel: process.env.SCALE_LOG ?? 'silent',
     ...(seed === null ? { startCluster: true } : { peers: [seed] }),
   };
-  const agent = createAgent(loadConfig({ file: null, env: {}, flags }), {
+  const env = { BELLWETHER_INDEX_ENABLED: 'false' };
+  const agent = createAgent(loadConfig({ file: null, env, flags }), {
     onFatal: (error) => {
       process.stderr.write(`${name}: ${error.stack}\n`);
       process.exit(1);
     },
   });
   agents.set(name, agent);
+  agent.onEvent(({ type }) => {
+    if (type === 'member-failed') failures.set(name, (failures.get(name) ?? 0) + 1);
+  });
   await agent.start();
   say({ type: 'started', name });
 }
 
 async function look(name: string, agent: Agent, about: string | null): Promise<Sample> {
   const { leader, acting } = agent.leader();
-  const led = { name, leader: leader?.name ?? null, acting };
-  if (about === null) return { ...led, members: 0, state: null };
   // One that is still on its way in knows no members.
-  const page = agent.readiness().unmet.includes('joined') ? {} : await agent.status();
-  const { members = [] } = page as { members?: { name: string; state: string }[] };
-  const state = members.find((member) => member.name === about)?.state ?? null;
-  return { ...led, members: members.length, state };
+  const mesh = agent.mesh();
+  const member = about === null || mesh === null ? null : await agent.member(about);
+  return {
+    name,
+    leader: leader?.name ?? null,
+    acting,
+    members: mesh === null ? 0 : mesh.members + 1,
+    links: mesh?.links ?? 0,
+    failures: failures.get(name) ?? 0,
+    state: member?.state ?? null,
+  };
 }
 
 async function onAsked(asked: Asked): Promise<void> {

@@ -1,7 +1,8 @@
-// How a cluster grows: N = 5, 25 and 100 agents in at most four processes, the leader alone in one of
-// them. Bytes of gossip per node and second, processor time and memory of the leader and of the others,
-// and after kill -9 of the leader, three times, how long it takes until everybody follows the same new
-// one and calls the killed one failed. BENCH_SCALE=5,25 picks sizes.
+// How a cluster grows. BENCH_SCALE=5,25 picks the sizes, and --only one of the two parts:
+// - join: up to 25 agents start together, first ours and then those of release 0.4.0 (join-cost.mjs).
+// - sizes: 5, 25 and 100 agents share five processes, of which the leader and the first leecher each
+//   have one. It measures the join, the cost of resting, and after kill -9 of the leader how long it
+//   takes until all follow the same new one and call the killed one failed. --rounds gives the kills.
 import { fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, openSync, rmSync } from 'node:fs';
@@ -11,15 +12,21 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { until } from '../../src/cli/demo/wait.ts';
 import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
+import { programOfCommit, releasedCommits } from '../../test/upgrade/releases.ts';
+import { programOf } from '../harness/cluster.mjs';
+import { socketsOf } from '../harness/cpu-time.mjs';
 import { rounded, row } from '../harness/figures.mjs';
 import { freePorts } from '../peers/etcd.mjs';
+import { joinCost } from './join-cost.mjs';
 
 export const secondsUsual = 60;
-const processesMax = 4;
+const sharedProcesses = 3;
+/** A process for each of more agents would need too much memory. */
+const ownProcessesMax = 25;
+const peerRelease = '0.4.0';
 const settleMs = Number(process.env.SCALE_SETTLE_MS ?? 45_000);
 const startMsMax = 600_000;
 const agreeMsMax = 120_000;
-const killsEach = 3;
 const betweenKillsMs = 15_000;
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -71,12 +78,15 @@ function rolesOf(count) {
   );
 }
 
+const namesOf = (count) => rolesOf(count).map((role, i) => `${role}-${i + 1}`);
+
 async function plan(folder, count) {
   const [port] = await freePorts(1);
+  const names = namesOf(count);
   const agents = rolesOf(count).map((role, i) => ({
-    name: `${role}-${i + 1}`,
+    name: names[i],
     role,
-    data: join(folder, `${role}-${i + 1}`),
+    data: join(folder, names[i]),
     // Only the first is told to the others; whatever is free when they start does for the rest.
     port: i === 0 ? port : 0,
     mesh: `/ip4/127.0.0.1/tcp/${i === 0 ? port : 0}`,
@@ -151,6 +161,17 @@ async function measure(processes, seconds) {
 const looksOf = async (processes, about) =>
   (await Promise.all(processes.map((each) => each.look(about)))).flatMap((each) => each.looks);
 
+/** The first leecher is alone in the second process, whose channel to this one is a socket too. */
+async function linksOf(processes) {
+  const looks = await looksOf(processes, null);
+  const leechers = looks.filter(({ name }) => name.startsWith('leecher'));
+  return {
+    leecherSockets: socketsOf(processes[1].child.pid) - 1,
+    leecherLinks: Math.max(...leechers.map(({ links }) => links)),
+    falseFailures: looks.reduce((sum, { failures }) => sum + failures, 0),
+  };
+}
+
 /** After kill -9 of the leader, which is alone in the first process: when all follow another one. */
 async function killLeader([leading, ...left], name) {
   const killedMs = performance.now();
@@ -192,12 +213,14 @@ async function leadAgain(processes, first, count) {
   await wait(betweenKillsMs);
 }
 
-async function size(program, count, { seconds, say }) {
+async function size(program, count, { seconds, rounds, say }) {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-scale-'));
   const out = openSync(join(folder, 'agents.log'), 'a');
   const agents = await plan(folder, count);
-  const [first, ...rest] = agents;
-  const processes = Array.from({ length: processesMax }, () => startProcess(program, out));
+  const [first, ...others] = agents;
+  const leecher = others.find(({ role }) => role === 'leecher');
+  const rest = others.filter((agent) => agent !== leecher);
+  const processes = Array.from({ length: 2 + sharedProcesses }, () => startProcess(program, out));
   const started = () => processes.reduce((sum, each) => sum + each.started.size, 0);
   const waited = setInterval(() => say(`${started()} of ${count} have started`), 30_000);
   try {
@@ -208,37 +231,28 @@ async function size(program, count, { seconds, say }) {
       startMsMax,
       async () => processes[0].started.size || null,
     );
+    processes[1].start([leecher]);
     // Dealt round, so that voters sit in all of them.
-    for (const [i, each] of processes.slice(1).entries())
-      each.start(rest.filter((_, at) => at % (processesMax - 1) === i));
-    const all = () => Promise.all(processes.map((each) => each.look(first.name)));
-    await until(
-      `${count} agents to start`,
-      startMsMax,
-      async () => {
-        await all();
-        return started() === count ? true : null;
-      },
-      1000,
-    );
+    for (const [i, each] of processes.slice(2).entries())
+      each.start(rest.filter((_, at) => at % sharedProcesses === i));
     await until(
       'all to be members with one leader',
       startMsMax,
       async () => {
-        const looks = (await all()).flatMap((each) => each.looks);
-        const inside = looks.every(({ members }) => members === count);
+        const looks = await looksOf(processes, null);
+        const inside = started() === count && looks.every(({ members }) => members === count);
         return inside && agreed(looks) === first.name ? true : null;
       },
-      500,
+      1000,
     );
     const startMs = performance.now() - begunMs;
     clearInterval(waited);
     say(`${count} agents are in after ${rounded(startMs / 1000)} s`);
     await wait(settleMs);
-    const figures = await measure(processes, seconds);
+    const figures = { ...(await measure(processes, seconds)), ...(await linksOf(processes)) };
     say(`${count}: ${JSON.stringify(figures)}`);
     const kills = [];
-    for (let i = 0; i < killsEach; i += 1) {
+    for (let i = 0; i < rounds; i += 1) {
       if (i > 0) {
         processes[0] = startProcess(program, out);
         await leadAgain(processes, first, count);
@@ -257,13 +271,34 @@ async function size(program, count, { seconds, say }) {
   }
 }
 
-export async function run({ seconds, say }) {
-  const sizes = (process.env.BENCH_SCALE ?? '5,25,100').split(',').map(Number);
+async function compareJoins(count, say) {
+  const names = namesOf(count);
+  const released = programOfCommit(releasedCommits[peerRelease]);
+  const ours = await joinCost(programOf(), names);
+  say(`${count} processes: ${JSON.stringify(ours)}`);
+  const peer = await joinCost(released, names);
+  const line = (what, unit, figure) =>
+    row({
+      what: `${count} processes: ${what}`,
+      unit,
+      ours: ours[figure],
+      peer: peer[figure],
+      peerName: `release ${peerRelease}`,
+    });
+  return [
+    line('CPU time until all have joined', 's', 'cpuSeconds'),
+    line('all have joined after', 'ms', 'joinMs'),
+    line('false failures', 'events', 'falseFailures'),
+    line('most sockets of a resting leecher', 'sockets', 'sockets'),
+  ];
+}
+
+async function measureSizes(sizes, options) {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-scale-bundle-'));
   const found = [];
   try {
     const program = bundle(dir);
-    for (const count of sizes) found.push(await size(program, count, { seconds, say }));
+    for (const count of sizes) found.push(await size(program, count, options));
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
@@ -276,9 +311,12 @@ export async function run({ seconds, say }) {
       line('processor of each other', '% of a core', one.otherPercent, 2),
       line('memory of the leader, RSS', 'MB', one.leaderMB),
       line('memory of each other, RSS', 'MB', one.otherMB),
-      line('one new leader for all after kill -9, worst of 3', 'ms', one.followMs),
+      line('one new leader for all after kill -9, worst', 'ms', one.followMs),
       line('the killed one failed for all', 'ms', one.failedMs),
-      line('all in after', 'ms', one.startMs),
+      line('all have joined after', 'ms', one.startMs),
+      line('false failures before the first kill', 'events', one.falseFailures),
+      line('sockets of the first leecher at rest', 'sockets', one.leecherSockets),
+      line('most mesh links of a leecher at rest', 'links', one.leecherLinks),
     ];
   });
   const profileText = found.map(
@@ -286,5 +324,16 @@ export async function run({ seconds, say }) {
       `${count}: loop late by at most ${rounded(lagMs)} ms; all followed after ` +
       `${kills.map((kill) => rounded(kill.followMs)).join(', ')} ms`,
   );
-  return { rows, seconds, profileText: profileText.join('\n') };
+  return { rows, profileText: profileText.join('\n') };
+}
+
+export async function run(options) {
+  const { only, seconds, say } = options;
+  if (![undefined, 'join', 'sizes'].includes(only)) throw new Error('--only takes join or sizes');
+  const sizes = (process.env.BENCH_SCALE ?? '5,25,100').split(',').map(Number);
+  const joining = Math.min(ownProcessesMax, Math.max(...sizes));
+  const joins = only === 'sizes' ? [] : await compareJoins(joining, say);
+  const { rows, profileText } =
+    only === 'join' ? { rows: [], profileText: '' } : await measureSizes(sizes, options);
+  return { rows: [...joins, ...rows], seconds, profileText };
 }
