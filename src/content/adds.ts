@@ -52,13 +52,13 @@ export interface AddsDeps {
   readonly fetch: (cid: CidText) => void;
   readonly smallPins: SmallPins;
   readonly addedRoots: AddedRoots;
-  readonly host: Pick<ContentHost, 'connected' | 'push'>;
+  readonly host: Pick<ContentHost, 'push'>;
   readonly watch: StoreWatch;
   readonly signal: AbortSignal;
   /** Resolves when the store can take blocks. */
   readonly ready: () => Promise<void>;
-  /** Dials the members that are not connected. */
-  readonly connect: () => void;
+  /** Dials those of these members that are not connected. */
+  readonly connect: (hosts: CopyTo) => void;
   /** Loads the blocks of a pin from other nodes. */
   readonly loaderOf: (root: CID) => BlockLoader;
   readonly newGcLease: () => number;
@@ -137,7 +137,7 @@ export function createAdds(deps: AddsDeps): Adds {
   /** Stores the blocks of an add, and sends those that are new here to the other holders. */
   function putterOf(gcLease: number, copyTo: CopyTo): PutBlock {
     const add = -gcLease % 2 ** 32;
-    if (!copyTo.every(host.connected)) deps.connect();
+    deps.connect(copyTo);
     return async (cid, bytes) => {
       const key = blockKey(cid);
       const peers = copyTo.length === 0 || store.has(key) ? [] : copyTo;
@@ -170,7 +170,7 @@ export function createAdds(deps: AddsDeps): Adds {
     const { root } = imported;
     const cid = cidText(root);
     const key = blockKey(root);
-    if (!copyTo.every(host.connected)) deps.connect();
+    deps.connect(copyTo);
     if (!store.has(key))
       await Promise.all(copyTo.map((peer) => host.push(peer, smallFileAdd, root, bytes)));
     addedRoots.claim(cid);

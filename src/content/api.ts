@@ -133,7 +133,25 @@ export interface Provider {
   readonly addresses: readonly string[];
   /** Releases up to 0.2.0 do not say this, and speak only bitswap. */
   readonly tls?: boolean | undefined;
+  /** It holds no blocks, and is linked only while it reads. It has addresses only for `callers`. */
+  readonly onDemand?: boolean | undefined;
+  /** The hosts that it can't dial, and asks to dial it, by `callerIdOf`. Absent before 0.5. */
+  readonly callers?: readonly string[] | undefined;
 }
+
+/** What the content thread asks its agent about the other members. */
+export interface MemberFacts {
+  /** The content hosts to which the catalog allocates this pin; none if it is no pin. */
+  holdersOf(cid: CidText): Promise<readonly string[]>;
+  /** Whether the failure detector takes the member with this content host to be alive. */
+  isRunning(host: string): Promise<boolean>;
+}
+
+/** For an engine outside an agent. */
+export const noMemberFacts: MemberFacts = {
+  holdersOf: async () => [],
+  isRunning: async () => false,
+};
 
 export interface SendSettings {
   /** null: no limit. */

@@ -4,12 +4,20 @@
  * same service in their own thread.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { mostUseful } from '../system/own-addresses.ts';
 import { onlyNetworkKey } from '../wire/network-key.ts';
 import { createAdds } from './adds.ts';
-import { type BlockCount, type PinStatus, type Provider, pinPageMax } from './api.ts';
+import {
+  type BlockCount,
+  type MemberFacts,
+  noMemberFacts,
+  type PinStatus,
+  type Provider,
+  pinPageMax,
+} from './api.ts';
 import { type BackendDeps, openBackend } from './backend.ts';
 import { readBlockBatch } from './block-batch.ts';
 import { withoutOwnAddresses } from './foreign-addresses.ts';
@@ -57,13 +65,15 @@ const backoffMsMaxDefault = 300_000;
 const addressesMax = 16;
 /** The machine may get its address after the agent starts, and it may change at any time. */
 const addressCheckMs: Ms = 5000;
+const gatherMs: Ms = 50;
 const storeCheckMs: Ms = 1000;
 
 export interface ServiceDeps extends BackendDeps {
   readonly onRefused: (refused: RefusedPeer) => void;
   /** Reports how many block files a new or outdated table did not list. */
   readonly onFound: (blocks: number) => void;
-  /** Reports that this host's addresses changed. */
+  readonly members?: MemberFacts;
+  /** Reports that this host's record changed. */
   readonly onMoved: (provider: Provider) => void;
 }
 
@@ -141,7 +151,16 @@ export async function openContentService(
       networkKeys: () => keys,
     },
   );
-  const exchange = createBlockExchange({ host, monoMs, random: Math.random });
+  let { onDemand = false } = options;
+  const exchange = createBlockExchange({
+    host,
+    members: deps.members ?? noMemberFacts,
+    isOnDemand: () => onDemand,
+    monoMs,
+    random: Math.random,
+    // A failed round of dials changes many callers, and one record has them all.
+    onCallers: () => void setTimeout(publish, gatherMs).unref(),
+  });
   const { forPins, forReads } = backend.exchanges(exchange, host.requests);
   const onAbandoned = (): void => onBackend({ type: 'content-abandoned' });
   const pushed = createPushedBlocks({ store, verifiedBlocks, monoMs, newGcLease, onAbandoned });
@@ -185,19 +204,27 @@ export async function openContentService(
   const convertLists = (): void => void conversion.run().catch(() => undefined);
   convertLists();
 
-  const provider = (): Provider => ({
-    peerId: host.peerId,
-    addresses: mostUseful(host.addresses(), addressesMax),
-    tls: true,
-  });
+  function provider(): Provider {
+    const callers = exchange.callers();
+    // Release 0.4 would keep a link to every host that has addresses.
+    const isHidden = onDemand && callers.length === 0;
+    const addresses = isHidden ? [] : mostUseful(host.addresses(), addressesMax);
+    return { peerId: host.peerId, addresses, tls: true, ...(onDemand && { onDemand }), callers };
+  }
+
   let current = provider();
+
+  function publish(): void {
+    const last = current;
+    current = provider();
+    if (!isDeepStrictEqual(current, last)) deps.onMoved(current);
+  }
+
   const addressTimer = setInterval(() => {
     convertLists();
     // If the store fails, the next daily collection finds the blocks.
     pushed.expire().catch(() => undefined);
-    const last = current;
-    current = provider();
-    if (current.addresses.join() !== last.addresses.join()) deps.onMoved(current);
+    publish();
   }, addressCheckMs);
   const findUnrepaired = createUnrepaired({ table, store, verifiedBlocks, places });
   let unrepaired: string | null = null;
@@ -322,6 +349,10 @@ export async function openContentService(
       const providers = withoutOwnAddresses(all, [...options.listen, ...host.addresses()]);
       host.setMembers(providers);
       if (exchange.setProviders(providers)) runner.hurry();
+    },
+    setOnDemand: (is) => {
+      onDemand = is;
+      publish();
     },
     setSendLimit: host.limit.set,
     takeSendTurn: host.limit.turnsFor,

@@ -87,11 +87,12 @@ export interface ReadOptions {
   readonly allocate?: Allocate;
 }
 
-/** Loads the blocks of one read, from here or from a provider. */
+/** Loads the blocks of one read, from here or from a provider. `root` may be a part of `pin`. */
 export function createLoader(
   { store, verifiedBlocks, exchange, waiting }: ReadDeps,
   root: CID,
   options: ReadOptions,
+  pin: CID = root,
 ): BlockLoader {
   const nodes = new Map<BlockKey, Uint8Array>();
   const pace = createPace(options.signal);
@@ -105,7 +106,7 @@ export function createLoader(
     waiting.add(moved);
     try {
       const first = store.has(blockKey(root)) ? cid : root;
-      session ??= exchange.lookup(first, signal);
+      session ??= exchange.lookup(first, signal, pin);
       const how = { bytesHint, isRead: true, signal };
       const bytes = await exchange.fetch(await session, cid, how);
       for (const notify of waiting) notify();
@@ -145,7 +146,8 @@ export async function readBlock(
   options: ReadOptions,
 ): Promise<Uint8Array> {
   const cid = parseCid(where.cid, 'cid');
-  if (where.root !== null) return createLoader(deps, cid, options)(cid);
+  if (where.root !== null)
+    return createLoader(deps, cid, options, wantedCid(where.root) ?? cid)(cid);
   const key = blockKey(cid);
   // A root here that the cluster does not pin is about to be unpinned.
   const isInner = deps.table.refers(key) && deps.table.find(cidText(cid)) === null;
@@ -169,7 +171,10 @@ export function readSortedPage(
     const source: NodeSource =
       folder.root === null
         ? { load: loadPinned }
-        : { load: createLoader(deps, top, how), peek: (keys) => peekRows(deps.local, keys) };
+        : {
+            load: createLoader(deps, top, how, wantedCid(folder.root) ?? top),
+            peek: (keys) => peekRows(deps.local, keys),
+          };
     return deps.sortedFolders.page(top, order, source, signal).catch((thrown: unknown) => {
       throw readError(thrown, folder.cid);
     });

@@ -34,6 +34,7 @@ export interface ByteStreams {
 export interface ContentService extends PlainOperations, ByteStreams, Adds {
   provider(): Provider;
   setProviders(providers: readonly Provider[]): void;
+  setOnDemand(is: boolean): void;
   setSendLimit(settings: SendSettings): void;
   /** Applies to new connections. */
   setNetworkKeys(keys: NetworkKeys): void;

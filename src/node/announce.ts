@@ -37,7 +37,11 @@ export function announce(
     zone,
     addresses: mostUseful(node.mesh.addresses(), 16),
     statusUrl,
-    content: provider && { ...provider, addresses: [...provider.addresses] },
+    content: provider && {
+      ...provider,
+      addresses: [...provider.addresses],
+      callers: [...(provider.callers ?? [])],
+    },
     version,
     ...(fallback !== null && { fallback }),
     release: ownRelease,

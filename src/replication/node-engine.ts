@@ -1,9 +1,11 @@
 /** Creates this node's content engine from its configuration, and links it to its kubo. */
 
 import type { CidText, Ms } from '../base/brand.ts';
-import type { ContentEngine } from '../content/api.ts';
+import type { ContentEngine, MemberFacts } from '../content/api.ts';
 import type { KuboOptions } from '../content/stores/kubo/kubo-link.ts';
+import type { EmbeddedOptions } from '../content/stores/options.ts';
 import { createEmbeddedEngine, type EngineDeps } from '../content/thread/embedded-engine.ts';
+import { createRestingEngine } from '../content/thread/resting-engine.ts';
 import { recover } from '../daemons/cluster/rest.ts';
 import { withClient } from '../daemons/daemon-client.ts';
 import { pinNamePrefix } from '../daemons/kubo/agent-pins.ts';
@@ -19,7 +21,7 @@ import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import type { ReplicationDeps } from './deps.ts';
 import { createKuboWatch, kuboStarting } from './kubo-watch.ts';
 
-const formatCheckMs = 2000;
+const settingsCheckMs = 2000;
 
 /**
  * The announced mesh addresses with the content port. A random port can't be forwarded, so none.
@@ -63,7 +65,11 @@ export interface NodeEngineDeps
     ReplicationDeps,
     'config' | 'daemons' | 'folder' | 'event' | 'onKubo' | 'onFailure' | 'features'
   > {
-  readonly node: Pick<ReplicationDeps['node'], 'networkKeys' | 'member' | 'directory'>;
+  readonly node: Pick<
+    ReplicationDeps['node'],
+    'networkKeys' | 'member' | 'directory' | 'certificate'
+  >;
+  readonly members: MemberFacts;
 }
 
 export function createNodeEngine(
@@ -81,8 +87,22 @@ export function createNodeEngine(
     link: kuboStarting,
   });
   const recoverPin = createPeerRecovery(deps.daemons);
+  const options: EmbeddedOptions = {
+    dir: folder.contentDir,
+    listen: listenOf(config, config.content.port),
+    announce: announceOf(config),
+    networkKey: node.networkKeys.keys(),
+    reserveBytes,
+    // Deletions come through the log. Without space for a snapshot, none would ever apply again.
+    roomFor: { dir: folder.catalogDir, ...databaseRoom },
+    storeBytesMax,
+    gateways,
+    format: 2,
+    kubo: hasKubo ? kuboOptions() : undefined,
+  };
   const thread = createEmbeddedEngine(
     {
+      members: deps.members,
       report: (reported) => {
         report(reported);
         if (reported.type === 'content-pin-lost' && name === 'ipfs-cluster')
@@ -91,37 +111,30 @@ export function createNodeEngine(
           );
       },
     },
-    {
-      dir: folder.contentDir,
-      listen: listenOf(config, config.content.port),
-      announce: announceOf(config),
-      networkKey: node.networkKeys.keys(),
-      reserveBytes,
-      // Deletions come through the log. Without space for a snapshot, none would ever apply again.
-      roomFor: { dir: folder.catalogDir, ...databaseRoom },
-      storeBytesMax,
-      gateways,
-      format: 2,
-      kubo: hasKubo ? kuboOptions() : undefined,
-    },
+    options,
   );
   node.networkKeys.onChange(thread.setNetworkKeys);
-  const format = createReconcileLoop({
-    periodMs: formatCheckMs,
+  const isLeecher = (): boolean => node.certificate().role === 'leecher';
+  // The members fetch from a leecher's kubo, so they need their links to it.
+  const resting = isLeecher() && !hasKubo ? createRestingEngine(thread, report, options) : null;
+  const own = resting ?? thread;
+  const settings = createReconcileLoop({
+    periodMs: settingsCheckMs,
     run: async () => {
       if (await deps.features.has('block-links')) thread.setFormat(4);
       else thread.setFormat((await deps.features.has('block-rows')) ? 3 : 2);
+      if (!isLeecher()) await resting?.promote();
     },
-    onFailure: (error) => deps.onFailure("the store's format was not chosen", error),
+    onFailure: (error) => deps.onFailure("the store's settings were not applied", error),
   });
   const engine: ContentEngine = {
-    ...thread,
+    ...own,
     start: () => {
-      node.directory.onChange(format.trigger);
-      format.start();
-      return thread.start();
+      node.directory.onChange(settings.trigger);
+      settings.start();
+      return own.start();
     },
-    stop: async () => void (await Promise.all([format.stop(), thread.stop()])),
+    stop: async () => void (await Promise.all([settings.stop(), own.stop()])),
   };
   if (!hasKubo) return engine;
 

@@ -6,7 +6,7 @@
 
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
-import type { ContentEngine, Span } from '../content/api.ts';
+import type { ContentEngine, MemberFacts, Span } from '../content/api.ts';
 import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
 import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
@@ -73,7 +73,18 @@ export function createReplication(deps: ReplicationDeps): Replication {
   const { propose } = replica.proposer;
   const query = createCachedQuery(node.stores.catalog);
   const conditions = createStoreConditions(directory);
-  const engine = withFetchSpans(createNodeEngine({ ...deps, onKubo }, onEngine));
+  const hostsOf = (members: readonly PeerId[]): string[] =>
+    directory.providers((peer) => members.includes(peer)).map(({ peerId }) => peerId);
+  const members: MemberFacts = {
+    // Uncached, or reads would displace the answers that the loops keep.
+    holdersOf: async (cid) =>
+      hostsOf((await node.stores.catalog.query('pins.get', { cid })).value?.allocation.peers ?? []),
+    isRunning: async (host) =>
+      directory
+        .providers((peer) => deps.health.of(peer).state === 'alive')
+        .some(({ peerId }) => peerId === host),
+  };
+  const engine = withFetchSpans(createNodeEngine({ ...deps, members, onKubo }, onEngine));
   const sendLimit = createNodeSendLimit(deps, engine);
   const tasks = createTasks(wallMs);
   const leaderSummary = createLeaderSummary(
@@ -120,10 +131,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
   });
   const rules = createRules(deps, query);
   const upkeep = createUpkeep(node, { engine, holder });
-  const hostsOf = (members: readonly PeerId[]): string[] =>
-    directory.providers((peer) => members.includes(peer)).map(({ peerId }) => peerId);
   const relay = createUploadRelay(deps, {
     engine,
+    takeSendTurn: sendLimit.turn,
     hostsOf,
     members: rules.members,
     holdersOf: async ({ name, cid }) => {

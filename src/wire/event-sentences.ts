@@ -276,7 +276,7 @@ export const sentences: { readonly [Type in keyof EventData]: Sentence<EventData
     ({ self, blocks }) => `${self} rebuilt its table of blocks from ${plural(blocks, 'file')}`,
   ),
   'content-restarted': good(({ self }) => `The content store of ${self} runs again`),
-  'content-moved': plain(({ self }) => `The content port of ${self} has a new address`),
+  'content-moved': plain(({ self }) => `The content port of ${self} is reached in a new way`),
   'content-not-announced': warn(
     ({ self }) => `Other members may not reach the content port of ${self}`,
     ({ detail, remedy }) => [detail, remedy],

@@ -14,6 +14,11 @@ import { roles } from './member.ts';
 
 const address = z.string().min(1).max(256);
 
+export const callersMax = 128;
+const callerIdCharacters = 10;
+/** The end of a content host's id. Whole ids of all callers would not fit into a record. */
+export const callerIdOf = (host: string): string => host.slice(-callerIdCharacters);
+
 /** A member's identity and addresses. These are hints and grant no rights. */
 export const memberGossipSchema = z.looseObject({
   type: z.literal('member'),
@@ -23,7 +28,13 @@ export const memberGossipSchema = z.looseObject({
   statusUrl: z.string().max(512).nullable(),
   /** Where the node's content host listens; null while it has none. */
   content: z
-    .looseObject({ peerId, addresses: z.array(address).max(16), tls: z.boolean().optional() })
+    .looseObject({
+      peerId,
+      addresses: z.array(address).max(16),
+      tls: z.boolean().optional(),
+      onDemand: z.boolean().optional(),
+      callers: z.array(z.string().max(callerIdCharacters)).max(callersMax).optional(),
+    })
     .nullable(),
   /** The publisher's certificate, by which nodes without a link to it accept its records. */
   certificate: z.string().min(1).max(statementCharactersMax).optional(),

@@ -44,7 +44,13 @@ export interface Page {
     failureTolerance: number;
     learners: { name: string }[];
   };
-  readonly members: { name: string; role: string; state: string; peerId: string }[];
+  readonly members: {
+    name: string;
+    role: string;
+    state: string;
+    peerId: string;
+    capabilities: string[];
+  }[];
   readonly log: {
     readonly firstIndex: number;
     readonly lastIndex: number;

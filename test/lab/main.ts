@@ -5,8 +5,9 @@
 import { farAdd } from './far-add.ts';
 import { behindNat, sendLimit } from './home.ts';
 import { largeWrite } from './large-write.ts';
+import { leecherReads } from './leecher-reads.ts';
 
-const scenarios = { largeWrite, behindNat, sendLimit, farAdd };
+const scenarios = { largeWrite, leecherReads, behindNat, sendLimit, farAdd };
 export type Scenarios = typeof scenarios;
 
 const [name, argument = 'null'] = process.argv.slice(2);

@@ -4,8 +4,7 @@
  * into a new folder.
  */
 
-import { mkdirSync, readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync } from 'node:fs';
 import { present } from '../../base/assert.ts';
 import { freeBytesOfSync } from '../../system/disk-space.ts';
 import { type CarStats, readCar } from '../formats/car-file.ts';
@@ -13,6 +12,7 @@ import { type BlockKey, parseCid } from '../formats/cid-text.ts';
 import { createBlockLinks } from '../stores/block-links.ts';
 import { createBlockStore } from '../stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../stores/content-db.ts';
+import { reserveOf } from '../stores/disk-quota.ts';
 import { type BlockFiles, blockFoldersOf } from '../stores/embedded/block-files.ts';
 import { type LocalStore, openLocalStore } from '../stores/embedded/local-store.ts';
 import { createGeneration } from '../stores/generation.ts';
@@ -23,26 +23,9 @@ import { traceAndRecord } from './dag-trace.ts';
 import { createPinTable } from './pin-table.ts';
 import { createVerifiedBlocks } from './verified-blocks.ts';
 
-const reserveBytesDefault = 256 * 1024 * 1024;
-
 export interface StorageDeps {
   /** Free bytes of the disk that holds `dir`; tests hand in a small disk. */
   readonly diskFree?: (dir: string) => number;
-}
-
-function largestDatabase(dir: string): number {
-  const names = readdirSync(dir).filter((name) => name.endsWith('.sqlite'));
-  // A database that is being replaced may disappear at any moment.
-  const sizes = names.map((name) => statSync(join(dir, name), { throwIfNoEntry: false })?.size);
-  return Math.max(0, ...sizes.map((size) => size ?? 0));
-}
-
-/** Bytes of the disk that content leaves free now. */
-export function reserveOf(options: Pick<EmbeddedOptions, 'reserveBytes' | 'roomFor'>): number {
-  const { reserveBytes = reserveBytesDefault, roomFor } = options;
-  if (roomFor === undefined) return reserveBytes;
-  const { dir, leastBytes, times } = roomFor;
-  return Math.max(reserveBytes, leastBytes + times * largestDatabase(dir));
 }
 
 interface Opened {

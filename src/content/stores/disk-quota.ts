@@ -3,9 +3,28 @@
  * the operator's limit. Free space is read a few times a second, and writes since the last reading
  * are subtracted.
  */
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
+import type { EmbeddedOptions } from './options.ts';
 
 const recheckMs = 250;
+const reserveBytesDefault = 256 * 1024 * 1024;
+
+function largestDatabase(dir: string): number {
+  const names = readdirSync(dir).filter((name) => name.endsWith('.sqlite'));
+  // A database that is being replaced may disappear at any moment.
+  const sizes = names.map((name) => statSync(join(dir, name), { throwIfNoEntry: false })?.size);
+  return Math.max(0, ...sizes.map((size) => size ?? 0));
+}
+
+/** Bytes of the disk that content leaves free now. */
+export function reserveOf(options: Pick<EmbeddedOptions, 'reserveBytes' | 'roomFor'>): number {
+  const { reserveBytes = reserveBytesDefault, roomFor } = options;
+  if (roomFor === undefined) return reserveBytes;
+  const { dir, leastBytes, times } = roomFor;
+  return Math.max(reserveBytes, leastBytes + times * largestDatabase(dir));
+}
 
 export interface DiskQuotaOptions {
   /** Bytes of the disk that must stay free. Called with each reading of free space. */

@@ -22,6 +22,8 @@ export interface EmbeddedOptions {
   readonly listen: readonly string[];
   /** Multiaddrs to announce; empty: the listen addresses. */
   readonly announce?: readonly string[];
+  /** See `Provider.onDemand`. @default false */
+  readonly onDemand?: boolean;
   /** Swarm key file's text, or its 64 hex digits; or several of them. */
   readonly networkKey: string | NetworkKeys;
   /** Bytes of the disk that content leaves free. @default 256 MiB */

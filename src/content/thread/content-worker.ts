@@ -18,9 +18,10 @@ import {
   serializeError,
 } from '../../system/call-protocol.ts';
 import { type CallContext, createCallServer } from '../../system/call-server.ts';
+import { createCaller } from '../../system/caller.ts';
 import { type Allocate, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
 import { limitOldGeneration } from '../../system/old-generation.ts';
-import type { AddEntry, PinStatus } from '../api.ts';
+import type { AddEntry, MemberFacts, PinStatus } from '../api.ts';
 import { openContentService } from '../content-service.ts';
 import type { ReadOptions } from '../reads.ts';
 import type { ContentService } from '../service-api.ts';
@@ -34,6 +35,7 @@ const port = present(parentPort, 'the port to the main thread');
 const pinEventMs = 20;
 const refusalEventMs = 500;
 const progressMsMin = 100;
+const questionsMax = 10_000;
 /** Lower priority than the main thread, so hashing yields to heartbeats on a busy machine. */
 const niceness = 5;
 
@@ -49,6 +51,13 @@ function beNicer(): void {
 beNicer();
 
 const post = (message: FromWorker): void => port.postMessage(message);
+
+const agent = createCaller<MemberFacts>({
+  name: 'the main thread',
+  send: (requests) => post({ type: 'questions', requests }),
+  batches: true,
+  pendingMax: questionsMax,
+});
 
 const stopping = new AbortController();
 setMaxListeners(0, stopping.signal);
@@ -190,6 +199,7 @@ function handlersOf(service: ContentService): Operations & ThisType<CallContext>
       return block;
     },
     reuse: spares.put,
+    answers: agent.receive,
     peek: (where, timeoutMs) => service.peek(where, { timeoutMs, signal: stopping.signal }),
     sortedPage: (folder, order, timeoutMs) =>
       service.sortedPage(folder, order, { timeoutMs, signal: stopping.signal }),
@@ -222,6 +232,10 @@ async function run(): Promise<void> {
         onFound: (blocks) => post({ type: 'content-found', blocks }),
         onDamage: (damage) => post({ type: 'content-damage', damage }),
         onBackend: post,
+        members: {
+          holdersOf: (cid) => agent.call('holdersOf', cid),
+          isRunning: (host) => agent.call('isRunning', host),
+        },
         onMoved: (provider) => post({ type: 'content-moved', provider }),
       },
       workerData as EmbeddedOptions,

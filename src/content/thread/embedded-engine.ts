@@ -14,6 +14,7 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { workerFile } from '../../base/worker-file.ts';
 import { deserializeError } from '../../system/call-protocol.ts';
+import { createCallServer } from '../../system/call-server.ts';
 import { type Caller, createCaller } from '../../system/caller.ts';
 import { setHeapFlag } from '../../system/heap-flags.ts';
 import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
@@ -21,12 +22,14 @@ import type {
   AddEntry,
   ContentEngine,
   Listing,
+  MemberFacts,
   PinStatus,
   Provider,
   SendSettings,
   StoredItem,
   StoreSignal,
 } from '../api.ts';
+import { noMemberFacts } from '../api.ts';
 import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import type { ByteStreams } from '../service-api.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
@@ -76,11 +79,20 @@ export type EngineEvent = ReportedEvent | StoreSignal;
 
 export interface EngineDeps {
   readonly report: (event: EngineEvent) => void;
+  readonly members?: MemberFacts;
   /** Creates the content thread. Tests supply one that they can terminate. */
   readonly spawn?: (options: EmbeddedOptions) => Worker;
 }
 
+export interface EmbeddedEngine extends Required<ContentEngine> {
+  setKubo(link: KuboLink): void;
+  setFormat(format: StoreFormat): void;
+  setOnDemand(is: boolean): void;
+}
+
 type Opened = Pick<PromiseWithResolvers<Provider>, 'resolve' | 'reject'>;
+
+type Answer = ReturnType<typeof createCallServer>;
 
 async function* bytesFrom(port: MessagePort): AsyncGenerator<Uint8Array> {
   const reader = createPartReader(port);
@@ -123,10 +135,7 @@ export function spawnContentWorker(options: EmbeddedOptions): Worker {
   return worker;
 }
 
-export function createEmbeddedEngine(
-  deps: EngineDeps,
-  options: EmbeddedOptions,
-): ContentEngine & { setKubo(link: KuboLink): void; setFormat(format: StoreFormat): void } {
+export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions): EmbeddedEngine {
   const listeners = new Set<(status: PinStatus) => void>();
   const deathsMs: Ms[] = [];
   const inSlot = createStreamSlots(streamedAddsMax);
@@ -137,7 +146,7 @@ export function createEmbeddedEngine(
   let provider: Provider | null = null;
   let providers: readonly Provider[] = [];
   let sendLimit: SendSettings = { bytesPerSecond: null, hosts: [] };
-  let { networkKey, kubo, format = 4 } = options;
+  let { networkKey, kubo, format = 4, onDemand = false } = options;
   let sentFormat: StoreFormat | null = null;
   let turn: Promise<void> | null = null;
   let stopping = false;
@@ -165,8 +174,10 @@ export function createEmbeddedEngine(
     return turn;
   }
 
-  function onMessage(message: FromWorker, opened: Opened): void {
-    if (message.type === 'pins') {
+  function onMessage(message: FromWorker, opened: Opened, answer: Answer): void {
+    if (message.type === 'questions') {
+      answer(message.requests);
+    } else if (message.type === 'pins') {
       for (const status of message.statuses) for (const listener of listeners) listener(status);
     } else if (message.type === 'ready') {
       opened.resolve(message.provider);
@@ -216,7 +227,7 @@ export function createEmbeddedEngine(
     };
     let made: ReturnType<typeof spawnContentWorker>;
     try {
-      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo, format });
+      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo, format, onDemand });
     } catch (thrown) {
       // The system cannot create a thread now.
       dead(errorText(thrown));
@@ -224,7 +235,6 @@ export function createEmbeddedEngine(
     }
     provider = await new Promise<Provider>((resolve, reject) => {
       const opened = { resolve, reject };
-      made.on('message', (message: FromWorker) => onMessage(message, opened));
       made.on('error', (error) => {
         reject(
           new AgentError('unavailable', `the content thread can't start: ${errorText(error)}`),
@@ -236,14 +246,22 @@ export function createEmbeddedEngine(
         dead(`exit code ${code}`);
       });
       worker = made;
-      caller = createCaller({
+      const own = createCaller<Operations>({
         name: 'the content thread',
         send: (requests, transfer) => made.postMessage(requests, transfer),
         batches: true,
         pendingMax: Infinity,
       });
+      caller = own;
+      const answer = createCallServer(deps.members ?? noMemberFacts, {
+        // A thread that has ended waits for no answer.
+        send: (replies) => void own.call('answers', replies).catch(() => undefined),
+        batches: true,
+      });
+      made.on('message', (message: FromWorker) => onMessage(message, opened, answer));
     });
     sendFormat();
+    if (onDemand !== (provider.onDemand === true)) await call('setOnDemand', [onDemand]);
     if (kubo !== undefined) await call('setKubo', [kubo.link]);
     if (sendLimit.bytesPerSecond !== null) await call('setSendLimit', [sendLimit]);
     if (providers.length > 0) await call('setProviders', [providers]);
@@ -365,6 +383,12 @@ export function createEmbeddedEngine(
     setFormat: (next) => {
       format = next;
       if (format !== sentFormat) sendFormat();
+    },
+    setOnDemand: (is) => {
+      if (is === onDemand) return;
+      onDemand = is;
+      // A thread that is not up gets it when it is.
+      call('setOnDemand', [is]).catch(() => undefined);
     },
     start: () => {
       ready ??= open();

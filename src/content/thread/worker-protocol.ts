@@ -6,7 +6,7 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
-import type { Reply, SerializedError } from '../../system/call-protocol.ts';
+import type { Reply, Request, SerializedError } from '../../system/call-protocol.ts';
 import type {
   BackendEvent,
   BlockPlace,
@@ -49,6 +49,8 @@ export interface StreamOperations extends PortReads {
   block(where: BlockPlace, timeoutMs: Ms): Promise<Uint8Array>;
   /** Takes such a buffer back. */
   reuse(buffer: ArrayBuffer): void;
+  /** Takes the replies to the thread's `questions`. */
+  answers(replies: readonly Reply[]): void;
   peek(where: { cid: CidText; path: string }, timeoutMs: Ms): Promise<PeekedFile | null>;
   sortedPage(folder: BlockPlace, order: FolderOrder, timeoutMs: Ms): Promise<SortedPage>;
 }
@@ -64,7 +66,7 @@ export type ThreadEvent =
   | { readonly type: 'content-damage'; readonly damage: Damage }
   /** The block table was lost or outdated, and this many block files were re-indexed. */
   | { readonly type: 'content-found'; readonly blocks: number }
-  /** Its addresses changed. */
+  /** Its record changed. */
   | { readonly type: 'content-moved'; readonly provider: Provider };
 
 export type FromWorker =
@@ -72,4 +74,6 @@ export type FromWorker =
   | { readonly type: 'ready'; readonly provider: Provider }
   | { readonly type: 'refused'; readonly error: SerializedError }
   | { readonly type: 'replies'; readonly replies: readonly Reply[] }
+  /** Calls of `MemberFacts`. */
+  | { readonly type: 'questions'; readonly requests: readonly Request[] }
   | { readonly type: 'pins'; readonly statuses: readonly PinStatus[] };

@@ -1,7 +1,8 @@
 /**
- * Fetches blocks from members. A lookup asks all providers for a root. A fetch then asks one
+ * Fetches blocks from members. A lookup finds the providers of a root. A fetch then asks one
  * provider at a time, preferring the least loaded, and moves on if that provider lacks the block,
- * disconnects, stops responding or keeps sending what was not asked for.
+ * disconnects, stops responding or keeps sending what was not asked for. When it has tried all
+ * connected providers, it dials the others.
  *
  * Wants go out in batches within a byte window per provider. The window shrinks on a slow link,
  * because a new want waits behind all outstanding ones. Every want ends with a block, `unavailable`
@@ -12,11 +13,16 @@
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { Provider } from '../api.ts';
+import type { MemberFacts, Provider } from '../api.ts';
 import { type BlockKey, blockKey, cidText, impliedBytes, rawCode } from '../formats/cid-text.ts';
 import type { ContentHost } from './content-host.ts';
 import { createLookups, type FetchSession, type Lookups } from './lookups.ts';
-import { createProviderLinks, type ProviderLinks } from './provider-links.ts';
+import {
+  createProviderLinks,
+  keepLinkedMs,
+  type LinkDeps,
+  type ProviderLinks,
+} from './provider-links.ts';
 import type { HostHandlers } from './transport.ts';
 import { type Waiters, waitAmong } from './waiters.ts';
 import { createWantOutbox, type WantOutbox } from './want-outbox.ts';
@@ -38,7 +44,6 @@ const silentMsMax: Ms = 15_000;
 const unansweredMsMax: Ms = 100_000;
 const unwantedBytesMax = 4 * windowBytesMax;
 const tickMs: Ms = 250;
-const keepLinkedMs: Ms = 10_000;
 
 export interface FetchOptions {
   /** The block's size according to its parent. */
@@ -52,12 +57,15 @@ export interface FetchOptions {
 
 export interface BlockExchange {
   setProviders(providers: readonly Provider[]): boolean;
-  /** Finds providers of a root; throws `unavailable` when none that can be reached has it. */
-  lookup(cid: CID, signal: AbortSignal): Promise<FetchSession>;
+  /**
+   * Finds providers of a root; throws `unavailable` when none that can be reached has it. `pin` is
+   * the root of the pin, if `cid` is only a part of it.
+   */
+  lookup(cid: CID, signal: AbortSignal, pin?: CID): Promise<FetchSession>;
   /** A verified block. */
   fetch(session: FetchSession, cid: CID, options: FetchOptions): Promise<Uint8Array>;
-  /** Dials the providers that are not connected. */
-  connect(): void;
+  /** Dials those of these providers that are not connected. */
+  connect(providers: readonly string[]): void;
   readonly handlers: HostHandlers;
   stop(): void;
 }
@@ -75,6 +83,8 @@ interface BlockWant {
   readonly onQueued: FetchOptions['onQueued'];
   peer: string | null;
   askedMs: Ms;
+  /** Whether all providers were dialled for it. */
+  hasDialled: boolean;
 }
 
 interface PeerState {
@@ -88,21 +98,22 @@ interface PeerState {
   draining: boolean;
 }
 
-export interface ExchangeDeps {
+export interface ExchangeDeps extends Omit<LinkDeps, 'onSettled'> {
   readonly host: ContentHost;
-  readonly monoMs: () => Ms;
-  readonly random: () => number;
+  readonly members: MemberFacts;
 }
 
-export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
-  const { host, monoMs } = deps;
+export function createBlockExchange(
+  deps: ExchangeDeps,
+): BlockExchange & Pick<ProviderLinks, 'callers'> {
+  const { host, members, monoMs } = deps;
   const wants = new Map<BlockKey, BlockWant>();
   const waiting = createWantQueue<BlockWant>();
   const peers = new Map<string, PeerState>();
   const links: ProviderLinks = createProviderLinks({ ...deps, onSettled: settled });
   const outbox: WantOutbox = createWantOutbox({ host, onFailed: dropPeer });
   const isFetching = (peer: string, key: BlockKey): boolean => wants.get(key)?.peer === peer;
-  const lookups: Lookups = createLookups({ monoMs, links, outbox, isFetching });
+  const lookups: Lookups = createLookups({ monoMs, members, links, outbox, isFetching });
   /**
    * The expected size of a single block. It follows a larger block at once, a smaller one slowly.
    */
@@ -195,17 +206,23 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
     return best;
   }
 
+  /** No connected provider is left to ask for this block. */
+  function dialOrFail(want: BlockWant): void {
+    if (!want.hasDialled) links.connect();
+    want.hasDialled = true;
+    if (links.isDialing()) return;
+    const text = `no provider has block ${cidText(want.cid)}: ${links.describe()}`;
+    fail(want, new AgentError('unavailable', text));
+  }
+
   function pump(): void {
     if (waiting.isEmpty()) return;
     const connected = links.connected();
     for (const want of waiting.interleaved()) {
       const peer = choose(want, connected);
       if (peer === null) continue;
-      if (peer !== 'none') assign(want, peer);
-      else if (!links.isDialing()) {
-        const text = `no provider has block ${cidText(want.cid)}: ${links.describe()}`;
-        fail(want, new AgentError('unavailable', text));
-      }
+      if (peer === 'none') dialOrFail(want);
+      else assign(want, peer);
     }
   }
 
@@ -254,6 +271,8 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       expectAnswer(stateOf(from));
       hasReceived = true;
       if (want.isSingle) singleBytes = Math.max(bytes.length, singleBytesMin, singleBytes * 0.9);
+      // The holders that the lookup found may have only a part of the DAG.
+      if (want.session.peers.size > 0) want.session.peers.add(from);
       if (want.peer === from) resizeWindow(stateOf(from), want);
       finish(want);
       for (const waiter of want.waiters) waiter.resolve(bytes);
@@ -287,7 +306,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       }
       lookups.drop(peer);
     },
-    onSilent: links.connect,
+    onSilent: (peer) => links.connect([peer]),
   };
 
   function begin(session: FetchSession, cid: CID, options: FetchOptions): BlockWant {
@@ -313,10 +332,10 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       onQueued,
       peer: null,
       askedMs: 0,
+      hasDialled: false,
     };
     wants.set(key, want);
     waiting.add(want);
-    links.connectAll();
     return want;
   }
 
@@ -338,12 +357,13 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
 
   return {
     setProviders: (providers) => links.set(providers),
-    lookup: (cid, signal) =>
+    lookup: (cid, signal, pin = cid) =>
       impliedBytes(cid) === null
-        ? lookups.find(cid, signal)
+        ? lookups.find(cid, signal, pin)
         : Promise.resolve({ peers: new Set() }),
     fetch,
-    connect: links.connectAll,
+    connect: links.connect,
+    callers: links.callers,
     handlers,
     stop: () => {
       clearInterval(timer);

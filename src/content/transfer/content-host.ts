@@ -4,7 +4,6 @@
  * needs the network key, and must be the content host of a certified member (admission.ts).
  */
 import type { Socket } from 'node:net';
-import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import {
@@ -20,19 +19,23 @@ import {
   type PortOptions,
   remoteAddressOf,
 } from './content-port.ts';
+import { hostIdOf } from './host-key.ts';
 import { createSendLimit, type SendLimit } from './send-limit.ts';
 import { createTlsTransport, type TlsTransport } from './tls/tls-transport.ts';
 import type { BlockRequests, Transport, TransportDeps } from './transport.ts';
 
 export interface ContentHost
-  extends Pick<TlsTransport, 'dial' | 'connected' | 'isIndirect' | 'send' | 'push' | 'stop'> {
+  extends Pick<
+    TlsTransport,
+    'dial' | 'connected' | 'isIndirect' | 'closeIdle' | 'send' | 'push' | 'stop'
+  > {
   readonly peerId: string;
   readonly requests: BlockRequests;
   readonly limit: SendLimit;
   start(serving: Pick<TransportDeps, 'handlers' | 'onRequest' | 'onPush'>): Promise<void>;
   addresses(): string[];
   /** Sets the content hosts of certified members and disconnects all other peers. */
-  setMembers(members: readonly Pick<Provider, 'peerId' | 'tls'>[]): void;
+  setMembers(members: readonly Pick<Provider, 'peerId' | 'tls' | 'onDemand'>[]): void;
 }
 
 interface SilentPeersDeps {
@@ -72,7 +75,7 @@ export function createContentHost(
   },
   options: PortOptions & Pick<TransportDeps, 'privateKey' | 'networkKeys'>,
 ): ContentHost {
-  const peerId = peerIdFromPrivateKey(options.privateKey).toString();
+  const peerId = hostIdOf(options.privateKey);
   const admission = createAdmission();
   const limit = createSendLimit();
   /** TLS first, then bitswap if it has been loaded. */
@@ -84,9 +87,10 @@ export function createContentHost(
   } | null = null;
   let bitswap: Promise<Transport> | null = null;
   let olderPeers = new Set<string>();
-  let memberIds: readonly string[] = [];
+  /** An on-demand host does not dial again after a silence, so it would be listed for ever. */
+  let watched: readonly string[] = [];
   const watch = watchSilentPeers({
-    members: () => memberIds,
+    members: () => watched,
     redial: (peer) => started?.shared.handlers.onSilent(peer),
     onChange: (silent) => deps.onSilence?.(silent),
   });
@@ -141,8 +145,8 @@ export function createContentHost(
     },
     setMembers: (members) => {
       olderPeers = new Set(members.flatMap((one) => (one.tls === true ? [] : one.peerId)));
-      memberIds = members.map((one) => one.peerId);
-      admission.set(memberIds);
+      watched = members.flatMap((one) => (one.onDemand === true ? [] : one.peerId));
+      admission.set(members.map((one) => one.peerId));
       for (const transport of transports) transport.dropStrangers();
     },
     stop: async () => {
@@ -164,6 +168,7 @@ export function createContentHost(
     },
     connected: (peer) => transports.some((transport) => transport.connected(peer)),
     isIndirect: (peer) => started?.tls.isIndirect(peer) ?? false,
+    closeIdle: (...how) => started?.tls.closeIdle(...how),
     push: (...block) => tls().push(...block),
     send: async (peer, wants) => linkTo(peer).send(peer, wants),
   };

@@ -7,9 +7,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { PrivateKey } from '@libp2p/interface';
+import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { isExhaustion } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import { writeDurably } from '../../system/durable-file.ts';
+
+export const hostIdOf = (key: PrivateKey): string => peerIdFromPrivateKey(key).toString();
 
 /** Returns the key, or what is wrong with its file. */
 async function readKey(path: string): Promise<PrivateKey | string> {

@@ -1,17 +1,24 @@
 /**
- * Finds the providers of a root. A lookup sends want-have to every connected provider and waits for
- * dials in progress. The first positive answer resolves it, and later ones still join the session.
+ * Finds the providers of a root. A lookup first sends want-have to the holders that the catalog
+ * names, or to the connected providers if it names none. If none of them has the root within a
+ * second, the lookup widens: it dials and asks all providers. The first positive answer resolves
+ * it, and later ones still join the session.
+ *
  * The root is unavailable once every provider has answered no or timed out. Lookups stop waiting
  * for a provider that answers nothing, so thousands of dead roots cannot delay live ones.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import type { MemberFacts } from '../api.ts';
 import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
 import type { ProviderLinks } from './provider-links.ts';
 import { type Waiters, waitAmong } from './waiters.ts';
 import type { WantOutbox } from './want-outbox.ts';
 
+/** Asking this many providers costs less than asking the catalog first. */
+const fewSourcesMax = 4;
+const widenAfterMs: Ms = 1000;
 const silentMsMax: Ms = 3000;
 /** Once a provider has the root, the lookup closes at this age even if others are active. */
 const lateMsMax: Ms = 15_000;
@@ -23,6 +30,8 @@ interface Lookup {
   readonly cid: CID;
   readonly begunMs: Ms;
   readonly session: FetchSession;
+  /** Whom it asks. */
+  scope: 'undecided' | readonly string[] | 'all';
   readonly asked: Set<string>;
   readonly open: Set<string>;
   readonly waiters: Waiters<FetchSession>;
@@ -34,7 +43,8 @@ export interface FetchSession {
 }
 
 export interface Lookups {
-  find(cid: CID, signal: AbortSignal): Promise<FetchSession>;
+  /** `pin` is the root of a pin that has the block. */
+  find(cid: CID, signal: AbortSignal, pin: CID): Promise<FetchSession>;
   answer(peer: string, cid: CID, has: boolean): void;
   /** Notes data from a provider. Its answers may still be on their way. */
   heard(peer: string): void;
@@ -48,20 +58,24 @@ export interface Lookups {
 
 export interface LookupDeps {
   readonly monoMs: () => Ms;
+  readonly members: Pick<MemberFacts, 'holdersOf'>;
   readonly links: ProviderLinks;
   readonly outbox: WantOutbox;
   /** Whether the block itself is wanted from that provider now: a cancel would end that, too. */
   readonly isFetching: (peer: string, key: BlockKey) => boolean;
 }
 
-export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps): Lookups {
+export function createLookups(deps: LookupDeps): Lookups {
+  const { monoMs, links, outbox, isFetching } = deps;
   const lookups = new Map<BlockKey, Lookup>();
   /** Since when a provider owes an answer; absent: it owes none. */
   const owesSinceMs = new Map<string, Ms>();
 
   function ask(lookup: Lookup, connected: readonly string[]): void {
+    const { scope } = lookup;
+    if (scope === 'undecided') return;
     for (const peer of connected) {
-      if (lookup.asked.has(peer)) continue;
+      if (lookup.asked.has(peer) || (scope !== 'all' && !scope.includes(peer))) continue;
       lookup.asked.add(peer);
       lookup.open.add(peer);
       const owedMs = monoMs() - (owesSinceMs.get(peer) ?? Number.NEGATIVE_INFINITY);
@@ -84,12 +98,24 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
     return since !== undefined && nowMs - since > silentMsMax;
   };
 
-  /** Ends the lookup if there is nothing left to wait for. */
-  function settle(key: BlockKey, lookup: Lookup, nowMs: Ms, dialing: boolean): void {
+  function setScope(lookup: Lookup, scope: readonly string[] | 'all'): void {
+    lookup.scope = scope;
+    links.connect(scope === 'all' ? undefined : scope);
+    ask(lookup, links.connected());
+  }
+
+  /** Widens or ends the lookup if there is nothing left to wait for. */
+  function settle(key: BlockKey, lookup: Lookup, nowMs: Ms): void {
+    const { scope } = lookup;
     const found = lookup.session.peers.size > 0;
-    const isLate = found && nowMs - lookup.begunMs > lateMsMax;
-    const awaited = !isLate && [...lookup.open].some((peer) => !isSilent(peer, nowMs));
-    if (awaited || (!found && dialing)) return;
+    const ageMs = nowMs - lookup.begunMs;
+    const isOwed = (): boolean => [...lookup.open].some((peer) => !isSilent(peer, nowMs));
+    if (scope !== 'all') {
+      const mayAnswer = scope === 'undecided' || isOwed() || links.isDialing(scope);
+      if (mayAnswer && ageMs < widenAfterMs) return;
+      if (!found) setScope(lookup, 'all');
+    }
+    if (found ? ageMs <= lateMsMax && isOwed() : isOwed() || links.isDialing()) return;
     close(key, lookup);
     if (found) return;
     const text = `no provider has ${cidText(lookup.cid)}: ${links.describe()}`;
@@ -100,12 +126,11 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
     if (lookups.size === 0) return;
     const nowMs = monoMs();
     const connected = links.connected();
-    const dialing = links.isDialing();
     for (const [key, lookup] of [...lookups]) {
       ask(lookup, connected);
       // One that has answered another lookup since still owes this one.
       for (const peer of lookup.open) if (!owesSinceMs.has(peer)) owesSinceMs.set(peer, nowMs);
-      settle(key, lookup, nowMs, dialing);
+      settle(key, lookup, nowMs);
     }
   }
 
@@ -119,7 +144,7 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
       for (const waiter of lookup.waiters) waiter.resolve(lookup.session);
       lookup.waiters.clear();
     }
-    settle(key, lookup, monoMs(), links.isDialing());
+    settle(key, lookup, monoMs());
   }
 
   function heard(peer: string): void {
@@ -142,32 +167,40 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
     check();
   }
 
-  function begin(cid: CID): Lookup {
+  async function askHolders(key: BlockKey, lookup: Lookup, pin: CID): Promise<void> {
+    const holders = await deps.members.holdersOf(cidText(pin)).catch(() => []);
+    if (lookups.get(key) !== lookup || lookup.scope !== 'undecided') return;
+    setScope(lookup, holders.length > 0 ? holders : links.connected());
+    settle(key, lookup, monoMs());
+  }
+
+  function begin(cid: CID, pin: CID): Lookup {
     if (lookups.size >= lookupsMax)
       throw new AgentError('overloaded', `${lookupsMax} lookups are under way`);
-    links.connectAll();
     const lookup: Lookup = {
       cid,
       begunMs: monoMs(),
       session: { peers: new Set() },
+      scope: 'undecided',
       asked: new Set(),
       open: new Set(),
       waiters: new Set(),
     };
     lookups.set(blockKey(cid), lookup);
+    if (links.sources().length <= fewSourcesMax) setScope(lookup, 'all');
+    else void askHolders(blockKey(cid), lookup, pin);
     return lookup;
   }
 
-  async function find(cid: CID, signal: AbortSignal): Promise<FetchSession> {
+  async function find(cid: CID, signal: AbortSignal, pin: CID): Promise<FetchSession> {
     signal.throwIfAborted();
     const key = blockKey(cid);
-    const lookup = lookups.get(key) ?? begin(cid);
+    const lookup = lookups.get(key) ?? begin(cid, pin);
     if (lookup.session.peers.size > 0) return lookup.session;
     const found = waitAmong(lookup.waiters, signal, () => {
       if (lookup.waiters.size === 0 && lookups.get(key) === lookup) close(key, lookup);
     });
-    ask(lookup, links.connected());
-    settle(key, lookup, monoMs(), links.isDialing());
+    settle(key, lookup, monoMs());
     return found;
   }
 

@@ -1,6 +1,11 @@
 /**
  * Manages connections to the providers that the agent supplies, and dials no other peer. It dials
  * when there is something to fetch, and to stay reachable for providers that cannot dial this host.
+ * Other links that it has dialled close when they are idle.
+ *
+ * A host that fails to dial a running provider lists it among its `callers` in its member record.
+ * That provider then dials, and keeps the link for as long as it is listed.
+ *
  * Dials have limited concurrency and jittered backoff per provider, so dead addresses never cause a
  * dial storm.
  */
@@ -12,56 +17,85 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
-import type { Provider } from '../api.ts';
+import { callerIdOf, callersMax } from '../../wire/gossip.ts';
+import type { MemberFacts, Provider } from '../api.ts';
+import type { ContentHost } from './content-host.ts';
+import { requestMsMax } from './transport.ts';
 
 const providersMax = 1000;
 const dialsMax = 16;
 const dialTimeoutMs: Ms = 5000;
 const dialBackoff: Backoff = { firstMs: 250, maxMs: 30_000 };
-/** Up to this many providers keep a full mesh. Its links grow quadratically. */
+/** No provider dials an on-demand host when it returns, so the host's reads depend on this. */
+const onDemandBackoff: Backoff = { firstMs: 250, maxMs: 5000 };
+/** Up to this many sources keep a full mesh. Its links grow quadratically. */
 const allLinkedMax = 32;
+/** Among more, all keep links to the first few, through which they can make circuits. */
+const hubsKept = 3;
+export const keepLinkedMs: Ms = 10_000;
+/** A request may be silent for this long. */
+const idleMsMin: Ms = requestMsMax;
+/** Fetches wait this long for a new caller. One of release 0.4 dials only at its next round. */
+const callMsMax: Ms = keepLinkedMs + 2000;
+/** A host that has looked nothing up for this long needs its callers no more. */
+const restMs: Ms = 3_600_000;
 
 /** How widely a host is reachable, judging by its addresses. */
 const reaches = { nowhere: 0, privateNetwork: 1, everywhere: 2 } as const;
 
-interface Link {
-  addresses: readonly string[];
-  reach: number;
+/** What a provider's record says. */
+interface Listed {
+  readonly addresses: readonly string[];
+  readonly reach: number;
+  /** Whether it may have blocks. An on-demand host has none. */
+  readonly isSource: boolean;
+  /** Whether it lists this host as a caller; null if its release has no callers. */
+  readonly wantsCall: boolean | null;
+}
+
+interface Link extends Listed {
   dialing: boolean;
   failures: number;
   notBeforeMs: Ms;
   /** The last dial failed while a link through another member worked. */
   failedBesideLink?: boolean;
   lastError: string | null;
+  /** Since when this host lists it as a caller. */
+  calledMs: Ms | null;
 }
 
 export interface ProviderLinks {
-  /** Replaces the list; returns true when it has a provider or an address that is new. */
+  /** Replaces the list; returns true when it has a source or an address that is new. */
   set(providers: readonly Provider[]): boolean;
+  /** The providers that may have blocks, the highest rank first. */
+  sources(): readonly string[];
+  /** The connected sources. */
   connected(): string[];
-  isDialing(): boolean;
-  /** Dials the provider, unless it is connected or in backoff. */
-  connect(peerId: string): void;
-  /** Dials every provider that is neither connected nor in backoff. */
-  connectAll(): void;
-  /** Dials providers that may be unable to dial this host, so that they can fetch from it. */
+  /** Whether a link to one of these sources, by default of all, may be about to open. */
+  isDialing(among?: readonly string[]): boolean;
+  /** Dials these sources, by default all, unless they are connected or in backoff. */
+  connect(among?: readonly string[]): void;
+  /** Dials the providers that may be unable to dial this host, and closes idle links to others. */
   keepLinked(): void;
+  /** See `Provider.callers`. */
+  callers(): string[];
   /** Why providers are out of reach, for the text of an error. */
   describe(): string;
 }
 
 export interface LinkDeps {
-  readonly host: {
-    readonly peerId: string;
-    addresses(): readonly string[];
-    connected(peerId: string): boolean;
-    isIndirect(peerId: string): boolean;
-    dial(peerId: string, addresses: readonly string[], timeoutMs: Ms): Promise<void>;
-  };
+  readonly host: Pick<
+    ContentHost,
+    'peerId' | 'addresses' | 'connected' | 'isIndirect' | 'dial' | 'closeIdle'
+  >;
+  readonly members: Pick<MemberFacts, 'isRunning'>;
+  readonly isOnDemand: () => boolean;
   readonly monoMs: () => Ms;
   readonly random: () => number;
   /** Called when a dial succeeds or fails. */
   readonly onSettled: () => void;
+  /** Called when the list of callers has changed. */
+  readonly onCallers: () => void;
 }
 
 function reachOf(addresses: readonly string[]): number {
@@ -73,86 +107,145 @@ function reachOf(addresses: readonly string[]): number {
 }
 
 export function createProviderLinks(deps: LinkDeps): ProviderLinks {
+  const { host, monoMs } = deps;
   const links = new Map<string, Link>();
   const lanes = createSemaphore(dialsMax);
+  let sources: readonly string[] = [];
+  let wantedMs = monoMs();
+
+  const isFullMesh = (): boolean => !deps.isOnDemand() && sources.length <= allLinkedMax;
+
+  /** Returns whether the provider or its addresses are new. */
+  function note({ peerId, addresses, onDemand, callers }: Provider): boolean {
+    const known = links.get(peerId);
+    const wantsCall = callers?.includes(callerIdOf(host.peerId)) ?? null;
+    const isMoved = known?.addresses.join() !== addresses.join();
+    const isNewCall = wantsCall === true && known?.wantsCall !== true;
+    const reach = known === undefined || isMoved ? reachOf(addresses) : known.reach;
+    const listed: Listed = { addresses, reach, isSource: onDemand !== true, wantsCall };
+    const fresh = { failures: 0, notBeforeMs: 0 };
+    if (known === undefined)
+      links.set(peerId, { ...listed, ...fresh, dialing: false, lastError: null, calledMs: null });
+    else Object.assign(known, listed, isMoved || isNewCall ? fresh : {});
+    if (isNewCall) open(peerId);
+    return isMoved && listed.isSource;
+  }
 
   function set(providers: readonly Provider[]): boolean {
     if (providers.length > providersMax)
       throw new AgentError('bad-request', `providers: ${providers.length}, max ${providersMax}`);
-    let news = false;
-    const named = new Set(providers.map((provider) => provider.peerId));
+    const others = providers.filter(({ peerId }) => peerId !== host.peerId);
+    const named = new Set(others.map(({ peerId }) => peerId));
     for (const peerId of links.keys()) if (!named.has(peerId)) links.delete(peerId);
-    for (const { peerId, addresses } of providers) {
-      if (peerId === deps.host.peerId) continue;
-      const known = links.get(peerId);
-      const same = known?.addresses.join() === addresses.join();
-      if (known !== undefined && same) continue;
-      news = true;
-      const location = { addresses: [...addresses], reach: reachOf(addresses) };
-      const fresh = { failures: 0, notBeforeMs: 0 };
-      if (known !== undefined) Object.assign(known, location, fresh);
-      else links.set(peerId, { ...location, ...fresh, dialing: false, lastError: null });
-    }
-    return news;
+    sources = others.flatMap(({ peerId, onDemand }) => (onDemand === true ? [] : peerId));
+    return others.map(note).includes(true);
+  }
+
+  const callers = (): string[] =>
+    [...links].flatMap(([peerId, link]) => (link.calledMs === null ? [] : callerIdOf(peerId)));
+
+  function setCalled(link: Link, calledMs: Ms | null): void {
+    if (link.calledMs === calledMs) return;
+    link.calledMs = calledMs;
+    deps.onCallers();
+  }
+
+  /** In a full mesh the provider dials anyway. */
+  async function askToCall(peerId: string, link: Link): Promise<void> {
+    if (isFullMesh() || !link.isSource || link.calledMs !== null || host.connected(peerId)) return;
+    const isRunning = await deps.members.isRunning(peerId).catch(() => false);
+    if (isRunning && callers().length < callersMax) setCalled(link, monoMs());
   }
 
   async function dial(peerId: string, link: Link): Promise<void> {
     try {
-      await lanes.run(() => deps.host.dial(peerId, link.addresses, dialTimeoutMs));
+      await lanes.run(() => host.dial(peerId, link.addresses, dialTimeoutMs));
       link.failures = 0;
       link.lastError = null;
+      setCalled(link, null);
     } catch (thrown) {
+      const backoff = deps.isOnDemand() ? onDemandBackoff : dialBackoff;
       link.failures += 1;
-      link.failedBesideLink = deps.host.connected(peerId);
-      link.notBeforeMs =
-        deps.monoMs() + backoffMs(dialBackoff, link.failures) * (0.5 + deps.random());
+      link.failedBesideLink = host.connected(peerId);
+      link.notBeforeMs = monoMs() + backoffMs(backoff, link.failures) * (0.5 + deps.random());
       link.lastError = errorText(thrown);
+      await askToCall(peerId, link);
     } finally {
       link.dialing = false;
       deps.onSettled();
     }
   }
 
-  function connect(peerId: string, reachMin: number = reaches.privateNetwork): void {
+  /** A provider without addresses may still be reached through a hub, or be asked to call. */
+  function open(peerId: string): void {
     const link = links.get(peerId);
-    if (link === undefined || link.dialing || link.reach < reachMin) return;
-    if (link.failedBesideLink && !deps.host.connected(peerId))
+    if (link === undefined || link.dialing) return;
+    if (link.reach === reaches.nowhere && link.isSource && isFullMesh()) return;
+    if (link.failedBesideLink && !host.connected(peerId))
       Object.assign(link, { failures: 0, notBeforeMs: 0, failedBesideLink: false });
     // A direct link replaces one through another member.
-    const isLinked = deps.host.connected(peerId) && !deps.host.isIndirect(peerId);
-    if (isLinked || link.notBeforeMs > deps.monoMs()) return;
+    const isLinked = host.connected(peerId) && !host.isIndirect(peerId);
+    if (isLinked || link.notBeforeMs > monoMs()) return;
     link.dialing = true;
     void dial(peerId, link);
   }
 
-  function connectAll(reachMin?: number): void {
-    for (const peerId of links.keys()) connect(peerId, reachMin);
+  function connect(among: readonly string[] = sources): void {
+    wantedMs = monoMs();
+    for (const peerId of among) if (links.get(peerId)?.isSource) open(peerId);
+  }
+
+  /** The providers that this host stays linked with while it fetches nothing. */
+  function kept(): Set<string> {
+    if (deps.isOnDemand()) return new Set();
+    const ownReach = reachOf(host.addresses());
+    const isKept = (peerId: string, at: number): boolean =>
+      isFullMesh() || at < hubsKept || (links.get(peerId)?.reach ?? 0) > ownReach;
+    const asking = [...links].flatMap(([peerId, { wantsCall }]) => (wantsCall ? peerId : []));
+    return new Set([...sources.filter(isKept), ...asking]);
   }
 
   function keepLinked(): void {
-    if (links.size <= allLinkedMax) connectAll();
-    else connectAll(reachOf(deps.host.addresses()) + 1);
+    if (monoMs() - wantedMs > restMs) for (const link of links.values()) setCalled(link, null);
+    const needed = kept();
+    for (const peerId of needed) open(peerId);
+    host.closeIdle(idleMsMin, (peerId) => {
+      const link = links.get(peerId);
+      if (link === undefined) return true;
+      // A provider of an older release could not ask for the link again.
+      const isOlder = link.wantsCall === null && !deps.isOnDemand();
+      return !needed.has(peerId) && link.calledMs === null && !isOlder;
+    });
+  }
+
+  function isDialing(among: readonly string[] = sources): boolean {
+    return among.some((peerId) => {
+      const { dialing = false, calledMs = null } = links.get(peerId) ?? {};
+      const isCalled = calledMs !== null && monoMs() - calledMs < callMsMax;
+      return (dialing || isCalled) && !host.connected(peerId);
+    });
   }
 
   function describe(): string {
-    const away = [...links].filter(([peerId]) => !deps.host.connected(peerId));
-    const why = away.find(([, link]) => link.lastError !== null)?.[1].lastError ?? null;
-    const head = `${plural(links.size, 'provider')} known, ${links.size - away.length} connected`;
+    const away = sources.filter((peerId) => !host.connected(peerId));
+    const why = away.map((peerId) => links.get(peerId)?.lastError).find(Boolean);
+    const known = plural(sources.length, 'provider');
+    const head = `${known} known, ${sources.length - away.length} connected`;
     const hint =
-      away.length === links.size
+      away.length === sources.length
         ? '; check that content.port is set and reachable on the providers, also through their NAT'
         : '';
-    return why === null ? head : `${head}; last dial: ${why}${hint}`;
+    return why ? `${head}; last dial: ${why}${hint}` : head;
   }
 
   return {
     set,
-    connected: () => [...links.keys()].filter((peerId) => deps.host.connected(peerId)),
-    isDialing: () =>
-      [...links].some(([peerId, link]) => link.dialing && !deps.host.connected(peerId)),
-    connect: (peerId) => connect(peerId),
-    connectAll: () => connectAll(),
+    sources: () => sources,
+    connected: () => sources.filter((peerId) => host.connected(peerId)),
+    isDialing,
+    connect,
     keepLinked,
+    callers,
     describe,
   };
 }

@@ -11,7 +11,7 @@ import { isStoring } from '../plan/observed.ts';
 import { createKeeper, type KeeperDeps } from './keeper.ts';
 import { type Base, createRelay, type OpenRelay, type RelayDeps } from './sender.ts';
 
-export interface RelayPorts extends KeeperDeps, Pick<RelayDeps, 'hostsOf'> {
+export interface RelayPorts extends KeeperDeps, Pick<RelayDeps, 'hostsOf' | 'takeSendTurn'> {
   readonly members: () => Promise<readonly (Tagged & { readonly peerId: PeerId })[]>;
   /** The allocation of this version, or else of the name's newest version that has one. */
   readonly holdersOf: (base: Base) => Promise<Predecessor | null>;
@@ -46,6 +46,7 @@ export function createUploadRelay(
       return { holders, bytes: held.bytes ?? 0 };
     },
     hostsOf: ports.hostsOf,
+    takeSendTurn: ports.takeSendTurn,
     nameOf: directory.nameOf,
     hasRoom: async (bytes) => {
       if ((ports.bytesFree() ?? 0) >= bytes) return true;

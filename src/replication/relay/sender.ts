@@ -46,6 +46,8 @@ export interface RelayDeps {
   readonly findElsewhere: (base: Base, on: Rule) => Promise<Elsewhere | null>;
   readonly hostsOf: (members: readonly PeerId[]) => readonly string[];
   readonly nameOf: (peer: PeerId) => string;
+  /** Resolves when the send limit lets this many bytes go to the member. */
+  readonly takeSendTurn: (to: PeerId, bytes: number) => Promise<void>;
   readonly ask: (to: PeerId, request: Relay, timeoutMs: Ms) => Promise<RelayAnswer>;
 }
 
@@ -130,6 +132,9 @@ export function createRelay(deps: RelayDeps): OpenRelay {
 
     /** Errors about the content are the client's, and pass unchanged. */
     async function ask(step: RelayStep): Promise<RelayAnswer> {
+      const parts = step.type === 'parts' ? step.parts : [];
+      const partBytes = parts.reduce((sum, { bytes }) => sum + (bytes?.length ?? 0), 0);
+      await deps.takeSendTurn(keeper, partBytes);
       try {
         return await deps.ask(keeper, { id, step }, stepTimeoutMs);
       } catch (thrown) {

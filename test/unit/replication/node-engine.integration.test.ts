@@ -17,6 +17,7 @@ async function openEngine(content: Partial<Config['content']>, events: string[] 
     {
       node: {
         networkKeys: { keys: () => 'ef'.repeat(32), onChange: () => undefined },
+        certificate: () => ({ role: 'worker' }),
         directory: { onChange: () => undefined },
       },
       features: allFeatures,

@@ -23,7 +23,7 @@ const read = { timeoutMs: 10_000 };
 /** The member `silent` does not answer, and `roomy` has the engine. */
 async function setUp({ hasRoom = false } = {}) {
   const { engine } = await place.open('keeper');
-  const seen = { largestBytes: 0, steps: [] as string[] };
+  const seen = { largestBytes: 0, limitedBytes: 0, steps: [] as string[] };
   const keep = createKeeper({
     engine,
     prepare: ({ cid }) => engine.prepare({ cid, blocks: [], lease: { name: '', index: 0 } }),
@@ -34,6 +34,9 @@ async function setUp({ hasRoom = false } = {}) {
     findElsewhere: async () => ({ holders: ['roomy'], bytes: 2 ** 50 }),
     hostsOf: () => [],
     nameOf: (peer) => peer,
+    takeSendTurn: async (_, bytes) => {
+      seen.limitedBytes += bytes;
+    },
     ask: async (to, request) => {
       if (to === 'silent') throw new AgentError('timeout', 'no answer');
       const body = encode(request);
@@ -74,6 +77,7 @@ test.each([undefined, 'kubo-cidv1'] as const)(
     const stored = await readAll(engine.cat(item.cid, 'large', read));
     expect(Buffer.compare(stored, bytesOf(1, 2_500_000))).toBe(0);
     expect(seen.largestBytes).toBeLessThan(relayBytesMax + 1024);
+    expect(seen.limitedBytes).toBe(2_500_000 + 300 * 10);
   },
 );
 

@@ -110,11 +110,11 @@ export function withSources(members: BlockExchange, { before, after }: Tiers): B
 
   return {
     ...members,
-    lookup: async (cid, signal) => {
+    lookup: async (cid, signal, pin) => {
       const search = { cid, signal, reasons: [] };
       const near = await askTiers(before, search);
       if (near !== null) return sessionAt(near);
-      const session = await askMembers(members.lookup(cid, signal), search);
+      const session = await askMembers(members.lookup(cid, signal, pin), search);
       if (session !== null) return session;
       const far = await askTiers(after, search);
       if (far === null) throw nowhere(search);

@@ -2,7 +2,11 @@
  * One secured connection to a member. Both sides ask and answer on it, so a node that nobody can
  * dial still serves its blocks. A wrong block or a malformed frame ends the connection.
  */
-import { blockKey, matchesKey } from '../../formats/cid-text.ts';
+import { CID } from 'multiformats/cid';
+import { create as createDigest } from 'multiformats/hashes/digest';
+import { sha256 } from 'multiformats/hashes/sha2';
+import type { Ms } from '../../../base/brand.ts';
+import { blockKey, matchesKey, rawCode } from '../../formats/cid-text.ts';
 import type { Throttle } from '../send-limit.ts';
 import type { TransportDeps, Want } from '../transport.ts';
 import { createBlockFeed } from './block-feed.ts';
@@ -24,12 +28,28 @@ import { createLinkRequests, type LinkRequests } from './link-requests.ts';
 /** The socket is not read while pushed blocks of this size wait for the disk. */
 const pushedBytesMax = 4 * 1024 * 1024;
 
+const encodeWants = (wants: readonly Want[]): Buffer =>
+  encodeEntries(wants.map(({ cid, kind }) => ({ cid, code: wantKinds.indexOf(kind) })));
+
+/** Every release answers this question. No block has a hash of zeros. */
+const probeBody = encodeWants([
+  { kind: 'have', cid: CID.createV1(rawCode, createDigest(sha256.code, new Uint8Array(32))) },
+]);
+
+/** A presence may answer a probe. Any other has followed a want, which counted as a use. */
+const isUse = ({ type, body }: Frame): boolean =>
+  type !== frameTypes.presences && !(type === frameTypes.wants && body.equals(probeBody));
+
 export interface Link extends Pick<Secured, 'peer' | 'flags'>, Pick<LinkRequests, 'ask'> {
   send(wants: readonly Want[]): void;
   /** Sends a block of an add, unless the peer is behind or waits for other blocks. */
   readonly push: BlockPusher['push'];
   /** Sends a frame about a circuit. */
   signal(type: number, body: Uint8Array): void;
+  /** Sends a few bytes that the peer answers. */
+  probe(): void;
+  /** For how long the link has carried nothing but probes. */
+  idleMs(): Ms;
   close(): void;
 }
 
@@ -47,12 +67,18 @@ export function openLink(secured: Secured, deps: LinkDeps): Link {
   const writer = createFrameWriter(socket, deps.throttle, () => {
     feed.resume();
     pusher.onSent();
+    if (writer.backlog() > 0) use();
   });
   const pusher = createBlockPusher(writer);
   const reader = createFrameReader();
   const feed = createBlockFeed(store, writer);
   const requests = createLinkRequests(writer, onRequest);
   let pushedBytes = 0;
+  let usedMs = performance.now();
+
+  function use(): void {
+    usedMs = performance.now();
+  }
 
   async function takeBlock(body: Buffer): Promise<void> {
     const { cid, rest } = decodeEntry(body);
@@ -75,6 +101,7 @@ export function openLink(secured: Secured, deps: LinkDeps): Link {
 
   function take(frame: Frame): void {
     const { type, body } = frame;
+    if (isUse(frame)) use();
     if (type === frameTypes.wants) feed.take(decodeEntries(body));
     else if (type === frameTypes.block) takeBlock(body).catch(close);
     else if (type === frameTypes.push) takePush(body).catch(close);
@@ -88,7 +115,9 @@ export function openLink(secured: Secured, deps: LinkDeps): Link {
     try {
       for (const frame of reader.push(chunk)) take(frame);
       const unfinished = reader.unfinished();
-      if (unfinished === frameTypes.block || unfinished === frameTypes.push) handlers.onBytes(peer);
+      if (unfinished !== frameTypes.block && unfinished !== frameTypes.push) return;
+      use();
+      handlers.onBytes(peer);
     } catch {
       close();
     }
@@ -101,12 +130,18 @@ export function openLink(secured: Secured, deps: LinkDeps): Link {
     peer,
     flags,
     signal: (type, body) => writer.write(type, [body]),
-    ask: requests.ask,
-    send: (wants) => {
-      const entries = wants.map(({ cid, kind }) => ({ cid, code: wantKinds.indexOf(kind) }));
-      writer.write(frameTypes.wants, [encodeEntries(entries)]);
+    ask: (...request) => {
+      use();
+      return requests.ask(...request);
     },
+    send: (wants) => {
+      use();
+      writer.write(frameTypes.wants, [encodeWants(wants)]);
+    },
+    probe: () => writer.write(frameTypes.wants, [probeBody]),
+    idleMs: () => performance.now() - usedMs,
     push: async (...block) => {
+      use();
       if (hasFlag(secured, 'takesPushes') && feed.isIdle()) await pusher.push(...block);
     },
     close,

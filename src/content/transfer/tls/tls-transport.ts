@@ -2,15 +2,11 @@
 import net, { type Socket } from 'node:net';
 import { getNetConfig } from '@libp2p/utils';
 import type { Multiaddr } from '@multiformats/multiaddr';
-import { CID } from 'multiformats/cid';
-import { create as createDigest } from 'multiformats/hashes/digest';
-import { sha256 } from 'multiformats/hashes/sha2';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError, errorText } from '../../../base/error.ts';
 import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-options.ts';
-import { rawCode } from '../../formats/cid-text.ts';
 import { remoteAddressOf, socketOptions } from '../content-port.ts';
-import type { Transport, TransportDeps, Want } from '../transport.ts';
+import type { Transport, TransportDeps } from '../transport.ts';
 import { createCircuitCaller } from './circuit-caller.ts';
 import { createHub } from './circuits.ts';
 import { decodeHubCall, decodePeer, type Frame, frameTypes } from './frames.ts';
@@ -19,11 +15,6 @@ import { type Link, openLink } from './link.ts';
 
 /** Two hosts may dial each other at once. Beyond this, the oldest connection is closed. */
 const linksPerPeerMax = 3;
-/** Every release answers this question. No block has a hash of zeros. */
-const probeWant: Want = {
-  kind: 'have',
-  cid: CID.createV1(rawCode, createDigest(sha256.code, new Uint8Array(32))),
-};
 
 function connectTo(address: Multiaddr): { socket: Socket; connected: Promise<unknown> } {
   const { host, port = 0 } = getNetConfig(address);
@@ -50,6 +41,8 @@ const isCircuit = ({ origin }: KnownLink): boolean => origin.type === 'circuit';
 export interface TlsTransport extends Transport {
   /** Whether the peer is connected only through another member. */
   isIndirect(peer: string): boolean;
+  /** Closes the links to such peers that have been idle this long, unless the peer dialled. */
+  closeIdle(idleMsMin: Ms, isUnneeded: (peer: string) => boolean): void;
   /** Sends a block of an add if the peer is connected and can take it now. */
   push(peer: string, ...block: Parameters<Link['push']>): Promise<void>;
 }
@@ -108,7 +101,7 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
         handlers.onLink(peer, false);
       }
     });
-    deps.watch.add({ peer, socket, probe: () => link.send([probeWant]), cut: link.close });
+    deps.watch.add({ peer, socket, probe: link.probe, cut: link.close });
     handlers.onLink(peer, true);
   }
 
@@ -177,9 +170,16 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
     hub.close((peer) => !admission.has(peer));
   }
 
+  function closeIdle(idleMsMin: Ms, isUnneeded: (peer: string) => boolean): void {
+    for (const link of [...links.values()].flat())
+      if (link.origin.type !== 'accepted' && link.idleMs() >= idleMsMin && isUnneeded(link.peer))
+        link.close();
+  }
+
   return {
     accept,
     dial,
+    closeIdle,
     connected: (peer) => links.has(peer),
     isIndirect: (peer) => links.get(peer)?.every(isCircuit) ?? false,
     send: async (peer, wants) => newest(peer).send(wants),

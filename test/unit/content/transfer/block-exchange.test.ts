@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { noMemberFacts } from '../../../../src/content/api.ts';
 import { rawCode } from '../../../../src/content/formats/cid-text.ts';
 import {
   type BlockExchange,
@@ -19,6 +20,16 @@ let asked: CID[] = [];
 let questions = 0;
 let exchange: BlockExchange;
 
+const exchangeOn = (host: Partial<ContentHost>): BlockExchange =>
+  createBlockExchange({
+    host: { closeIdle: () => undefined, ...host } as ContentHost,
+    members: noMemberFacts,
+    isOnDemand: () => false,
+    monoMs: () => nowMs,
+    random: () => 0,
+    onCallers: () => undefined,
+  });
+
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   nowMs = 0;
@@ -33,8 +44,7 @@ beforeEach(() => {
       questions += wants.filter(({ kind }) => kind === 'have').length;
     },
   };
-  const deps = { host: host as ContentHost, monoMs: () => nowMs, random: () => 0 };
-  exchange = createBlockExchange(deps);
+  exchange = exchangeOn(host);
   exchange.setProviders([{ peerId: 'provider', addresses: [] }]);
 });
 afterEach(() => {
@@ -182,8 +192,7 @@ test('every lookup of a root ends, however often it is read from several that ha
       }
     },
   };
-  const deps = { host: host as ContentHost, monoMs: () => nowMs, random: () => 0 };
-  exchange = createBlockExchange(deps);
+  exchange = exchangeOn(host);
   exchange.setProviders(['a', 'b'].map((peerId) => ({ peerId, addresses: [] })));
   const { signal } = new AbortController();
   for (let i = 0; i < 2100; i++) {

@@ -263,7 +263,7 @@ test('addresses that come later are told when they are there, once', async () =>
     vi.advanceTimersByTime(60_000);
     fromDhcp.mockRestore();
     expect(moved).toEqual([
-      { peerId: expect.any(String), addresses: [expect.any(String)], tls: true },
+      { peerId: expect.any(String), addresses: [expect.any(String)], tls: true, callers: [] },
     ]);
     expect(moved[0]?.addresses[0]).toContain('/ip4/10.0.0.5/tcp/');
   } finally {

@@ -14,7 +14,7 @@ import { encode as encodeCbor } from 'cborg';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import type { Event, SnapshotMeta } from '../../../../src/consensus/api.ts';
-import { reserveOf } from '../../../../src/content/pins/content-storage.ts';
+import { reserveOf } from '../../../../src/content/stores/disk-quota.ts';
 import type { Mesh, MeshLink } from '../../../../src/mesh/api.ts';
 import { createSnapshots, databaseRoom } from '../../../../src/node/replica/snapshot-transfer.ts';
 import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';

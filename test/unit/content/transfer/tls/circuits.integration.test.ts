@@ -64,6 +64,17 @@ test('blocks pass the hub in both directions, within its send limit', async () =
   expect(hub.limit.rate()).toBeGreaterThan(0);
 });
 
+test('an unneeded link is closed once it is idle, and only by the host that dialled', async () => {
+  const { hub, a, b } = await threeHosts();
+  hub.closeIdle(0, () => true);
+  b.closeIdle(0, () => false);
+  b.closeIdle(3_600_000, () => true);
+  a.closeIdle(0, () => true);
+  await expect.poll(() => hub.connected(a.peerId)).toBe(false);
+  await b.send(hub.peerId, [{ cid, kind: 'block' }]);
+  await expect.poll(() => b.senders).toEqual([hub.peerId]);
+});
+
 test('a direct link replaces the circuit', async () => {
   const { hub, a, b } = await joined();
   await b.dial(a.peerId, a.addresses(), 10_000);
