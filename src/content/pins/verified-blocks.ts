@@ -27,8 +27,8 @@ export interface VerifiedBlocks {
   /** For callers that can fetch elsewhere: returns null if the block is missing or unusable. */
   read(key: BlockKey, allocate?: Allocate): Promise<Uint8Array | null>;
   /**
-   * Stores a block; one that is here already is written anew if it can't be used. Throws `damaged`
-   * if such a repair can't be read back.
+   * Stores a block whose hash the caller has checked. One that is here already is written anew if
+   * it can't be used. Throws `damaged` if such a repair can't be read back.
    */
   put(gcLease: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
   /**
@@ -75,13 +75,13 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
   const losing = new Map<BlockKey, Promise<Uint8Array | string>>();
   /** The blocks that were reported and have not been read successfully since, with the defect. */
   const bad = new Map<BlockKey, string>();
-  const matchesKey = createRepeatCheck();
+  const check = createRepeatCheck();
   let damageCount = 0;
 
   async function see(key: BlockKey, allocate?: Allocate): Promise<Uint8Array | Defect> {
     try {
       const bytes = await store.get(key, allocate);
-      if (await matchesKey(key, bytes)) return bytes;
+      if (await check.matches(key, bytes)) return bytes;
       return { why: 'does not match its hash', isProved: true };
     } catch (thrown) {
       const defect = defectOf(thrown);
@@ -158,6 +158,7 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
       store.hold(gcLease, key); // protects it from collection during the read
       // An unreadable file can be dropped now that its bytes are available.
       if (store.has(key) && (await read(key)) === null) await store.forget(key);
+      check.learn(key, bytes);
       await store.put(gcLease, key, bytes);
       if (!bad.has(key)) return;
       await store.flush(gcLease);

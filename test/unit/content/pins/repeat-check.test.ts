@@ -12,7 +12,7 @@ async function blockOf(fill: string) {
 test('a large block is hashed twice, however often it is read', async () => {
   const { key, bytes } = await blockOf('a');
   const hashes = vi.fn(matchesKey);
-  const check = createRepeatCheck(hashes);
+  const { matches: check } = createRepeatCheck(hashes);
   for (let read = 0; read < 5; read++) expect(await check(key, bytes)).toBe(true);
   expect(hashes).toHaveBeenCalledTimes(2);
 });
@@ -21,7 +21,7 @@ test.each([0, 1, 2, 3])('other bytes never pass after %d good reads', async (rea
   const { key, bytes } = await blockOf('a');
   const other = await blockOf('b');
   const flipped = Buffer.from(bytes).fill('c', 50_000, 50_001);
-  const check = createRepeatCheck();
+  const { matches: check } = createRepeatCheck();
   for (let read = 0; read < reads; read++) {
     await check(key, bytes);
     await check(other.key, other.bytes);
@@ -29,4 +29,14 @@ test.each([0, 1, 2, 3])('other bytes never pass after %d good reads', async (rea
   for (const wrong of [flipped, flipped, flipped, bytes.subarray(1), other.bytes])
     expect(await check(key, wrong)).toBe(false);
   expect(await check(key, bytes)).toBe(true);
+});
+
+test('a block that was just stored is not hashed again, and damage to it is found', async () => {
+  const { key, bytes } = await blockOf('a');
+  const hashes = vi.fn(matchesKey);
+  const { matches, learn } = createRepeatCheck(hashes);
+  learn(key, bytes);
+  expect(await matches(key, bytes)).toBe(true);
+  expect(hashes).not.toHaveBeenCalled();
+  expect(await matches(key, Buffer.from(bytes).fill('c', 50_000, 50_001))).toBe(false);
 });
