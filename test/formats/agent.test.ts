@@ -106,7 +106,9 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
       );
     });
 
-    test.runIf(restoredFolders.includes(folder))('its backup restores completely', async () => {
+    if (!restoredFolders.includes(folder)) return;
+
+    test('its backup restores completely', async () => {
       const cluster = await createLoneMaster({ env, engine, hasGateway });
       onTestFinished(cluster.end);
       const backup = join(folder, 'cluster.backup');
