@@ -88,6 +88,9 @@ mcp:
 #   port: 9094 # ipfs-cluster's REST API
 #   proxyPort: 9095 # kubo's RPC
 
+s3:
+  port: null # for clients of S3, with the address and TLS of the HTTP port; null: off
+
 gateway:
   port: null # of the public gateway, which serves only what is marked --public; null: off
   host: 0.0.0.0

@@ -5,6 +5,7 @@
  */
 
 import type { Ms } from '../base/brand.ts';
+import { serveS3Seed } from '../node/access/s3-seed.ts';
 import type { Config } from '../node/config/config.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { startCatalogChecks } from '../node/replica/catalog-check.ts';
@@ -67,6 +68,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
         start: () =>
           serveEdits(started(services.node), agent.pinset.names, started(services.replication)),
       },
+      { start: () => serveS3Seed(started(services.node)) },
       services.whatIf,
       lastHealthRecord(context, services),
       leadershipTransfer(context, services),

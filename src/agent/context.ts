@@ -22,6 +22,8 @@ export interface AgentState {
   statusUrl: string | null;
   /** This node's public gateway, once it listens. */
   gateway: PublicAddress | null;
+  /** This node's S3 port, while it listens. */
+  s3Url: string | null;
   mcp: StatusPage['mcp'];
   /** Why this machine's kubo can't be used, or null. */
   kuboDown: string | null;
@@ -69,6 +71,7 @@ export function createContext(own: Config, options: AgentOptions, stopping: Abor
   const state: AgentState = {
     statusUrl: null,
     gateway: null,
+    s3Url: null,
     mcp: null,
     kuboDown: null,
     isFatal: false,

@@ -40,6 +40,8 @@ export function createFacade(context: Context, services: Services): Facade {
     cat: (cid, path, span) => content().cat(cid, path, span),
     peek: async (cid, path) => content().peek(cid, path),
     sortedPage: async (folder, order) => content().sortedPage(folder, order),
+    findObject: async (place) => content().findObject(place),
+    listObjects: async (root, query) => content().listObjects(root, query),
     distinctBytes: async (cids) => content().distinctBytes(cids),
     catEach: (files) => content().catEach(files),
     blockBatch: (wanted) => content().blockBatch(wanted),

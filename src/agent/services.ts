@@ -94,6 +94,8 @@ export function createServices(context: Context): Services {
       // Tokens stay valid while the agent stops, so that it can say so.
       node: () => node.current() ?? joined(node),
       tls: options.tls ?? null,
+      s3Url: () => state.s3Url,
+      features: { require: async (feature) => joined(services.features).require(feature) },
     }),
     askDaemons: createService(() =>
       startDaemonRelay(started(node), services.daemons, services.access.audit),

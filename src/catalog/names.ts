@@ -1,6 +1,6 @@
 /**
  * The reserved rows of names. `$bw/name/NAME` has a name's versions. `$bw/name-surplus/NAME` exists
- * while it has more of them than it keeps, so the leader finds those names without reading all.
+ * while some of them are to go, now or by age, so the leader finds those names without reading all.
  * `$bw/name-alias/ALIAS` leads from a domain or an IPNS name to its name.
  * `$bw/name-domain/DOMAIN` leads from one of its further domains. Release 0.3 neither reads nor
  * removes those rows, so one counts only while the name's settings list the domain.
@@ -35,6 +35,10 @@ export interface NameVersion {
   readonly keepsPreviousFiles?: true;
   /** Set if an edit made it: the end of a run of edits, or a state within one (edits/runs.ts). */
   readonly edit?: 'last' | 'step' | 'passed';
+  /** Set if those edits have deleted S3 objects. */
+  readonly isDeletion?: true;
+  /** When an edit followed it. The state which that edit made may be gone by now. */
+  readonly replacedAtMs?: Ms;
   /** Set if a rollback has brought back content that edits made. */
   readonly restoresEdits?: true;
   /** Set on the newest state of a run until the leader has it indexed. */
@@ -102,6 +106,10 @@ export interface NameSettings {
   readonly published?: { readonly cid: CidText; readonly path: string };
   /** Missing until the name's first move in a cluster of release 0.5. */
   readonly copies?: NamePolicy;
+  /** The most bytes that its current version and its open uploads may have together. */
+  readonly quotaBytes?: number | null;
+  /** A version goes this long after it was replaced, even if `keep` would leave it. */
+  readonly keepForMs?: Ms | null;
 }
 
 export const settingsDefault: NameSettings = {
@@ -302,14 +310,26 @@ export function keptCount({ versions, settings }: NameValue): number {
   return old < 0 ? versions.length : old;
 }
 
-function hasSurplus(value: NameValue | null): boolean {
-  if (value === null) return false;
+/** The number of newest versions that have not outlived `keepForMs` at this time. */
+export function unexpiredCount({ versions, settings }: NameRecord, wallMs: Ms): number {
+  const keepForMs = settings.keepForMs ?? Number.POSITIVE_INFINITY;
+  const isExpired = ({ replacedAtMs }: NameVersion, at: number): boolean =>
+    at > 0 && (replacedAtMs ?? versions[at - 1]?.atMs ?? wallMs) + keepForMs <= wallMs;
+  return versions.findLastIndex((version, at) => !isExpired(version, at)) + 1;
+}
+
+/** Whether it has versions that go regardless of their age. */
+export function hasTooMany(value: NameValue): boolean {
   const count = (kind: NewVersion['edit']): number =>
     value.versions.filter(({ edit }) => edit === kind).length;
   return (
     value.versions.length > keptCount(value) || count('passed') > 0 || count('step') > stepsMax
   );
 }
+
+const hasSurplus = (value: NameValue | null): boolean =>
+  value !== null &&
+  (hasTooMany(value) || (value.versions.length > 1 && Boolean(value.settings.keepForMs)));
 
 const aliasesOf = (value: NameValue | null): string[] =>
   [value?.settings.domain, value?.settings.ipns?.id].flatMap((alias) => alias ?? []);

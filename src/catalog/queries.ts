@@ -69,6 +69,7 @@ import {
 } from './query-placements.ts';
 import { ballotsGet, idempotencyHas, stats } from './query-records.ts';
 import { treeSearched } from './tree.ts';
+import { uploadsEnded, uploadsPartBytes } from './upload-rows.ts';
 
 const table = {
   'backups.held': backupsHeld,
@@ -117,6 +118,8 @@ const table = {
   'names.withSurplus': namesWithSurplus,
   'names.indexing': namesIndexing,
   'names.searched': namesSearched,
+  'uploads.partBytes': uploadsPartBytes,
+  'uploads.ended': uploadsEnded,
   'edits.base': editsBase,
   'edits.rows': editsRows,
   'edits.oldestTicket': editsOldestTicket,

@@ -21,6 +21,7 @@ import { type Indexing, type NameRecord, namesCount, namesGet, namesIndexing } f
 import { defineQuery, pageLimitMax, statement } from './query.ts';
 import { indexGet, indexKeys, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
+import { partBytesOf } from './upload-rows.ts';
 
 const fenceOf = (db: DatabaseSync): Fence => readRow(db, fenceRow, '')?.value ?? noFence;
 
@@ -52,6 +53,8 @@ export interface EditBase {
   readonly tickets: readonly TicketRecord[];
   readonly keys: readonly (UsedKey | null)[];
   readonly revoked: readonly string[];
+  /** The bytes of the name's other open uploads. Counted only if it has a quota. */
+  readonly partBytes: number;
 }
 
 /** A name as the base of edits, and what the catalog would object to those edits. */
@@ -61,8 +64,9 @@ export const editsBase = defineQuery(
     tickets: z.array(ticketSchema).default([]),
     keys: z.array(z.string()).default([]),
     tokens: z.array(z.string()).default([]),
+    completed: z.array(z.string()).default([]),
   }),
-  (db, { name, tickets, keys, tokens }): EditBase => {
+  (db, { name, tickets, keys, tokens, completed }): EditBase => {
     const record = namesGet(db, { name });
     return {
       record,
@@ -73,6 +77,7 @@ export const editsBase = defineQuery(
       ),
       keys: keys.map((key) => usedKeyOf(db, key)),
       revoked: tokens.filter((id) => isRevoked(db, id)),
+      partBytes: record?.settings.quotaBytes ? partBytesOf(db, name, completed) : 0,
     };
   },
 );

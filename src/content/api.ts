@@ -10,6 +10,8 @@ import type { NetworkKeys } from '../wire/network-key.ts';
 import type { CopySize } from '../wire/node-message.ts';
 import type { Attributes } from './formats/attributes.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
+import type { ObjectPage, ObjectQuery } from './formats/objects/list-objects.ts';
+import type { StoredObject } from './formats/objects/stored-object.ts';
 
 export interface AddEntry {
   /** Relative path with `/`; no `..`. A single file has just its name. */
@@ -77,6 +79,8 @@ export interface FolderOrder {
   /** `usage` is the size of the files at or below an entry. */
   readonly sort: 'name' | 'size' | 'usage';
   readonly descending: boolean;
+  /** Leaves out the entries whose names lack this text. Case does not matter. */
+  readonly contains?: string | undefined;
   readonly offset: number;
   readonly limit: number;
 }
@@ -88,6 +92,24 @@ export interface SortedPage {
   readonly total: number;
   /** The usage of them all, if that is the order. */
   readonly bytes: number | null;
+}
+
+export interface ObjectPlace {
+  readonly root: CidText;
+  readonly key: string;
+  /** Asks for the bytes too, if they are one block of up to 256 KiB. */
+  readonly wantsBytes: boolean;
+}
+
+export interface FoundObject {
+  readonly object: StoredObject;
+  readonly bytes: Uint8Array | null;
+}
+
+/** Reads a tree as an S3 bucket. Both fetch what is missing, as `cat` does. */
+export interface ObjectReads {
+  findObject(place: ObjectPlace, timeoutMs: Ms): Promise<FoundObject | null>;
+  listObjects(root: CidText, query: ObjectQuery, timeoutMs: Ms): Promise<ObjectPage>;
 }
 
 export interface DistinctBytes {
@@ -265,7 +287,7 @@ export interface ScrubPass {
  * The operations that take and return plain data, as the content thread implements them. The
  * engine has each of them too, and forwards it unchanged.
  */
-export interface PlainOperations {
+export interface PlainOperations extends ObjectReads {
   /** Returns the page of pins that follows `after`, in CID order. A short page is the last. */
   pins(after?: CidText | null, limit?: number): PinStatus[];
   /** Returns the status of those CIDs that are pinned or requested here, in no fixed order. */

@@ -22,6 +22,7 @@ import { type BackendDeps, openBackend } from './backend.ts';
 import { readBlockBatch } from './block-batch.ts';
 import { withoutOwnAddresses } from './foreign-addresses.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
+import { createObjectReads } from './object-reads.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
 import { createChallenges } from './pins/challenges.ts';
 import { createDistinctBytes } from './pins/distinct-bytes.ts';
@@ -370,6 +371,7 @@ export async function openContentService(
     ls: (where, read, onPage) => listTree(reading, where, read, onPage),
     sortedPage: (folder, order, read) =>
       readSortedPage({ ...reading, table, local }, folder, order, read),
+    ...createObjectReads({ ...reading, local, signal }),
     exportCar: exportPins,
     pin,
     leases: leases.open,

@@ -13,6 +13,7 @@ import type { Edit, EditOutcome, Refusal } from '../wire/edit-message.ts';
 import type { EndUpload, Prepare, SignedEdit, Take, Taken } from '../wire/edit-protocol.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { CopyStatus, TakersAnswer } from '../wire/node-message.ts';
+import type { Quota } from './rules.ts';
 
 /** The longest wait for the log, whatever time an edit has. Without a quorum it ends there. */
 export const logMsMax: Ms = 10_000;
@@ -40,11 +41,15 @@ export interface EditCalls extends CatalogCalls {
   'catalog.catchUp'(args: Timed): unknown;
   /** Fails with `outcome-unknown` or `session-expired` if the entry may be committed. */
   propose(args: Timed & { command: Command }): CommandResult;
-  /** Applies each edit entirely or not at all, in order. A null base is a new name. */
+  /**
+   * Applies each edit entirely or not at all, in order. A null base is a new name. Fails with
+   * `too-large` if the edits together exceed the quota.
+   */
   'tree.apply'(args: {
     name: string;
     base: CidText | null;
-    edits: readonly Pick<Edit, 'changes'>[];
+    edits: readonly Pick<Edit, 'changes' | 'blocks'>[];
+    quota: Quota | null;
   }): AppliedTree;
   /** The nodes that take new copies. There are none during a pause, or without a leader. */
   takers(args: null): TakersAnswer;
@@ -61,6 +66,8 @@ export interface Upload {
   readonly withinMs: Ms;
   /** This node keeps it on a lease, although it may be no holder. */
   readonly isLeasedHere?: boolean;
+  /** Those of its blocks that no node has yet. */
+  readonly blocks?: Edit['blocks'];
 }
 
 export interface EditServices {

@@ -87,6 +87,7 @@ const termsOf = (record: NameRecord | null): unknown =>
     record.settings.public,
     record.settings.follow,
     record.settings.copies,
+    record.settings.quotaBytes,
   ];
 
 /** Ends the edits that the catalog would refuse to claim. */
@@ -154,10 +155,11 @@ export function createEditor(
       tickets: batch.flatMap(({ ticket }) => ticket ?? []),
       keys: batch.flatMap(({ edit }) => edit.idempotency?.key ?? []),
       tokens: [...new Set(batch.flatMap(({ edit }) => edit.token ?? []))],
+      completed: batch.flatMap(({ edit }) => edit.completes ?? []),
     });
   }
 
-  function* applyTree(name: string, batch: readonly Waiting[], { record }: EditBase) {
+  function* applyTree(name: string, batch: readonly Waiting[], { record, partBytes }: EditBase) {
     const refusals = new Map<Waiting, Refusal>();
     for (const waiting of batch)
       try {
@@ -168,7 +170,9 @@ export function createEditor(
     const allowed = batch.filter((waiting) => !refusals.has(waiting));
     const base = record?.versions[0].cid ?? null;
     const edits = allowed.map(({ edit }) => edit);
-    const tree = yield* runtime.call('tree.apply', { name, base, edits });
+    const quotaBytes = record?.settings.quotaBytes;
+    const quota = quotaBytes ? { quotaBytes, partBytes } : null;
+    const tree = yield* runtime.call('tree.apply', { name, base, edits, quota });
     for (const [at, waiting] of allowed.entries()) {
       const refusal = tree.refusals[at];
       if (refusal) refusals.set(waiting, refusal);
@@ -269,7 +273,8 @@ export function createEditor(
     const { bytesDone: bytes, blocks } = gathered.copy;
     const peers = allocationOf(round, holders, gathered);
     const types = round.accepted.flatMap(({ edit }) => edit.changes.map(({ type }) => type));
-    const hasRemoval = types.includes('remove') || types.includes('move');
+    const isDeletion = tree.hasLoss && types.includes('delete');
+    const hasRemoval = isDeletion || types.includes('remove') || types.includes('move');
     const state = {
       name,
       cid,
@@ -280,6 +285,8 @@ export function createEditor(
       term,
       hasLoss: tree.hasLoss,
       hasRemoval,
+      isDeletion,
+      isNewBucket: round.accepted.some(({ edit }) => edit.bucket === 'new'),
     };
     const moment = { wallMs: context.wallMs(), isSearchEnabled: context.isSearchEnabled() };
     yield* commit(

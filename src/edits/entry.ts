@@ -33,6 +33,9 @@ export interface NewState {
   readonly hasLoss: boolean;
   /** Whether a path is gone. The previous version must not serve its file in that case. */
   readonly hasRemoval: boolean;
+  /** Whether the edits have deleted S3 objects. */
+  readonly isDeletion?: boolean;
+  readonly isNewBucket?: boolean;
 }
 
 export interface Moment {
@@ -60,13 +63,14 @@ function pinCommands(
 
 /** Throws if the name may not get this state. */
 export function planEntry(state: NewState, rows: EditRows, moment: Moment): SimpleCommand[] {
-  const { name, cid, policy, hasLoss } = state;
+  const { name, cid, policy, hasLoss, isDeletion = false } = state;
   const { record, holds, indexing } = rows;
   const { wallMs, isSearchEnabled, inUse } = moment;
   if (record === null) checkNameCount(rows.names);
-  const older = record === null ? [] : beforeEdit(record.versions, { hasLoss, wallMs });
-  // A name that was synced without search stays out of it.
-  const wantsIndex = isSearchEnabled && (record === null || indexing.some((one) => one !== 'none'));
+  const older = record === null ? [] : beforeEdit(record.versions, { hasLoss, isDeletion, wallMs });
+  // A bucket, and a name that was synced without search, stay out of it until they are asked for.
+  const isIndexed = record === null ? !state.isNewBucket : indexing.some((one) => one !== 'none');
+  const wantsIndex = isSearchEnabled && isIndexed;
   // Within a run, the leader asks for one state at a time.
   const isBehind = older.some(({ edit }, at) => edit === 'passed' && indexing[at] === 'waiting');
   const awaitsIndexing = wantsIndex && (isBehind || older[0]?.edit === 'passed');
@@ -74,6 +78,7 @@ export function planEntry(state: NewState, rows: EditRows, moment: Moment): Simp
   const newest: NewVersion = {
     cid,
     edit: 'last',
+    ...(isDeletion && { isDeletion }),
     ...(isLending && !state.hasRemoval && { keepsPreviousFiles: true }),
   };
   const indexingOf = (wanted: CidText) => {

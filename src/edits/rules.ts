@@ -47,8 +47,11 @@ export function checkUnfollowed(name: string, { follow }: NameSettings): void {
 export function checkEdit(
   name: string,
   old: NameRecord | null,
-  { expectedVersion, mustStayPrivate }: Pick<Edit, 'expectedVersion' | 'mustStayPrivate'>,
+  edit: Pick<Edit, 'expectedVersion' | 'mustStayPrivate' | 'bucket'>,
 ): void {
+  const { expectedVersion, mustStayPrivate, bucket } = edit;
+  if (bucket === 'existing' && old === null)
+    throw new ProblemError('not-found', `no name ${name}`, { missingName: name });
   checkVersion(name, old, expectedVersion);
   checkUnfollowed(name, old?.settings ?? settingsDefault);
   if (!mustStayPrivate || !old?.settings.public) return;
@@ -56,6 +59,28 @@ export function checkEdit(
     'needs-confirmation',
     `name ${name} is public, so what is copied into it becomes public too. ` +
       "Confirm that with 'bellwether cp --yes', or with ?confirmPublic=true",
+  );
+}
+
+export interface Quota {
+  readonly quotaBytes: number;
+  /** The bytes of the name's open uploads. */
+  readonly partBytes: number;
+}
+
+/** A name that is over its quota may still shrink, or keep its size. */
+export function checkQuota(
+  name: string,
+  { quotaBytes, partBytes }: Quota,
+  { before, after }: { readonly before: number; readonly after: number },
+): void {
+  if (after <= before || after + partBytes <= quotaBytes) return;
+  const uploads = partBytes === 0 ? '' : `, and its open uploads have ${partBytes}`;
+  throw new ProblemError(
+    'too-large',
+    `name ${name} has a quota of ${quotaBytes} bytes, but would have ${after}${uploads}; ` +
+      `remove files, or raise it with 'bellwether name set ${name} --quota SIZE'`,
+    { quotaBytes },
   );
 }
 

@@ -14,17 +14,25 @@ const stepPauseMs: Ms = 1000;
 
 type Versions = readonly [NameVersion, ...NameVersion[]];
 
+interface NextEdit {
+  readonly hasLoss: boolean;
+  /** An unbroken series of S3 deletes has one step, so a rollback undoes all of it. */
+  readonly isDeletion?: boolean;
+  readonly wallMs: Ms;
+}
+
 /** The versions as they are once another edit follows the newest. */
 export function beforeEdit(
-  [{ awaitsIndexing: _, ...newest }, ...older]: Versions,
-  { hasLoss, wallMs }: { readonly hasLoss: boolean; readonly wallMs: Ms },
+  [{ awaitsIndexing: _, ...current }, ...older]: Versions,
+  { hasLoss, isDeletion, wallMs }: NextEdit,
 ): Versions {
+  const newest = { ...current, replacedAtMs: wallMs };
   const pauseMs = wallMs - newest.atMs;
   // What a name began with, such as an uploaded folder, must outlast the steps that follow it.
   const isOriginal = hasLoss && older.length === 0;
   if (newest.edit === undefined || pauseMs >= runPauseMs || isOriginal) return [newest, ...older];
   const hasStep = older.find(({ edit }) => edit !== 'passed')?.edit === 'step';
-  const isStep = hasLoss && (pauseMs >= stepPauseMs || !hasStep);
+  const isStep = isDeletion ? !newest.isDeletion : hasLoss && (pauseMs >= stepPauseMs || !hasStep);
   return [{ ...newest, edit: isStep ? 'step' : 'passed' }, ...older];
 }
 

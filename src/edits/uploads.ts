@@ -36,7 +36,8 @@ export function createUploads(context: EditContext, copying: Copying): Uploads {
     }
   }
 
-  function* spread({ id, name, cid, withinMs, isLeasedHere }: Upload): Procedure<null> {
+  function* spread(upload: Upload): Procedure<null> {
+    const { id, name, cid, withinMs, isLeasedHere, blocks = [] } = upload;
     let deadlineMs = runtime.nowMs() + withinMs;
     const goesOn = (): boolean => running.has(id) && runtime.nowMs() < deadlineMs;
     const request = { cid, blocks: [], wantedBy: { upload: id, forMs: withinMs + uploadMarginMs } };
@@ -46,7 +47,12 @@ export function createUploads(context: EditContext, copying: Copying): Uploads {
       const { holders } = yield* place(context, name, yield* query('edits.base', { name }));
       if (!running.has(id)) throw new AgentError('stopped', 'the upload has ended');
       const begunMs = runtime.nowMs();
-      const gathered = yield* copying.gather({ stream: id, request, holders, goesOn });
+      const gathered = yield* copying.gather({
+        stream: id,
+        request: { ...request, blocks },
+        holders,
+        goesOn,
+      });
       if ('confirmed' in gathered) {
         for (const to of new Set([...gathered.confirmed, ...(isLeasedHere ? [self] : [])]))
           runtime.spawn('the lease of an upload was not renewed', renew(id, request, to));

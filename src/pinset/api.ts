@@ -81,7 +81,10 @@ export interface EditPorts {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-export interface PinsetDeps extends CatalogReader, Adding {
+export interface PinsetDeps
+  extends CatalogReader,
+    Adding,
+    Pick<Replication, 'findObject' | 'listObjects'> {
   /** Proposes through the leader; resolves with the result of applying it. */
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
   /** One verified block; see `ContentEngine.block`. */

@@ -11,6 +11,9 @@ import * as adoption from './adoption.ts';
 import type { PinsetDeps } from './api.ts';
 import { endExpiredHolds, endHold, putHold } from './backups/holds.ts';
 import { pinsWithoutCopy, supplyContent } from './backups/supply.ts';
+import { bound } from './bound.ts';
+import type { Buckets } from './buckets/buckets.ts';
+import { endForgottenUploads, uploadsEveryMs } from './buckets/upload-ends.ts';
 import { writeEntries } from './index-entries.ts';
 import { addVersion, moveName, type NameChange, removeName, unfollow } from './names/changes.ts';
 import type { Edits } from './names/edits.ts';
@@ -59,25 +62,6 @@ export interface PinsetOptions {
   readonly onBug: (what: string, error: unknown) => void;
 }
 
-type Operation = (deps: PinsetDeps, ...args: never[]) => unknown;
-type Bound<Group> = {
-  readonly [Name in keyof Group]: Group[Name] extends (
-    deps: never,
-    ...args: infer Args
-  ) => infer Result
-    ? (...args: Args) => Result
-    : never;
-};
-
-/** Gives each operation its first argument. */
-function bound<Group extends Record<string, Operation>>(
-  deps: PinsetDeps,
-  group: Group,
-): Bound<Group> {
-  const entries = Object.entries(group).map(([name, run]) => [name, run.bind(null, deps)]);
-  return Object.fromEntries(entries);
-}
-
 export type Pinset = ReturnType<typeof createPinset>;
 
 export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOptions) {
@@ -116,6 +100,7 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
     loopOf(() => releaseOldVersions(deps), releaseEveryMs),
     loopOf(() => releaseShares(deps), releaseEveryMs),
     loopOf(() => endExpiredHolds(deps), exchangeEveryMs),
+    loopOf(() => endForgottenUploads(deps), uploadsEveryMs),
     loopOf(createTicketExpiry(deps), exchangeEveryMs),
     loopOf(upkeep.sign, signEveryMs),
     loopOf(upkeep.hand, exchangeEveryMs),
@@ -176,6 +161,10 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       ),
       publishedPath: async (name: string, timeoutMs: Ms) =>
         (await records()).publishedPath(deps, name, timeoutMs),
+    },
+    buckets: async (): Promise<Buckets> => {
+      const { createBuckets } = await import('./buckets/buckets.ts');
+      return createBuckets(deps, (await edits()).edit);
     },
     references: bound(deps, {
       resolveCid,

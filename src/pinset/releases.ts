@@ -5,7 +5,13 @@
  */
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
-import { keptCount, type NameRecord, type NameVersion } from '../catalog/names.ts';
+import {
+  hasTooMany,
+  keptCount,
+  type NameRecord,
+  type NameVersion,
+  unexpiredCount,
+} from '../catalog/names.ts';
 import { type Held, planFold, versionsInUse } from '../edits/runs.ts';
 import { commit } from '../node/replica/commit.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
@@ -58,14 +64,20 @@ async function countForSearch(deps: PinsetDeps, { versions }: NameRecord): Promi
   return deps.reachedWallMs() - successor.atMs < indexingMsMax ? indexed + 1 : 0;
 }
 
+/** Content is deleted, so both the leader's clock and a majority must have reached the age. */
+const countByAge = (deps: PinsetDeps, record: NameRecord): number =>
+  unexpiredCount(record, Math.min(Date.now(), deps.reachedWallMs()));
+
 async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | null): Promise<void> {
   const { versions } = record;
-  const keep = Math.max(keptCount(record), await countForSearch(deps, record));
+  const wanted = Math.min(keptCount(record), countByAge(deps, record));
+  const keep = Math.max(wanted, await countForSearch(deps, record));
   const surplus = versions.slice(keep).map(({ cid }) => pinNow(deps, cid));
   const kept = versions.slice(0, versionsNeeded(keep, current, await Promise.all(surplus)));
   if (kept.length === versions.length) return;
   await changeVersions(deps, record, async (now) => {
-    if (now.settings.keep !== record.settings.keep) return [];
+    const { keep: count, keepForMs } = record.settings;
+    if (now.settings.keep !== count || now.settings.keepForMs !== keepForMs) return [];
     const gone = new Set(versions.slice(kept.length).map(({ version }) => version));
     const left = now.versions.filter(({ version }) => !gone.has(version));
     return planTrim(deps, now, { kept: left, confirmMany: false });
@@ -122,6 +134,7 @@ export async function releaseOldVersions(deps: PinsetDeps): Promise<void> {
     if (!(await mayRelease(deps))) return;
     const { value: record } = await deps.query('names.get', { name }, localRead);
     if (record === null) continue;
+    if (!hasTooMany(record) && countByAge(deps, record) === record.versions.length) continue;
     const current = await pinNow(deps, record.versions[0].cid);
     if (!supersedes(current)) continue;
     if (record.versions.some(({ edit }) => edit !== undefined)) await fold(deps, record);

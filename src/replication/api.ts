@@ -7,11 +7,13 @@ import type {
   FolderOrder,
   ListedFile,
   ListOptions,
+  ObjectPlace,
   PeekedFile,
   Provider,
   Span,
   WantedBlock,
 } from '../content/api.ts';
+import type { ObjectQuery } from '../content/formats/objects/list-objects.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { EndUpload, Prepare } from '../wire/edit-protocol.ts';
 import type { CopyStatus, GapsAnswer, TakersAnswer } from '../wire/node-message.ts';
@@ -47,6 +49,8 @@ export interface Replication {
   /** See `ContentEngine.peek`. */
   peek(cid: CidText, path: string): Promise<PeekedFile | null>;
   sortedPage(folder: BlockPlace, order: FolderOrder): ReturnType<ContentEngine['sortedPage']>;
+  findObject(place: ObjectPlace): ReturnType<ContentEngine['findObject']>;
+  listObjects(root: CidText, query: ObjectQuery): ReturnType<ContentEngine['listObjects']>;
   readonly distinctBytes: ContentEngine['distinctBytes'];
   car(cid: CidText): AsyncIterable<Uint8Array>;
   ls(cid: CidText, path: string, options?: ListOptions): ReturnType<ContentEngine['ls']>;

@@ -348,6 +348,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
     peek: (cid, path) => started().then(() => engine.peek(cid, path, { timeoutMs: readTimeoutMs })),
     sortedPage: (folder, order) =>
       started().then(() => engine.sortedPage(folder, order, { timeoutMs: readTimeoutMs })),
+    findObject: (place) => started().then(() => engine.findObject(place, readTimeoutMs)),
+    listObjects: (root, asked) =>
+      started().then(() => engine.listObjects(root, asked, readTimeoutMs)),
     distinctBytes: (cids) => started().then(() => engine.distinctBytes(cids)),
     async *catEach(files) {
       await started();

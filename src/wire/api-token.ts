@@ -47,6 +47,8 @@ export const apiTokenRow = z.looseObject({
   expiresAtMs: wallMs.nullable(),
   revokedAtMs: wallMs.nullable(),
   revokedBy: z.string().nullable(),
+  /** Set if it is an S3 key too: the id of the seed that its secret derives from. */
+  s3Seed: z.string().optional(),
   /** By the CA. Only admin tokens have it, and they count only with it. */
   signature: z.string().optional(),
 });

@@ -17,6 +17,8 @@ const expectedCid = cid.nullable().optional();
 /** Something must be at the path. Release 0.4 ignores it. */
 const mustExist = z.boolean().optional();
 
+const flag = z.boolean().optional();
+
 const changeFields = {
   put: { type: z.literal('put'), path, parents, expectedCid },
   remove: { type: z.literal('remove'), path, recursive: z.boolean().optional(), expectedCid },
@@ -26,8 +28,11 @@ const changeFields = {
 };
 
 const treeChange = z.discriminatedUnion('type', [
-  /** `size` is that of all blocks of the content. */
-  z.object({ ...changeFields.put, cid, size: z.int().min(0), mustExist }),
+  /** `size` is that of all blocks of the content. `isObject`: it follows the rules of S3. */
+  z.object({ ...changeFields.put, cid, size: z.int().min(0), mustExist, isObject: flag }),
+  /** These two are S3's put of a key that ends with a slash, and its delete. */
+  z.object({ type: z.literal('mark-folder'), path, mtime: z.string().max(32), mustBeNew: flag }),
+  z.object({ type: z.literal('delete'), path, isFolder: flag, expectedCid }),
   z.object(changeFields.remove),
   z.object(changeFields.mkdir),
   z.object(changeFields.move),
@@ -62,6 +67,10 @@ export const editSchema = z.object({
   expectedVersion: z.int().min(0).nullable(),
   /** It links content from outside the name, and nobody has agreed to make that public. */
   mustStayPrivate: z.boolean(),
+  /** An `existing` bucket must have its name already. The name of a `new` one is not indexed. */
+  bucket: z.enum(['new', 'existing']).optional(),
+  /** The multipart upload that it completes. Its parts no longer count against the quota. */
+  completes: z.string().max(64).optional(),
 });
 export type Edit = z.infer<typeof editSchema>;
 

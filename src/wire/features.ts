@@ -43,6 +43,10 @@ const features = {
   'backup-holds': { release: '0.5', what: 'a backup to a target can be made' },
   // Stop applying the log, and refuse the peer requests of an edit.
   'edit-entries': { release: '0.5', what: 'an edit takes one log entry' },
+  // Ignore the quota and the age.
+  'name-limits': { release: '0.5', what: 'a name can get a quota or an age' },
+  // Refuse the edits of objects.
+  s3: { release: '0.5', what: 'an S3 key can be made' },
 } as const satisfies Record<string, { release: Release; what: string }>;
 export type Feature = keyof typeof features;
 

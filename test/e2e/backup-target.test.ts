@@ -4,13 +4,15 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Status } from '../../src/client/index.ts';
 import { bytesOf } from '../conformance/content.ts';
-import { createCluster, getJson } from './cluster.ts';
+import { createCluster, freePorts, getJson } from './cluster.ts';
+import { type S3Target, sendS3 } from './s3-requests.ts';
 import { commandsOn, filesBelow, type Made, writeTree } from './shared/backup-target.ts';
 
+const [port] = await freePorts(1);
 const cluster = await createCluster({
   names: ['master-1', 'master-9'],
   bare: ['master-9'],
-  configOf: () => ({ index: { enabled: false } }),
+  configOf: () => ({ index: { enabled: false }, s3: { port } }),
 });
 const { run, cli, json, startAlone, expectContent } = commandsOn(cluster);
 const folder = join(cluster.dir, 'family');
@@ -23,11 +25,18 @@ const first = {
 const second = { ...first, 'letter.txt': 'dear grandfather' };
 let cid = '';
 let made: Made;
+let s3: S3Target;
 
 beforeAll(async () => {
   await startAlone('master-1');
   writeTree(folder, first);
   await cli('master-1', 'sync', folder, 'family', '--min', '1');
+  s3 = {
+    url: `http://127.0.0.1:${port}`,
+    key: await json('master-1', 'api-token', 'create', '--s3'),
+  };
+  await sendS3(s3, 'PUT /bucket');
+  await sendS3(s3, 'PUT /bucket/key', { body: 'object', headers: { 'x-amz-meta-n': '1' } });
   made = await json<Made>('master-1', 'backup', '--to', target);
 });
 afterAll(cluster.stop);
@@ -76,6 +85,8 @@ test('the target alone makes a new cluster, which must back up elsewhere', async
   await cli('master-9', 'restore', '--from', target, '--name', 'master-9');
   await startAlone('master-9');
   await expectContent('master-9', '@family', second);
+  const object = { text: 'object', headers: { 'x-amz-meta-n': '1' } };
+  expect(await sendS3(s3, 'GET /bucket/key')).toMatchObject(object);
   const refused = await run('master-9', 'backup', '--to', target);
   expect(refused).toMatchObject({ exit: 6, err: expect.stringContaining('of the cluster') });
 });

@@ -1,4 +1,4 @@
-/** Three holders with a gateway and kubo's API each, for the tests of writes under faults. */
+/** Three holders with a gateway, kubo's API and S3 each, for the tests of writes under faults. */
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -6,6 +6,7 @@ import { present } from '../../src/base/assert.ts';
 import { createCluster, freePorts, until } from './cluster.ts';
 import { carOf } from './folders.ts';
 import { type Answer, carType, type Sending, send } from './requests.ts';
+import type { S3Key } from './s3-requests.ts';
 import { blocksOf, embeddedBlocks } from './stored-blocks.ts';
 
 export const nodes = ['master-1', 'master-2', 'worker-1'] as const;
@@ -27,10 +28,10 @@ export async function eventually(
 }
 
 export async function createNameCluster({ isIndexed = false } = {}) {
-  const ports = await freePorts(2 * nodes.length);
+  const ports = await freePorts(3 * nodes.length);
   const portsOf = (node: string) => {
-    const at = 2 * nodes.indexOf(node as NodeName);
-    return { kubo: ports[at], gateway: ports[at + 1] };
+    const at = 3 * nodes.indexOf(node as NodeName);
+    return { kubo: ports[at], gateway: ports[at + 1], s3: ports[at + 2] };
   };
   const cluster = await createCluster({
     names: nodes,
@@ -38,6 +39,7 @@ export async function createNameCluster({ isIndexed = false } = {}) {
     configOf: (node) => ({
       clusterApi: { proxyPort: portsOf(node).kubo },
       gateway: { port: portsOf(node).gateway, host: '127.0.0.1' },
+      s3: { port: portsOf(node).s3 },
       index: { enabled: isIndexed },
     }),
   });
@@ -60,6 +62,13 @@ export async function createNameCluster({ isIndexed = false } = {}) {
     const answer = await ask(...asked);
     if (answer.ok) return answer;
     throw new Error(`${asked[1]} on ${asked[0]}: ${answer.status} ${answer.text}`);
+  }
+
+  const s3Url = (node: NodeName): string => `http://127.0.0.1:${portsOf(node).s3}`;
+
+  async function createKey(node: NodeName, fields: object = {}): Promise<S3Key & { id: string }> {
+    const body = { scope: 'write', s3: true, ...fields };
+    return (await must(node, 'POST /v1/api-tokens', { body })).json as never;
   }
 
   /** Resolves once the node has applied every write that was acknowledged before. */
@@ -147,7 +156,7 @@ export async function createNameCluster({ isIndexed = false } = {}) {
     return Object.fromEntries(tables.map(({ name }) => [name, rowsOf(name)]));
   }
 
-  const requests = { ask, must, catchUp, rootOf, read, sync };
+  const requests = { ask, must, s3Url, createKey, catchUp, rootOf, read, sync };
   const stored = { storeOf, holdersOf, copied, catalogRows };
   return { cluster, ready, startAll, lead, setFull, ...requests, ...stored };
 }

@@ -12,6 +12,7 @@ import { sampleOf } from '../tables.ts';
 import { cidOfFile } from './folders.ts';
 import { createNameCluster, eventually, except, type NodeName, nodes } from './name-cluster.ts';
 import type { Answer } from './requests.ts';
+import { type S3Key, sendS3, uploadInParts } from './s3-requests.ts';
 
 const { cluster, ask, must, catchUp, rootOf, read, sync, holdersOf, copied, ...control } =
   await createNameCluster();
@@ -28,6 +29,7 @@ interface Cell {
   readonly min: number;
   readonly timeoutMs: number;
   token?: string;
+  key?: S3Key;
   answer?: Answer;
 }
 
@@ -75,6 +77,16 @@ const put = (cell: Cell, body: string): Promise<Answer> =>
   ask(cell.door, `PUT /v1/names/${cell.name}/files/new?${limitOf(cell)}`, { body });
 /** More than one block, which an edit can't carry along. */
 const largeText = ({ text }: Cell): string => text.padEnd(1_100_000, text);
+
+/** S3 has no field for a time limit. */
+const s3LimitMs = 20_000;
+
+async function makeBucket(cell: Cell): Promise<void> {
+  cell.key = await control.createKey(cell.door, { only: cell.name });
+  await makeName(cell);
+}
+
+const s3Of = ({ door, key }: Cell) => ({ url: control.s3Url(door), key: present(key, 'a key') });
 
 const operations: Record<string, Operation> = {
   add: {
@@ -168,6 +180,22 @@ const operations: Record<string, Operation> = {
     stores: nameRoot,
     awaitsCopies: true,
     limitMs: 10_000,
+  },
+  'object put': {
+    prepare: makeBucket,
+    run: (cell) => sendS3(s3Of(cell), `PUT /${cell.name}/new`, { body: cell.text }),
+    isDone: hasFile('new'),
+    stores: nameRoot,
+    awaitsCopies: true,
+    limitMs: s3LimitMs,
+  },
+  'multipart upload': {
+    prepare: makeBucket,
+    run: (cell) => uploadInParts(s3Of(cell), `/${cell.name}/new`, [Buffer.from(cell.text)]),
+    isDone: hasFile('new'),
+    stores: nameRoot,
+    awaitsCopies: true,
+    limitMs: s3LimitMs,
   },
 };
 

@@ -1,6 +1,6 @@
 /**
  * The agent's ports as parts: the public gateway, the HTTP API, the ports for the clients of
- * ipfs-cluster and kubo, and MCP. The code of a port is only loaded if the port is opened.
+ * ipfs-cluster, kubo and S3, and MCP. The code of a port is only loaded if the port is opened.
  */
 
 import { networkInterfaces } from 'node:os';
@@ -14,6 +14,7 @@ import type { Context } from '../context.ts';
 import { createService, type Part, type Service, started } from '../parts.ts';
 import { serveMcp } from './mcp.ts';
 import { serveGateway } from './public-gateway.ts';
+import { serveS3 } from './s3.ts';
 import { certifiedUrlOf, statusUrlOf } from './status-url.ts';
 
 interface OpenPort {
@@ -77,6 +78,7 @@ export function createPorts(
     api,
     compatible(config.clusterApi.port, () => import('../../http/compat/cluster/dialect.ts')),
     compatible(config.clusterApi.proxyPort, () => import('../../http/compat/kubo/dialect.ts')),
+    createService(() => serveS3(agent, { config, state }, { print, onBug }), close),
     apiUrl,
     createService(() => serveMcp(agent, config, started(apiUrl), print), close),
   ];

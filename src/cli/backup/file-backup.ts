@@ -16,6 +16,7 @@ import type {
   RestoreOptions,
 } from '../../operations/recovery/restore.ts';
 import { syncPath } from '../../system/durable-file.ts';
+import { seedInBackup } from '../../wire/s3-key.ts';
 import { intoFile, writeAtomically } from '../atomic-output.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { namesIn } from '../commands/name.ts';
@@ -133,10 +134,12 @@ async function secretsOf(client: Client): Promise<Secrets> {
       const key = await client.exportNameKey({ name }).catch(nullIfMissing);
       if (key !== null) secrets.set(key.ipns, Buffer.from(key.secret, 'base64'));
     }
+    const seed = await client.exportKeySeed().catch(nullIfMissing);
+    if (seed !== null) secrets.set(seedInBackup, Buffer.from(seed.secret, 'base64'));
   } catch (cause) {
     if (!(cause instanceof ClientError)) throw cause;
     if (cause.code === 'forbidden') {
-      const text = `a backup with IPNS keys needs a master and an admin token: ${cause.message}`;
+      const text = `a backup with keys needs a master and an admin token: ${cause.message}`;
       throw new ExitError('refused', text, { cause });
     }
     if (!['not-leader', 'no-quorum', 'timeout'].includes(cause.code)) throw cause;

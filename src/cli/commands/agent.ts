@@ -271,6 +271,10 @@ export function withAgentOptions(command: Command): Command {
       'domain whose subdomains are the public sites; it is remembered',
     )
     .option(
+      '--s3-port <port>',
+      'port for clients of S3, or none (default: the last one given, or none)',
+    )
+    .option(
       '--open-probes',
       'serve /livez, /readyz, /readyz/DAEMON, /leader and /metrics without a token',
     )

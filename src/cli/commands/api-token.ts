@@ -6,6 +6,8 @@ import { isName } from '../../content/formats/name-reference.ts';
 import type { AuditEntry } from '../../node/access/api.ts';
 import { idInToken, type Scope, scopes } from '../../wire/api-token.ts';
 import { changeText, outcomeText } from '../../wire/audit-text.ts';
+import { idInAccessKey } from '../../wire/s3-key.ts';
+import { keyExamples, keyExports } from '../../wire/s3-key-text.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, wholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';
@@ -32,27 +34,30 @@ function exampleOf(url: string, name: string, scope: Scope): string {
 }
 
 interface CreateOptions {
-  readonly scope: Scope;
+  readonly scope?: Scope;
+  readonly s3?: true;
   readonly name?: string;
   readonly only?: string;
   readonly ttl?: number;
 }
 
 async function create({ client, io, options, print, json }: Context): Promise<void> {
-  const { scope, name, only, ttl } = options as unknown as CreateOptions;
+  const { s3, scope = 'write', name, only, ttl } = options as CreateOptions;
   const ttlSeconds = ttl !== undefined && Number.isFinite(ttl) ? ttl / 1000 : undefined;
-  const made = await client.createApiToken({ body: { scope, name, only, ttlSeconds } });
+  const made = await client.createApiToken({ body: { scope, name, only, s3, ttlSeconds } });
   // Only the token goes to standard output, so that a script can capture it.
-  print(made, () => `${made.token}\n`);
+  print(made, () => (s3 ? keyExports(made) : `${made.token}\n`));
   const end = made.expiresAt === null ? 'never expires' : `expires at ${made.expiresAt}`;
   if (!json) io.err(`API token ${made.id} has the scope ${scope} and ${end}. It is shown once.\n`);
-  if (!json && only !== undefined) io.err(exampleOf(client.url, only, scope));
+  if (!json && s3) io.err(keyExamples(made));
+  else if (!json && only !== undefined) io.err(exampleOf(client.url, only, scope));
 }
 
 async function list({ client, print }: Context): Promise<void> {
   const { tokens } = await client.listApiTokens();
-  const rows = tokens.map(({ id, name, scope, only, state, createdAt, createdBy, expiresAt }) => {
-    const reach = only ? `${scope} @${only}` : scope;
+  const rows = tokens.map((token) => {
+    const { id, name, scope, only, accessKeyId, state, createdAt, createdBy, expiresAt } = token;
+    const reach = `${scope}${only ? ` @${only}` : ''}${accessKeyId ? ', S3' : ''}`;
     return [id, name, reach, state, createdAt, createdBy, expiresAt ?? 'never'];
   });
   const head = ['ID', 'NAME', 'SCOPE', 'STATE', 'CREATED', 'BY', 'EXPIRES'];
@@ -61,7 +66,7 @@ async function list({ client, print }: Context): Promise<void> {
 
 async function revoke({ client, args: [id = ''], print }: Context): Promise<void> {
   // The token's text is accepted too, because the id of a leaked token may be unknown.
-  const revoked = await client.revokeApiToken({ id: idInToken(id) ?? id });
+  const revoked = await client.revokeApiToken({ id: idInToken(id) ?? idInAccessKey(id) ?? id });
   print(revoked, () => `API token ${revoked.id} is revoked\n`);
 }
 
@@ -100,8 +105,9 @@ export function addApiTokenCommands(program: Command, act: Act): void {
     .command('create')
     .description('create a token and print it; an admin token needs a master')
     .addOption(
-      new Option('--scope <scope>', 'what it may do').choices(scopes).makeOptionMandatory(),
+      new Option('--scope <scope>', 'what it may do (default with --s3: write)').choices(scopes),
     )
+    .option('--s3', 'print a key pair for clients of S3')
     .option('--only <@name>', 'reach only the files of this name, by their paths', oneName)
     .option('--name <name>', 'who or what uses it; shown in listings and the audit log')
     .option(
@@ -109,12 +115,17 @@ export function addApiTokenCommands(program: Command, act: Act): void {
       'how long it lasts, such as 30d (default: never)',
       durationMsOrNever,
     )
+    .hook('preAction', (command) => {
+      const { scope, s3 } = command.opts<CreateOptions>();
+      if (scope === undefined && !s3)
+        command.error("error: required option '--scope <scope>' not specified");
+    })
     .action(act(create));
   tokens.command('ls').description('list the tokens, newest first').action(act(list));
   tokens
     .command('revoke')
     .description('revoke a token on every node')
-    .argument('<id>', "its id from 'api-token ls', or the token itself")
+    .argument('<id>', "its id from 'api-token ls', the token itself, or its access key id")
     .action(act(revoke));
   program
     .command('audit')

@@ -12,6 +12,7 @@ import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { bytesOf } from '../local-tree.ts';
+import { limitsOf, withLimitOptions } from '../name-limits.ts';
 import { wholeNumber } from '../option-values.ts';
 import { keepOption } from '../pin-options.ts';
 import { isConfirmed } from '../prompt.ts';
@@ -68,6 +69,7 @@ async function set(context: Context): Promise<void> {
     keep,
     public: isPublic,
     ...siteSettingsOf(context),
+    ...limitsOf(context),
     ...(domain === false && { domain: null }),
   };
   if (isPublic ?? (await currentOf(context, nameIn(context)))?.public)
@@ -221,7 +223,9 @@ export function addNameCommands(program: Command, act: Act): void {
     .addOption(keepOption())
     .option('--public', 'let the public gateway serve its current version')
     .option('--no-public', 'make it private again');
-  withSiteOptions(setting).option('--no-domain', 'remove its host names').action(act(set));
+  withSiteOptions(withLimitOptions(setting))
+    .option('--no-domain', 'remove its host names')
+    .action(act(set));
   name.command('ls').description('list names and their current versions').action(act(list));
   name
     .command('history')

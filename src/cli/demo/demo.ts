@@ -142,6 +142,7 @@ async function summaryText(stage: Stage, { parts, areOwn, pins, site }: Shown): 
     foundText(words, found),
     `\nDashboard: ${link}\n`,
     site === null ? '' : `The files as a site: ${site.url}\n`,
+    `S3: ${viewer.s3Url} ('${programText()} api-token create --s3' makes a key)\n`,
     `\n${tryText({ viewer, leader: stage.cluster.node(leader.name) })}`,
   ].join('');
 }
@@ -177,7 +178,9 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
       if (isSplit && site === null) await store(stage, parts, true);
       if (options.json) {
         const leader = await steadyLeader(stage, publishing.name);
-        own.out(`${JSON.stringify({ ok: true, nodes: nodeRows(cluster), leader, pins, site })}\n`);
+        const { s3Url } = cluster.node(gatewayName);
+        const nodes = nodeRows(cluster);
+        own.out(`${JSON.stringify({ ok: true, nodes, leader, pins, site, s3Url })}\n`);
       } else {
         const summary = await summaryText(stage, { parts, areOwn, pins, site });
         const kubo = inKubo ? `\n${kuboText(stage, pins)}` : '';

@@ -24,6 +24,7 @@ export interface NodePlan {
   readonly meshPort: number;
   readonly data: string;
   readonly configFile: string;
+  readonly s3Url?: string | null;
 }
 
 export interface LocalNode extends NodePlan {

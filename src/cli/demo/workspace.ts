@@ -33,6 +33,7 @@ export const gatewayName = 'worker-1';
 
 const httpPortFirst = 9099;
 const meshPortFirst = 4101;
+const s3PortFirst = 9000;
 /** Three copies of the files, and room for logs and databases beside them. */
 const copiesOnDisk = 3;
 const spareBytes = 256 * 1024 * 1024;
@@ -155,7 +156,10 @@ export async function prepareWorkspace(options: WorkspaceOptions): Promise<Works
     for (const [i, [name, role]] of members.entries()) {
       const configFile = join(folder, `${name}.yaml`);
       const takePort = () => portFor(null, taken);
+      const s3Port =
+        usualPorts && role !== 'leecher' ? await portFor(s3PortFirst + i, taken) : null;
       const more = {
+        s3: { port: s3Port },
         content: { engine },
         ...(name === gatewayName && usualPorts
           ? { gateway: { port: await takePort(), host: '127.0.0.1', domain: 'localhost' } }
@@ -169,6 +173,7 @@ export async function prepareWorkspace(options: WorkspaceOptions): Promise<Works
       writeFileSync(configFile, `${JSON.stringify({ timing: demoTiming, ...more }, null, 2)}\n`);
       plans.push({
         configFile,
+        s3Url: s3Port === null ? null : `http://127.0.0.1:${s3Port}`,
         name,
         role,
         httpPort: await portFor(usualPorts ? httpPortFirst + i : null, taken),

@@ -129,6 +129,7 @@ export const operations = {
   revokeMember: { method: 'POST', path: '/v1/members/{name}/revoke', effect: 'cluster' },
   createApiToken: { method: 'POST', path: '/v1/api-tokens', effect: 'cluster' },
   listApiTokens: { method: 'GET', path: '/v1/api-tokens', effect: 'none' },
+  exportKeySeed: { method: 'GET', path: '/v1/s3-seed', effect: 'none' },
   revokeApiToken: { method: 'DELETE', path: '/v1/api-tokens/{id}', effect: 'cluster' },
   listAuditEntries: { method: 'GET', path: '/v1/audit', effect: 'none' },
   listNetworkKeys: { method: 'GET', path: '/v1/network-keys', effect: 'none' },

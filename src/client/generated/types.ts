@@ -964,6 +964,8 @@ export interface Operations {
       cid: string;
       sort?: 'name' | 'size' | 'usage';
       descending?: boolean;
+      /** Only entries whose names contain this, in any case */
+      contains?: string;
       offset?: number;
       limit?: number;
       consistency?: 'local' | 'linearizable';
@@ -978,6 +980,8 @@ export interface Operations {
       path: string;
       sort?: 'name' | 'size' | 'usage';
       descending?: boolean;
+      /** Only entries whose names contain this, in any case */
+      contains?: string;
       offset?: number;
       limit?: number;
       consistency?: 'local' | 'linearizable';
@@ -1169,6 +1173,8 @@ export interface Operations {
       body: {
         cid: string;
         keep?: number;
+        keepForMs?: number | null;
+        quotaBytes?: number | null;
         public?: boolean;
         domain?: (string | string[]) | null;
         listing?: boolean;
@@ -1688,6 +1694,8 @@ export interface Operations {
         name?: string;
         /** Limits it to the files of this name, given without @ */
         only?: string;
+        /** Makes it an S3 key too */
+        s3?: boolean;
         ttlSeconds?: number;
       };
     };
@@ -1697,6 +1705,8 @@ export interface Operations {
       scope: 'read' | 'write' | 'admin';
       /** The one name that it reaches */
       only: string | null;
+      /** Set if it is an S3 key too */
+      accessKeyId: string | null;
       state: 'active' | 'expired' | 'revoked' | 'unsigned';
       createdAt: string;
       createdBy: string;
@@ -1704,6 +1714,9 @@ export interface Operations {
       revokedAt: string | null;
       revokedBy: string | null;
       token: string;
+      secretAccessKey: string | null;
+      /** This node's S3 port, if it has one */
+      s3Url: string | null;
     };
   };
   /** The API tokens, newest first, without their texts */
@@ -1711,6 +1724,13 @@ export interface Operations {
     input: Record<string, never>;
     answer: {
       tokens: ListApiTokensTokens[];
+    };
+  };
+  /** The seed from which the secrets of S3 keys derive, for a backup to seal */
+  exportKeySeed: {
+    input: Record<string, never>;
+    answer: {
+      secret: string;
     };
   };
   /** Revokes an API token on every node */
@@ -3071,7 +3091,6 @@ export interface FilePage {
 export interface FileEntry extends FolderEntry {
   path: string;
   pinName: string | null;
-  mediaType: string | null;
   /** A page of a folder's entries; without `sort`, as stored */
   entries: FolderEntry[];
   /** The `offset` of the next page */
@@ -3085,6 +3104,10 @@ export interface FolderEntry {
   type: 'file' | 'directory' | 'symlink' | 'object';
   /** In a listing, a folder has the size of all its blocks */
   bytes: number | null;
+  /** If S3 or `--preserve` has stored one */
+  modifiedAt: string | null;
+  /** In a listing, the type that S3 was given, or by the name */
+  mediaType: string | null;
 }
 export interface PinPage {
   pins: Pin[];
@@ -3204,6 +3227,10 @@ export interface NameWritten {
   url: string | null;
   /** The number of versions that stay pinned */
   keep: number;
+  /** A version goes this long after it was replaced */
+  keepForMs: number | null;
+  /** The most that its current version and uploads may have */
+  quotaBytes: number | null;
   /** False if the name pointed to this CID already */
   moved: boolean;
   /** What is not honoured: lines of its _redirects and _headers, or its rule */
@@ -3243,6 +3270,10 @@ export interface Name {
   url: string | null;
   /** The number of versions that stay pinned */
   keep: number;
+  /** A version goes this long after it was replaced */
+  keepForMs: number | null;
+  /** The most that its current version and uploads may have */
+  quotaBytes: number | null;
   updatedAt: string;
   /** Whether edits in place made the content of this version */
   edited: boolean;
@@ -4794,6 +4825,8 @@ type ListApiTokensTokens = {
   scope: 'read' | 'write' | 'admin';
   /** The one name that it reaches */
   only: string | null;
+  /** Set if it is an S3 key too */
+  accessKeyId: string | null;
   state: 'active' | 'expired' | 'revoked' | 'unsigned';
   createdAt: string;
   createdBy: string;

@@ -25,6 +25,9 @@ function mtimeText(ns: bigint): string {
   return `${ns < 0n ? '-' : ''}${size / nsPerSecond}.${fraction}`.replace(/\.?0*$/, '');
 }
 
+export const mtimeOfMs = (wallMs: number): string =>
+  mtimeText(BigInt(Math.floor(wallMs)) * 1_000_000n);
+
 function nanosecondsOf(mtime: string): bigint {
   const [, sign = '', seconds = '0', fraction = ''] = mtimePattern.exec(mtime) ?? [];
   return BigInt(sign + seconds + fraction.padEnd(9, '0'));

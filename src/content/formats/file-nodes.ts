@@ -35,7 +35,7 @@ function field(tag: number, value: number): Uint8Array {
 }
 
 /** The UnixFS data of an inner node whose children hold this many bytes each. */
-function innerData(blockSizes: readonly number[]): Uint8Array {
+export function innerData(blockSizes: readonly number[]): Uint8Array {
   const total = blockSizes.reduce((sum, bytes) => sum + bytes, 0);
   const sizes = blockSizes.map((bytes) => field(tags.blockSize, bytes));
   return Buffer.concat([field(tags.type, types.file), field(tags.fileSize, total), ...sizes]);

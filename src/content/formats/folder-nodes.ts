@@ -21,6 +21,8 @@ const charactersMax = 64 * folderEntriesMax;
 const keptLinksMax = 2 * folderEntriesMax;
 /** A long name counts as one more link for every so many characters. */
 const charactersPerLink = 64;
+/** A folder of a million entries has about 70,000. */
+const shardsMax = 500_000;
 const loadsAtOnce = 32;
 const peeksAtOnce = 256;
 
@@ -60,6 +62,8 @@ export interface NodeSource {
 export interface NodeReader {
   /** Yields the nodes in order, and loads several at a time. */
   nodesOf(keys: readonly WalkKey[]): AsyncGenerator<FolderNode[]>;
+  /** The entries of a folder of any size, shard by shard. */
+  pagesOf(folder: FolderNode): AsyncGenerator<readonly CompactEntry[]>;
   /** In no fixed order. Throws `too-large`. */
   entriesOf(folder: FolderNode): Promise<CompactEntry[]>;
 }
@@ -164,35 +168,46 @@ export function createNodeReader(kept: KeptNodes, source: NodeSource, pace: Pace
     }
   }
 
-  async function entriesOf(folder: FolderNode): Promise<CompactEntry[]> {
-    const entries = [...folder.entries];
+  async function* pagesOf(folder: FolderNode): AsyncGenerator<readonly CompactEntry[]> {
+    yield folder.entries;
     const seen = new Set<WalkKey>();
-    let { characters, shards: level } = folder;
-    while (level.length > 0) {
+    for (let level = folder.shards; level.length > 0; ) {
       const below: WalkKey[] = [];
       let at = 0;
-      for await (const nodes of shardsOf(level))
+      for await (const nodes of shardsOf(level)) {
         for (const node of nodes) {
           const key = level[at] as WalkKey;
           at += 1;
           if (!node.isShard) throw badShard(key, 'no fanout');
           if (seen.has(key)) throw badShard(key, 'it occurs twice');
           seen.add(key);
-          for (const entry of node.entries) entries.push(entry);
           for (const shard of node.shards) below.push(shard);
-          characters += node.characters;
-          const most = Math.max(entries.length, seen.size + below.length);
-          if (most > folderEntriesMax || characters > charactersMax)
-            throw new AgentError(
-              'too-large',
-              `a folder is sorted up to ${folderEntriesMax} entries and ${charactersMax} ` +
-                'characters of names; list this one without `sort`',
-            );
+          if (seen.size + below.length > shardsMax)
+            throw new AgentError('too-large', `a folder has more than ${shardsMax} shards`);
         }
+        yield nodes.flatMap(({ entries }) => entries);
+      }
       level = below;
+    }
+  }
+
+  async function entriesOf(folder: FolderNode): Promise<CompactEntry[]> {
+    const entries: CompactEntry[] = [];
+    let characters = 0;
+    for await (const page of pagesOf(folder)) {
+      for (const entry of page) {
+        entries.push(entry);
+        characters += entry.name.length;
+      }
+      if (entries.length > folderEntriesMax || characters > charactersMax)
+        throw new AgentError(
+          'too-large',
+          `a folder is sorted up to ${folderEntriesMax} entries and ${charactersMax} ` +
+            'characters of names; list this one without `sort`',
+        );
     }
     return entries;
   }
 
-  return { nodesOf, entriesOf };
+  return { nodesOf, pagesOf, entriesOf };
 }

@@ -117,8 +117,12 @@ function firstOf<T>(items: readonly T[], count: number, compare: (a: T, b: T) =>
   return first.sort(compare).slice(0, count);
 }
 
+const foldedCase = (text: string): string => text.normalize().toLowerCase();
+
 async function sort(reader: NodeReader, folder: FolderNode, order: FolderOrder): Promise<Sorted> {
-  const entries = await reader.entriesOf(folder);
+  const all = await reader.entriesOf(folder);
+  const wanted = foldedCase(order.contains ?? '');
+  const entries = wanted ? all.filter(({ name }) => foldedCase(name).includes(wanted)) : all;
   const sign = order.descending ? -1 : 1;
   if (order.sort === 'name') {
     const slice = slicesOf(entries, (a, b) => sign * byNameKey(a, b));
@@ -154,6 +158,8 @@ export interface SortedFolders {
     source: NodeSource,
     signal: AbortSignal,
   ): Promise<SortedPage>;
+  /** A reader that shares the decoded blocks with `page`. */
+  readerOf(source: NodeSource, signal: AbortSignal): NodeReader;
   forget(): void;
 }
 
@@ -173,9 +179,19 @@ export function createSortedFolders(): SortedFolders {
     lists.clear();
   }
 
+  function forgetLater(): void {
+    clearTimeout(idle);
+    idle = setTimeout(forget, idleMs).unref();
+  }
+
+  const readerOf: SortedFolders['readerOf'] = (source, signal) => {
+    forgetLater();
+    return createNodeReader(nodes, source, createPace(signal));
+  };
+
   const page: SortedFolders['page'] = async (cid, order, source, signal) => {
-    const reader = createNodeReader(nodes, source, createPace(signal));
-    const key = `${order.sort} ${order.descending} ${walkKey(cid)}`;
+    const reader = readerOf(source, signal);
+    const key = JSON.stringify([order.sort, order.descending, order.contains, walkKey(cid)]);
 
     async function sortOnce(folder: FolderNode): Promise<Sorted> {
       const sorted = lists.get(key) ?? (await sort(reader, folder, order));
@@ -190,10 +206,9 @@ export function createSortedFolders(): SortedFolders {
       const sorting = isQuick ? sortOnce(folder) : turns.run(() => sortOnce(folder), signal);
       return pageOf(await sorting, order);
     } finally {
-      clearTimeout(idle);
-      idle = setTimeout(forget, idleMs).unref();
+      forgetLater();
     }
   };
 
-  return { page, forget };
+  return { page, readerOf, forget };
 }

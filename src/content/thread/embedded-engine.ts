@@ -58,6 +58,8 @@ const forwardedNames = [
   'looseRoots',
   'sizesOf',
   'distinctBytes',
+  'findObject',
+  'listObjects',
   'retry',
   'challenge',
   'prove',

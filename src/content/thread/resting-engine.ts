@@ -145,6 +145,8 @@ export function createRestingEngine(
     block: after(wake, thread.block),
     peek: after(wake, thread.peek),
     sortedPage: after(wake, thread.sortedPage),
+    findObject: after(wake, thread.findObject),
+    listObjects: after(wake, thread.listObjects),
     ls: after(wake, thread.ls),
     cat: streamed(thread.cat),
     catEach: streamed(thread.catEach),

@@ -7,6 +7,7 @@
  * the leader, before a change begins and each time it is proposed.
  */
 import { timingSafeEqual } from 'node:crypto';
+import type { ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { assert } from '../../base/assert.ts';
@@ -130,6 +131,17 @@ function passwordOf(header: string | undefined): string | undefined {
 export const tokenOf = ({ headers: { authorization } }: FastifyRequest): string | undefined =>
   bearerOf(authorization) ?? passwordOf(authorization);
 
+/** Ends a response that still runs once `verify` rejects with `unauthorized`. */
+export function endWhenRefused(response: ServerResponse, verify: () => Promise<unknown>): void {
+  if (response.closed) return;
+  const timer = setInterval(() => {
+    verify().catch((thrown: unknown) => {
+      if (thrown instanceof AgentError && thrown.code === 'unauthorized') response.destroy();
+    });
+  }, recheckMs).unref();
+  response.once('close', () => clearInterval(timer));
+}
+
 export function createAccess(rules: AccessRules): Access {
   // The listen name is part of the URL that this agent advertises.
   const own = isIP(rules.host) === 0 ? [rules.host] : [];
@@ -206,13 +218,8 @@ export function createAccess(rules: AccessRules): Access {
       return tokens.verify(token, true).then(() => withCallerCheck(check, handle));
     },
     endWithToken(request, { raw }) {
-      if ((callers.get(request) ?? owner) === owner || raw.closed) return;
-      const timer = setInterval(() => {
-        tokens.verify(tokenOf(request) ?? '', false).catch((thrown: unknown) => {
-          if (thrown instanceof AgentError && thrown.code === 'unauthorized') raw.destroy();
-        });
-      }, recheckMs).unref();
-      raw.once('close', () => clearInterval(timer));
+      if ((callers.get(request) ?? owner) === owner) return;
+      endWhenRefused(raw, () => tokens.verify(tokenOf(request) ?? '', false));
     },
   };
 }

@@ -1,15 +1,20 @@
 /** Writes a request to the audit log once its outcome is known. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { AuditLog, Caller } from '../../node/access/api.ts';
+import type { AuditLog, Caller, Change } from '../../node/access/api.ts';
 import { withoutShareSecrets } from '../../wire/share.ts';
-import type { Route } from './route.ts';
+import type { Exchange, Route } from './route.ts';
 
 const pathCharactersMax = 1024;
 const subjectsMax = 1000;
 const subjectCharactersMax = 128;
 
 /** These reads hand out the cluster's secrets. */
-const secretReads = new Set(['/v1/backup', '/v1/federation/service.json', '/v1/names/{name}/key']);
+const secretReads = new Set([
+  '/v1/backup',
+  '/v1/federation/service.json',
+  '/v1/names/{name}/key',
+  '/v1/s3-seed',
+]);
 
 /** For a route that needs the token: whether its requests are recorded. */
 export const isAudited = ({ method, url }: Route): boolean =>
@@ -53,21 +58,20 @@ export function noteSubjects(request: FastifyRequest, cids: readonly string[]): 
   answers.set(request, { pin: [...earlier, ...cids].slice(0, subjectsMax) });
 }
 
-export function auditRequest(
+/** `describe` is called once the request has ended. */
+export function auditChange(
   log: AuditLog,
   token: Caller,
-  request: FastifyRequest,
-  { raw }: FastifyReply,
+  { request, reply: { raw } }: Exchange,
+  describe: () => Pick<Change, 'path' | 'subjects'>,
 ): void {
   const address = request.socket.remoteAddress ?? null;
   const record = (): void => {
-    // A PUT names its subject in the path, and its body may be the user's own data.
-    const named = request.method === 'POST' ? [request.body, answers.get(request)] : [];
-    const subjects = [...new Set(named.flatMap((value) => subjectsOf(value)))];
+    const { path, subjects } = describe();
     log.record({
       token,
       method: request.method,
-      path: withoutSecrets(request.url).slice(0, pathCharactersMax),
+      path: withoutSecrets(path).slice(0, pathCharactersMax),
       // JSON escapes of control characters would exceed the size of an entry.
       subjects: subjects
         .slice(0, subjectsMax)
@@ -79,4 +83,18 @@ export function auditRequest(
   };
   if (raw.closed) record();
   else raw.once('close', record);
+}
+
+export function auditRequest(
+  log: AuditLog,
+  token: Caller,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): void {
+  auditChange(log, token, { request, reply }, () => {
+    // A PUT names its subject in the path, and its body may be the user's own data.
+    const named = request.method === 'POST' ? [request.body, answers.get(request)] : [];
+    const subjects = [...new Set(named.flatMap((value) => subjectsOf(value)))];
+    return { path: request.url, subjects };
+  });
 }

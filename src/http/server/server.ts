@@ -8,7 +8,7 @@ import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
 import Fastify from 'fastify';
 import { z } from 'zod';
-import { AgentError, systemCode } from '../../base/error.ts';
+import { AgentError } from '../../base/error.ts';
 import { validatorOf } from '../../base/validation.ts';
 import type { PublicAddress, PublicGateway } from '../../pinset/public/address.ts';
 import type { Agent } from '../agent.ts';
@@ -19,6 +19,7 @@ import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './conne
 import { type Dialect, dialectScopeOf, sendError } from './dialect.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
+import { listenOn, noSchemas } from './listening.ts';
 import { byHandler } from './name-tokens.ts';
 import {
   encodingRefusal,
@@ -34,7 +35,7 @@ import { inRequestSpan, traceRequest } from './request-tracing.ts';
 import type { Route } from './route.ts';
 import { routesOf } from './routes.ts';
 import { scopeOf } from './scopes.ts';
-import { followCertificate, listenHostOf, tlsOptions } from './tls.ts';
+import { followCertificate, tlsOptions } from './tls.ts';
 import { createUnknown, verbsOf, withoutBody } from './verbs.ts';
 
 /** Largest JSON body: what fits into one log entry. */
@@ -130,11 +131,6 @@ function schemaOf({ method, url, params, query, body, streams }: Route): Record<
   };
 }
 
-/** Routes validate with zod. Without a stand-in, fastify loads its JSON Schema compilers anyway. */
-function unused(): never {
-  throw new AgentError('internal', 'no route has a JSON Schema');
-}
-
 /** Serves our own API, or the routes of `dialect` in its place. */
 export function createHttpServer(
   agent: Agent,
@@ -173,7 +169,7 @@ export function createHttpServer(
         (refused: unknown) => void refuse(refused, request, reply),
       );
     },
-    schemaController: { compilersFactory: { buildValidator: unused, buildSerializer: unused } },
+    ...noSchemas,
     bodyLimit: bodyBytesMax,
     forceCloseConnections: true,
     exposeHeadRoutes: false,
@@ -269,19 +265,8 @@ export function createHttpServer(
     server: app,
     routes,
     async listen() {
-      try {
-        await app.listen({ host: listenHostOf(host, certificate), port: options.port });
-      } catch (thrown) {
-        if (systemCode(thrown) === 'EADDRINUSE')
-          throw new AgentError(
-            'port-in-use',
-            `port ${options.port} of ${host} is in use; give another one with ${dialect?.setting ?? '--http-port'}`,
-            { cause: thrown },
-          );
-        throw thrown;
-      }
-      const address = app.server.address();
-      return { port: typeof address === 'object' && address ? address.port : options.port };
+      const setting = dialect?.setting ?? '--http-port';
+      return { port: await listenOn(app, { host, port: options.port, certificate, setting }) };
     },
     close: () => app.close(),
   };

@@ -1,5 +1,6 @@
 /** Routes that manage the cluster's API tokens and read this node's audit log. */
 import { z } from 'zod';
+import { AgentError } from '../../base/error.ts';
 import { nameField } from '../../content/formats/name-reference.ts';
 import { apiTokenId, scopes } from '../../wire/api-token.ts';
 import type { Agent } from '../agent.ts';
@@ -15,6 +16,7 @@ const only = z.string().nullable().describe('The one name that it reaches');
 
 const apiToken = caller.extend({
   only,
+  accessKeyId: z.string().nullable().describe('Set if it is an S3 key too'),
   state: z.enum(['active', 'expired', 'revoked', 'unsigned']),
   createdAt: z.string(),
   createdBy: z.string(),
@@ -52,23 +54,28 @@ export function createApiTokenRoutes(agent: Pick<Agent, 'access'>): Route[] {
           .regex(/^\P{C}{1,64}$/u, 'It takes 1 to 64 printable characters')
           .optional(),
         only: nameField.optional().describe('Limits it to the files of this name, given without @'),
+        s3: z.boolean().optional().describe('Makes it an S3 key too'),
         /** Without it the token never expires. */
         ttlSeconds: orDuration(z.number().min(1).max(ttlSecondsMax), 1000).optional(),
       }),
       answers: {
         201: {
-          description: 'The token; its text is shown only here',
-          schema: apiToken.extend({ token: z.string() }),
+          description: 'The token; its text and its secret access key are shown only here',
+          schema: apiToken.extend({
+            token: z.string(),
+            secretAccessKey: z.string().nullable(),
+            s3Url: z.string().nullable().describe("This node's S3 port, if it has one"),
+          }),
         },
         403: { description: 'Only a master creates admin tokens' },
       },
       handle: async ({ query, body }, { request, reply }) => {
-        const { scope, name = null, only = null, ttlSeconds } = body;
+        const { scope, name = null, only = null, s3, ttlSeconds } = body;
         const ttlMs = ttlSeconds === undefined ? null : ttlSeconds * 1000;
-        const asked = { scope, name, only, ttlMs };
+        const asked = { scope, name, only, s3, ttlMs };
         const made = await tokens.create(asked, callerOf(request), query.timeoutMs);
         reply.code(201).header('cache-control', 'no-store');
-        return made;
+        return { ...made, s3Url: agent.access.s3Url() };
       },
     }),
     route({
@@ -79,6 +86,24 @@ export function createApiTokenRoutes(agent: Pick<Agent, 'access'>): Route[] {
       access: 'local-write',
       answers: { 200: { description: 'Tokens', schema: z.object({ tokens: z.array(apiToken) }) } },
       handle: async () => ({ tokens: await tokens.list() }),
+    }),
+    route({
+      operationId: 'exportKeySeed',
+      method: 'GET',
+      url: '/v1/s3-seed',
+      summary: 'The seed from which the secrets of S3 keys derive, for a backup to seal',
+      access: 'write',
+      answers: {
+        200: { description: 'In base64', schema: z.object({ secret: z.string() }) },
+        404: { description: 'There is no S3 key' },
+      },
+      handle: async (_, { reply }) => {
+        if ((await tokens.list()).every(({ accessKeyId }) => accessKeyId === null))
+          throw new AgentError('not-found', 'the cluster has no S3 key');
+        const { key } = await agent.access.s3Seed.current();
+        reply.header('cache-control', 'no-store');
+        return { secret: key.export().toString('base64') };
+      },
     }),
     route({
       operationId: 'revokeApiToken',

@@ -8,6 +8,7 @@ import { buffer } from 'node:stream/consumers';
 import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
+import { typeByExtension } from '../../base/file-extensions.ts';
 import type { FolderOrder } from '../../content/api.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidText, parseCid, rawCode } from '../../content/formats/cid-text.ts';
@@ -18,6 +19,7 @@ import {
   type Directory,
   sourceOf,
 } from '../../content/formats/folder-entries.ts';
+import { infoOf, wallMsOf } from '../../content/formats/objects/object-node.ts';
 import {
   type Entry,
   loadEntry,
@@ -27,6 +29,7 @@ import {
 import { pathInside } from '../../content/formats/tar-folder.ts';
 import { localRead, type Reading } from '../../pinset/api.ts';
 import { type Blocks, createPinnedBlocks, type PinnedBlocks } from '../../pinset/pins/blocks.ts';
+import { timeText } from '../../system/time-text.ts';
 import type { Agent } from '../agent.ts';
 import { fileTypeOf, headBytes } from '../gateway/file-type.ts';
 import { onlyNameOf } from '../server/access.ts';
@@ -51,17 +54,31 @@ function typeOf(entry: Entry): FolderEntry['type'] {
   return entry.type === 'file' && entry.unixfs.type === 'symlink' ? 'symlink' : 'file';
 }
 
+function modifiedAtOf(entry: Entry): string | null {
+  const wallMs = 'unixfs' in entry ? wallMsOf(entry.unixfs) : null;
+  return wallMs === null ? null : timeText(wallMs);
+}
+
+/** Clients of S3 often send a type that says nothing. */
+function listedTypeOf(name: string, entry: Entry): string | null {
+  const data = entry.type === 'file' ? entry.node.Data : undefined;
+  const given = data && infoOf(data)?.headers['content-type'];
+  return given && !given.endsWith('/octet-stream') ? given : typeByExtension(name);
+}
+
 async function childEntry({ name, cid, bytes }: Child, blocks: Blocks): Promise<FolderEntry> {
+  const child = { name, cid: cidText(cid) };
   // A raw block is a whole file, and its link has its size.
   if (cid.code === rawCode && bytes !== undefined)
-    return { name, cid: cidText(cid), type: 'file', bytes };
+    return { ...child, type: 'file', bytes, modifiedAt: null, mediaType: typeByExtension(name) };
   const entry = await loadEntry(cid, blocks.load);
   const type = typeOf(entry);
   return {
-    name,
-    cid: cidText(cid),
+    ...child,
     type,
     bytes: type === 'file' ? sizeOf(entry) : (bytes ?? null),
+    modifiedAt: modifiedAtOf(entry),
+    mediaType: type === 'file' ? listedTypeOf(name, entry) : null,
   };
 }
 
@@ -118,6 +135,7 @@ interface Asked extends Page, Reading {
   readonly path: string;
   readonly sort?: FolderOrder['sort'] | undefined;
   readonly descending: boolean;
+  readonly contains?: string | undefined;
 }
 
 export type EntryDeps = Pick<Agent, 'block' | 'pinset' | 'query' | 'sortedPage'>;
@@ -149,10 +167,12 @@ export function createEntryReader(agent: EntryDeps): DescribeEntry {
       const type = typeOf(entry);
       const name = names.at(-1) ?? pinName ?? '';
       const plain = { bytes: null, mediaType: null, entries: [], next: null };
-      const found = { name, cid: cidText(target), type, path, pinName, ...plain };
-      const { descending, offset, limit, sort = descending ? 'name' : undefined } = asked;
+      const modifiedAt = modifiedAtOf(entry);
+      const found = { name, cid: cidText(target), type, path, pinName, modifiedAt, ...plain };
+      const { descending, contains, offset, limit } = asked;
+      const { sort = descending || contains ? 'name' : undefined } = asked;
       if (entry.type === 'directory' && sort !== undefined) {
-        const order = { sort, descending, offset, limit };
+        const order = { sort, descending, contains, offset, limit };
         return { ...found, ...(await sortedPageOf(agent, found.cid, blocks, order)) };
       }
       if (entry.type === 'directory')

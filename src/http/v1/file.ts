@@ -15,6 +15,7 @@ const entryQuery = z.strictObject({
   /** With `usage`, the `bytes` of a folder are those of all files below it. */
   sort: z.enum(['name', 'size', 'usage']).optional(),
   descending,
+  contains: name.describe('Only entries whose names contain this, in any case'),
   offset: wholeNumber(0).default(0),
   limit,
   consistency,

@@ -77,7 +77,8 @@ export function createNameRoutes(
     const url = isPublic ? publicUrlOf(publicAddress(), { name, cid, domain }) : null;
     const key = { ipns: ipns?.id ?? null, ipnsKeyMissing: ipns?.isKeyMissing === true };
     const site = { domain, domains: domainsOf(settings), listing, previousFilesMs, url };
-    return { ...key, public: isPublic, ...site, keep };
+    const { keepForMs = null, quotaBytes = null } = settings;
+    return { ...key, public: isPublic, ...site, keep, keepForMs, quotaBytes };
   }
 
   function trafficOf(name: string): Sent<'FreshName'>['traffic'] {
@@ -246,6 +247,8 @@ export function createNameRoutes(
       body: z.strictObject({
         cid: cidField,
         keep: z.int().min(1).max(keepMax).optional(),
+        keepForMs: z.int().min(1).nullable().optional(),
+        quotaBytes: z.int().min(1).nullable().optional(),
         public: z.boolean().optional(),
         domain: domain.nullable().optional(),
         listing: z.boolean().optional(),

@@ -5,12 +5,13 @@ import type { Clock } from '../../base/clock.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import type { Config } from '../config/config.ts';
 import type { Warning } from '../config/warnings.ts';
-import type { Node } from '../node.ts';
+import type { Features } from '../features.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createAdminSignatures } from './admin-signatures.ts';
 import type { AccessServices } from './api.ts';
 import { createApiTokens } from './api-tokens.ts';
 import { createAuditLog } from './audit-log.ts';
+import { createS3Seed, type SeedNode } from './s3-seed.ts';
 import { type WatchedCertificate, watchCertificate } from './served-certificate.ts';
 import type { TlsCredentials } from './tls-files.ts';
 
@@ -19,7 +20,9 @@ export interface AccessDeps {
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   /** Throws `unavailable` while the node has not joined. */
-  readonly node: () => Pick<Node, 'replica' | 'stores' | 'trust' | 'identity'>;
+  readonly node: () => SeedNode;
+  readonly s3Url: AccessServices['s3Url'];
+  readonly features: Pick<Features, 'require'>;
   /** The files of `http.tls`, as read at the start. */
   readonly tls: TlsCredentials | null;
   readonly event: EmitEvent;
@@ -62,11 +65,15 @@ export function createAccessServices(deps: AccessDeps): RunningAccessServices {
       'When the TLS certificate of the HTTP API expires',
       () => certificate.current().leaf.validToDate.getTime() / 1000,
     );
+  const s3Seed = createS3Seed({ ...deps, dataFolder: config.data });
   return {
+    s3Seed,
+    s3Url: deps.s3Url,
     owner: { id: `node:${config.nodeId}`, name: null, scope: 'admin', only: null },
     tokens: createApiTokens({
       clock,
       event,
+      s3Seed,
       signatures: createAdminSignatures({
         sign: (claims) => node().identity.signApiToken(claims),
         keys: () => node().trust.authorities,

@@ -22,8 +22,9 @@ import {
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import { defineRow, type Row } from '../../wire/row.ts';
+import { accessKeyIdOf, secretAccessKeyOf } from '../../wire/s3-key.ts';
 import type { AdminSignatures } from './admin-signatures.ts';
-import type { ApiToken, ApiTokens, Caller } from './api.ts';
+import type { ApiToken, ApiTokens, Caller, S3Seed } from './api.ts';
 
 const activeMax = 500;
 /** Expired and revoked tokens are kept to explain a refusal. Beyond this many the oldest go. */
@@ -41,6 +42,7 @@ export interface ApiTokenDeps {
   readonly catchUp: (timeoutMs: Ms) => Promise<unknown>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
   readonly signatures: AdminSignatures;
+  readonly s3Seed: S3Seed;
   readonly event: EmitEvent;
 }
 
@@ -63,6 +65,7 @@ function describe({ id, value: row }: Omit<Stored, 'version'>, wallMs: Ms): ApiT
     name,
     scope,
     only: row.only ?? null,
+    accessKeyId: row.s3Seed === undefined ? null : accessKeyIdOf(id),
     state: revokedAtMs === null ? unrevoked : 'revoked',
     createdAt: timeText(row.createdAtMs),
     createdBy,
@@ -131,7 +134,11 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     const stored = await read(id);
     if (!matches(stored))
       throw refusal(`the API token ${id} is mistyped, or not one of this cluster's`);
-    const { name, scope, only, state, expiresAt, revokedAt } = await shown(stored);
+    return activeCallerOf(stored);
+  }
+
+  async function activeCallerOf(stored: Stored): Promise<Caller> {
+    const { id, name, scope, only, state, expiresAt, revokedAt } = await shown(stored);
     if (state === 'revoked') throw refusal(`the API token ${id} was revoked at ${revokedAt}`);
     if (state === 'expired') throw refusal(`the API token ${id} expired at ${expiresAt}`);
     if (state === 'unsigned')
@@ -147,7 +154,24 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
       await verify(text, false);
     },
 
-    async create({ scope, name, only = null, ttlMs }, by, timeoutMs) {
+    async secretOf(id) {
+      // A key that was created on another node a moment ago may not have arrived yet.
+      if (!cache.has(id) && (await read(id)) === null && mayAskForUnknown()) await tryCatchUp();
+      const row = (await read(id))?.value;
+      if (row?.s3Seed === undefined) return null;
+      const seed = await deps.s3Seed.current();
+      if (seed.id === row.s3Seed) return secretAccessKeyOf(seed.key, id, row.sha256);
+      throw refusal(`the S3 key ${accessKeyIdOf(id)} is from before a restore without its keys`);
+    },
+
+    async callerOfKey(id, timeoutMs) {
+      if (timeoutMs !== undefined) await deps.catchUp(timeoutMs);
+      const stored = await read(id);
+      if (stored === null) throw refusal(`the API token ${id} has ended`);
+      return activeCallerOf(stored);
+    },
+
+    async create({ scope, name, only = null, s3 = false, ttlMs }, by, timeoutMs) {
       if (only !== null && scope === 'admin')
         throw new AgentError('bad-request', 'a token for one name has the scope read or write');
       const all = await readAll();
@@ -155,6 +179,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
       const ended = all.filter((stored) => describe(stored, nowMs).state !== 'active');
       if (all.length - ended.length >= activeMax)
         throw new AgentError('too-large', `there are ${activeMax} API tokens; revoke one first`);
+      const seed = s3 ? await deps.s3Seed.current() : null;
       const id = randomBytes(6).toString('hex');
       const token = apiTokenText(id, randomBytes(32).toString('hex'));
       const row: ApiTokenRow = {
@@ -162,6 +187,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
         scope,
         name,
         ...(only !== null && { only }),
+        ...(seed !== null && { s3Seed: seed.id }),
         createdAtMs: nowMs,
         createdBy: by.id,
         expiresAtMs: ttlMs === null ? null : Math.round(nowMs + ttlMs),
@@ -175,7 +201,8 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
       if (commands.length > 0)
         deps.propose({ type: 'batch', commands }, timeoutMs).catch(() => undefined);
       event('api-token-created', { id, name, scope, by: by.id });
-      return { ...describe({ id, value: row }, nowMs), token };
+      const secretAccessKey = seed && secretAccessKeyOf(seed.key, id, row.sha256);
+      return { ...describe({ id, value: row }, nowMs), token, secretAccessKey };
     },
 
     async list() {

@@ -1,4 +1,5 @@
 /** Who may call the HTTP API, and the record of what they changed. */
+import type { KeyObject } from 'node:crypto';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
@@ -18,6 +19,8 @@ export interface Caller {
 export interface ApiToken extends Caller {
   /** `unsigned`: an admin token without a signature by an accepted CA key. */
   readonly state: 'active' | 'expired' | 'revoked' | 'unsigned';
+  /** null unless it is an S3 key too. */
+  readonly accessKeyId: string | null;
   /** Times are RFC 3339. */
   readonly createdAt: string;
   readonly createdBy: string;
@@ -30,8 +33,15 @@ export interface TokenRequest {
   readonly scope: Scope;
   readonly name: string | null;
   readonly only?: string | null;
+  /** Makes it an S3 key too. */
+  readonly s3?: boolean | undefined;
   /** null: it never expires. */
   readonly ttlMs: Ms | null;
+}
+
+export interface NewToken extends ApiToken {
+  readonly token: string;
+  readonly secretAccessKey: string | null;
 }
 
 export interface ApiTokens {
@@ -42,8 +52,12 @@ export interface ApiTokens {
   verify(text: string, isChange: boolean): Promise<Caller>;
   /** Like `verify`, but throws `no-quorum` rather than decide without the leader. */
   confirm(text: string, timeoutMs: Ms): Promise<void>;
+  /** The secret of an S3 key, in whatever state that is. null if there is no such key. */
+  secretOf(id: string): Promise<string | null>;
+  /** Like `verify`, for an S3 key whose signature has matched. With a time, like `confirm`. */
+  callerOfKey(id: string, timeoutMs?: Ms): Promise<Caller>;
   /** The token's text is returned here and stored nowhere. Only a master creates admin tokens. */
-  create(asked: TokenRequest, by: Caller, timeoutMs: Ms): Promise<ApiToken & { token: string }>;
+  create(asked: TokenRequest, by: Caller, timeoutMs: Ms): Promise<NewToken>;
   /** Newest first. */
   list(): Promise<ApiToken[]>;
   /** Revoking a revoked token changes nothing. */
@@ -82,10 +96,24 @@ export interface ServedCertificate {
   onChange(listener: (next: TlsCredentials) => void): () => void;
 }
 
+export interface Seed {
+  readonly id: string;
+  readonly key: KeyObject;
+}
+
+/** The secrets of S3 keys derive from this seed. Only masters and workers get it. */
+export interface S3Seed {
+  /** A master makes the seed if the cluster has none that it can read. */
+  current(): Promise<Seed>;
+}
+
 export interface AccessServices {
   /** The caller that shows this node's own token. */
   readonly owner: Caller;
   readonly tokens: ApiTokens;
+  readonly s3Seed: S3Seed;
+  /** Where this node takes S3 keys; null while it has no S3 port. */
+  s3Url(): string | null;
   readonly audit: AuditLog;
   /** null without `http.tls`. */
   readonly certificate: ServedCertificate | null;

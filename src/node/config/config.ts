@@ -120,6 +120,7 @@ function defaults(): Record<string, unknown> {
     index: {},
     mcp: {},
     clusterApi: {},
+    s3: {},
     gateway: {},
     log: {},
     alerts: {},
@@ -257,7 +258,15 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   };
   const collector = collectorIn(env);
   if (collector !== null) takeIn('tracing', 'endpoint', collector.url, collector.variable);
-  for (const section of ['index', 'mcp', 'clusterApi', 'gateway', 'tracing', 'update'] as const)
+  for (const section of [
+    'index',
+    'mcp',
+    'clusterApi',
+    's3',
+    'gateway',
+    'tracing',
+    'update',
+  ] as const)
     for (const key of Object.keys(configSchema.shape[section].shape)) {
       const variable = variableOf(`${section}_${key}`);
       const text = env[variable]?.trimEnd() ?? '';
@@ -271,7 +280,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   }
   const source = sourceInEnv(env, (values.update as UpdateConfig).source);
   takeIn('update', 'source', source, 'BELLWETHER_UPDATE_SOURCE_*');
-  const { startDaemon, mcpPort, gatewayPort, gatewayDomain, engine, tag, ...named } = flags;
+  const { startDaemon, mcpPort, gatewayPort, gatewayDomain, s3Port, engine, tag, ...named } = flags;
   const takeTags = (terms: readonly string[], from: string): void => {
     for (const term of terms) {
       const [key = '', ...value] = term.split('=');
@@ -285,6 +294,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   takeIn('mcp', 'port', mcpPort, fromFlags);
   takeIn('gateway', 'port', gatewayPort === 'none' ? null : gatewayPort, fromFlags);
   takeIn('gateway', 'domain', gatewayDomain, fromFlags);
+  takeIn('s3', 'port', s3Port === 'none' ? null : s3Port, fromFlags);
   if (startDaemon !== undefined) {
     const types = listOf(startDaemon === true ? 'ipfs' : String(startDaemon));
     values.daemons = withManaged(values.daemons, types, issues);
@@ -300,6 +310,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
     const {
       mcpPort: lastMcpPort,
       gatewayPort: lastGatewayPort,
+      s3Port: lastS3Port,
       ...lastPorts
     } = rememberedPorts(data);
     const unset = Object.entries(lastPorts).filter(([field]) => !origin.has(field));
@@ -307,6 +318,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
     if (origins['mcp.port'] === undefined) takeIn('mcp', 'port', lastMcpPort, fromFlags);
     if (origins['gateway.port'] === undefined)
       takeIn('gateway', 'port', lastGatewayPort, fromFlags);
+    if (origins['s3.port'] === undefined) takeIn('s3', 'port', lastS3Port, fromFlags);
     if (origins['gateway.domain'] === undefined && gatewayDomain === undefined)
       takeIn('gateway', 'domain', rememberedDomain(data), fromFlags);
     const hasTags = tag !== undefined || Object.keys(values.tags ?? {}).length > 0;

@@ -9,7 +9,7 @@ import { readStored } from '../../system/stored-file.ts';
 import { isTag, ruleSchema } from '../../wire/pin-rule.ts';
 import { listOf } from './as-typed.ts';
 
-const flags = ['httpPort', 'meshPort', 'mcpPort', 'gatewayPort'] as const;
+const flags = ['httpPort', 'meshPort', 'mcpPort', 'gatewayPort', 's3Port'] as const;
 type Ports = Partial<Record<(typeof flags)[number], number>>;
 
 const portsFileIn = (data: string): string => join(data, 'ports');

@@ -191,6 +191,8 @@ export const configSchema = z.strictObject({
   mcp: mcpSchema,
   /** The ports for clients of ipfs-cluster's REST API and of kubo's RPC. @default off */
   clusterApi: z.strictObject({ port: optionalPort, proxyPort: optionalPort }),
+  /** The port for clients of S3, on a master or worker. 0 takes a free one. @default off */
+  s3: z.strictObject({ port: port.nullable().default(null) }),
   gateway: gatewaySchema,
   log: logSchema,
   alerts: alertsSchema,
@@ -303,6 +305,8 @@ export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[]
   const { port: gatewayPort } = config.gateway;
   if (gatewayPort && [config.httpPort, config.meshPort].includes(gatewayPort))
     issues.push(`gateway.port ${gatewayPort} is also httpPort or meshPort; it needs its own`);
+  if (config.s3.port && [config.httpPort, config.meshPort, gatewayPort].includes(config.s3.port))
+    issues.push(`s3.port ${config.s3.port} is also another port of this node; it needs its own`);
   const { min, max } = config.replication;
   if (min > max) issues.push(`replication.min ${min} is above replication.max ${max}`);
   issues.push(...indexIssues(config.index), ...alertsIssues(config.alerts));

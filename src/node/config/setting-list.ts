@@ -74,6 +74,7 @@ const descriptions: Readonly<Record<string, string>> = {
   'mcp.port': 'Port of the MCP server',
   'clusterApi.port': "Port for clients of ipfs-cluster's REST API",
   'clusterApi.proxyPort': "Port for clients of kubo's RPC",
+  's3.port': 'Port for clients of S3; none turns it off',
   'gateway.port': 'Port of the public gateway; none turns it off',
   'gateway.host': 'Address of the public gateway',
   'gateway.tls': 'TLS and HTTP/2 for the public gateway',

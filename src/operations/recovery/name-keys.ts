@@ -1,7 +1,7 @@
 /**
- * Carries the IPNS keys through a backup. The catalog has them encrypted for the CA, and a restored
- * cluster has a new one. So a backup holds them a second time, sealed with the operator's
- * passphrase, and a restore encrypts them for the new CA.
+ * Carries the IPNS keys and the seed of the S3 keys through a backup. The catalog has them
+ * encrypted for the CA, and a restored cluster has a new one. So a backup holds them a second time,
+ * sealed with the operator's passphrase, and a restore encrypts them for the new CA.
  */
 import { randomBytes, scrypt } from 'node:crypto';
 import { AgentError } from '../../base/error.ts';
@@ -11,8 +11,9 @@ import { beginVault, vaultRow } from '../../node/trust/ca/vault.ts';
 import { type SealedKeys, withKeys } from '../../store/backup-file.ts';
 import { decrypt, encrypt } from '../../system/sealing.ts';
 import type { AuthorityPair } from '../../wire/enrolment.ts';
+import { s3SeedRow, seedIdOf, seedInBackup } from '../../wire/s3-key.ts';
 
-/** Secret keys by their IPNS names. */
+/** Secret keys by their IPNS names, and the seed under `seedInBackup`. */
 export type Secrets = ReadonlyMap<string, Uint8Array>;
 
 const scheme = 'scrypt-17-8-1/aes-256-gcm';
@@ -86,5 +87,8 @@ export function keyRewrites(
     const commands = writeName(old.name, old, { versions: old.versions, settings });
     return commands.filter((command) => command.type === 'index.put');
   });
-  return rows.length === 0 ? [] : [...rows, { ...vaultRow, value: vault.value }];
+  const seed = secrets.get(seedInBackup);
+  const value = seed && { id: seedIdOf(seed), sealed: vault.seal(seed) };
+  const all = value ? [...rows, { ...s3SeedRow.at(), value }] : rows;
+  return all.length === 0 ? [] : [...all, { ...vaultRow, value: vault.value }];
 }

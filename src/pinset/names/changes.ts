@@ -28,6 +28,7 @@ import {
 import { commit, type Plan } from '../../node/replica/commit.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
+import { corsRows } from '../../wire/cors-rules.ts';
 import type { Rule } from '../../wire/pin-rule.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite } from '../api.ts';
 import { placementBeforeUpload } from '../pins/adds.ts';
@@ -35,6 +36,7 @@ import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
 import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
 import { resolveToText, targetOf } from '../references.ts';
+import { checkQuotaOfVersion } from './quota.ts';
 import * as rules from './rules.ts';
 
 export interface NameChange {
@@ -119,6 +121,7 @@ async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | n
   const before = old?.settings ?? settingsDefault;
   const after = rules.settingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
   if (before.listing && !after.listing) await deps.features.require('hidden-listings');
+  if (after.quotaBytes || after.keepForMs) await deps.features.require('name-limits');
   for (const { id, host, as } of rules.claimsOf(name, { before, after }, gatewayDomain)) {
     const { value: owner } = await deps.query('names.find', { id }, localRead);
     if (owner !== null && owner.name !== name)
@@ -152,6 +155,9 @@ async function planMove(
   const [{ cid, min, max, on = [] }] = making;
   move.check?.(old);
   const checked = await checkedSettings(deps, move, old);
+  const { quotaBytes = null } = checked;
+  // A rollback must always be able to undo a mistake.
+  if (!isRollback) await checkQuotaOfVersion(deps, { name, cid, quotaBytes }, old);
   const hasPolicy = await deps.features.has('name-policies');
   const settings = hasPolicy ? { ...checked, copies: { min, max, on } } : checked;
   const hold = holdCommands(name, await holdsOf(deps, cid, localRead), making);
@@ -305,6 +311,8 @@ export function removeName(
     if (old === null) throw rules.noName(name);
     const commands = await planTrim(deps, old, { kept: [], confirmMany });
     commands.push(...(await planDomains(deps, name, old, null)));
+    const { value: cors } = await deps.query('index.get', corsRows.at(name), localRead);
+    if (cors !== null) commands.push(corsRows.remove(name, cors.version));
     if (await deps.features.has('edit-entries')) commands.push(fenceOfRemoval);
     const unpinned = commands.flatMap((one) => (one.type === 'pin.rm' ? [one.cid] : []));
     const last = { cid: old.versions[0].cid, ipns: old.settings.ipns?.id ?? null };

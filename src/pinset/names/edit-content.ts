@@ -8,6 +8,8 @@ import type { CidText } from '../../base/brand.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import type { AddEntry } from '../../content/api.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
+import type { BuiltFile } from '../../content/formats/objects/joined-file.ts';
+import { encodeObjectNode, type ObjectFacts } from '../../content/formats/objects/object-node.ts';
 import type { Linked } from '../../content/formats/tree-edit/folder-blocks.ts';
 import { importFileNode } from '../../content/formats/unixfs-import.ts';
 import type { AddOptions } from '../../replication/add.ts';
@@ -17,7 +19,7 @@ import type { PlacedPin } from '../pins/placement.ts';
 import { resolveTarget } from '../references.ts';
 import { policyOfName, ruleOf } from './changes.ts';
 
-const smallBytesMax = 64 * 1024;
+export const smallBytesMax = 64 * 1024;
 const smallBytesPerEditMax = 1024 * 1024;
 
 export type EditContent =
@@ -25,7 +27,9 @@ export type EditContent =
   /** The entries of an add. They must have one top-level entry. */
   | { readonly entries: AsyncIterable<AddEntry> }
   /** A CID or `@NAME`, with or without a path. `isOwn`: the door has read the CID in this name. */
-  | { readonly source: string; readonly isOwn?: boolean };
+  | { readonly source: string; readonly isOwn?: boolean }
+  /** New nodes above blocks that the cluster has. */
+  | { readonly built: BuiltFile };
 
 /** The name that content is staged for. */
 export interface Home {
@@ -58,6 +62,7 @@ export const addOptionsOf = ({ name, policy }: Home): AddOptions => ({
 export interface Keeper {
   upload(home: Home, entries: AsyncIterable<AddEntry>): Promise<Linked>;
   link(home: Home, root: CID): Promise<Linked>;
+  store(home: Home, built: BuiltFile): Promise<Linked>;
   end(): Promise<unknown>;
 }
 
@@ -77,6 +82,8 @@ async function headOf(file: AsyncIterable<Uint8Array>, bytesMax: number) {
 export interface Staging {
   /** Resolves once the content can be linked. */
   stage(content: EditContent): Promise<Linked>;
+  /** Makes staged content an S3 object. */
+  wrap(content: Linked, facts: ObjectFacts): Linked;
   readonly blocks: Edit['blocks'];
 }
 
@@ -116,8 +123,14 @@ export function createStaging(
 
   return {
     blocks,
-    stage: (content) => {
+    wrap: (content, facts) => {
+      const { block, ...linked } = encodeObjectNode(content, facts);
+      blocks.push({ cid: `${linked.cid}`, bytes: block });
+      return linked;
+    },
+    stage: async (content) => {
       if ('file' in content) return read(content.file);
+      if ('built' in content) return keeper.store(await readHome(), content.built);
       return 'entries' in content ? upload(content.entries) : link(content.source);
     },
   };

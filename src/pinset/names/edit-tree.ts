@@ -1,5 +1,5 @@
 /** Applies edits to the folders of a name. It reads blocks, and stores none. */
-import type { CidText } from '../../base/brand.ts';
+import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import { cidOfWalkKey } from '../../content/formats/dag-walk.ts';
@@ -10,30 +10,32 @@ import {
   newFolder,
   writeDraft,
 } from '../../content/formats/tree-edit/draft.ts';
-import { createFolderBlocks } from '../../content/formats/tree-edit/folder-blocks.ts';
-import type { AppliedTree } from '../../edits/api.ts';
+import { createFolderBlocks, linkedOf } from '../../content/formats/tree-edit/folder-blocks.ts';
+import type { AppliedTree, EditCalls } from '../../edits/api.ts';
+import { checkQuota } from '../../edits/rules.ts';
 import { refusalOf } from '../../edits/waiting.ts';
-import type { Edit, Refusal } from '../../wire/edit-message.ts';
+import type { Refusal } from '../../wire/edit-message.ts';
 import type { PinsetDeps } from '../api.ts';
 import { blockLoader } from '../references.ts';
 
 /** Copies cost nothing, so a few edits could describe more bytes than a number holds. */
 const treeBytesMax = 2 ** 50;
 
-interface TreeEdits {
-  readonly name: string;
-  /** null for a new name. */
-  readonly base: CidText | null;
-  readonly edits: readonly Pick<Edit, 'changes'>[];
-}
+type TreeEdits = Parameters<EditCalls['tree.apply']>[0];
 
 export async function applyToTree(
   deps: Pick<PinsetDeps, 'block'>,
-  { name, base: baseText, edits }: TreeEdits,
+  { name, base: baseText, edits, quota }: TreeEdits,
 ): Promise<AppliedTree> {
   if (edits.length === 0) return { root: null, blocks: [], hasLoss: false, refusals: [] };
   const base = baseText === null ? null : parseCid(baseText, 'cid');
-  const folders = createFolderBlocks((cid) => blockLoader(deps, base ?? cid)(cid));
+  // An edit may replace an object whose node has come with an earlier edit of the batch.
+  const given = new Map(
+    edits.flatMap(({ blocks }) => blocks.map(({ cid, bytes }) => [cid, bytes])),
+  );
+  const load = async (cid: CID): Promise<Uint8Array> =>
+    given.get(`${cid}`) ?? blockLoader(deps, base ?? cid)(cid);
+  const folders = createFolderBlocks(load);
   const first = base === null ? newFolder : await asFolder(folders, { cid: base, size: 0 });
   if (first === null)
     throw new AgentError('conflict', `name ${name} points to a file, and only a folder is edited`);
@@ -53,6 +55,10 @@ export async function applyToTree(
   const written = isSame ? null : await writeDraft(folders, root);
   if (written !== null && written.size > treeBytesMax)
     throw new AgentError('too-large', `name ${name} would have more than 2^50 bytes`);
+  if (written !== null && quota !== null && written.size + quota.partBytes > quota.quotaBytes) {
+    const before = base === null ? 0 : (await linkedOf(base, load)).size;
+    checkQuota(name, quota, { before, after: written.size });
+  }
   const blocks = [...folders.written].map(([key, bytes]) => {
     return { cid: cidText(cidOfWalkKey(key)), bytes };
   });

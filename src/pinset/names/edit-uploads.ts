@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import { type Linked, linkedOf } from '../../content/formats/tree-edit/folder-blocks.ts';
+import type { Upload } from '../../edits/api.ts';
 import { uploadMarginMs } from '../../edits/uploads.ts';
 import type { PinsetDeps } from '../api.ts';
 import { blockLoader } from '../references.ts';
@@ -27,24 +28,24 @@ export function keepOnLeases(
   const ids: string[] = [];
   const timeFor = (bytes: number): Ms => timeoutMs + Math.ceil(bytes / bytesPerMsMin);
 
+  const linkOf = (root: CID): Promise<Linked> => linkedOf(root, blockLoader(deps, root));
+
   function end(): void {
     for (const id of ids.splice(0)) driver.post({ type: 'upload-ended', id });
   }
 
   async function spread(
     { name }: Home,
-    root: CID,
-    id: string,
-    isLeasedHere: boolean,
+    linked: Linked,
+    upload: Pick<Upload, 'id' | 'isLeasedHere' | 'blocks'>,
   ): Promise<Linked> {
-    const linked = await linkedOf(root, blockLoader(deps, root));
-    ids.push(id);
+    ids.push(upload.id);
+    const cid = cidText(linked.cid);
     const copied = driver.request('spread', {
-      id,
+      ...upload,
       name,
-      cid: cidText(root),
+      cid,
       withinMs: timeFor(linked.size),
-      isLeasedHere,
     });
     if (signal.aborted) end();
     signal.addEventListener('abort', end);
@@ -68,9 +69,10 @@ export function keepOnLeases(
           return { commands: [], result: () => root.isHere };
         },
       );
-      return spread(home, parseCid(item.cid, 'cid'), id, isHere);
+      return spread(home, await linkOf(parseCid(item.cid, 'cid')), { id, isLeasedHere: isHere });
     },
-    link: (home, root) => spread(home, root, randomUUID(), false),
+    link: async (home, root) => spread(home, await linkOf(root), { id: randomUUID() }),
+    store: (home, { blocks, ...linked }) => spread(home, linked, { id: randomUUID(), blocks }),
     end: async () => end(),
   };
 }

@@ -12,6 +12,7 @@ import type { Made } from '../../catalog/edit-rows.ts';
 import { settingsDefault } from '../../catalog/names.ts';
 import { readNames } from '../../content/formats/entry-path.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import type { ObjectFacts } from '../../content/formats/objects/object-node.ts';
 import { logMsMax } from '../../edits/api.ts';
 import { checkEdit } from '../../edits/rules.ts';
 import { batchBytesMax, bytesOfEdit } from '../../edits/waiting.ts';
@@ -49,9 +50,15 @@ type Put = Extract<TreeChange, { type: 'put' }>;
 
 export type FileChange =
   | Exclude<TreeChange, Put>
-  | (Omit<Put, 'cid' | 'size'> & { readonly content: EditContent });
+  | (Omit<Put, 'cid' | 'size' | 'isObject'> & {
+      readonly content: EditContent;
+      /** Makes it an S3 object. It is called once the content has arrived. */
+      readonly describe?: () => Promise<ObjectFacts>;
+    });
 
-export interface NameEdit extends Omit<NameChange, 'timeoutMs'> {
+export interface NameEdit
+  extends Omit<NameChange, 'timeoutMs'>,
+    Pick<Edit, 'bucket' | 'completes'> {
   /** Counts from when the content has arrived. */
   readonly timeoutMs?: Ms | undefined;
   /** With a key, the edit is made once, and a repeat gets the first answer. */
@@ -149,7 +156,9 @@ export function createEdits(
   ): Promise<Edit> {
     const { name, expectedVersion = null, timeoutMs = logMsMax } = change;
     const mustStayPrivate = !change.confirmPublic && changes.some((one) => linksOutside(name, one));
-    const terms = { expectedVersion, mustStayPrivate };
+    const { bucket, completes } = change;
+    const ofS3 = { ...(bucket && { bucket }), ...(completes && { completes }) };
+    const terms = { expectedVersion, mustStayPrivate, ...ofS3 };
     async function readHome(): Promise<Home> {
       const { value: record } = await deps.query('names.get', { name }, latestRead(timeoutMs));
       // The edit is checked again in its turn. Here that saves an upload that would be refused.
@@ -163,9 +172,10 @@ export function createEdits(
         staged.push(one);
         continue;
       }
-      const { content, ...put } = one;
-      const { cid, size } = await staging.stage(content);
-      staged.push({ ...put, cid: `${cid}`, size });
+      const { content, describe, ...put } = one;
+      const linked = await staging.stage(content);
+      const { cid, size } = describe ? staging.wrap(linked, await describe()) : linked;
+      staged.push({ ...put, cid: `${cid}`, size, ...(describe && { isObject: true }) });
     }
     const edit = { ...terms, changes: staged, blocks: staging.blocks };
     if (bytesOfEdit(edit) > batchBytesMax)

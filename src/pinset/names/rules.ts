@@ -27,11 +27,19 @@ import { subdomainOf } from '../public/address.ts';
 
 export const keepMax = 50;
 export const domainsMax = 20;
+
+type PlainSetting =
+  | 'keep'
+  | 'keepForMs'
+  | 'quotaBytes'
+  | 'public'
+  | 'listing'
+  | 'previousFilesMs'
+  | 'published';
+
 /** What is left out stays as it is. */
 export type WantedSettings = {
-  readonly [K in 'keep' | 'public' | 'listing' | 'previousFilesMs' | 'published']?:
-    | NameSettings[K]
-    | undefined;
+  readonly [K in PlainSetting]?: NameSettings[K] | undefined;
 } & {
   /** They replace all that the name has. The others redirect to the first. */
   readonly domain?: string | readonly string[] | null | undefined;
@@ -192,8 +200,13 @@ export function trimCommands(
   { dropped, ofPins }: { readonly dropped: readonly Holds[]; readonly ofPins: number | undefined },
 ): SimpleCommand[] {
   const { name, settings } = old;
+  // The states within runs of edits are no versions, so the guard counts none.
+  const isCounted = ({ cid }: Holds): boolean =>
+    old.versions.some((one) => one.cid === cid && one.edit !== 'step' && one.edit !== 'passed');
   return [
     ...writeName(name, old, versions.length === 0 ? null : { versions, settings }),
-    ...dropped.flatMap((holds) => release(holds, { name, ofPins })),
+    ...dropped.flatMap((holds) =>
+      release(holds, { name, ofPins: isCounted(holds) ? ofPins : undefined }),
+    ),
   ];
 }

@@ -69,12 +69,13 @@ export const FolderEntry = z.object({
   cid: text,
   type: z.enum(['file', 'directory', 'symlink', 'object']),
   bytes: z.number().nullable().describe('In a listing, a folder has the size of all its blocks'),
+  modifiedAt: time.nullable().describe('If S3 or `--preserve` has stored one'),
+  mediaType: text.nullable().describe('In a listing, the type that S3 was given, or by the name'),
 });
 
 export const FileEntry = FolderEntry.extend({
   path: text,
   pinName: text.nullable(),
-  mediaType: text.nullable(),
   entries: z.array(FolderEntry).describe("A page of a folder's entries; without `sort`, as stored"),
   next: int.nullable().describe('The `offset` of the next page'),
   total: int.optional().describe("With `sort`: the folder's entries on all pages"),

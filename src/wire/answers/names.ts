@@ -35,6 +35,8 @@ const fields = {
   previousFilesMs: int.describe("How long after a move the previous version's files are served"),
   url,
   keep: int.describe('The number of versions that stay pinned'),
+  keepForMs: int.nullable().describe('A version goes this long after it was replaced'),
+  quotaBytes: int.nullable().describe('The most that its current version and uploads may have'),
 };
 
 export const Name = z.object({

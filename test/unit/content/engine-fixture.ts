@@ -120,6 +120,8 @@ function engineOf(
     verify: service.verify,
     beginPass: async (pass) => service.beginPass(pass),
     sizesOf: service.sizesOf,
+    findObject: service.findObject,
+    listObjects: service.listObjects,
     distinctBytes: service.distinctBytes,
     sortedPage: (folder, order, { timeoutMs }) =>
       service.sortedPage(folder, order, { timeoutMs, signal }),

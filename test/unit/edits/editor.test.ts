@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { ErrorCode } from '../../../src/base/error.ts';
 import type { NameRecord } from '../../../src/catalog/names.ts';
 import type { EditBase } from '../../../src/catalog/query-edits.ts';
+import { checkQuota } from '../../../src/edits/rules.ts';
 import { notMade } from '../../../src/edits/waiting.ts';
 import type { TreeChange } from '../../../src/wire/edit-message.ts';
 import {
@@ -406,3 +407,47 @@ describe('the new state is allocated', () => {
     expect(holdersOf(node)).toEqual(['acb']);
   });
 });
+
+describe('an edit of S3', () => {
+  const versionOf = (node: TestNode) => Object(node.entries()[0]?.[1]).value.versions[0];
+
+  test('is refused if its bucket is gone', () => {
+    const node = startNode({ record: null });
+    const outcomes = node.take([put('x', { bucket: 'existing' })]);
+    expect(outcomes()).toMatchObject([{ code: 'not-found', members: { missingName: 'home' } }]);
+  });
+
+  test.each([
+    ['delete', true, true],
+    ['delete', false, undefined],
+    ['remove', true, undefined],
+  ] as const)('of the type %s with loss %s is a deletion: %s', (type, hasLoss, isDeletion) => {
+    const node = startNode();
+    node.answers['tree.apply'] = () => ({ ...unchanged(), root: 'sx', hasLoss, refusals: [null] });
+    node.take([put('x', { changes: [{ type, path: 'x' }] })]);
+    expect(versionOf(node).isDeletion).toBe(isDeletion);
+  });
+
+  test('is judged by the quota, and by the parts of the other uploads', () => {
+    const record = recordOf('s', 5);
+    const settings = { ...record.settings, quotaBytes: 100 };
+    const node = startNode({ record: { ...record, settings }, base: { partBytes: 30 } });
+    node.take([put('x', { completes: 'own' })]);
+    expect(node.sent('query')[0]?.args).toMatchObject({ completed: ['own'] });
+    expect(node.sent('tree.apply')[0]?.quota).toEqual({ quotaBytes: 100, partBytes: 30 });
+  });
+});
+
+test.each([
+  [10, 70, true],
+  [10, 71, false],
+  [200, 200, true],
+  [200, 201, false],
+])(
+  'with 30 of 100 bytes in parts, a name may go from %d to %d bytes: %s',
+  (before, after, fits) => {
+    const check = () => checkQuota('home', { quotaBytes: 100, partBytes: 30 }, { before, after });
+    if (fits) expect(check).not.toThrow();
+    else expect(check).toThrow(`would have ${after}, and its open uploads have 30`);
+  },
+);

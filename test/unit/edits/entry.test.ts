@@ -28,7 +28,12 @@ const holdsOf = (cid: string, record: PinRecord | null, names: string[] = []): H
 });
 
 /** Each version is `CID KIND INDEXING`, the newest first. A sync has made the kind `synced`. */
-function plan(history: string[], moment: Partial<Moment> = {}, rows: Partial<EditRows> = {}) {
+function plan(
+  history: string[],
+  moment: Partial<Moment> = {},
+  rows: Partial<EditRows> = {},
+  state = {},
+) {
   const fields = history.map((text) => text.split(' '));
   const versions = fields.map(([cid, edit], at) => {
     return { cid, version: 1000 - at, atMs: 0, ...(edit !== 'synced' && { edit }) } as NameVersion;
@@ -46,6 +51,7 @@ function plan(history: string[], moment: Partial<Moment> = {}, rows: Partial<Edi
       term: 1,
       hasLoss: false,
       hasRemoval: false,
+      ...state,
     },
     {
       record: newest ? { ...recordOf('', 1000), versions: [newest, ...older] } : null,
@@ -103,6 +109,10 @@ test.each<[string, string[], Partial<Moment>, string, 'now' | 'later' | 'never']
   });
   const asksSearch = expect.arrayContaining([requestIndexing('new')]).asymmetricMatch(entry);
   expect(asksSearch).toBe(indexed === 'now');
+});
+
+test('a new bucket is not indexed', () => {
+  expect(plan([], {}, {}, { isNewBucket: true })).not.toContainEqual(requestIndexing('new'));
 });
 
 test('a passed state keeps its pin if another version has the same content', () => {

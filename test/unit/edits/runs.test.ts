@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { type Indexing, keptCount, settingsDefault } from '../../../src/catalog/names.ts';
+import {
+  type Indexing,
+  keptCount,
+  settingsDefault,
+  unexpiredCount,
+} from '../../../src/catalog/names.ts';
 import { beforeEdit, planFold, versionsInUse } from '../../../src/edits/runs.ts';
 
 const kinds = { v: undefined, l: 'last', s: 'step', p: 'passed' } as const;
@@ -68,4 +73,32 @@ test.each([
     copies: letter === '-' ? [] : [{ peerId: 'slow', verified: letter === 'y' }],
   }));
   expect(versionsInUse(held)).toEqual(new Set(inUse));
+});
+
+test.each([
+  ['lpsv', {}, 10, 'step'],
+  ['llv', { isDeletion: true }, 10, 'passed'],
+  ['lsv', { isDeletion: true }, 60_000, 'passed'],
+  ['lsv', { isDeletion: true }, 300_000, 'last'],
+])(
+  '%s with %j before a delete of S3 after %d ms: the newest is %s',
+  (letters, newest, wallMs, is) => {
+    const next = { hasLoss: true, isDeletion: true, wallMs };
+    expect(beforeEdit(versionsOf(letters, newest), next)[0]).toMatchObject({
+      edit: is,
+      replacedAtMs: wallMs,
+    });
+  },
+);
+
+test.each([
+  [null, 1e9, 3],
+  [100, 1099, 3],
+  [100, 1100, 2],
+  [100, 2099, 2],
+  [100, 2100, 1],
+])('with the age %s, at %d ms %d versions are unexpired', (keepForMs, wallMs, count) => {
+  // A run of edits has gone on since 2000 ms, and a sync has replaced the oldest at 1000 ms.
+  const versions = [{ atMs: wallMs }, { atMs: 1000, replacedAtMs: 2000 }, { atMs: 0 }];
+  expect(unexpiredCount({ versions, settings: { keepForMs } } as never, wallMs)).toBe(count);
 });

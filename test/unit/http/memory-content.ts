@@ -20,6 +20,8 @@ export type TestEngine = Pick<
   | 'catEach'
   | 'ls'
   | 'sortedPage'
+  | 'findObject'
+  | 'listObjects'
   | 'distinctBytes'
 >;
 
@@ -86,6 +88,8 @@ export function createMemoryContent(items: Map<string, Stored>): TestEngine {
     unclaimAdded: () => undefined,
     block: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
     sortedPage: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
+    findObject: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
+    listObjects: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
     distinctBytes: async () => ({ cids: [], bytes: 0 }),
     async *cat(cid, path, { span }) {
       const { offset, length } = span ?? { offset: 0, length: Infinity };

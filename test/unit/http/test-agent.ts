@@ -4,6 +4,7 @@
  * agent, so a test may replace any of them.
  */
 
+import { createSecretKey } from 'node:crypto';
 import type { Facade } from '../../../src/agent/api.ts';
 import { AgentError } from '../../../src/base/error.ts';
 import { queries } from '../../../src/catalog/queries.ts';
@@ -93,6 +94,7 @@ export interface TestAgent extends Facade {
 const today = '2026-01-01T00:00:00.000Z';
 
 const local = { consistency: 'local', timeoutMs: 1000 } as const;
+const s3Seed = { current: async () => ({ id: 'seed', key: createSecretKey(Buffer.alloc(32, 1)) }) };
 const briefly = { timeoutMs: 1000 };
 
 /** Real API tokens on a test agent's index. Nothing is cached. */
@@ -102,6 +104,7 @@ export const tokenDepsOf = (agent: () => Facade): ApiTokenDeps => ({
   query: (name, args) => agent().query(name, args, local),
   catchUp: async () => undefined,
   propose: (command, timeoutMs) => agent().propose(command, { idempotency: null, timeoutMs }),
+  s3Seed,
   signatures: { sign: async () => 'signed', signerOf: async () => 'current' },
   event: () => undefined,
 });
@@ -230,6 +233,8 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
         list: async (after, limit) => changes.slice(after, after + limit),
       },
       certificate: null,
+      s3Seed,
+      s3Url: () => null,
     },
     emit(type) {
       const event = { seq: events.length + 1, at: today, type, data: {} } as AgentEvent;
@@ -316,6 +321,8 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     peek: (cid, path) => peekWith(agent, cid, path),
     ls: (cid, path) => agent.engine.ls(cid, path, briefly),
     sortedPage: (folder, order) => agent.engine.sortedPage(folder, order, briefly),
+    findObject: (place) => agent.engine.findObject(place, briefly.timeoutMs),
+    listObjects: (root, query) => agent.engine.listObjects(root, query, briefly.timeoutMs),
     distinctBytes: (cids) => agent.engine.distinctBytes(cids),
     member: async (name) =>
       name === 'master-1' ? ({ name, peerId: 'peer-1' } as MemberDetail) : null,

@@ -126,6 +126,8 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     beginPass: async () => undefined,
     peek: async () => null,
     sortedPage: async () => ({ entries: [], total: 0, bytes: null }),
+    findObject: async () => null,
+    listObjects: async () => ({ objects: [], prefixes: [], next: null }),
     distinctBytes: async () => ({ cids: [], bytes: 0 }),
     prove: (cid, blockIndex, nonce) => {
       asked.push(`prove ${cid}`);

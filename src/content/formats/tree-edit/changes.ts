@@ -1,10 +1,9 @@
 /** The rules of the changes to a tree: put, remove, move, copy, and make a folder. */
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
-import { ProblemError } from '../../../base/problem-error.ts';
 import type { TreeChange } from '../../../wire/edit-message.ts';
 import type { BlockLoader } from '../car-file.ts';
-import { cidText, dagPbCode, parseCid } from '../cid-text.ts';
+import { dagPbCode, parseCid } from '../cid-text.ts';
 import { readNames } from '../entry-path.ts';
 import {
   asFolder,
@@ -16,27 +15,19 @@ import {
   storedName,
   storedNames,
   withEntry,
-  writeDraft,
 } from './draft.ts';
 import { createExtentCheck, type ExtentCheck } from './extent.ts';
 import { createFolderBlocks, type FolderBlocks, type Linked, targetOf } from './folder-blocks.ts';
 import { allEntries } from './folders.ts';
+import { deleteObject, markFolder, putObject } from './object-changes.ts';
+import { type Changed, checkExpected, conflict } from './outcomes.ts';
 
 const mergeDepthMax = 256;
-
-export interface Changed {
-  readonly root: Draft;
-  /** Whether something that the tree had was replaced or removed. */
-  readonly hasLoss: boolean;
-}
 
 type Names = readonly string[];
 type ChangeOf<Type> = Extract<TreeChange, { type: Type }>;
 
 export type PutCondition = Pick<ChangeOf<'put'>, 'path' | 'expectedCid' | 'mustExist'>;
-
-const conflict = (names: Names, why: string): AgentError =>
-  new AgentError('conflict', `${shownPath(names)} ${why}`);
 
 const isFolder = async (blocks: FolderBlocks, draft: Draft | null): Promise<boolean> =>
   draft !== null && (await asFolder(blocks, draft)) !== null;
@@ -48,23 +39,6 @@ async function existing(blocks: FolderBlocks, root: Draft, names: Names): Promis
   const draft = await draftAt(blocks, root, names);
   if (draft !== null) return draft;
   throw new AgentError('not-found', `${shownPath(names)} does not exist`);
-}
-
-/** Throws unless the entry has the expected CID. With null it must not exist. */
-async function checkExpected(
-  blocks: FolderBlocks,
-  names: Names,
-  old: Draft | null,
-  { expectedCid: expected, mustExist }: Omit<PutCondition, 'path'>,
-): Promise<void> {
-  if (mustExist === true && old === null)
-    throw new ProblemError('conflict', `${shownPath(names)} does not exist`, { currentCid: null });
-  if (expected === undefined) return;
-  const currentCid = old && cidText((await writeDraft(blocks, old)).cid);
-  if (currentCid === (expected && cidText(parseCid(expected, 'expectedCid')))) return;
-  const changed = expected === null ? 'exists already' : `has changed to ${currentCid}`;
-  const text = `${shownPath(names)} ${old === null ? 'does not exist' : changed}`;
-  throw new ProblemError('conflict', text, { currentCid });
 }
 
 /** Throws what a put with this condition would throw for it. `cid` is null for a new tree. */
@@ -120,12 +94,13 @@ async function put(
   change: ChangeOf<'put'>,
   extents: ExtentCheck,
 ): Promise<Changed> {
+  const cid = parseCid(change.cid, 'cid');
+  const added = { cid: change.cid.startsWith('Qm') ? cid.toV0() : cid, size: change.size };
+  if (change.isObject) return putObject(blocks, root, change, added);
   const names = await namesOf(blocks, root, change.path);
   if (change.parents === false) await checkParent(blocks, root, names);
   const old = await draftAt(blocks, root, names);
   await checkExpected(blocks, names, old, change);
-  const cid = parseCid(change.cid, 'cid');
-  const added = { cid: change.cid.startsWith('Qm') ? cid.toV0() : cid, size: change.size };
   if (cid.code === dagPbCode) await extents.add(added, names);
   const { root: entry, hasLoss } = await merged(blocks, names, old, added);
   return { root: await withEntry(blocks, root, names, entry), hasLoss };
@@ -209,6 +184,8 @@ function applyChange(
 ): Promise<Changed> {
   if (change.type === 'put') return put(blocks, root, change, extents);
   if (change.type === 'remove') return remove(blocks, root, change);
+  if (change.type === 'delete') return deleteObject(blocks, root, change);
+  if (change.type === 'mark-folder') return markFolder(blocks, root, change);
   return change.type === 'mkdir'
     ? mkdir(blocks, root, change)
     : transfer(blocks, root, change, extents);

@@ -78,6 +78,21 @@ export async function findEntry(
   }
 }
 
+/** Whether the folder has an entry with none of these names. It stops at the first one. */
+export async function hasEntryBesides(
+  blocks: FolderBlocks,
+  { isShard, links }: FolderBlock,
+  names: { has(name: string): boolean },
+): Promise<boolean> {
+  if (!isShard) return links.some(({ name }) => !names.has(name));
+  if (links.some((link) => !leadsToShard(link) && !names.has(entryOf(link).name))) return true;
+  for (const link of links.filter(leadsToShard)) {
+    const inner = { ...emptyFolder, isShard, links: await shardAt(blocks, link) };
+    if (await hasEntryBesides(blocks, inner, names)) return true;
+  }
+  return false;
+}
+
 /** All entries, or null as soon as their links take more than `bytesMax` in a flat block. */
 async function entriesUpTo(
   blocks: FolderBlocks,

@@ -11,11 +11,12 @@ import { checkEdit } from '../../../edits/rules.ts';
 import { refusalOf } from '../../../edits/waiting.ts';
 import type { Edit, EditOutcome, Refusal } from '../../../wire/edit-message.ts';
 import { type PinsetDeps, timeoutMsDefault } from '../../api.ts';
+import { waitForHolders } from '../../pins/holder-wait.ts';
 import { readName } from '../changes.ts';
 import { addOptionsOf, homeOf } from '../edit-content.ts';
 import { applyToTree } from '../edit-tree.ts';
 import { moveByEdit } from './edit-move.ts';
-import { removeTemporary, temporaryPlanOf, waitForHolders } from './temporary-pins.ts';
+import { removeTemporary, temporaryPlanOf } from './temporary-pins.ts';
 
 const attemptsMax = 20;
 
@@ -48,7 +49,7 @@ async function attempt(
   const home = await homeOf(deps, name, old);
   const early = edits.map((edit) => refusalBy(name, old, edit));
   const allowed = edits.filter((_, at) => early[at] === null);
-  const tree = await applyToTree(deps, { name, base: home.current, edits: allowed });
+  const tree = await applyToTree(deps, { name, base: home.current, edits: allowed, quota: null });
   const { root, hasLoss } = tree;
   const refusals = edits.map(
     (edit, at) => early[at] ?? tree.refusals[allowed.indexOf(edit)] ?? null,

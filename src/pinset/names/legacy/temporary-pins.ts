@@ -2,18 +2,17 @@
 import type { CID } from 'multiformats/cid';
 import { present } from '../../../base/assert.ts';
 import type { CidText, LogIndex, Ms } from '../../../base/brand.ts';
-import { AgentError } from '../../../base/error.ts';
 import type { Holds } from '../../../catalog/holds.ts';
-import { copiesNeeded, pinPut, replacing } from '../../../catalog/pin-request.ts';
+import { pinPut, replacing } from '../../../catalog/pin-request.ts';
 import { cidText, parseCid } from '../../../content/formats/cid-text.ts';
 import { type Linked, linkedOf } from '../../../content/formats/tree-edit/folder-blocks.ts';
 import { commit, type Plan } from '../../../node/replica/commit.ts';
 import type { PlanAdd, StoredRoot } from '../../../replication/add.ts';
-import { CopiesTimeout } from '../../../replication/copy-waits.ts';
-import { isStoring } from '../../../replication/plan/observed.ts';
+import { featureRefusal } from '../../../wire/features.ts';
 import { temporaryName } from '../../../wire/reserved-keys.ts';
 import { localRead, type PinsetDeps, plainWrite } from '../../api.ts';
 import { holdsOf, proposerOf } from '../../pins/changes.ts';
+import { waitForHolders } from '../../pins/holder-wait.ts';
 import { blockLoader } from '../../references.ts';
 import { addOptionsOf, type Home, type Keeper } from '../edit-content.ts';
 
@@ -62,23 +61,6 @@ export async function removeTemporary(deps: PinsetDeps, made: TemporaryPin | nul
   await proposerOf(deps, plainWrite)(command, 1).catch(() => undefined);
 }
 
-/** A cluster with fewer nodes than `min` has a copy on each. Throws `timeout`. */
-export async function waitForHolders(
-  deps: PinsetDeps,
-  { cid, min }: Pinned,
-  { bytes, signal }: { readonly bytes: number; readonly signal: AbortSignal },
-): Promise<void> {
-  const members = await deps.stores().taggedMembers();
-  const needed = copiesNeeded(min, members.filter(({ role }) => isStoring(role)).length);
-  const timeoutMs = 60_000 + Math.ceil(bytes / 1000);
-  await deps
-    .waitForCopies({ cid, min: needed, isSmall: true, timeoutMs, signal })
-    .catch((cause) => {
-      if (!(cause instanceof CopiesTimeout)) throw cause;
-      throw new AgentError('unavailable', `the edit was not made: ${cause.why}`, { cause });
-    });
-}
-
 export function keepInPins(deps: PinsetDeps, signal: AbortSignal): Keeper {
   const made: (TemporaryPin | null)[] = [];
 
@@ -98,6 +80,7 @@ export function keepInPins(deps: PinsetDeps, signal: AbortSignal): Keeper {
       const plan = () => planTemporary(deps, home, { cid: cidText(root), commands: [] });
       return copied(await commit(proposerOf(deps, plainWrite), plan), root);
     },
+    store: () => Promise.reject(featureRefusal('s3')),
     end: () => Promise.all(made.map((pin) => removeTemporary(deps, pin))),
   };
 }

@@ -61,6 +61,7 @@ const adminReads = [
   'GET /v1/federation/service.json',
   'GET /v1/names/{name}/key',
   'GET /v1/network-keys',
+  'GET /v1/s3-seed',
   'GET /v1/tokens',
 ];
 

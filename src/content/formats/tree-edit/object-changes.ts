@@ -1,0 +1,91 @@
+/**
+ * The changes that S3 makes to a tree. Their names match byte by byte. A folder without an mtime
+ * exists only for its entries, so it goes with the last of them, in the same edit.
+ */
+import type { TreeChange } from '../../../wire/edit-message.ts';
+import { readNames } from '../entry-path.ts';
+import {
+  asFolder,
+  childOf,
+  type Draft,
+  type DraftFolder,
+  draftAt,
+  newFolder,
+  withEntry,
+} from './draft.ts';
+import type { FolderBlocks, Linked } from './folder-blocks.ts';
+import { hasEntryBesides } from './folders.ts';
+import { type Changed, checkExpected, conflict } from './outcomes.ts';
+
+type ChangeOf<Type> = Extract<TreeChange, { type: Type }>;
+
+const hasMtime = ({ base }: DraftFolder): boolean => base.attributes.mtime !== undefined;
+
+const withMtime = ({ base, changed }: DraftFolder, mtime: string | undefined): DraftFolder => ({
+  base: { ...base, attributes: { ...base.attributes, mtime } },
+  changed,
+});
+
+async function isEmpty(blocks: FolderBlocks, { base, changed }: DraftFolder): Promise<boolean> {
+  for (const draft of changed.values()) if (draft !== null) return false;
+  return !(await hasEntryBesides(blocks, base, changed));
+}
+
+export async function putObject(
+  blocks: FolderBlocks,
+  root: Draft,
+  change: ChangeOf<'put'>,
+  object: Linked,
+): Promise<Changed> {
+  const names = readNames(change.path);
+  const old = await draftAt(blocks, root, names);
+  if (old !== null && (await asFolder(blocks, old)) !== null)
+    throw conflict(names, "is a folder, so a file can't replace it");
+  await checkExpected(blocks, names, old, change);
+  if (old !== null && 'cid' in old && old.cid.equals(object.cid)) return { root, hasLoss: false };
+  return { root: await withEntry(blocks, root, names, object), hasLoss: old !== null };
+}
+
+export async function markFolder(
+  blocks: FolderBlocks,
+  root: Draft,
+  { path, mtime, mustBeNew }: ChangeOf<'mark-folder'>,
+): Promise<Changed> {
+  const names = readNames(path);
+  const old = await draftAt(blocks, root, names);
+  const folder = old === null ? newFolder : await asFolder(blocks, old);
+  if (folder === null) throw conflict(names, 'is a file');
+  if (mustBeNew && old !== null && (hasMtime(folder) || (await isEmpty(blocks, folder))))
+    await checkExpected(blocks, names, old, { expectedCid: null });
+  return { root: await withEntry(blocks, root, names, withMtime(folder, mtime)), hasLoss: false };
+}
+
+/** Deleting what is not there changes nothing, and is no error. */
+export async function deleteObject(
+  blocks: FolderBlocks,
+  root: Draft,
+  { path, isFolder = false, expectedCid }: ChangeOf<'delete'>,
+): Promise<Changed> {
+  const names = readNames(path);
+  const parents: DraftFolder[] = [];
+  let old: Draft | null = root;
+  for (const name of names) {
+    const parent: DraftFolder | null = old && (await asFolder(blocks, old));
+    if (parent !== null) parents.push(parent);
+    old = parent && (await childOf(blocks, parent, name));
+  }
+  await checkExpected(blocks, names, old, { expectedCid });
+  const folder = old && (await asFolder(blocks, old));
+  if (old === null || isFolder !== (folder !== null)) return { root, hasLoss: false };
+  let entry: Draft | null = null;
+  if (folder !== null && !(await isEmpty(blocks, folder))) {
+    if (!hasMtime(folder)) return { root, hasLoss: false };
+    entry = withMtime(folder, undefined);
+  }
+  for (const [at, { base, changed }] of [...parents.entries()].reverse()) {
+    const parent: DraftFolder = { base, changed: new Map(changed).set(names[at] ?? '', entry) };
+    const stays: boolean = at === 0 || hasMtime(parent) || !(await isEmpty(blocks, parent));
+    entry = stays ? parent : null;
+  }
+  return { root: entry ?? root, hasLoss: true };
+}

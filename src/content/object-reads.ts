@@ -1,0 +1,55 @@
+/** Finds and lists the S3 objects of a tree in the content thread. It fetches as all reads do. */
+import type { CidText, Ms } from '../base/brand.ts';
+import { withDeadline } from '../system/deadline.ts';
+import type { ObjectReads } from './api.ts';
+import type { BlockLoader } from './formats/car-file.ts';
+import { parseCid, rawCode } from './formats/cid-text.ts';
+import type { NodeSource } from './formats/folder-nodes.ts';
+import { createKeyOrder } from './formats/objects/key-order.ts';
+import { listObjects } from './formats/objects/list-objects.ts';
+import { objectAt } from './formats/objects/stored-object.ts';
+import { readError } from './formats/resolve-path.ts';
+import { createLoader, type ReadDeps } from './reads.ts';
+import type { LocalBlocks } from './stores/embedded/local-blocks.ts';
+import { peekRows } from './stores/embedded/peek-rows.ts';
+
+const smallBytesMax = 256 * 1024;
+const listingMsMax: Ms = 120_000;
+
+export function createObjectReads(
+  deps: ReadDeps & { readonly local: LocalBlocks | null; readonly signal: AbortSignal },
+): ObjectReads {
+  const order = createKeyOrder();
+
+  function open(text: CidText, timeoutMs: Ms, signal: AbortSignal) {
+    const root = parseCid(text, 'cid');
+    const loadAny = createLoader(deps, root, { timeoutMs, signal });
+    const load: BlockLoader = (cid) => loadAny(cid.toV1());
+    const fail = (thrown: unknown): never => {
+      throw readError(thrown, text);
+    };
+    return { root, load, fail };
+  }
+
+  return {
+    findObject: async ({ root: text, key, wantsBytes }, timeoutMs) => {
+      const { root, load, fail } = open(text, timeoutMs, deps.signal);
+      const object = await objectAt(root, key, load).catch(fail);
+      if (object === null) return null;
+      const content =
+        wantsBytes && object.bytes <= smallBytesMax && parseCid(object.content, 'cid');
+      const block = content && content.code === rawCode ? await load(content) : null;
+      // A view would take its whole buffer to the other thread.
+      return { object, bytes: block?.length === object.bytes ? new Uint8Array(block) : null };
+    },
+    listObjects: (text, query, timeoutMs) => {
+      const list = (signal: AbortSignal) => {
+        const { root, load, fail } = open(text, timeoutMs, signal);
+        const source: NodeSource = { load, peek: (keys) => peekRows(deps.local, keys) };
+        const reader = deps.sortedFolders.readerOf(source, signal);
+        return listObjects({ order, reader, source }, root, query).catch(fail);
+      };
+      return withDeadline(listingMsMax, `the listing of ${text}`, list, deps.signal);
+    },
+  };
+}

@@ -1,0 +1,41 @@
+/** Writes the XML of S3's answers. Every value is escaped, so a key stays text. */
+
+type XmlValue = string | number | boolean | XmlFields;
+
+/** An array repeats its element. null and undefined leave it out. */
+export interface XmlFields {
+  readonly [element: string]: XmlValue | readonly XmlValue[] | null | undefined;
+}
+
+const namespace = 'http://s3.amazonaws.com/doc/2006-03-01/';
+const entities: Readonly<Record<string, string>> = {
+  '&': '&amp;',
+  '<': '&lt;',
+  '>': '&gt;',
+  '"': '&quot;',
+};
+
+/** XML 1.0 has no control characters. Like AWS, this writes references, and has `encoding-type`. */
+const escaped = (text: string): string =>
+  text.replace(
+    /[&<>"\p{Cc}\ufffe\uffff]/gu,
+    (one) => entities[one] ?? `&#x${one.charCodeAt(0).toString(16)};`,
+  );
+
+function contentOf(value: XmlValue): string {
+  if (typeof value !== 'object') return typeof value === 'string' ? escaped(value) : `${value}`;
+  let text = '';
+  for (const name in value) {
+    const given = value[name];
+    const items: readonly XmlValue[] = Array.isArray(given) ? given : [given];
+    for (const item of items)
+      if (item !== null && item !== undefined) text += `<${name}>${contentOf(item)}</${name}>`;
+  }
+  return text;
+}
+
+export function xmlDocument(root: string, value: XmlValue): string {
+  // botocore finds the code of an error only outside a namespace.
+  const start = root === 'Error' ? root : `${root} xmlns="${namespace}"`;
+  return `<?xml version="1.0" encoding="UTF-8"?>\n<${start}>${contentOf(value)}</${root}>`;
+}

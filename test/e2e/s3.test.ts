@@ -1,0 +1,154 @@
+/** S3 on three agents: what it promises across nodes and failures, and what it deletes or publishes. */
+import { hash, randomBytes } from 'node:crypto';
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { jsonOf, runCommand } from './command.ts';
+import { cidOfFile } from './folders.ts';
+import { createNameCluster, eventually, except, type NodeName, nodes } from './name-cluster.ts';
+import { completionOf, type S3Key, type S3Sending, sendS3, xmlTexts } from './s3-requests.ts';
+
+const { cluster, ask, must, rootOf, read, holdersOf, s3Url, createKey, ...control } =
+  await createNameCluster();
+let key: S3Key;
+
+const s3 = (node: NodeName, request: string, sending?: S3Sending) =>
+  sendS3({ url: s3Url(node), key }, request, sending);
+
+async function put(node: NodeName, path: string, sending?: S3Sending): Promise<void> {
+  const { ok, text } = await s3(node, `PUT ${path}`, sending);
+  expect(ok, text).toBe(true);
+}
+
+async function command(...words: string[]) {
+  const ended = await runCommand(cluster.program, [
+    ...words,
+    '--data',
+    cluster.node('worker-1').data,
+  ]);
+  expect(ended.exit, ended.err).toBe(0);
+  return ended;
+}
+
+const pinNames = async (): Promise<string[]> =>
+  ((await must('worker-1', 'GET /v1/pins')).json.pins as { name: string }[]).map(
+    ({ name }) => name,
+  );
+
+beforeAll(async () => {
+  await control.startAll();
+  key = jsonOf<S3Key>(await command('api-token', 'create', '--s3', '--json'));
+});
+afterAll(cluster.stop);
+
+test('a write has its copies at its answer, and every node reads it at once', async () => {
+  await put('worker-1', '/shared');
+  for (const door of nodes) {
+    await put(door, '/shared/file', { body: door });
+    const texts = await Promise.all(
+      nodes.map(async (node) => (await s3(node, 'GET /shared/file')).text),
+    );
+    expect(texts).toEqual([door, door, door]);
+    expect(holdersOf(await rootOf(door, 'shared')).length).toBeGreaterThanOrEqual(2);
+  }
+});
+
+test('of conditional writers on all nodes exactly one wins', async () => {
+  for (let round = 0; round < 5; round++) {
+    const headers = { 'if-none-match': '*' };
+    const path = `/shared/lock-${round}`;
+    const answers = await Promise.all(
+      nodes.map((node) => s3(node, `PUT ${path}`, { body: node, headers })),
+    );
+    expect(answers.map(({ status }) => status).sort()).toEqual([200, 412, 412]);
+    expect((await s3('master-2', `GET ${path}`)).text).toBe(
+      nodes[answers.findIndex(({ ok }) => ok)],
+    );
+  }
+});
+
+test('a bucket is private until its name is public, and synced files are objects', async () => {
+  await control.sync('master-1', 'site', { 'index.html': 'synced' });
+  await put('master-2', '/site/new.txt', { body: 'put' });
+  expect((await s3('worker-1', 'GET /site/index.html')).text).toBe('synced');
+  const visit = async () =>
+    ask('worker-1', `GET /ipfs/${await rootOf('worker-1', 'site')}/new.txt`, { port: 'gateway' });
+  expect((await visit()).status).toBe(404);
+  await must('worker-1', 'PUT /v1/names/site', { body: { cid: '@site', public: true } });
+  expect((await visit()).text).toBe('put');
+  const copy = await s3('worker-1', 'PUT /site/leak', {
+    headers: { 'x-amz-copy-source': 'shared/file' },
+  });
+  expect(copy.text).toMatch(/AccessDenied.*is public/);
+});
+
+test('an emptied bucket comes back with a rollback, until its versions are too old', async () => {
+  await put('master-1', '/history');
+  for (const name of ['a', 'b/c'])
+    await put('master-1', `/history/${name}`, {
+      body: `kept ${name}`,
+      headers: { 'x-amz-meta-n': name },
+    });
+  const empty = async () => {
+    for (const name of ['a', 'b/c']) await s3('master-2', `DELETE /history/${name}`);
+  };
+  await empty();
+  await command('name', 'rollback', 'history');
+  expect(await s3('master-1', 'GET /history/b/c')).toMatchObject({
+    text: 'kept b/c',
+    headers: { 'x-amz-meta-n': 'b/c' },
+  });
+  const full = await rootOf('master-1', 'history');
+  await empty();
+  await command('name', 'set', 'history', '--keep-for', '1s', '--quota', '1kB');
+  await eventually('the old versions are released', async () => {
+    const { versions } = (await must('master-1', 'GET /v1/names/history/history')).json;
+    return (versions as unknown[]).length === 1 ? null : versions;
+  });
+  expect((await ask('master-1', `GET /v1/pins/${full}`)).status).toBe(404);
+  const body = 'x'.repeat(1000);
+  expect((await s3('worker-1', 'PUT /history/large', { body })).json.code).toBe('QuotaExceeded');
+  expect((await control.sync('master-1', 'history', { large: body })).text).toMatch('has a quota');
+  await put('worker-1', '/history/small', { body: 'fits' });
+});
+
+test('a revoked key is refused at once, and no secret is in a log', async () => {
+  const { id, ...other } = await createKey('master-1');
+  const get = () => sendS3({ url: s3Url('worker-1'), key: other }, 'GET /shared/file');
+  expect((await get()).status).toBe(200);
+  await must('master-1', `DELETE /v1/api-tokens/${id}`);
+  expect((await get()).json.code).toBe('InvalidAccessKeyId');
+  const seedFile = join(cluster.node('worker-1').data, 's3.seed');
+  expect(statSync(seedFile).mode & 0o777).toBe(0o600);
+  const secrets = [key.secretAccessKey, readFileSync(seedFile, 'utf8').trim()];
+  for (const node of nodes) {
+    const logs =
+      readFileSync(join(cluster.dir, `${node}.log`)) + (await must(node, 'GET /v1/audit')).text;
+    expect(secrets.filter((secret) => logs.includes(secret))).toEqual([]);
+  }
+});
+
+test('an upload outlives the node that took its parts, and the abort of one with equal parts', async () => {
+  await control.lead('master-1');
+  const parts = [randomBytes(5 * 2 ** 20), randomBytes(100)];
+  async function begin(path: string): Promise<string> {
+    const upload = `${path}?uploadId=${xmlTexts(await s3('master-1', `POST ${path}?uploads`), 'UploadId')}`;
+    for (const [at, body] of parts.entries())
+      await put('master-1', `${upload}&partNumber=${at + 1}`, { body });
+    return upload;
+  }
+  const [kept, aborted] = await Promise.all([begin('/shared/kept'), begin('/shared/aborted')]);
+  await cluster.signal('master-1', 'SIGKILL');
+  await cluster.leader();
+  expect((await s3('master-2', `DELETE ${aborted}`)).status).toBe(204);
+  await must('master-2', 'POST /v1/gc');
+  const completed = await s3('worker-1', `POST ${kept}`, { body: completionOf(parts) });
+  expect(completed.ok, completed.text).toBe(true);
+  await control.catchUp('worker-1');
+  expect(await pinNames()).not.toContain('unpinned upload');
+  await must('worker-1', 'POST /v1/gc');
+  const whole = Buffer.concat(parts);
+  expect(holdersOf(await cidOfFile(whole))).toEqual(expect.arrayContaining(except('master-1')));
+  expect(hash('md5', (await s3('master-2', 'GET /shared/kept')).bytes)).toBe(hash('md5', whole));
+  expect(await read('worker-1', '@shared/aborted')).toBeNull();
+});

@@ -1,0 +1,28 @@
+/** The recorded node of an S3 object, the key and the rows are read. */
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { queries } from '../../src/catalog/queries.ts';
+import { uploadRowId, uploadRows } from '../../src/catalog/upload-rows.ts';
+import { decodeEntryNode } from '../../src/content/formats/objects/object-node.ts';
+import { corsRows } from '../../src/wire/cors-rules.ts';
+import { idInAccessKey } from '../../src/wire/s3-key.ts';
+import { createBench } from '../unit/catalog/log-writer.ts';
+import { createTestAgent } from '../unit/http/test-agent.ts';
+import { readJson } from './readers.ts';
+
+test('s3-1', async () => {
+  const file = join(import.meta.dirname, '../fixtures/formats/s3-1/s3.json');
+  const { accessKeyId, secretAccessKey, place, facts, node, chunks } = Object(readJson(file));
+  expect(decodeEntryNode(Buffer.from(node, 'base64'))).toMatchObject({ type: 'object', ...facts });
+
+  const bench = createBench();
+  bench.catalog.restore(chunks.map((chunk: string) => Buffer.from(chunk, 'base64')));
+  const { tokens } = createTestAgent({ bench }).access;
+  expect(await tokens.secretOf(`${idInAccessKey(accessKeyId)}`)).toBe(secretAccessKey);
+
+  const upload = queries['index.get'](bench.db, uploadRows.at(uploadRowId(place)));
+  expect(uploadRows.read(upload)?.value).toMatchObject({ key: 'a/b', headers: facts.info.headers });
+  expect(queries['uploads.partBytes'](bench.db, { name: 'home' })).toBe(7);
+  const cors = queries['index.get'](bench.db, corsRows.at('home'));
+  expect(corsRows.read(cors)?.value.rules).toMatchObject([{ origins: ['*'], maxAgeSeconds: 60 }]);
+});

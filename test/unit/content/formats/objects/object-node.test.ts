@@ -1,0 +1,52 @@
+import { Readable } from 'node:stream';
+import type { CID } from 'multiformats/cid';
+import { expect, test } from 'vitest';
+import { attributesOfEntry } from '../../../../../src/content/formats/attributes.ts';
+import { sizeOf } from '../../../../../src/content/formats/file-bytes.ts';
+import { joinFiles } from '../../../../../src/content/formats/objects/joined-file.ts';
+import {
+  decodeEntryNode,
+  encodeObjectNode,
+} from '../../../../../src/content/formats/objects/object-node.ts';
+import { loadEntry } from '../../../../../src/content/formats/resolve-path.ts';
+import { importUnixfs } from '../../../../../src/content/formats/unixfs-import.ts';
+import { leaf } from './bucket-tree.ts';
+
+const info = { etag: '0'.repeat(32), headers: { 'x-amz-meta-a': 'b' } };
+
+test.each([0, 1, 2 ** 31, 2 ** 32 + 1])('an object of %d bytes is a UnixFS file', async (bytes) => {
+  const facts = { bytes, modifiedAtMs: 1_700_000_000_250, info };
+  const { cid, block } = encodeObjectNode(leaf, facts);
+  const entry = await loadEntry(cid, async () => block);
+  expect([entry.type, sizeOf(entry)]).toEqual(['file', bytes]);
+  expect(attributesOfEntry(entry)).toEqual({ mtime: '1700000000.25' });
+  expect(decodeEntryNode(block)).toMatchObject({ type: 'object', ...facts });
+});
+
+test('the encoding of an object is fixed', () => {
+  const { block } = encodeObjectNode(leaf, { bytes: 1, modifiedAtMs: 1500, info });
+  const data = `080218012001 42070801150065cd1d c23e4a${Buffer.from(JSON.stringify(info)).toString('hex')}`;
+  expect(Buffer.from(block).toString('hex').endsWith(data.replaceAll(' ', ''))).toBe(true);
+});
+
+test('a node whose extra field is not valid is a plain file', () => {
+  const forged = { etag: '"><script>', headers: {} };
+  const { block } = encodeObjectNode(leaf, { bytes: 1, modifiedAtMs: 0, info: forged });
+  expect(decodeEntryNode(block)).toEqual({ type: 'file', modifiedAtMs: 0 });
+});
+
+test.each([[[2 * 2 ** 20, 2 ** 20, 5]], [[2 ** 20, 0]], [[0]]])(
+  'joined parts of %j bytes are the file that an add builds',
+  async (sizes) => {
+    const blocks = new Map<string, Uint8Array>();
+    async function add(path: string, content: Buffer): Promise<CID> {
+      const put = async (cid: CID, bytes: Uint8Array) => void blocks.set(`${cid}`, bytes);
+      const entries = Readable.from([{ path, content: Readable.from([content]) }]);
+      return (await importUnixfs(put, entries, () => undefined)).root;
+    }
+    const parts = sizes.map((size, at) => Buffer.alloc(size, at));
+    const roots = await Promise.all(parts.map((part) => add('part/only', part)));
+    const joined = await joinFiles(roots, () => async (cid) => blocks.get(`${cid}`) as Uint8Array);
+    expect(`${joined.cid}`).toBe(`${await add('whole', Buffer.concat(parts))}`);
+  },
+);
