@@ -10,6 +10,7 @@ import { type Client, createClient } from '../../src/client/index.ts';
 import { until } from '../e2e/ask.ts';
 import { type Cluster, createCluster, freePorts } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { sendS3, xmlTexts } from '../e2e/s3-requests.ts';
 import { serve } from '../http-server.ts';
 import { checkLooks, openBrowser } from './browser.ts';
 
@@ -31,6 +32,7 @@ let client: Client;
 let browser: Awaited<ReturnType<typeof openBrowser>>;
 let page: Page;
 let gateway = '';
+let s3Url = '';
 
 const main = () => page.getByRole('main');
 const dialog = () => page.getByRole('dialog');
@@ -92,13 +94,14 @@ async function share(title: string, count: string, unit: string): Promise<string
 }
 
 beforeAll(async () => {
-  const [port] = await freePorts(1);
+  const [port, s3Port] = await freePorts(2);
   gateway = `http://127.0.0.1:${port}`;
+  s3Url = `http://127.0.0.1:${s3Port}`;
   cluster = await createCluster({
     names: [here, 'worker-1'],
     configOf: (node) =>
       node === here
-        ? { gateway: { port, host: '127.0.0.1' } }
+        ? { gateway: { port, host: '127.0.0.1' }, s3: { port: s3Port } }
         : { content: { gateways: [gateway] } },
   });
   cluster.startAll();
@@ -349,6 +352,46 @@ test('the list of tokens shows the one name that a token reaches', async () => {
   await visit('cluster');
   const scopes = page.getByRole('region', { name: 'API tokens' }).locator('[data-heading=Scope]');
   expect(await scopes.textContent()).toBe(`write, only @${name}`);
+});
+
+test('an S3 key from the page writes objects, which a folder shows, filters and deletes', async () => {
+  await visit('cluster');
+  await page.getByLabel('Kind').selectOption('S3 key');
+  await page.getByLabel('Scope').selectOption('write');
+  await page.getByLabel('Only for').fill('@objects');
+  await button('Create token').click();
+  const shown = await page.getByText('export AWS_ACCESS_KEY_ID').textContent();
+  const [accessKeyId = '', secretAccessKey = ''] = shown?.match(/(?<==)\w+/g) ?? [];
+  const target = { url: s3Url, key: { accessKeyId, secretAccessKey } };
+  await sees(s3Url);
+  expect((await sendS3(target, 'PUT /other')).status).toBe(403);
+  for (const path of ['', 'Report-1', 'report-2.txt', 'notes.md']) {
+    const headers: Record<string, string> =
+      path === 'Report-1' ? { 'content-type': 'application/x-report' } : {};
+    expect((await sendS3(target, `PUT /objects/${path}`, { headers })).status).toBe(200);
+  }
+
+  await visit('files?cid=@objects');
+  await page.getByLabel('Name contains').fill('REPORT');
+  await button('Filter').click();
+  const column = (heading: string) => main().locator(`[data-heading=${heading}]`).allTextContents();
+  await expect
+    .poll(() => column('Type'), { timeout: 30_000 })
+    .toEqual(['application/x-report', 'text/plain']);
+  expect(await column('Modified')).toEqual([
+    expect.stringMatching(/\d/),
+    expect.stringMatching(/\d/),
+  ]);
+  await button('Select all').click();
+  await checkLooks(page, 'a filtered folder');
+  const saved: string[] = [];
+  page.on('download', (download) => saved.push(download.suggestedFilename()));
+  await button('Download 2').click();
+  await expect.poll(() => saved, { timeout: 30_000 }).toHaveLength(2);
+  await button('Delete 2').click();
+  await confirm('Delete');
+  await reported('Deleted 2 entries.');
+  expect(xmlTexts(await sendS3(target, 'GET /objects'), 'Key')).toEqual(['notes.md']);
 });
 
 test('a page of another origin loads no script or image of a private name', async () => {

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { JoinTokenList } from '../../../src/client/generated/types.ts';
+import type { JoinTokenList, Operations } from '../../../src/client/generated/types.ts';
 import type { ApiToken, AuditEntry } from '../../../src/node/access/api.ts';
 import {
   changeText,
@@ -11,6 +11,7 @@ import {
   withShortCids,
 } from '../../../src/wire/audit-text.ts';
 import { callerText } from '../../../src/wire/event-sentences.ts';
+import { keyExamples, keyExports } from '../../../src/wire/s3-key-text.ts';
 import { act, keepToken, tokenFields } from '../actions.tsx';
 import { get, send, storedToken, urlOf } from '../api.ts';
 import { moment } from '../format.ts';
@@ -35,6 +36,7 @@ const lifetimes = new Map([
   ['in 1 year', 365 * daySeconds],
 ]);
 
+type NewToken = Operations['createApiToken']['answer'];
 type Props = Pick<PageProps, 'status'>;
 
 const Select = (props: { label: string; name: string; of: readonly string[] }): VNode => (
@@ -155,12 +157,24 @@ const revoke = ({ id, name }: ApiToken): Promise<void> =>
 
 function Tokens({ status }: Props): VNode {
   const live = useLive<{ tokens: readonly ApiToken[] }>('v1/api-tokens', 5000);
-  const [made, setMade] = useState<string | null>(null);
+  const [made, setMade] = useState<NewToken | null>(null);
   const isBlocked = whyNoChanges(status) !== null;
-  const create = ({ scope, name, lifetime = '' }: Record<string, string>): Promise<void> =>
+  const create = ({
+    kind,
+    scope,
+    only,
+    name,
+    lifetime = '',
+  }: Record<string, string>): Promise<void> =>
     act(null, async () => {
-      const body = { scope, name: name || undefined, ttlSeconds: lifetimes.get(lifetime) };
-      setMade((await send<{ token: string }>('POST', 'v1/api-tokens', body)).token);
+      const body = {
+        scope,
+        s3: kind === 'S3 key',
+        only: only?.trim().replace(/^@/, '') || undefined,
+        name: name || undefined,
+        ttlSeconds: lifetimes.get(lifetime),
+      };
+      setMade(await send<NewToken>('POST', 'v1/api-tokens', body));
       return 'The token is made. It is shown only now.';
     });
   const actionOf = (token: ApiToken): VNode =>
@@ -174,7 +188,11 @@ function Tokens({ status }: Props): VNode {
   return (
     <Card title="API tokens">
       <form class="filters" onSubmit={onSubmit(create)}>
+        <Select label="Kind" name="kind" of={['API token', 'S3 key']} />
         <Select label="Scope" name="scope" of={['read', 'write', 'admin']} />
+        <label>
+          Only for <input name="only" placeholder="any name" maxLength={64} />
+        </label>
         <label>
           Used by <input name="name" maxLength={64} />
         </label>
@@ -183,7 +201,8 @@ function Tokens({ status }: Props): VNode {
           Create token
         </button>
       </form>
-      {made && <Secret key={made} text={made} />}
+      {made && <Secret key={made.id} text={made.accessKeyId ? keyExports(made) : made.token} />}
+      {made?.accessKeyId && <pre class="secret">{keyExamples(made)}</pre>}
       <Loaded live={live}>
         {({ tokens }) => (
           <Table
@@ -192,7 +211,10 @@ function Tokens({ status }: Props): VNode {
             empty="There are no API tokens."
             columns={{
               Name: ({ name, id }) => name ?? id,
-              Scope: ({ scope, only }) => (only ? `${scope}, only @${only}` : scope),
+              Scope: ({ scope, only, accessKeyId }) =>
+                [scope, only && `only @${only}`, accessKeyId && `S3 key ${accessKeyId}`]
+                  .filter(Boolean)
+                  .join(', '),
               Created: ({ createdAt, createdBy }) =>
                 `${moment(createdAt)} by ${callerText(createdBy)}`,
               Expires: ({ expiresAt }) => (expiresAt === null ? 'never' : moment(expiresAt)),

@@ -13,7 +13,7 @@ import type {
 import { ApiError, send, urlOf } from '../api.ts';
 import { shortCid, size } from '../format.ts';
 import { useLive, usePolled } from '../live.ts';
-import { Download } from '../parts/download.tsx';
+import { Download, DownloadAll } from '../parts/download.tsx';
 import { FolderUpload, type Placed, remove, rename, restore } from '../parts/edits.tsx';
 import { FileVersions } from '../parts/file-versions.tsx';
 import { Blocked, Card, Loaded } from '../parts/layout.tsx';
@@ -154,7 +154,7 @@ function Actions({ root, entry, blocked, isShown }: ActionProps): VNode {
       {isEditable && isCurrent && button('Rename', () => rename(name, entry, open))}
       {isEditable &&
         isCurrent &&
-        button('Delete', () => remove(name, entry, () => open(parentOf(entry.path))))}
+        button('Delete', () => remove(name, [entry], () => open(parentOf(entry.path))))}
       {isEditable &&
         !isCurrent &&
         cid !== name.cid &&
@@ -209,6 +209,16 @@ export function FileView({ params, blocked }: { params: Params; blocked: string 
       )}
     </>
   );
+  const actionsOfAll = (entries: readonly Placed[]): VNode => (
+    <>
+      <DownloadAll cid={cid} paths={entries.map((one) => one.path)} />
+      {editable && (
+        <button type="button" disabled={blocked !== null} onClick={() => remove(editable, entries)}>
+          Delete {entries.length}
+        </button>
+      )}
+    </>
+  );
   return (
     <>
       <Breadcrumbs root={root} path={path} />
@@ -237,6 +247,8 @@ export function FileView({ params, blocked }: { params: Params; blocked: string 
               )}
               {entry.type === 'directory' ? (
                 <Folder
+                  key={JSON.stringify(params)}
+                  actionsOfAll={actionsOfAll}
                   folder={entry}
                   params={params}
                   actionsOf={(one) => <Actions root={root} entry={one} blocked={blocked} />}

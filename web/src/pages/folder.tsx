@@ -1,8 +1,9 @@
 /** One page of a folder's entries, in the order that the agent has sorted them in. */
 import type { VNode } from 'preact';
-import type { FileEntry } from '../../../src/client/generated/types.ts';
+import { useState } from 'preact/hooks';
+import type { FileEntry, FolderEntry } from '../../../src/client/generated/types.ts';
 import { type ApiError, get } from '../api.ts';
-import { count, size } from '../format.ts';
+import { count, moment, size } from '../format.ts';
 import type { Placed } from '../parts/edits.tsx';
 import { Empty, Table } from '../parts/layout.tsx';
 import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
@@ -17,10 +18,11 @@ export function loadEntry({
   offset,
   sort = 'name',
   descending,
+  contains,
 }: Params): Promise<FileEntry> {
   const load = (order: Params): Promise<FileEntry> =>
     get(urlBelow('files', cid, path, { ...order, offset, limit: folderPageSize }));
-  return load({ sort, descending }).catch((thrown: ApiError) => {
+  return load({ sort, descending, contains }).catch((thrown: ApiError) => {
     if (thrown.code !== 'too-large') throw thrown;
     return load({});
   });
@@ -56,15 +58,26 @@ interface Props {
   readonly folder: FileEntry;
   readonly params: Params;
   actionsOf(entry: Placed): VNode;
+  /** The buttons for the ticked entries. */
+  actionsOfAll(entries: readonly Placed[]): VNode;
 }
 
 export function Folder({
   folder: { path, entries, next, total },
   params,
   actionsOf,
+  actionsOfAll,
 }: Props): VNode {
+  const [ticked, setTicked] = useState<readonly string[]>([]);
+  const chosen = entries.filter(({ name }) => ticked.includes(name));
+  const isAllChosen = chosen.length === entries.length;
+  const toggle = (name: string): void =>
+    setTicked(ticked.includes(name) ? ticked.filter((one) => one !== name) : [...ticked, name]);
+  const placed = (entry: FolderEntry): Placed => ({ ...entry, path: pathIn(path, entry.name) });
+  const isFiltered = Boolean(params.contains) && total !== undefined;
   const offset = Number(params.offset) || 0;
   const isWhole = next === null && offset === 0;
+  const emptyText = isWhole ? 'The folder is empty.' : 'The folder has no more entries.';
   const placeOf = (name: string): Params => ({
     cid: params.cid,
     name: params.name,
@@ -73,7 +86,20 @@ export function Folder({
   const linkAt = (at: number): string => linkTo('files', { ...params, offset: String(at) });
   return (
     <>
-      {!isWhole && (
+      {total !== undefined && (total > 1 || isFiltered) && (
+        <form
+          class="filters"
+          onSubmit={onSubmit(({ part }) =>
+            goTo('files', { ...params, offset: undefined, contains: part || undefined }),
+          )}
+        >
+          <label class="wide">
+            Name contains <input name="part" type="search" defaultValue={params.contains} />
+          </label>
+          <button type="submit">Filter</button>
+        </form>
+      )}
+      {total === undefined && (
         <form
           class="filters"
           onSubmit={onSubmit(({ entry = '' }) => goTo('files', placeOf(entry)))}
@@ -84,9 +110,16 @@ export function Folder({
           <button type="submit">Open</button>
         </form>
       )}
-      {total !== undefined && total > 1 && (
+      {(entries.length > 1 || chosen.length > 0) && (
         <div class="buttons">
-          <Orders params={params} of={['name', 'size']} />
+          {total !== undefined && <Orders params={params} of={['name', 'size']} />}
+          <button
+            type="button"
+            onClick={() => setTicked(isAllChosen ? [] : entries.map(({ name }) => name))}
+          >
+            {isAllChosen ? 'Select none' : 'Select all'}
+          </button>
+          {chosen.length > 0 && actionsOfAll(chosen.map(placed))}
         </div>
       )}
       {!isWhole && entries.length > 0 && (
@@ -101,21 +134,29 @@ export function Folder({
         isCompact
         rows={entries}
         keyOf={({ name }) => name}
-        empty={isWhole ? 'The folder is empty.' : 'The folder has no more entries.'}
+        empty={isFiltered ? 'No name contains that.' : emptyText}
         columns={{
           Name: ({ name, type }) => (
-            <a class="file-name" href={linkTo('files', placeOf(name))}>
-              {name}
-              {type === 'directory' && '/'}
-            </a>
-          ),
-          Type: ({ type }) => (type === 'directory' ? 'folder' : type),
-          Size: ({ bytes }) => size(bytes),
-          Actions: (entry) => (
-            <span class="row-actions">
-              {actionsOf({ ...entry, path: pathIn(path, entry.name) })}
+            <span class="ticked">
+              <input
+                type="checkbox"
+                aria-label={`Select ${name}`}
+                checked={ticked.includes(name)}
+                onChange={() => toggle(name)}
+              />
+              <a class="file-name" href={linkTo('files', placeOf(name))}>
+                {name}
+                {type === 'directory' && '/'}
+              </a>
             </span>
           ),
+          Type: ({ type, mediaType }) =>
+            type === 'directory' ? 'folder' : (mediaType?.split(';')[0] ?? type),
+          Size: ({ bytes }) => size(bytes),
+          ...(entries.some(({ modifiedAt }) => modifiedAt) && {
+            Modified: ({ modifiedAt }: FolderEntry) => modifiedAt && moment(modifiedAt),
+          }),
+          Actions: (entry) => <span class="row-actions">{actionsOf(placed(entry))}</span>,
         }}
       />
       <nav class="buttons" aria-label="Pages of files">

@@ -144,7 +144,13 @@ function Versions({ name, blocked }: Changing & { name: Name }): VNode {
   return (
     <Card
       title="Versions"
-      aside={<span class="muted">the last {name.keep} are kept; quick edits count as one</span>}
+      aside={
+        <span class="muted">
+          the last {name.keep} are kept{name.keepForMs && `, for ${duration(name.keepForMs)}`}
+          {'; quick edits count as one'}
+          {name.quotaBytes && `; the quota is ${size(name.quotaBytes)}`}
+        </span>
+      }
     >
       <Empty>To get one file or folder back, open a version and restore it from there.</Empty>
       <Loaded live={live}>

@@ -2,6 +2,7 @@
 import type { VNode } from 'preact';
 import { tell } from '../actions.tsx';
 import { get, request, urlOf } from '../api.ts';
+import { lastNameOf } from '../tree.ts';
 
 /** A plain link cannot send the token, so a protected download goes through memory. */
 const protectedBytesMax = 2e9;
@@ -24,6 +25,23 @@ async function save(url: string, name: string): Promise<void> {
   URL.revokeObjectURL(link.href);
 }
 
+const contentUrl = (cid: string, path: string): string =>
+  urlOf(['v1', 'content', cid, ...path.split('/').filter(Boolean)]);
+
+const tellFailure = ({ message }: Error): void => tell(`Not downloaded: ${message}`, true);
+
+/** The browser saves each of them by itself. */
+export function DownloadAll({ cid, paths }: { cid: string; paths: readonly string[] }): VNode {
+  async function saveAll(): Promise<void> {
+    for (const path of paths) await save(contentUrl(cid, path), lastNameOf(path));
+  }
+  return (
+    <button type="button" onClick={() => saveAll().catch(tellFailure)}>
+      Download {paths.length}
+    </button>
+  );
+}
+
 export function Download({
   cid,
   path = '',
@@ -33,11 +51,7 @@ export function Download({
   path?: string;
   name: string;
 }): VNode {
-  const url = urlOf(['v1', 'content', cid, ...path.split('/').filter(Boolean)]);
-  const start = (): void =>
-    void save(url, name || cid).catch(({ message }: Error) =>
-      tell(`Not downloaded: ${message}`, true),
-    );
+  const start = (): void => void save(contentUrl(cid, path), name || cid).catch(tellFailure);
   return (
     <button type="button" onClick={start} aria-label={`Download ${name || cid}`}>
       Download

@@ -19,18 +19,19 @@ import { warningsText } from './publishing.tsx';
 import { type SendUpload, Upload } from './upload.tsx';
 
 type EditInput = Operations['editNameFiles']['input'];
+type Change = EditInput['body']['changes'][number];
 
 /** A file or folder, with its path in a name. */
 export type Placed = Pick<FolderEntry, 'cid' | 'type'> & { readonly path: string };
 
 async function edit(
   { name }: Name,
-  change: EditInput['body']['changes'][number],
+  change: Change | readonly Change[],
   { expectedVersion, confirmPublic }: Pick<EditInput, 'expectedVersion' | 'confirmPublic'> = {},
 ): Promise<string> {
   const query = { expectedVersion, confirmPublic: confirmPublic ? 'true' : undefined };
   const url = urlOf(['v1', 'names', name, 'files'], query);
-  return warningsText(await send<NameWritten>('POST', url, { changes: [change] }));
+  return warningsText(await send<NameWritten>('POST', url, { changes: [change].flat() }));
 }
 
 const LossNote = ({ name }: { name: Name }): VNode => (
@@ -84,20 +85,28 @@ export function rename(name: Name, { path }: Placed, then?: (path: string) => vo
   );
 }
 
-export const remove = (name: Name, { path, cid, type }: Placed, then?: () => void): Promise<void> =>
-  act(
-    {
-      title: `Delete ${lastNameOf(path)}${type === 'directory' ? ' and all that is in it' : ''}?`,
-      body: <LossNote name={name} />,
-      confirm: 'Delete',
-      harmful: true,
-    },
-    async () => {
-      await edit(name, { type: 'remove', path, recursive: true, expectedCid: cid });
-      then?.();
-      return `Deleted ${lastNameOf(path)}.`;
-    },
+/** One edit removes them all, so one step in the history undoes it. */
+export function remove(name: Name, entries: readonly Placed[], then?: () => void): Promise<void> {
+  const names = entries.map(({ path }) => lastNameOf(path));
+  const isOne = entries.length === 1;
+  const what = isOne ? names.join() : `${entries.length} entries`;
+  const hasFolder = entries.some(({ type }) => type === 'directory');
+  const body = (
+    <>
+      {!isOne && <p class="file-name">{listOf(names)}</p>}
+      <LossNote name={name} />
+    </>
   );
+  const title = `Delete ${what}${hasFolder ? ` and all that is in ${isOne ? 'it' : 'them'}` : ''}?`;
+  return act({ title, body, confirm: 'Delete', harmful: true }, async () => {
+    await edit(
+      name,
+      entries.map(({ path, cid }) => ({ type: 'remove', path, recursive: true, expectedCid: cid })),
+    );
+    then?.();
+    return `Deleted ${what}.`;
+  });
+}
 
 /** Copies an entry of the earlier version `from` to the same path of the current one. */
 export const restore = (name: Name, from: string, { path, cid, type }: Placed): Promise<void> =>
