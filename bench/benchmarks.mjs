@@ -19,6 +19,7 @@ export const benchmarks = {
   backup: { folder: 'content', smallest: '--count 100 --no-peer' },
   gateway: { folder: 'content', smallest: '--seconds 1' },
   sync: { folder: 'content', smallest: '--only link,large,edits --count 100' },
+  s3: { folder: 'content', smallest: '--count 500' },
   search: { folder: 'search', smallest: '--corpus CORPUS' },
   'search-size': { folder: 'search', smallest: '--count 100' },
   ranking: { folder: 'search', smallest: '--corpus CORPUS --only embedded' },

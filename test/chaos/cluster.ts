@@ -15,7 +15,7 @@ import {
 } from '../e2e/cluster.ts';
 import type { EndRecord } from './acting.ts';
 import { createDisk, type Disk } from './disk.ts';
-import { contentPort, httpPort, meshPort, type Network } from './network.ts';
+import { contentPort, httpPort, meshPort, type Network, s3Port } from './network.ts';
 
 const faketime = '/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1';
 
@@ -26,6 +26,7 @@ export interface ChaosNode {
   readonly number: number;
   readonly name: string;
   readonly url: string;
+  readonly s3Url: string;
   readonly data: string;
   readonly disk: Disk;
   readonly logFile: string;
@@ -96,6 +97,7 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
       clockFile,
       data: join(disk.dir, 'data'),
       url: `http://${network.address(number)}:${httpPort}`,
+      s3Url: `http://${network.address(number)}:${s3Port}`,
       logFile: join(dir, `${name}.log`),
     });
   }
@@ -106,7 +108,10 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     timing,
     places: nodes.map((node) => placeOf(node, network)),
     log: { keepEntries: 500, cutEntries: 1500 },
-    configOf: () => ({ content: { reserveBytes: 1024 * 1024, port: contentPort } }),
+    configOf: () => ({
+      content: { reserveBytes: 1024 * 1024, port: contentPort },
+      s3: { port: s3Port },
+    }),
     onlyFirstStarts: true,
     onExit: (name, code, signal) => {
       ends.push({ node: name, atMs: machineMs() });

@@ -45,10 +45,10 @@ export interface FileClients {
 }
 
 const pathsOf = (group: string): string[] => [`wide/${group}-a`, `wide/${group}-b`, `few/${group}`];
-const bytesOf = (value: string): Buffer =>
+export const bytesOf = (value: string): Buffer =>
   Buffer.from(value.endsWith('-large') ? value.padEnd(largeBytes) : value);
 
-function valueIn(bytes: Buffer): string {
+export function valueIn(bytes: Buffer): string {
   const value = bytes.toString().trimEnd().slice(0, 40);
   return bytes.equals(bytesOf(value)) ? value : `${bytes.length} wrong bytes: ${value}`;
 }
@@ -57,7 +57,7 @@ const ask = (cluster: Cluster, node: ChaosNode, request: string, sending?: Sendi
   send({ url: node.url, token: cluster.token(node) }, request, sending);
 
 /** Repeats a request until it succeeds. */
-function insist(cluster: Cluster, node: ChaosNode, request: string, sending?: Sending) {
+export function insist(cluster: Cluster, node: ChaosNode, request: string, sending?: Sending) {
   let last: Answer | null = null;
   async function attempt(): Promise<Answer | null> {
     last = await ask(cluster, node, request, sending);
@@ -84,7 +84,7 @@ async function requestOf(edit: FileEdit): Promise<Sending & { request: string }>
   if (edit.type === 'move')
     return { request: `POST ${namePath}/files${query}`, body: { changes: [edit] } };
   const url = `${namePath}/files/${edit.path}${query}`;
-  if (edit.type === 'remove') return { request: `DELETE ${url}` };
+  if (!('value' in edit)) return { request: `DELETE ${url}` };
   const put = { request: `PUT ${url}`, body: bytesOf(edit.value) };
   if (edit.type === 'write') return put;
   if (edit.expected === null) return { ...put, headers: { 'if-none-match': '*' } };

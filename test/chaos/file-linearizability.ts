@@ -27,7 +27,8 @@ export type FileEdit =
       readonly value: string;
       readonly expected: string | null;
     }
-  | { readonly type: 'remove'; readonly path: string }
+  /** A delete succeeds without a file too. */
+  | { readonly type: 'remove' | 'delete'; readonly path: string }
   | { readonly type: 'move'; readonly from: string; readonly to: string };
 
 /** `unmet`: the file was missing or was not the expected one. `refused`: every other error. */
@@ -56,7 +57,7 @@ function edited(values: Values, edit: FileEdit): Values | null {
   if (edit.type === 'cas' && (values[edit.path] ?? null) !== edit.expected) return null;
   if ('value' in edit) return { ...values, [edit.path]: edit.value };
   const { [edit.type === 'move' ? edit.from : edit.path]: taken, ...rest } = values;
-  if (taken === undefined) return null;
+  if (taken === undefined) return edit.type === 'delete' ? { ...values } : null;
   return edit.type === 'move' ? { ...rest, [edit.to]: taken } : rest;
 }
 

@@ -13,6 +13,7 @@ import { createWire, type Wire } from './wire.ts';
 export const meshPort = 4101;
 export const contentPort = 4102;
 export const httpPort = 9099;
+export const s3Port = 9098;
 
 export interface Network {
   readonly address: (node: number) => string;
@@ -94,7 +95,7 @@ export async function createNetwork(options: {
   const thinned = new Set<number>();
   // Between nodes: forwarded where they talk directly, ours to take in where they are proxied.
   const chain = proxies === null ? 'FORWARD' : 'INPUT';
-  const between = proxies === null ? ' -i link+' : ` ! --sport ${httpPort}`;
+  const between = proxies === null ? ' -i link+' : ` ! --sport ${s3Port}:${httpPort}`;
 
   return {
     address: addressOf,

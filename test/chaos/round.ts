@@ -14,11 +14,13 @@ import { readLogs } from './checker.ts';
 import { type Clients, createClients } from './clients.ts';
 import { type ChaosNode, type Cluster, createCluster, machineMs } from './cluster.ts';
 import { type Directed, episode, type Scene } from './faults.ts';
-import { createFileClients, createName, type FileClients } from './file-clients.ts';
+import { createFileClients, createName } from './file-clients.ts';
+import type { FileCall } from './file-linearizability.ts';
 import { judgeFiles } from './file-linearizability.ts';
 import { judgeHistory } from './linearizability.ts';
 import { createNetwork } from './network.ts';
 import type { Plant } from './plants.ts';
+import { createS3Clients } from './s3-clients.ts';
 import { understated } from './staleness.ts';
 
 export interface Round {
@@ -179,12 +181,12 @@ function laterTerms(records: readonly ActingRecord[], atMs: number): number {
 interface Judged {
   readonly cluster: Cluster;
   readonly clients: Clients;
-  readonly files: FileClients;
+  readonly fileCalls: readonly FileCall[];
   readonly findings: string[];
   readonly settledAtMs: number;
 }
 
-function judge({ cluster, clients, files, findings, settledAtMs }: Judged) {
+function judge({ cluster, clients, fileCalls, findings, settledAtMs }: Judged) {
   const logged = readLogs(cluster.nodes.map(({ logFile }) => logFile));
   const intervals = actingIntervals(logged.acting, cluster.ends);
   for (const pair of overlaps(intervals))
@@ -194,7 +196,7 @@ function judge({ cluster, clients, files, findings, settledAtMs }: Judged) {
   findings.push(...cluster.surprises, ...logged.fatal);
   for (const read of understated(clients.localReads(), clients.history()).slice(0, 3))
     findings.push(`staleMs was too low: ${JSON.stringify(read)}`);
-  const verdicts = [judgeHistory(clients.history()), judgeFiles(files.history)];
+  const verdicts = [judgeHistory(clients.history()), judgeFiles(fileCalls)];
   let operations = 0;
   for (const verdict of verdicts) {
     if (verdict.type === 'linearizable') operations += verdict.operations;
@@ -247,6 +249,7 @@ async function play(round: Round): Promise<RoundResult> {
   const aimed: Scene['aimed'] = { at: null };
   const deps = { cluster, plant: round.plant, focus: () => aimed.at };
   const files = createFileClients({ ...deps, prng: createPrng(round.seed + 3) });
+  const objects = await createS3Clients({ ...deps, prng: createPrng(round.seed + 4) });
   const clients = createClients({ ...deps, prng: createPrng(round.seed + 1) });
   const turns = createPrng(round.seed + 2);
   const writer = createWriter({
@@ -264,19 +267,22 @@ async function play(round: Round): Promise<RoundResult> {
   const electionsEndMs = machineMs();
   await clients.stop();
   await files.goOn().catch((thrown: Error) => findings.push(thrown.message));
-  await files.stop();
+  await objects.goOn().catch((thrown: Error) => findings.push(thrown.message));
+  await Promise.all([files.stop(), objects.stop()]);
   await settle(cluster, planted(writer, round.plant), findings).catch((thrown: Error) =>
     findings.push(thrown.message),
   );
   say(`settled ${Math.round(machineMs() - electionsEndMs)} ms after the faults`);
-  await files.readBack().catch((thrown: Error) => findings.push(thrown.message));
+  for (const { readBack } of [files, objects])
+    await readBack().catch((thrown: Error) => findings.push(thrown.message));
+  const fileCalls = [...files.history, ...objects.history];
   say(`judging after ${Math.round(electionsEndMs - settledAtMs + settledMs)} ms`);
   await cluster.stopAll();
   network.close();
-  const judged = judge({ cluster, clients, files, findings, settledAtMs });
+  const judged = judge({ cluster, clients, fileCalls, findings, settledAtMs });
   if (findings.length > 0) {
     writeFileSync(join(round.dir, 'history.json'), JSON.stringify(clients.history()));
-    writeFileSync(join(round.dir, 'files.json'), JSON.stringify(files.history));
+    writeFileSync(join(round.dir, 'files.json'), JSON.stringify(fileCalls));
   }
   return {
     seed: round.seed,
@@ -284,7 +290,7 @@ async function play(round: Round): Promise<RoundResult> {
     nodes: cluster.nodes.map(({ name }) => name),
     faults: Object.fromEntries(faults),
     acknowledged: writer.acknowledged.size,
-    answers: Object.fromEntries([...clients.counts, ...files.counts]),
+    answers: Object.fromEntries([...clients.counts, ...files.counts, ...objects.counts]),
     ...judged,
   };
 }

@@ -1,0 +1,174 @@
+// The S3 ports of three agents and of three Garage nodes in turn, each with two synced copies: small
+// puts and gets, a multipart upload, and the listing of a large bucket. Payloads are not signed.
+// --count is the size of that bucket, and scales the other loads. --only takes some of the loads.
+import { hash, randomBytes } from 'node:crypto';
+import { createCluster, freePorts } from '../../test/e2e/cluster.ts';
+import { send } from '../../test/e2e/requests.ts';
+import { xmlTexts } from '../../test/e2e/s3-requests.ts';
+import { startGarageNodes } from '../../test/s3/garage.ts';
+import { cpuSecondsOf, peakMegabytesOf } from '../harness/cpu-time.mjs';
+import { median, rounded, row } from '../harness/figures.mjs';
+import { createS3Pool } from '../harness/s3-pool.mjs';
+import { inLanes } from '../pins/pins-load.mjs';
+
+export const peers = ['garage'];
+
+const listedUsual = 100_000;
+const megabytesMax = 500;
+const partBytes = 16_000_000;
+const names = ['master-1', 'master-2', 'worker-1'];
+const freshName = () => randomBytes(4).toString('hex');
+
+async function startAgents() {
+  const ports = await freePorts(names.length);
+  const cluster = await createCluster({
+    names,
+    logLevel: 'warn',
+    endsWithParent: true,
+    configOf: (name) => ({
+      replication: { min: 2, max: 2 },
+      s3: { port: ports[names.indexOf(name)] },
+    }),
+  });
+  cluster.startAll();
+  await cluster.voters(names.length);
+  const leader = await cluster.leader();
+  const api = { url: cluster.node(leader).url, token: cluster.token(leader) };
+  const { json: key } = await send(api, 'POST /v1/api-tokens', {
+    body: { scope: 'write', s3: true },
+  });
+  return {
+    name: 'Bellwether',
+    s3: { url: `http://127.0.0.1:${ports[names.indexOf(leader)]}`, key },
+    processes: cluster.nodes.map(({ pid }) => ({ pid: pid() })),
+    async end() {
+      // Only an agent that is not killed writes its profile.
+      if (process.env.NODE_OPTIONS)
+        await Promise.all(names.map((name) => cluster.signal(name, 'SIGTERM')));
+      await cluster.stop();
+    },
+  };
+}
+
+const puts = (clients, count) => async (s3) => {
+  const folder = freshName();
+  return async () => {
+    await inLanes(count, clients, (n) => s3(`PUT /small/${folder}/${n}`, randomBytes(1000)));
+    return count;
+  };
+};
+
+const gets = (count) => async (s3) => {
+  const bodies = Array.from({ length: Math.min(count, 500) }, () => randomBytes(1000));
+  const folder = freshName();
+  await inLanes(bodies.length, 64, (n) => s3(`PUT /small/${folder}/${n}`, bodies[n]));
+  return async () => {
+    await inLanes(count, 16, async (n) => {
+      const { bytes } = await s3(`GET /small/${folder}/${n % bodies.length}`);
+      if (!bytes.equals(bodies[n % bodies.length])) throw new Error('a get gave other bytes');
+    });
+    return count;
+  };
+};
+
+const multipart = (bytes) => async (s3) => {
+  const parts = Array.from({ length: Math.ceil(bytes / partBytes) }, () => randomBytes(partBytes));
+  const path = `/large/${freshName()}`;
+  return async () => {
+    const upload = `${path}?uploadId=${xmlTexts(await s3(`POST ${path}?uploads`), 'UploadId')}`;
+    const listed = [];
+    await inLanes(parts.length, 4, async (n) => {
+      const { headers } = await s3(`PUT ${upload}&partNumber=${n + 1}`, parts[n]);
+      listed[n] = `<Part><PartNumber>${n + 1}</PartNumber><ETag>${headers.etag}</ETag></Part>`;
+    });
+    await s3(
+      `POST ${upload}`,
+      `<CompleteMultipartUpload>${listed.join('')}</CompleteMultipartUpload>`,
+    );
+    const last = await s3(`GET ${path}?partNumber=${parts.length}`);
+    if (hash('md5', last.bytes) !== hash('md5', parts.at(-1)))
+      throw new Error('a part has changed');
+    return (parts.length * partBytes) / 1e6;
+  };
+};
+
+/** The objects lie in 100 folders. Before each round one of them changes. */
+function listing(count) {
+  const filled = new Set();
+  const put = (s3, n) => s3(`PUT /many/${Math.floor((100 * n) / count)}/${n}`, freshName());
+  return async (s3) => {
+    await inLanes(filled.has(s3) ? 1 : count, 256, (n) => put(s3, n));
+    filled.add(s3);
+    return async () => {
+      let keys = 0;
+      for (let token = ''; token !== undefined; ) {
+        const from = token && `continuation-token=${encodeURIComponent(token)}&`;
+        const page = await s3(`GET /many?${from}list-type=2`);
+        keys += Number(xmlTexts(page, 'KeyCount'));
+        [token] = xmlTexts(page, 'NextContinuationToken');
+      }
+      if (keys !== count) throw new Error(`the listing has ${keys} keys`);
+      return count;
+    };
+  };
+}
+
+/** `share` is the wanted part of Garage's rate. `prepare` returns the work that is timed. */
+function loadsOf(listed) {
+  const scaled = (usual) => Math.ceil(Math.min(1, listed / listedUsual) * usual);
+  const load = (id, what, unit, share, prepare) => ({ id, what, unit, share, prepare });
+  return [
+    load('puts', '1 kB puts, 64 clients', '1/s', 0.8, puts(64, scaled(3000))),
+    load('puts', '1 kB puts, 4 clients', '1/s', 0.4, puts(4, scaled(600))),
+    load('puts', '1 kB puts, 1 client', '1/s', 0.8, puts(1, scaled(150))),
+    load('gets', '1 kB gets, 16 clients', '1/s', 0.7, gets(scaled(10_000))),
+    load('multipart', `multipart upload of ${scaled(1000)} MB`, 'MB/s', 1, multipart(scaled(1e9))),
+    load('listing', `listing of ${listed} objects`, '1/s', 0.5, listing(listed)),
+  ];
+}
+
+async function measure(system, { what, unit, prepare }, say) {
+  const work = await prepare(system.pool.send);
+  const cpuSeconds = () => system.processes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
+  const cpuBefore = cpuSeconds();
+  const begunMs = performance.now();
+  const done = await work();
+  const rate = (1000 * done) / (performance.now() - begunMs);
+  const cpuMs = rounded((1000 * (cpuSeconds() - cpuBefore)) / done, 2);
+  say(`${what}, ${system.name}: ${rounded(rate, 0)} ${unit}, ${cpuMs} ms of CPU each`);
+  return rate;
+}
+
+export async function run({ count = listedUsual, only, peer, rounds, say }) {
+  const systems = [];
+  try {
+    for (const start of peer ? [startAgents, startGarageNodes] : [startAgents]) {
+      const system = await start();
+      systems.push({ ...system, pool: createS3Pool(system.s3) });
+      for (const bucket of ['small', 'large', 'many'])
+        await systems.at(-1).pool.send(`PUT /${bucket}`);
+    }
+    const loads = loadsOf(Number(count)).filter(({ id }) => only?.split(',').includes(id) ?? true);
+    const rows = [];
+    let ok = true;
+    for (const load of loads) {
+      const rates = systems.map(() => []);
+      for (let round = 1; round <= rounds; round++)
+        for (const [at, system] of systems.entries())
+          rates[at].push(await measure(system, load, say));
+      const [ours, theirs = null] = rates.map(median);
+      ok &&= ours >= load.share * theirs;
+      rows.push(row({ ...load, ours, peer: theirs, peerName: 'Garage', digits: 0 }));
+    }
+    const peak = Math.max(...systems[0].processes.map(peakMegabytesOf));
+    rows.push(row({ what: 'peak memory of an agent', unit: 'MB', ours: peak, digits: 0 }));
+    ok &&= peak < megabytesMax;
+    const shares = loads.map(({ share }) => share).join(', ');
+    const profileText = `${ok ? 'Within' : 'Outside'} the limits: ${shares} of Garage's rates, and ${megabytesMax} MB.`;
+    return { rows, rounds, ok, profileText };
+  } finally {
+    for (const { pool, end } of systems) await pool.end().then(end);
+  }
+}
+
+export const isPeerOptional = true;
