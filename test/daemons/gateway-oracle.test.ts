@@ -194,6 +194,11 @@ test('so does the gateway of the HTTP port', async () => {
 });
 
 test('subdomains and _redirects work as in kubo', async () => {
+  // Only a public root is redirected, because only its subdomain gets a certificate.
+  for (const cid of [site, old]) {
+    const words = ['pin', 'add', `${cid}`, '--min', '1', '--public', '--data', data];
+    expect(await runCommand(cluster.program, words)).toMatchObject({ exit: 0 });
+  }
   for (const path of [`${site}/hello.txt?a=1`, `${old}/`])
     await compare(publicPort, `localhost/ipfs/${path}`);
   for (const path of ['/', '/hello.txt', '/%C4%85', '/old/a?b=c', '/moved', '/gone', '/none'])

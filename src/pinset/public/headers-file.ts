@@ -1,5 +1,11 @@
 /** The rules of a site's `_headers` file: a path on one line, and its headers on the next ones. */
-import { capturesOf, type PathPattern, patternOf, type SitePath } from './path-pattern.ts';
+import {
+  capturesOf,
+  type PathPattern,
+  patternOf,
+  type SitePath,
+  sitePathOf,
+} from './path-pattern.ts';
 import { linesOf, type Problem, type RuleFile, skipped } from './rule-file.ts';
 
 /** Proxies refuse a response whose head is much longer. */
@@ -51,6 +57,40 @@ interface HeaderLine {
   readonly rule: HeaderRule;
   readonly name: string;
   readonly bytes: number;
+  /** The rule's pattern, as a path that the pattern matches. */
+  readonly sample: SitePath;
+}
+
+/** Sites rely on a host that joins the values of these headers. */
+const additive = /^(content-security-policy|permissions-policy|x-robots-tag|link|set-cookie)/;
+const comparisonsMax = 20_000;
+
+/** Whether the later line takes a value away, other than as the exception to a wider rule. */
+function replaces(later: HeaderLine, earlier: HeaderLine): boolean {
+  const { name, rule } = later;
+  const kept = rule.headers.get(name) ?? [];
+  const isReplaced =
+    capturesOf(rule.path, earlier.sample) !== null ||
+    (additive.test(name) && capturesOf(earlier.rule.path, later.sample) !== null);
+  return isReplaced && (earlier.rule.headers.get(name) ?? []).some((one) => !kept.includes(one));
+}
+
+/** Names the lines whose values are lost, although Cloudflare Pages would send them too. */
+function lossesOf(lines: readonly HeaderLine[]): Problem[] {
+  const problems: Problem[] = [];
+  let comparisons = 0;
+  for (const all of Map.groupBy(lines, ({ name }) => name).values()) {
+    const same = all.filter(({ rule }, at) => rule !== all[at - 1]?.rule);
+    for (const [at, earlier] of same.entries()) {
+      comparisons += same.length - at - 1;
+      if (comparisons > comparisonsMax) return problems;
+      const later = same.slice(at + 1).find((one) => replaces(one, earlier));
+      if (later === undefined) continue;
+      const text = `line ${later.line} replaces this value where both paths match; none are joined`;
+      problems.push({ line: earlier.line, text });
+    }
+  }
+  return problems;
 }
 
 /**
@@ -76,9 +116,12 @@ export function parseHeaders(text: string): RuleFile<HeaderRule> {
   const problems: Problem[] = [];
   const headerLines: HeaderLine[] = [];
   let headers: Map<string, string[]> | null = null;
+  let sample = sitePathOf('/');
   for (const line of linesOf(text)) {
     if (/^(\/|\*|https?:\/\/)/i.test(line.text)) {
-      const path = patternOf(line.text.replace(/\s#.*/s, '').trim());
+      const written = line.text.replace(/\s#.*/s, '').trim();
+      const path = patternOf(written);
+      sample = sitePathOf(written);
       headers = new Map();
       if (typeof path === 'string') problems.push(skipped(line, `${path}; so are its headers`));
       else rules.push({ path, headers });
@@ -90,12 +133,18 @@ export function parseHeaders(text: string): RuleFile<HeaderRule> {
     else headers.set(header[0], [...(headers.get(header[0]) ?? []), header[1]]);
     const rule = rules.at(-1);
     if (typeof header !== 'string' && rule?.headers === headers)
-      headerLines.push({ line: line.number, rule, name: header[0], bytes: sentBytesOf(...header) });
+      headerLines.push({
+        line: line.number,
+        rule,
+        name: header[0],
+        bytes: sentBytesOf(...header),
+        sample,
+      });
     // It may be a path without its slash, whose headers must not go to the path before it.
     if (typeof header === 'string' && !/[\s:]/.test(line.text)) headers = null;
   }
   // It comes first, because only the first problems are shown.
-  return { rules, problems: [...excessOf(headerLines), ...problems] };
+  return { rules, problems: [...excessOf(headerLines), ...problems, ...lossesOf(headerLines)] };
 }
 
 /** Of several matching rules with one header the last counts. Headers beyond 16 KiB are dropped. */

@@ -108,11 +108,11 @@ export function createSites(
     return { space, id, record, path: below, hasOwnOrigin: false };
   }
 
-  /** The labels of the subdomain that has this content, or null if there can be none. */
-  function labelsOf({ space, id, record }: Place): string | null {
+  /** The labels of this content's subdomain, or null if it has none that gets a certificate. */
+  async function labelsOf({ space, id, record }: Place): Promise<string | null> {
     if (space === 'ipns') return record?.name ?? null;
     const cid = cidText(startOf(id));
-    return cid.length <= labelCharactersMax ? `${cid}.ipfs` : null;
+    return cid.length <= labelCharactersMax && (await isRoot(cid)) ? `${cid}.ipfs` : null;
   }
 
   function mountOf(record: NameRecord | null) {
@@ -155,7 +155,7 @@ export function createSites(
       return sendRecord(exchange, id);
     const start = startOf(record?.versions[0].cid ?? id);
     // Programs that verify blocks need no origin, and may have no DNS for one.
-    const labels = format === null && hostOf(exchange) === domain ? labelsOf(place) : null;
+    const labels = format === null && hostOf(exchange) === domain ? await labelsOf(place) : null;
     if (labels !== null) return redirectTo(exchange, `${labels}.${request.host}`, path);
     // Whoever writes an identity CID chooses its content, so that runs no script.
     if (record === null && inlineBytes(start) !== null)

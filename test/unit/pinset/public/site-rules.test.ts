@@ -114,6 +114,18 @@ test.each(['https://example.org/*', '/*/a/*', 'assets/*'])(
   },
 );
 
+test.each([
+  ['a later, wider path', '/a/:page\nX-A: 1\n/*\nX-A: 2', true],
+  ['the same path', '/a\nX-A: 1\n/a\nX-A: 2', true],
+  ['an exception to a policy', '/*\nX-Robots-Tag: noindex\n/a\nX-Robots-Tag: nofollow', true],
+  ['an exception that repeats it', '/*\nLink: <a>\n/a\nLink: <a>\nLink: <b>', false],
+  ['an exception to another header', '/*\nX-A: 1\n/a\nX-A: 2', false],
+  ['another path', '/a/*\nLink: <a>\n/b/*\nLink: <b>', false],
+])('a value that is lost is named: %s', (_, text, isLost) => {
+  const problem = { line: 2, text: expect.stringContaining('line 4 replaces this value') };
+  expect(parseHeaders(text).problems).toEqual(isLost ? [problem] : []);
+});
+
 test('a response gets at most 16 KiB of headers', () => {
   const lines = ['a', 'b', 'c'].map((name) => `${name}: ${'x'.repeat(7000)}`);
   expect(Object.keys(headersOf(['/*', ...lines].join('\n'), '/'))).toEqual(['a', 'b']);

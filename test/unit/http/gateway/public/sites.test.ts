@@ -56,6 +56,15 @@ test('paths on the domain lead to the subdomains, except for verifying clients',
   expect(await statusOf(`example.org/ipfs/${root}?format=raw`)).toBe(200);
 });
 
+test('a CID inside a site stays at its path, because its subdomain gets no certificate', async () => {
+  const { cids, visit, statusOf } = await setUp();
+  const inner = cids['here.txt'];
+  expect(await statusOf(`/ask?domain=${inner}.ipfs.example.org`)).toBe(404);
+  const { body, headers } = await visit(`example.org/ipfs/${inner}`);
+  expect(body).toBe('here');
+  expect(headers['content-security-policy']).toMatch(/^sandbox /);
+});
+
 test('a CID is cached for good, a name is checked again, and an error is not kept', async () => {
   const { root, visit, store, publish } = await setUp();
   expect((await visit(`/ipfs/${root}/here.txt`)).headers['cache-control']).toMatch(
