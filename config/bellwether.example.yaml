@@ -100,6 +100,13 @@ gateway:
   requestsPerVisitor: 16 # more wait for their turn
   accessLog: null # a file that gets one line of JSON for each request
 
+# See docs/ipfs-network.md.
+ipfsNetwork:
+  announce: false # tell the DHT that gateway.url has what is public
+  fetch: false # pins by CID and followed names may ask the network
+  # bootstrap: [/dns4/dht.example.org/tcp/4001/p2p/12D3KooW...] # default: those of kubo
+  allowPrivateAddresses: false # dial peers and providers at private addresses too
+
 log:
   keepEntries: 10000      # entries kept for lagging members; older state comes as a snapshot
   cutEntries: 20000       # most applied entries between log compactions

@@ -163,6 +163,7 @@ const { metafile, outputFiles } = await build({
     [`catalog-worker-${id}`]: 'src/store/catalog-worker.ts',
     [`content-worker-${id}`]: 'src/content/thread/content-worker.ts',
     [`check-process-${id}`]: 'src/content/stores/check-process.ts',
+    [`network-process-${id}`]: 'src/content/transfer/network/network-process.ts',
     [`extract-process-${id}`]: 'src/search/extract/extract-process.ts',
     [`embed-process-${id}`]: 'src/search/embed/embed-process.ts',
     [`index-process-${id}`]: 'src/search/local/index-process.ts',

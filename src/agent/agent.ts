@@ -4,7 +4,9 @@
  * node becomes leader.
  */
 
+import { join } from 'node:path';
 import type { Ms } from '../base/brand.ts';
+import { createNetworkService } from '../content/transfer/network/network-service.ts';
 import { serveS3Seed } from '../node/access/s3-seed.ts';
 import type { Config } from '../node/config/config.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';
@@ -204,7 +206,12 @@ export function createAgent(config: Config, options: AgentOptions = {}): Running
   };
   const facade = createFacade(context, services);
   const { gateways } = config.content;
-  const { loops, ...pinset } = createPinset(facade, { gateways, onBug: context.onFailure });
+  const dir = join(context.folder.path, 'ipfs-network', 'records');
+  const service = createNetworkService({ ...config.ipfsNetwork, dir });
+  const network = { ...config.ipfsNetwork, service, url: config.gateway.url };
+  const onBug = context.onFailure;
+  const { loops, ...pinset } = createPinset(facade, { gateways, network, onBug });
+  state.loopFindings = loops.findings;
   // A spread would evaluate the facade's getters.
   const agent: RunningAgent = Object.assign(facade, controls, { pinset });
   const parts = inOrder(partsOf(context, services, agent, loops));

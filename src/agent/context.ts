@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { asAgentError } from '../base/error.ts';
+import type { Finding } from '../health/rules/score.ts';
 import { createLiveConfig, type LiveConfig } from '../node/config/cluster-settings.ts';
 import type { Config } from '../node/config/config.ts';
 import { type DataFolder, openDataFolder } from '../node/datadir/data-folder.ts';
@@ -27,6 +28,8 @@ export interface AgentState {
   mcp: StatusPage['mcp'];
   /** Why this machine's kubo can't be used, or null. */
   kuboDown: string | null;
+  /** What keeps the pinset's loops from their work. */
+  loopFindings: () => Finding[];
   /** An internal invariant has failed. */
   isFatal: boolean;
   /** The start has failed, and the agent will be started again. */
@@ -74,6 +77,7 @@ export function createContext(own: Config, options: AgentOptions, stopping: Abor
     s3Url: null,
     mcp: null,
     kuboDown: null,
+    loopFindings: () => [],
     isFatal: false,
     retriesStart: false,
   };

@@ -180,6 +180,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
     storeConditions: () => replication()?.conditions() ?? null,
     fileFindings: () => [
       ...(services.search.current()?.findings() ?? []),
+      ...context.state.loopFindings(),
       ...context.files.of({
         content: replication()?.conditions() ?? null,
         lacksCaKey: node.certificate().role === 'master' && node.custody.secret() === null,

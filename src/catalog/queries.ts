@@ -19,6 +19,7 @@ import {
   namesWithIpns,
   namesWithSurplus,
 } from './names.ts';
+import { pinsNetworkTerms } from './network-terms.ts';
 import { sizesMissing, sizesUnused } from './pin-sizes.ts';
 import { publicAmong, publicByCid, publicHas, publicList } from './public.ts';
 import type { Query } from './query.ts';
@@ -80,6 +81,7 @@ const table = {
   'pins.grouped': pinsGrouped,
   'pins.byLabel': pinsByLabel,
   'pins.predecessors': pinsPredecessors,
+  'pins.networkTerms': pinsNetworkTerms,
   'pins.get': pinsGet,
   'pins.getMany': pinsGetMany,
   'pins.expired': pinsExpired,

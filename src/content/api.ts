@@ -167,12 +167,15 @@ export interface MemberFacts {
   holdersOf(cid: CidText): Promise<readonly string[]>;
   /** Whether the failure detector takes the member with this content host to be alive. */
   isRunning(host: string): Promise<boolean>;
+  /** null if this node may not look the pin up on the IPFS network. */
+  networkTermsOf(cid: CidText): Promise<NetworkTerms | null>;
 }
 
 /** For an engine outside an agent. */
 export const noMemberFacts: MemberFacts = {
   holdersOf: async () => [],
   isRunning: async () => false,
+  networkTermsOf: async () => null,
 };
 
 export interface SendSettings {
@@ -194,6 +197,16 @@ export interface PinStatus {
   readonly bytesTotal: number | null;
   readonly blocks: number;
   readonly lastError: string | null;
+  /** What a running attempt does on the IPFS network, such as `searching the IPFS network`. */
+  readonly source?: string | undefined;
+}
+
+/** How this node may look a pin up on the IPFS network. */
+export interface NetworkTerms {
+  /** The number of holders whose turn comes before this node's. */
+  readonly place: number;
+  /** Multiaddrs from the pin's requests. */
+  readonly origins: readonly string[];
 }
 
 /**

@@ -55,6 +55,8 @@ import type { EmbeddedOptions } from './stores/options.ts';
 import { createBlockExchange } from './transfer/block-exchange.ts';
 import { createContentHost } from './transfer/content-host.ts';
 import { openHostKey } from './transfer/host-key.ts';
+import { withNetwork, withoutNetwork } from './transfer/network/network-exchange.ts';
+import { createNetworkService } from './transfer/network/network-service.ts';
 import type { RefusedPeer } from './transfer/transport.ts';
 
 /** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
@@ -178,6 +180,11 @@ export async function openContentService(
     discard,
     onPinChange: deps.onPinChange,
   });
+  const { ipfsNetwork } = options;
+  const network = ipfsNetwork?.fetch ? createNetworkService(ipfsNetwork) : null;
+  const widen = network
+    ? withNetwork({ service: network, termsOf: (deps.members ?? noMemberFacts).networkTermsOf })
+    : ipfsNetwork && withoutNetwork;
   const runner = createPinRunner(
     {
       table,
@@ -185,6 +192,7 @@ export async function openContentService(
       links,
       verifiedBlocks,
       exchange: forPins,
+      widen,
       pushed,
       smallPins,
       wallMs: Date.now,
@@ -418,6 +426,7 @@ export async function openContentService(
       exchange.stop();
       await backend.stop();
       await runner.stop();
+      await network?.stop();
       await host.stop();
       // A table that has failed takes no flush, and is closed all the same.
       await Promise.allSettled([store.settle(0)]);

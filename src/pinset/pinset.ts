@@ -5,6 +5,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
+import type { NetworkService } from '../content/transfer/network/network-service.ts';
 import type { Rights } from '../node/access/api.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
 import * as adoption from './adoption.ts';
@@ -27,6 +28,7 @@ import { changePins, unpinReplaced } from './pins/changes.ts';
 import { reindex } from './pins/indexing.ts';
 import { catchUp, latestPin, listPins, pinNow, usersPins } from './pins/listing.ts';
 import { collectGarbage, retryPins, scrubNode, usageOfStores, verifyPin } from './pins/upkeep.ts';
+import { type Announcer, createAnnouncer } from './public/announcer.ts';
 import {
   isPublicRoot,
   publicRoots,
@@ -52,21 +54,31 @@ import { createShare, listShares, removeShare } from './shares/shares.ts';
 import { listTree } from './tree.ts';
 
 const releaseEveryMs: Ms = 2000;
+const announceEveryMs: Ms = 1000;
 const signEveryMs: Ms = 500;
 const exchangeEveryMs: Ms = 5000;
 
 export interface PinsetOptions {
   /** The trustless gateways that may be asked for IPNS records. */
   readonly gateways: readonly string[];
+  /** What this node does on the IPFS network. `url` is `gateway.url`. @default nothing */
+  readonly network?: {
+    readonly service: NetworkService;
+    readonly announce: boolean;
+    readonly fetch: boolean;
+    readonly url: string | null;
+  };
   /** Gets the loops' internal errors. Others, such as a lost leadership, pass by themselves. */
   readonly onBug: (what: string, error: unknown) => void;
 }
 
 export type Pinset = ReturnType<typeof createPinset>;
 
-export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOptions) {
+export function createPinset(deps: PinsetDeps, { gateways, network, onBug }: PinsetOptions) {
   const stopped = new AbortController();
-  const sources = createSources(deps, gateways, stopped.signal);
+  const dht = network?.fetch ? network.service : null;
+  const sources = createSources(deps, gateways, stopped.signal, dht);
+  const announcer = network?.announce ? createAnnouncer(deps, network, Date.now) : null;
   const hints = createProviderHints(deps);
   const keys = () => import('./names/ipns-keys.ts');
   const outside = AsyncLocalStorage.snapshot();
@@ -105,6 +117,7 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
     loopOf(upkeep.sign, signEveryMs),
     loopOf(upkeep.hand, exchangeEveryMs),
     loopOf(upkeep.follow, exchangeEveryMs),
+    ...(announcer === null ? [] : [loopOf(announcer.round, announceEveryMs)]),
   ];
 
   return {
@@ -185,6 +198,9 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       }),
       mark: <Item extends { readonly cid: string }>(items: readonly Item[]) =>
         withPublicMarks(deps, items),
+      /** null if this node does not announce. */
+      announcementOf: (what: Parameters<Announcer['stateOf']>[0]) =>
+        announcer?.stateOf(what) ?? null,
     },
     shares: {
       ...bound(deps, { create: createShare, list: listShares }),
@@ -202,11 +218,13 @@ export function createPinset(deps: PinsetDeps, { gateways, onBug }: PinsetOption
       start: (): void => {
         for (const loop of loops) loop.start();
       },
+      /** What keeps the loops from their work, for this node's health. */
+      findings: () => announcer?.findings() ?? [],
       /** Lets the edits that are under way end, while the node can still commit. */
       finishEdits: (): Promise<void> | undefined => editing?.then((loaded) => loaded.finish()),
       stop: async (): Promise<void> => {
         stopped.abort();
-        await Promise.all(loops.map((loop) => loop.stop()));
+        await Promise.all([...loops.map((loop) => loop.stop()), network?.service.stop()]);
       },
     },
   };

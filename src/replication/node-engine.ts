@@ -1,5 +1,6 @@
 /** Creates this node's content engine from its configuration, and links it to its kubo. */
 
+import { join } from 'node:path';
 import type { CidText, Ms } from '../base/brand.ts';
 import type { ContentEngine, MemberFacts } from '../content/api.ts';
 import type { KuboOptions } from '../content/stores/kubo/kubo-link.ts';
@@ -97,6 +98,7 @@ export function createNodeEngine(
     roomFor: { dir: folder.catalogDir, ...databaseRoom },
     storeBytesMax,
     gateways,
+    ipfsNetwork: { ...config.ipfsNetwork, dir: join(config.data, 'ipfs-network', 'blocks') },
     format: 2,
     kubo: hasKubo ? kuboOptions() : undefined,
   };

@@ -77,6 +77,11 @@ export function createReplication(deps: ReplicationDeps): Replication {
     directory.providers((peer) => members.includes(peer)).map(({ peerId }) => peerId);
   const members: MemberFacts = {
     // Uncached, or reads would displace the answers that the loops keep.
+    networkTermsOf: async (cid) => {
+      const terms = await query('pins.networkTerms', { cid });
+      const place = terms?.peers.indexOf(self) ?? -1;
+      return terms === null || place < 0 ? null : { place, origins: terms.origins };
+    },
     holdersOf: async (cid) =>
       hostsOf((await node.stores.catalog.query('pins.get', { cid })).value?.allocation.peers ?? []),
     isRunning: async (host) =>

@@ -4,7 +4,7 @@
  * first request, so an idle agent does not pay for it.
  */
 
-import { BlockList, isIP } from 'node:net';
+import { BlockList, isIP, type LookupFunction } from 'node:net';
 import type { Readable } from 'node:stream';
 import type { Dispatcher } from 'undici';
 import type { Ms } from '../base/brand.ts';
@@ -18,6 +18,8 @@ export interface HttpOptions {
   readonly ca?: string | null;
   /** The name that the server's certificate must have. @default the URL's host */
   readonly serverName?: string | null;
+  /** Resolves the host names of direct connections. @default the system's */
+  readonly lookup?: LookupFunction;
   /** For each origin. @default unlimited */
   readonly connections?: number;
   /** A login is not passed on to another origin. @default 0 */
@@ -47,7 +49,7 @@ export interface HttpClient {
 async function open(options: HttpOptions): Promise<HttpClient> {
   const { Agent, EnvHttpProxyAgent, interceptors, request } = await import('./undici.ts');
   const { ca, serverName, connections, redirectsMax = 0, silenceMsMax = 0 } = options;
-  const { env = process.env } = options;
+  const { env = process.env, lookup } = options;
   const tls = { ...(ca && { ca }), ...(serverName && { servername: serverName }) };
   const shared = {
     headersTimeout: silenceMsMax,
@@ -55,7 +57,7 @@ async function open(options: HttpOptions): Promise<HttpClient> {
     connect: tls,
     ...(connections && { connections }),
   };
-  const direct = new Agent(shared);
+  const direct = new Agent({ ...shared, connect: { ...tls, ...(lookup && { lookup }) } });
   let proxied: Dispatcher | null = null;
 
   // Decided for each dispatch, because a redirect may lead to another host.

@@ -95,6 +95,8 @@ export const pinStatusSchema = z.object({
   bytesTotal: z.number().min(0).nullable(),
   blocks: z.int().min(0),
   lastError: z.string().max(1024).nullable(),
+  /** What a running attempt does on the IPFS network. Releases before 0.5 leave it out. */
+  source: z.string().max(128).optional(),
 });
 
 export type CopyStatus = Readonly<z.infer<typeof pinStatusSchema>>;

@@ -88,6 +88,7 @@ export function pinText(pin: Pin): string {
   const rows = pin.copies.map(({ node, status, verified, ageMs, cause }) => [
     node,
     (status?.state ?? (cause ? 'unknown' : 'not reported')) +
+      (status?.source ? ` (${status.source})` : '') +
       (cause ? ` (it ${clean(unknownCopyText(cause))})` : ''),
     verified === null ? (pin.checking ? 'checking' : '?') : verified ? 'yes' : 'no',
     status ? sizeOf(status.bytesDone) : null,
@@ -140,7 +141,9 @@ async function pinAsWritten(client: Client, written: PinWritten): Promise<Pin | 
 function surprisesText(pin: Pin): string {
   const { expiresAt, verified } = pin;
   const end = `the pin expires at ${expiresAt}; use --expire-in never to keep it\n`;
-  const origin = 'the nodes ask members, their kubos and content.gateways; --wait shows progress';
+  const origin =
+    'the nodes ask members, their kubos and content.gateways, and with ipfsNetwork.fetch the ' +
+    'IPFS network; --wait shows progress';
   const none = `no copy yet (${wantedText(pin)} wanted): ${origin}\n${profileHint(pin)}`;
   return (expiresAt === null ? '' : end) + (verified === 0 ? none : '');
 }
@@ -170,7 +173,8 @@ async function exportPins(context: Context): Promise<void> {
 
 function progressText(pin: Pin): string {
   const copies = pin.copies.map(({ node, status }) => {
-    if (status?.state !== 'fetching') return `${node} ${status?.state ?? 'queued'}`;
+    if (status?.state !== 'fetching')
+      return `${node} ${status?.source ?? status?.state ?? 'queued'}`;
     const total = status.bytesTotal === null ? '' : ` of ${sizeOf(status.bytesTotal)}`;
     return `${node} ${sizeOf(status.bytesDone)}${total}`;
   });

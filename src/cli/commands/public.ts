@@ -1,5 +1,6 @@
 /** The `public` command, and what other commands do and print for `--public`. */
 import type { Command } from 'commander';
+import type { PublicList } from '../../client/index.ts';
 import type { Act, Context } from '../command.ts';
 import { warnOfRules } from '../site-options.ts';
 import { tableOf } from '../table.ts';
@@ -22,16 +23,29 @@ export async function markAsAsked(context: Context, cid: string): Promise<string
 
 export const filesUntil = ({ until }: { readonly until: string }): string => `files until ${until}`;
 
+type Listed = Pick<PublicList['pins'][number], 'announcement'>;
+
+const announcedCells = ({ announcement }: Listed): string[] =>
+  announcement ? [announcement.announced ? 'yes' : `no: ${announcement.why}`] : [];
+
 async function list({ client, print }: Context): Promise<void> {
   const answer = await client.listPublic();
+  const { names, pins } = answer;
   const rows = [
-    ...answer.names.flatMap(({ name, cid, url, previous }) => [
-      [`@${name}`, cid, url],
+    ...names.flatMap(({ name, cid, url, previous, ...one }) => [
+      [`@${name}`, cid, url, ...announcedCells(one)],
       ...(previous ? [[`@${name} (previous ${filesUntil(previous)})`, previous.cid, url]] : []),
     ]),
-    ...answer.pins.map(({ name, cid, url }) => [name, cid, url]),
+    ...pins.map(({ name, cid, url, ...one }) => [name, cid, url, ...announcedCells(one)]),
   ];
-  print(answer, () => tableOf(['NAME', 'CID', 'URL'], rows));
+  const states = [...names, ...pins].flatMap(({ announcement }) => announcement ?? []);
+  const done = states.filter(({ announced }) => announced).length;
+  print(answer, () =>
+    states.length === 0
+      ? tableOf(['NAME', 'CID', 'URL'], rows)
+      : `${tableOf(['NAME', 'CID', 'URL', 'ANNOUNCED'], rows)}\n` +
+        `${done} of ${states.length} announced to the IPFS network\n`,
+  );
 }
 
 export function addPublicCommand(program: Command, act: Act): void {

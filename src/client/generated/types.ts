@@ -3163,6 +3163,7 @@ export interface Copy {
     bytesTotal: number | null;
     blocks: number;
     lastError: string | null;
+    source?: string;
   } | null;
   verified: boolean | null;
   ageMs: number | null;
@@ -3377,12 +3378,26 @@ export interface PublicList {
       cid: string;
       until: string;
     } | null;
+    /** null unless this node has ipfsNetwork.announce */
+    announcement?: {
+      /** Other peers return its records, and gateway.url serves it */
+      announced: boolean;
+      /** Why it is not announced, such as `waiting` */
+      why: string | null;
+    } | null;
   }[];
   pins: {
     cid: string;
     name: string;
     /** At this node's public gateway, if it has one and this is public */
     url: string | null;
+    /** null unless this node has ipfsNetwork.announce */
+    announcement?: {
+      /** Other peers return its records, and gateway.url serves it */
+      announced: boolean;
+      /** Why it is not announced, such as `waiting` */
+      why: string | null;
+    } | null;
   }[];
 }
 export interface PublicWritten {

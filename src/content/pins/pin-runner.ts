@@ -16,6 +16,7 @@ import type { PinState, PinStatus } from '../api.ts';
 import { blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
 import type { NodeId } from '../stores/node-id.ts';
 import { storeError } from '../stores/store-error.ts';
+import type { Widen } from '../transfer/network/network-exchange.ts';
 import { completePin } from './complete-pin.ts';
 import type { DagFetchDeps } from './dag-fetch.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
@@ -54,6 +55,8 @@ export interface PinRunnerDeps extends DagFetchDeps {
   readonly table: PinTable;
   readonly pushed: Pick<PushedBlocks, 'takeSmallFile' | 'adopt' | 'bytes'>;
   readonly smallPins: Pick<SmallPins, 'underWay'>;
+  /** Adds the IPFS network to the sources of one attempt. @default it is not added */
+  readonly widen?: Widen | undefined;
   readonly wallMs: () => Ms;
   readonly random: () => number;
   readonly onChange: (status: PinStatus) => void;
@@ -68,7 +71,7 @@ export interface PinRunner {
   /** Retries unavailable pins soon, for example because a provider appeared. */
   hurry(): void;
   /** How far a running fetch has got. The table has that only when the attempt ends. */
-  progressOf(cid: CidText): FetchProgress | undefined;
+  progressOf(cid: CidText): (FetchProgress & Pick<PinStatus, 'source'>) | undefined;
   kick(): void;
   stop(): Promise<void>;
 }
@@ -78,6 +81,7 @@ interface Job {
   readonly abort: AbortController;
   done: Promise<void>;
   progress: FetchProgress;
+  source?: string | undefined;
   state: PinState;
   sinceMs: Ms;
   reportedMs: Ms;
@@ -91,7 +95,7 @@ interface Saved {
 }
 
 export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions): PinRunner {
-  const { table, store, verifiedBlocks, exchange, smallPins, wallMs } = deps;
+  const { table, store, verifiedBlocks, smallPins, wallMs } = deps;
   const jobs = new Map<CidText, Job>();
   const claims = new Map<CidText, Promise<unknown>>();
   const running = { fresh: 0, tried: 0 };
@@ -117,11 +121,12 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     job.reportedMs = wallMs();
     const { cid } = job.row;
     const { state, sinceMs } = job;
-    deps.onChange({ cid, state, sinceMs, attempts, ...job.progress, lastError });
+    deps.onChange({ cid, state, sinceMs, attempts, ...progressOf(job), lastError });
   }
 
   function save(job: Job, state: PinState, { attempts, error, waitMs = 0 }: Saved): void {
     job.state = state;
+    if (state !== 'fetching') job.source = undefined;
     job.sinceMs = wallMs();
     const nextTryMs = waitMs === 0 ? 0 : job.sinceMs + waitMs;
     const lastError = error === undefined ? null : `${error.code}: ${error.message}`;
@@ -158,6 +163,12 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   /** Returns false if the pin was put off. */
   async function fetchAll(job: Job, root: CID): Promise<boolean> {
     const { row, abort } = job;
+    function onSource(source: string): void {
+      const isNews = source !== job.source;
+      job.source = source;
+      if (isNews) report(job, row.attempts, job.state === row.state ? row.lastError : null);
+    }
+    const exchange = deps.widen?.(deps.exchange, root, onSource) ?? deps.exchange;
     const here = store.has(blockKey(root)) || store.adopt(row.id, blockKey(root));
     const session = here ? { peers: new Set<string>() } : await exchange.lookup(root, abort.signal);
     const fetchUpTo = async (bytesMax: number): Promise<boolean> => {
@@ -166,7 +177,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       if (root.code === rawCode) begin(job);
       else save(job, 'fetching', row);
       const skipped = new Set<NodeId>();
-      const isWhole = await fetchDag(deps, root, {
+      const isWhole = await fetchDag({ ...deps, exchange }, root, {
         skipped,
         bytesMax,
         gcLease: row.id,
@@ -355,7 +366,10 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       table.hurry(wallMs(), hurrySpreadMs);
       kick();
     },
-    progressOf: (cid) => jobs.get(cid)?.progress,
+    progressOf: (cid) => {
+      const job = jobs.get(cid);
+      return job && progressOf(job);
+    },
     kick,
     stop: async () => {
       stopped = true;
@@ -366,5 +380,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     },
   };
 }
+
+const progressOf = ({ progress, source }: Job) => ({ ...progress, ...(source && { source }) });
 
 const laneOf = (row: PinRow): Lane => (row.attempts === 0 ? 'fresh' : 'tried');

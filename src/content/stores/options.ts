@@ -38,6 +38,13 @@ export interface EmbeddedOptions {
   readonly kubo?: KuboOptions | undefined;
   /** Base URLs of trustless gateways that pins may fetch from. @default none */
   readonly gateways?: readonly string[];
+  /** The settings of `ipfsNetwork`, and a folder for the process that fetches. @default none */
+  readonly ipfsNetwork?: {
+    readonly fetch: boolean;
+    readonly dir: string;
+    readonly bootstrap: readonly string[];
+    readonly allowPrivateAddresses: boolean;
+  };
   /** A pin's attempt ends after this long without a block. @default 120_000 */
   readonly stallMs?: Ms;
   /** Longest pause between attempts. @default 300_000 */

@@ -233,6 +233,7 @@ async function run(): Promise<void> {
         onDamage: (damage) => post({ type: 'content-damage', damage }),
         onBackend: post,
         members: {
+          networkTermsOf: (cid) => agent.call('networkTermsOf', cid),
           holdersOf: (cid) => agent.call('holdersOf', cid),
           isRunning: (host) => agent.call('isRunning', host),
         },

@@ -100,7 +100,7 @@ interface PeerState {
 
 export interface ExchangeDeps extends Omit<LinkDeps, 'onSettled'> {
   readonly host: ContentHost;
-  readonly members: MemberFacts;
+  readonly members: Pick<MemberFacts, 'holdersOf' | 'isRunning'>;
 }
 
 export function createBlockExchange(

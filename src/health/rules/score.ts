@@ -27,6 +27,10 @@ export const deductions = {
   'leader-rarely-acts': 0,
   // Another leader would wait for the same thing.
   'indexing-stalled': 0,
+  // The cluster itself works without the IPFS network.
+  'dht-unreachable': 0,
+  'gateway-unusable': 0,
+  'announcements-overdue': 0,
   // machine
   'disk-full': 80,
   'disk-low': 20,

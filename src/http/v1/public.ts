@@ -49,10 +49,12 @@ export function createPublicRoutes(
             ...one,
             url: publicUrlOf(publicAddress(), one),
             previous: shownLending(lending),
+            announcement: published.announcementOf(one),
           })),
           pins: pins.map((pin) => ({
             ...pin,
             url: publicUrlOf(publicAddress(), { cid: pin.cid }),
+            announcement: published.announcementOf({ cid: pin.cid }),
           })),
         };
       },

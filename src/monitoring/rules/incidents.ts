@@ -606,6 +606,26 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
     },
   ],
   [
+    'dht-unreachable',
+    {
+      severity: 'warning',
+      advice: 'Nothing is announced. Check ipfsNetwork.bootstrap, and that it may dial out by TCP.',
+    },
+  ],
+  [
+    'gateway-unusable',
+    {
+      severity: 'warning',
+      advice:
+        'IPFS nodes cannot fetch what is public. gateway.url must lead to the gateway by HTTPS ' +
+        'and HTTP/2, also from this node.',
+    },
+  ],
+  [
+    'announcements-overdue',
+    { severity: 'warning', advice: `Run ${run('public')} on that node to see which.` },
+  ],
+  [
     'kubo-collecting',
     { severity: 'info', advice: 'It gives way to adds and copies, unless space is short.' },
   ],

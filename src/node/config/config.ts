@@ -122,6 +122,7 @@ function defaults(): Record<string, unknown> {
     clusterApi: {},
     s3: {},
     gateway: {},
+    ipfsNetwork: {},
     log: {},
     alerts: {},
     history: {},

@@ -23,6 +23,7 @@ import {
 } from './addresses.ts';
 import { engineIssues } from './engine.ts';
 import { gatewaySchema } from './gateway-schema.ts';
+import { ipfsNetworkSchema } from './ipfs-network-schema.ts';
 import {
   type AlertsConfig,
   alertsIssues,
@@ -194,6 +195,7 @@ export const configSchema = z.strictObject({
   /** The port for clients of S3, on a master or worker. 0 takes a free one. @default off */
   s3: z.strictObject({ port: port.nullable().default(null) }),
   gateway: gatewaySchema,
+  ipfsNetwork: ipfsNetworkSchema,
   log: logSchema,
   alerts: alertsSchema,
   history: historySchema,

@@ -1,9 +1,10 @@
-/** Exchanges IPNS records with this machine's kubo, and asks the configured gateways for them. */
+/** Exchanges IPNS records with this machine's kubo, and asks the gateways and the DHT for them. */
 
 import { resolveTxt } from 'node:dns/promises';
 import { Readable } from 'node:stream';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import type { NetworkService } from '../../content/transfer/network/network-service.ts';
 import { type Ask, type Endpoint, withClient } from '../../daemons/daemon-client.ts';
 import type { PinsetDeps } from '../api.ts';
 import { recordBytesMax, recordFromGateway } from './gateway-record.ts';
@@ -43,20 +44,23 @@ export function createSources(
   deps: Pick<PinsetDeps, 'daemons'>,
   gateways: readonly string[],
   stop: AbortSignal,
+  dht: NetworkService | null = null,
 ): Sources {
   return {
     txt: resolveTxt,
     records: (id) => {
       const kubo = runningKubo(deps);
-      if (kubo === null && gateways.length === 0)
+      if (kubo === null && gateways.length === 0 && dht === null)
         throw new AgentError(
           'unavailable',
-          'this node can get no IPNS record: it has neither a running kubo nor content.gateways',
+          'this node can get no IPNS record: it has neither a running kubo nor content.gateways, ' +
+            'and ipfsNetwork.fetch is off',
         );
       const asked = { method: 'POST', path: '/api/v0/name/get', query: { arg: id } } as const;
       const fromKubo = kubo === null ? [] : [ask(kubo, asked, stop)];
       return [
         ...fromKubo,
+        ...(dht === null ? [] : [dht.callWith({ signal: stop }, 'resolve', id)]),
         ...gateways.map((base) => recordFromGateway(base, id, deadlineOf(stop))),
       ];
     },

@@ -1,5 +1,6 @@
 /** The URLs of public content at a gateway. */
-import { isLoopbackUrl } from '../../system/loopback.ts';
+import { isIP } from 'node:net';
+import { bareHostOf, isLoopbackUrl } from '../../system/loopback.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface PublicAddress {
@@ -71,4 +72,12 @@ export function shareUrlOf(address: PublicAddress | null, urlPath: string): stri
   const url = new URL(urlPath, address.url);
   if (address.domain !== null) url.hostname = address.domain;
   return url.href;
+}
+
+/** A gateway's origin as the multiaddr that IPFS nodes take for an HTTP provider. */
+export function multiaddrOf(url: URL): string {
+  const host = bareHostOf(url);
+  const isTls = url.protocol === 'https:';
+  const kind = isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`;
+  return `/${kind}/${host}/tcp/${url.port || (isTls ? 443 : 80)}/${isTls ? 'https' : 'http'}`;
 }

@@ -10,6 +10,7 @@
  */
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
+import { requestPrefix } from '../../catalog/network-terms.ts';
 import { pagesOf } from '../../system/pages.ts';
 import type { RequestedPin } from '../../wire/pinning.ts';
 import { privatePrefixes } from '../../wire/reserved-keys.ts';
@@ -37,7 +38,7 @@ const replacedSchema = z.object({
 });
 export type Replaced = z.infer<typeof replacedSchema>;
 
-export const requestRows = defineRow(`${privatePrefixes.pinning}request/`, requestSchema);
+export const requestRows = defineRow(requestPrefix, requestSchema);
 export const replacedRows = defineRow(`${privatePrefixes.pinning}replaced/`, replacedSchema);
 export const adoptedIdRows = defineRow(
   `${privatePrefixes.pinning}adopted/`,

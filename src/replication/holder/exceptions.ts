@@ -32,7 +32,8 @@ export function createExceptions(
       const kept = shared(status);
       listed.set(cid, kept);
       const isSame = old?.state === state && old.attempts === attempts;
-      if (!isSame || old.bytesDone !== bytesDone) onChange(cid, kept);
+      if (!isSame || old.bytesDone !== bytesDone || old.source !== status.source)
+        onChange(cid, kept);
       return true;
     },
     remove: (cid) => {

@@ -101,9 +101,19 @@ export const NameRemoved = z.object({
   ipns: text.nullable().describe('The IPNS name whose secret key was deleted with it'),
 });
 export const PublicWritten = z.object({ cid: text, public: flag, url, warnings });
+const announcement = z
+  .object({
+    announced: flag.describe('Other peers return its records, and gateway.url serves it'),
+    why: text.nullable().describe('Why it is not announced, such as `waiting`'),
+  })
+  .nullable()
+  .optional()
+  .describe('null unless this node has ipfsNetwork.announce');
 export const PublicList = z.object({
-  names: z.array(z.object({ name: text, cid: text, domain: text.nullable(), url, previous })),
-  pins: z.array(z.object({ cid: text, name: text, url })),
+  names: z.array(
+    z.object({ name: text, cid: text, domain: text.nullable(), url, previous, announcement }),
+  ),
+  pins: z.array(z.object({ cid: text, name: text, url, announcement })),
 });
 export const NameKeyImported = z.object({ name: text, ipns: text });
 export const NameKey = NameKeyImported.extend({ secret: text.describe('In base64') });

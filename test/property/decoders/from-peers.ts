@@ -10,6 +10,7 @@ import { dagPbCode } from '../../../src/content/formats/cid-text.ts';
 import { linksOf } from '../../../src/content/formats/dag.ts';
 import { mendSizes } from '../../../src/content/formats/legacy/malformed-sizes.ts';
 import { usualShardLinks } from '../../../src/content/formats/usual-links.ts';
+import { decodeAnswers } from '../../../src/content/transfer/network/bitswap-messages.ts';
 import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
@@ -150,6 +151,7 @@ export const fromPeers: Decoders = {
   decodeCall,
   decodeFrames,
   decodeContentFrames,
+  decodeAnswers,
   decodeSnapshotHeader,
   decodeTokenBody,
   readIndexWrites,

@@ -45,6 +45,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'content/formats/ipld-codecs.ts': 'transcodeNode',
   'content/formats/usual-links.ts': 'usualShardLinks',
   'content/transfer/tls/frames.ts': 'decodeContentFrames',
+  'content/transfer/network/bitswap-messages.ts': 'decodeAnswers',
   'content/transfer/host-key.ts': 'openHostKey',
   'daemons/cluster/follow-source.ts': 'readSource',
   'daemons/cluster/home.ts': 'readClusterIdentity',
@@ -136,6 +137,7 @@ const own: Readonly<Record<string, string>> = {
   'daemons/kubo/agent-pins.ts': "CIDs of kubo's pins, decoded under a catch",
   'content/transfer/sources/member-kubos.ts':
     "a member's CID of at most 256 bytes, decoded under a catch",
+  'content/transfer/network/dht.ts': 'CIDs and IPNS names that the agent has checked',
   'http/compat/dashboard/backends.ts': 'facts that an adapter wrote',
   'replication/adoption/hand-over.ts': 'CIDs of this catalog',
   'replication/plan/placement.ts': 'a hash that was computed here',

@@ -416,8 +416,8 @@ test('pins: add, ls, status, rm', async () => {
   const added = await run(['pin', 'add', cid, '--name', 'doc', '--min', '1', '--max', '2']);
   expect(added.out).toBe(
     `pinned ${cid}, version 2\n` +
-      'no copy yet (1 to 2 wanted): the nodes ask members, their kubos and content.gateways; ' +
-      '--wait shows progress\n',
+      'no copy yet (1 to 2 wanted): the nodes ask members, their kubos and content.gateways, ' +
+      'and with ipfsNetwork.fetch the IPFS network; --wait shows progress\n',
   );
   expect((await run(['pin', 'ls'])).out).toContain('0 (1 to 2 wanted)');
   expect((await run(['pin', 'status', cid])).out).toContain('doc');

@@ -18,7 +18,7 @@ import { FolderUpload, type Placed, remove, rename, restore } from '../parts/edi
 import { FileVersions } from '../parts/file-versions.tsx';
 import { Blocked, Card, Loaded } from '../parts/layout.tsx';
 import { Preview } from '../parts/preview.tsx';
-import { PublicLink, PublishButton } from '../parts/publishing.tsx';
+import { AnnouncedMark, PublicLink, PublishButton } from '../parts/publishing.tsx';
 import { ShareButton } from '../parts/sharing.tsx';
 import { goTo, linkTo, type Params } from '../route.ts';
 import { lastNameOf, linkToName, parentOf, pathIn, urlBelow } from '../tree.ts';
@@ -87,8 +87,13 @@ function publicLinkOf({ names, pins }: PublicList, root: Root, path: string) {
   const cid = root.isCurrent ? root.name?.cid : root.cid;
   const own = names.find(({ name }) => root.isCurrent && name === root.through);
   const found = own ?? [...names, ...pins].find((one) => one.cid === cid);
-  if (!found?.url || path === '') return { public: found !== undefined, url: found?.url ?? null };
-  return { public: true, url: `${found.url.replace(/\/$/, '')}/${urlOf(path.split('/'))}` };
+  if (!found?.url || path === '')
+    return { ...found, public: found !== undefined, url: found?.url ?? null };
+  return {
+    ...found,
+    public: true,
+    url: `${found.url.replace(/\/$/, '')}/${urlOf(path.split('/'))}`,
+  };
 }
 
 /** Says why this can't be edited, if so. */
@@ -238,6 +243,7 @@ export function FileView({ params, blocked }: { params: Params; blocked: string 
                 <p>
                   <span class="muted">Public link: </span>
                   <PublicLink of={link} />
+                  <AnnouncedMark of={link.announcement} />
                 </p>
               )}
               <Blocked reason={blocked} />

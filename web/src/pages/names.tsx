@@ -7,13 +7,20 @@ import type {
   NameHistory,
   NameRemoved,
   NameWritten,
+  PublicList,
 } from '../../../src/client/generated/types.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { count, duration, moment, shortCid, size } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Badge, Blocked, Card, Empty, Facts, Loaded, Table } from '../parts/layout.tsx';
-import { PublicLink, PublicMark, PublishButton, warningsText } from '../parts/publishing.tsx';
+import {
+  AnnouncedMark,
+  PublicLink,
+  PublicMark,
+  PublishButton,
+  warningsText,
+} from '../parts/publishing.tsx';
 import { goTo, linkTo, type Params } from '../route.ts';
 import { linkToName } from '../tree.ts';
 
@@ -217,6 +224,11 @@ function Visitors({ traffic }: Pick<FreshName, 'traffic'>): VNode {
   );
 }
 
+function Announced({ name }: { name: string }): VNode {
+  const listed = useLive<PublicList>('v1/public').data?.names.find((one) => one.name === name);
+  return <AnnouncedMark of={listed?.announcement} />;
+}
+
 export function NameDetail({ params, blocked }: Changing & { params: Params }): VNode {
   const live = useLive<FreshName>(urlOf(['v1', 'names', params.name ?? '']));
   const buttons = (name: Name): VNode => (
@@ -251,6 +263,7 @@ export function NameDetail({ params, blocked }: Changing & { params: Params }): 
             <p>
               <span class="muted">Public link: </span>
               <PublicLink of={name} />
+              {name.public && <Announced name={name.name} />}
             </p>
             {name.ipns !== null && (
               <p>

@@ -1,5 +1,6 @@
 /** Shows whether a name or pin is public, with its link, and changes that. */
 import type { VNode } from 'preact';
+import type { PublicList } from '../../../src/client/generated/types.ts';
 import { act } from '../actions.tsx';
 import { Badge } from './layout.tsx';
 
@@ -48,6 +49,22 @@ export function PublicLink({ of }: { of: Published }): VNode {
     <a href={of.url} target="_blank" rel="noreferrer">
       {of.url}
     </a>
+  );
+}
+
+type Announcement = PublicList['pins'][number]['announcement'];
+
+/** Follows a public link. It is empty on a node that does not announce. */
+export function AnnouncedMark({ of }: { of: Announcement }): VNode | null {
+  if (!of) return null;
+  return (
+    <>
+      {' '}
+      <Badge tone={of.announced ? 'good' : 'warn'}>
+        {of.announced ? 'announced' : 'not announced'}
+      </Badge>
+      {of.why !== null && <span class="muted"> {of.why}</span>}
+    </>
   );
 }
 

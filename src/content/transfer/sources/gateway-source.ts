@@ -5,7 +5,7 @@ import { type BlockSource, blockBytesMax } from '../../stores/block-source.ts';
 import { askGateway, gatewayRootOf } from './gateway-request.ts';
 
 const connections = 16;
-const rawBlock = { accept: 'application/vnd.ipld.raw', bytesMax: blockBytesMax };
+export const rawBlock = { accept: 'application/vnd.ipld.raw', bytesMax: blockBytesMax };
 
 export function createGatewaySource(base: string): BlockSource & { close(): Promise<void> } {
   const root = gatewayRootOf(base);

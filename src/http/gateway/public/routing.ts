@@ -3,13 +3,13 @@
  * only provider, at the address that the client used, so it is right behind a load balancer too.
  */
 import { hash } from 'node:crypto';
-import { isIP } from 'node:net';
 import { base58btc } from 'multiformats/bases/base58';
 import { AgentError, errorText } from '../../../base/error.ts';
 import { ProblemError, wrongField } from '../../../base/problem-error.ts';
 import { cidOf } from '../../../content/formats/cid-reference.ts';
 import { wantedCid } from '../../../content/formats/cid-text.ts';
 import { ipnsIdOf } from '../../../content/ipns/ipns-id.ts';
+import { multiaddrOf } from '../../../pinset/public/address.ts';
 import type { PublicContent } from '../../../pinset/public/content.ts';
 import type { Exchange } from '../../server/route.ts';
 import { formatTypes } from '../formats.ts';
@@ -35,10 +35,7 @@ interface Peer {
 function providerOf({ request }: Exchange): Peer {
   const url = URL.parse(`${request.protocol}://${request.host}`);
   if (url === null) throw wrongField('Host', request.host, 'It takes a host and a port');
-  const host = url.hostname.replace(/^\[|\]$/g, '');
-  const isTls = url.protocol === 'https:';
-  const kind = isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`;
-  const address = `/${kind}/${host}/tcp/${url.port || (isTls ? 443 : 80)}/${isTls ? 'https' : 'http'}`;
+  const address = multiaddrOf(url);
   const id = base58btc.baseEncode(Buffer.concat([sha256Prefix, hash('sha256', address, 'buffer')]));
   return { Schema: 'peer', ID: id, Addrs: [address], Protocols: ['transport-ipfs-gateway-http'] };
 }

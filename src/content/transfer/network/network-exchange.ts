@@ -1,0 +1,153 @@
+/**
+ * Lets one attempt of a pin fetch from the IPFS network what all other sources lack. A search tells
+ * strangers the CID, so the catalog must permit it for that pin.
+ *
+ * The first holder searches at once. The others copy from it as its blocks arrive, and search
+ * themselves only if nothing arrives for a while. So a DAG usually crosses the uplink once.
+ */
+import type { CID } from 'multiformats/cid';
+import type { CidText, Ms } from '../../../base/brand.ts';
+import { AgentError, asAgentError, errorText } from '../../../base/error.ts';
+import { pause } from '../../../system/deadline.ts';
+import { createSemaphore } from '../../../system/semaphore.ts';
+import type { NetworkTerms } from '../../api.ts';
+import { blockKey, cidText, impliedBytes, matchesKey } from '../../formats/cid-text.ts';
+import type { BlockExchange } from '../block-exchange.ts';
+import { createSlowLimit } from '../sources/search-limits.ts';
+import type { NetworkService } from './network-service.ts';
+
+/** A holder waits this long for each holder before it, up to `placesMax` of them. */
+const turnMsDefault: Ms = 15_000;
+const placesMax = 3;
+const pollMs: Ms = 200;
+const blocksAtOnce = { ofPin: 32, inAll: 128 };
+/** A pin's source and its last error must fit into a report. */
+const providerCharactersMax = 100;
+const reasonCharactersMax = { members: 300, network: 600 };
+
+/** `onSource` gets a phrase that says what the attempt is doing. */
+export type Widen = (
+  members: BlockExchange,
+  root: CID,
+  onSource: (text: string) => void,
+) => BlockExchange;
+
+export interface NetworkDeps {
+  readonly service: Pick<NetworkService, 'callWith'>;
+  /** null if this pin may not be looked up. */
+  termsOf(root: CidText): Promise<NetworkTerms | null>;
+}
+
+const isMiss = (thrown: unknown): boolean => asAgentError(thrown).code === 'unavailable';
+
+const nowhere = (ofMembers: unknown, ofNetwork: string): AgentError =>
+  new AgentError(
+    'unavailable',
+    `${errorText(ofMembers).slice(0, reasonCharactersMax.members)}; ` +
+      `on the IPFS network: ${ofNetwork.slice(0, reasonCharactersMax.network)}`,
+  );
+
+/** For a node that does not fetch from the network: the error names the setting. */
+export const withoutNetwork: Widen = (members) => ({
+  ...members,
+  lookup: (...given) =>
+    members.lookup(...given).catch((thrown: unknown) => {
+      if (!isMiss(thrown)) throw thrown;
+      const advice = 'with ipfsNetwork.fetch, a pin by CID also asks the IPFS network';
+      throw new AgentError('unavailable', `${errorText(thrown)}; ${advice}`);
+    }),
+});
+
+export function withNetwork({ service, termsOf }: NetworkDeps, turnMs = turnMsDefault): Widen {
+  const limit = createSlowLimit();
+  const allSlots = createSemaphore(blocksAtOnce.inAll);
+  let lastId = 0;
+
+  return (members, root, onSource) => {
+    lastId += 1;
+    const id = lastId;
+    const ownSlots = createSemaphore(blocksAtOnce.ofPin);
+    let asking: Promise<NetworkTerms | null> | undefined;
+    let waiting: Promise<void> | null = null;
+    /** Set while the network is asked before the members. */
+    let outside: NetworkTerms | null = null;
+    let failure: string | null = null;
+
+    /** Takes the error of the other sources, and throws it unless the network may be asked. */
+    async function termsAfter(thrown: unknown): Promise<NetworkTerms> {
+      if (!isMiss(thrown)) throw thrown;
+      if (failure !== null) throw nowhere(thrown, failure);
+      asking ??= termsOf(cidText(root));
+      return (await asking) ?? Promise.reject(thrown);
+    }
+
+    /** Resolves when a member has the block, or when it is this node's turn to search. */
+    async function awaitTurn(cid: CID, terms: NetworkTerms, signal: AbortSignal): Promise<void> {
+      const endMs = performance.now() + Math.min(terms.place, placesMax) * turnMs;
+      while (performance.now() < endMs) {
+        onSource('through another holder');
+        await pause(pollMs, signal);
+        signal.throwIfAborted();
+        if (await members.lookup(cid, signal).catch(() => null)) return;
+      }
+      if (outside === null) onSource('searching the IPFS network');
+      outside = terms;
+    }
+
+    /** Returns null, and notes why, if the network does not deliver the block. */
+    async function fromNetwork(cid: CID, { origins }: NetworkTerms, signal: AbortSignal) {
+      const attempt = { id, root: cidText(root), origins };
+      try {
+        const { bytes, provider } = await service.callWith({ signal }, 'block', attempt, `${cid}`);
+        if (!(await matchesKey(blockKey(cid), bytes))) throw new Error(`${cid} has a wrong hash`);
+        onSource(`from ${provider.slice(0, providerCharactersMax)}`);
+        return bytes;
+      } catch (thrown) {
+        signal.throwIfAborted();
+        failure ??= errorText(thrown);
+        outside = null;
+        return null;
+      }
+    }
+
+    return {
+      ...members,
+      lookup: (cid, signal) =>
+        members.lookup(cid, signal).catch(async (thrown: unknown) => {
+          const terms = await termsAfter(thrown);
+          async function search(): Promise<unknown> {
+            await awaitTurn(cid, terms, signal);
+            return outside === null ? true : fromNetwork(cid, terms, signal);
+          }
+          const found = await limit(blockKey(cid), search, signal).catch((refusal: unknown) => {
+            signal.throwIfAborted();
+            failure = errorText(refusal);
+          });
+          if (!found) throw nowhere(thrown, failure ?? '');
+          return { peers: new Set<string>() };
+        }),
+      fetch: async (session, cid, options) => {
+        const { signal } = options;
+        const ask = async (): Promise<Uint8Array | null> =>
+          outside && fromNetwork(cid, outside, signal);
+        for (;;) {
+          if (outside !== null) {
+            const bytes =
+              impliedBytes(cid) ?? (await ownSlots.run(() => allSlots.run(ask, signal), signal));
+            if (bytes !== null) return bytes;
+          }
+          try {
+            return await members.fetch(session, cid, options);
+          } catch (thrown) {
+            const terms = await termsAfter(thrown);
+            // Only one missing block is polled for, and then all of them are asked for again.
+            waiting ??= awaitTurn(cid, terms, signal).finally(() => {
+              waiting = null;
+            });
+            await waiting;
+          }
+        }
+      },
+    };
+  };
+}

@@ -1,0 +1,116 @@
+/** The real process against providers on loopback that misbehave. It has no bootstrap peers. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { noise } from '@chainsafe/libp2p-noise';
+import { yamux } from '@chainsafe/libp2p-yamux';
+import type { Connection } from '@libp2p/interface';
+import { tcp } from '@libp2p/tcp';
+import { createLibp2p } from 'libp2p';
+import { CID } from 'multiformats/cid';
+import { sha256 } from 'multiformats/hashes/sha2';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import {
+  bitswapProtocol,
+  encodeHead,
+} from '../../../../../src/content/transfer/legacy/block-sender.ts';
+import { createNetworkService } from '../../../../../src/content/transfer/network/network-service.ts';
+
+const block = Buffer.from('the block');
+const root = `${CID.createV1(0x55, await sha256.digest(block))}`;
+const megabyte = Buffer.alloc(2 ** 20);
+let lastId = 0;
+
+function serviceOf(allowPrivateAddresses: boolean) {
+  const dir = mkdtempSync(join(tmpdir(), 'bellwether-network-'));
+  const service = createNetworkService({ dir, bootstrap: [], allowPrivateAddresses });
+  afterAll(() => service.stop().then(() => rmSync(dir, { recursive: true })));
+  const fetchFrom = (...origins: string[]) =>
+    service.call('block', { id: ++lastId, root, origins }, root);
+  return { service, fetchFrom };
+}
+const open = serviceOf(true);
+const guarded = serviceOf(false);
+
+async function httpProvider(answer: RequestListener) {
+  const server = createServer(answer);
+  const seen = { connections: 0 };
+  server.on('connection', () => {
+    seen.connections += 1;
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  const { port } = server.address() as AddressInfo;
+  return { port, seen, address: `/ip4/127.0.0.1/tcp/${port}/http` };
+}
+
+/** Calls `onWant` when a peer opens a Bitswap stream. */
+async function bitswapProvider(onWant: (connection: Connection) => Promise<void>) {
+  const libp2p = await createLibp2p({
+    addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()],
+  });
+  onTestFinished(() => libp2p.stop());
+  // Its writes fail once it is disconnected.
+  await libp2p.handle(bitswapProtocol, (_, connection) =>
+    onWant(connection).catch(() => undefined),
+  );
+  return `${libp2p.getMultiaddrs()[0]}`;
+}
+
+async function sendBlock(connection: Connection, data: Uint8Array): Promise<void> {
+  const stream = await connection.newStream(bitswapProtocol);
+  stream.send(
+    Buffer.concat([encodeHead({ prefix: Uint8Array.of(1, 0x55, 0x12, 32), data }), data]),
+  );
+  await stream.close();
+}
+
+test('HTTP providers that lie or send without end are named, and an honest one is used', async () => {
+  const liar = await httpProvider((_, response) => response.end('another block'));
+  const endless = await httpProvider((_, response) => {
+    new Readable({
+      read() {
+        this.push(megabyte);
+      },
+    }).pipe(response);
+  });
+  const honest = await httpProvider((_, response) => response.end(block));
+  const failing = open.fetchFrom(liar.address, endless.address);
+  await expect(failing).rejects.toThrow('does not match its hash');
+  await expect(failing).rejects.toThrow('more than 4194304 bytes');
+  const { bytes, provider } = await open.fetchFrom(liar.address, endless.address, honest.address);
+  expect([`${Buffer.from(bytes)}`, provider]).toEqual([
+    `${block}`,
+    `http://127.0.0.1:${honest.port}`,
+  ]);
+});
+
+test('a wrong block answers no want, and a peer that sends them without end is cut off', async () => {
+  const mistaken = await bitswapProvider(async (connection) => {
+    await sendBlock(connection, Buffer.from('another block'));
+    await sendBlock(connection, block);
+  });
+  expect(Buffer.from((await open.fetchFrom(mistaken)).bytes)).toEqual(block);
+  const endless = await bitswapProvider(async (connection) => {
+    for (;;) await sendBlock(connection, megabyte);
+  });
+  await expect(open.fetchFrom(endless)).rejects.toThrow('sends what nobody has asked for');
+});
+
+test('a loopback address is not dialled, not even behind a name', async () => {
+  const { port, seen } = await httpProvider((_, response) => response.end(block));
+  const peer = '/p2p/12D3KooWDQndwkhzkK1V6JQHNsuNuiAR111xtkHideshE5RyijS5';
+  for (const host of ['/ip4/127.0.0.1', '/dns4/localhost'])
+    for (const kind of ['/http', peer])
+      await expect(guarded.fetchFrom(`${host}/tcp/${port}${kind}`)).rejects.toThrow(
+        'ipfsNetwork.allowPrivateAddresses',
+      );
+  expect(seen.connections).toBe(0);
+});
