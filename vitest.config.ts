@@ -83,6 +83,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['filecoin', /^test\/filecoin\//, agents],
   ['opensearch', /^test\/opensearch\//, slowAgents],
   ['s3', /^test\/s3\//, slowAgents],
+  ['ipfs-network', /^test\/ipfs-network\//, slowAgents],
   ['sites', /^test\/sites\//, slowAgents],
   ['containers', /^test\/containers\//, slowAgents],
   ['daemons-long', /^test\/daemons\/.*\.long\.test\.ts$/, agents],

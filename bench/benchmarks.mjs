@@ -18,6 +18,7 @@ export const benchmarks = {
   get: { folder: 'content', smallest: '' },
   backup: { folder: 'content', smallest: '--count 100 --no-peer' },
   gateway: { folder: 'content', smallest: '--seconds 1' },
+  'ipfs-network': { folder: 'content', smallest: '--count 50' },
   sync: { folder: 'content', smallest: '--only link,large,edits --count 100' },
   s3: { folder: 'content', smallest: '--count 500' },
   search: { folder: 'search', smallest: '--corpus CORPUS' },

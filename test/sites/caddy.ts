@@ -3,9 +3,8 @@ import { createHash, X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { expect, vi } from 'vitest';
 import { debianProgram } from '../debian-programs.ts';
-import { freePorts } from '../e2e/cluster.ts';
+import { freePorts, until } from '../e2e/cluster.ts';
 
 export interface Caddy {
   readonly port: number;
@@ -51,7 +50,8 @@ export async function startCaddy(dir: string, gatewayPort: number): Promise<Cadd
   }
   const authority = join(dir, 'caddy/pki/authorities/local');
   try {
-    await vi.waitFor(() => expect(log).toContain('serving initial configuration'), 30_000);
+    const serves = () => log.includes('serving initial configuration') || null;
+    await until('Caddy serves', serves, { deadlineMs: 30_000, seen: async () => log });
   } catch (thrown) {
     await stop();
     throw thrown;

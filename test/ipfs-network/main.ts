@@ -1,0 +1,14 @@
+/** `main.ts SCENARIO FOLDER` runs a scenario. It must run in a new network and PID namespace. */
+import { later, outages } from './announcing.ts';
+import { fetching } from './fetching.ts';
+import { enterOwnNetwork } from './kubos.ts';
+import { privacy } from './privacy.ts';
+
+const scenarios = { privacy, later, outages, fetching };
+export type Scenario = keyof typeof scenarios;
+
+const [name, dir = ''] = process.argv.slice(2);
+await enterOwnNetwork();
+await scenarios[name as Scenario](dir);
+// All that it has started ends with the namespace.
+process.exit(0);
