@@ -76,10 +76,10 @@ test('a bucket is private until its name is public, and synced files are objects
   expect((await visit()).status).toBe(404);
   await must('worker-1', 'PUT /v1/names/site', { body: { cid: '@site', public: true } });
   expect((await visit()).text).toBe('put');
-  const copy = await s3('worker-1', 'PUT /site/leak', {
-    headers: { 'x-amz-copy-source': 'shared/file' },
-  });
-  expect(copy.text).toMatch(/AccessDenied.*is public/);
+  const headers = { 'x-amz-copy-source': 'shared/file' };
+  const id = xmlTexts(await s3('worker-1', 'POST /site/leak?uploads'), 'UploadId');
+  for (const copy of ['PUT /site/leak', `PUT /site/leak?partNumber=1&uploadId=${id}`])
+    expect((await s3('worker-1', copy, { headers })).text).toMatch(/AccessDenied.*is public/);
 });
 
 test('an emptied bucket comes back with a rollback, until its versions are too old', async () => {

@@ -91,6 +91,11 @@ export async function copySourceOf(call: Call): Promise<CopySource> {
   if (bucket === undefined || key === undefined)
     throw new S3Error('InvalidArgument', 'x-amz-copy-source takes BUCKET/KEY');
   checkVersionId(versionId);
+  if (bucket !== call.bucket && (await call.buckets.get(call.caller, call.bucket)).settings.public)
+    throw new S3Error(
+      'AccessDenied',
+      `the bucket ${call.bucket} is public, so the copy would be too; use 'bellwether cp --yes'`,
+    );
   const { object } = await existing(call, { bucket, key });
   if (isUnchanged(call, object, 'x-amz-copy-source-'))
     throw conditionFails(`${key} has not changed`);
