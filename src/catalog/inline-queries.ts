@@ -46,7 +46,6 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'public.among',
   'names.withIpns',
   'names.withSurplus',
-  'uploads.partBytes',
   'uploads.ended',
   'allocations.forPeer',
   'allocations.count',

@@ -21,7 +21,6 @@ import { type Indexing, type NameRecord, namesCount, namesGet, namesIndexing } f
 import { defineQuery, pageLimitMax, statement } from './query.ts';
 import { indexGet, indexKeys, readRow } from './query-index.ts';
 import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
-import { partBytesOf } from './upload-rows.ts';
 
 const fenceOf = (db: DatabaseSync): Fence => readRow(db, fenceRow, '')?.value ?? noFence;
 
@@ -53,8 +52,6 @@ export interface EditBase {
   readonly tickets: readonly TicketRecord[];
   readonly keys: readonly (UsedKey | null)[];
   readonly revoked: readonly string[];
-  /** The bytes of the name's other open uploads. Counted only if it has a quota. */
-  readonly partBytes: number;
 }
 
 /** A name as the base of edits, and what the catalog would object to those edits. */
@@ -64,9 +61,8 @@ export const editsBase = defineQuery(
     tickets: z.array(ticketSchema).default([]),
     keys: z.array(z.string()).default([]),
     tokens: z.array(z.string()).default([]),
-    completed: z.array(z.string()).default([]),
   }),
-  (db, { name, tickets, keys, tokens, completed }): EditBase => {
+  (db, { name, tickets, keys, tokens }): EditBase => {
     const record = namesGet(db, { name });
     return {
       record,
@@ -77,7 +73,6 @@ export const editsBase = defineQuery(
       ),
       keys: keys.map((key) => usedKeyOf(db, key)),
       revoked: tokens.filter((id) => isRevoked(db, id)),
-      partBytes: record?.settings.quotaBytes ? partBytesOf(db, name, completed) : 0,
     };
   },
 );

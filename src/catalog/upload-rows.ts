@@ -79,15 +79,14 @@ function* partsOfName(db: DatabaseSync, name: string): Generator<Row<PartRow>> {
 }
 
 /** The bytes of a name's parts, apart from those of the uploads with these ids. */
-export function partBytesOf(db: DatabaseSync, name: string, without: readonly string[]): number {
-  let bytes = 0;
-  for (const { id, value } of partsOfName(db, name))
-    if (!without.includes(placeOfRow(id).id)) bytes += value.bytes;
-  return bytes;
-}
-
-export const uploadsPartBytes = defineQuery(z.object({ name: z.string() }), (db, { name }) =>
-  partBytesOf(db, name, []),
+export const uploadsPartBytes = defineQuery(
+  z.object({ name: z.string(), without: z.array(z.string()).default([]) }),
+  (db, { name, without }): number => {
+    let bytes = 0;
+    for (const { id, value } of partsOfName(db, name))
+      if (!without.includes(placeOfRow(id).id)) bytes += value.bytes;
+    return bytes;
+  },
 );
 
 /** Each upload that has rows of this kind, once. It reads one key for each. */

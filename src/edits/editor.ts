@@ -16,14 +16,14 @@ import type { EditBase } from '../catalog/query-edits.ts';
 import { attempt, both, type Procedure } from '../replication/machine/runtime.ts';
 import type { CommandOf, SimpleCommand } from '../wire/command.ts';
 import { editsMax } from '../wire/edit-command.ts';
-import type { EditOutcome, Refusal } from '../wire/edit-message.ts';
+import type { Edit, EditOutcome, Refusal } from '../wire/edit-message.ts';
 import type { Prepare } from '../wire/edit-protocol.ts';
 import { type AppliedTree, type EditContext, settleMs } from './api.ts';
 import type { Copying, Gathered } from './copies.ts';
 import { planEntry } from './entry.ts';
 import { place } from './holders.ts';
 import type { Holders } from './placement.ts';
-import { checkEdit } from './rules.ts';
+import { checkEdit, type Quota } from './rules.ts';
 import {
   createQueues,
   decide,
@@ -155,11 +155,19 @@ export function createEditor(
       tickets: batch.flatMap(({ ticket }) => ticket ?? []),
       keys: batch.flatMap(({ edit }) => edit.idempotency?.key ?? []),
       tokens: [...new Set(batch.flatMap(({ edit }) => edit.token ?? []))],
-      completed: batch.flatMap(({ edit }) => edit.completes ?? []),
     });
   }
 
-  function* applyTree(name: string, batch: readonly Waiting[], { record, partBytes }: EditBase) {
+  /** The parts of the uploads that these edits complete count as files, and not a second time. */
+  function* quotaOf(record: NameRecord | null, edits: readonly Edit[]): Procedure<Quota | null> {
+    const quotaBytes = record?.settings.quotaBytes;
+    if (!quotaBytes) return null;
+    const without = edits.flatMap(({ completes }) => completes ?? []);
+    const partBytes = yield* query('uploads.partBytes', { name: record.name, without });
+    return { quotaBytes, partBytes };
+  }
+
+  function* applyTree(name: string, batch: readonly Waiting[], { record }: EditBase) {
     const refusals = new Map<Waiting, Refusal>();
     for (const waiting of batch)
       try {
@@ -170,8 +178,7 @@ export function createEditor(
     const allowed = batch.filter((waiting) => !refusals.has(waiting));
     const base = record?.versions[0].cid ?? null;
     const edits = allowed.map(({ edit }) => edit);
-    const quotaBytes = record?.settings.quotaBytes;
-    const quota = quotaBytes ? { quotaBytes, partBytes } : null;
+    const quota = yield* quotaOf(record, edits);
     const tree = yield* runtime.call('tree.apply', { name, base, edits, quota });
     for (const [at, waiting] of allowed.entries()) {
       const refusal = tree.refusals[at];

@@ -431,9 +431,11 @@ describe('an edit of S3', () => {
   test('is judged by the quota, and by the parts of the other uploads', () => {
     const record = recordOf('s', 5);
     const settings = { ...record.settings, quotaBytes: 100 };
-    const node = startNode({ record: { ...record, settings }, base: { partBytes: 30 } });
+    const node = startNode({ record: { ...record, settings } });
+    const { query } = node.answers;
+    node.answers.query = (asked) => (asked.name === 'uploads.partBytes' ? 30 : query(asked));
     node.take([put('x', { completes: 'own' })]);
-    expect(node.sent('query')[0]?.args).toMatchObject({ completed: ['own'] });
+    expect(node.sent('query')[1]?.args).toEqual({ name: 'home', without: ['own'] });
     expect(node.sent('tree.apply')[0]?.quota).toEqual({ quotaBytes: 100, partBytes: 30 });
   });
 });

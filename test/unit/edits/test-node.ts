@@ -93,7 +93,6 @@ function baseOf({ record, holders, base }: World, asked: { tickets?: []; keys?: 
     tickets: tickets.map(() => unusedTicket),
     keys: keys.map(() => null),
     revoked: [],
-    partBytes: 0,
     ...base,
   };
 }
