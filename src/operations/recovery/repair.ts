@@ -105,6 +105,7 @@ const asNewFiles = [
   'incarnation',
   'authority.next.key',
   'network-keys.json',
+  's3.seed',
   'log',
   'catalog',
   'incoming',
