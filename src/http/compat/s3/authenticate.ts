@@ -17,7 +17,7 @@ import {
   signatureCheckOf,
 } from './signature.ts';
 
-/** For one address and key, so that a client with a wrong secret holds up no other. */
+/** For one address. */
 const failures = { burst: 30, pauseMs: 100 };
 
 export interface Signed {
@@ -31,14 +31,16 @@ export type Authenticate = (request: S3Request, raw: IncomingMessage) => Promise
 export function createAuthenticator(tokens: ApiTokens): Authenticate {
   const allowances = new LRUCache<string, TokenBucket>({ max: 10_000 });
 
-  /** Throws `SlowDown` once the guesser has used up its failures. */
-  function allowanceOf(guesser: string): TokenBucket {
+  /** A right signature is never refused, or whoever knows a key's id could lock its owner out. */
+  function countFailure(raw: IncomingMessage): void {
+    const guesser = visitorOf(raw.socket.remoteAddress ?? '');
     const nowMs = performance.now();
     const allowance = allowances.get(guesser) ?? { left: failures.burst, countedMs: nowMs };
     allowances.set(guesser, allowance);
     refill(allowance, failures.burst, failures.pauseMs, nowMs);
-    if (allowance.left >= 1) return allowance;
-    throw new S3Error('SlowDown', 'too many wrong keys or signatures from this address');
+    if (allowance.left < 1)
+      throw new S3Error('SlowDown', 'too many wrong keys or signatures from this address');
+    allowance.left -= 1;
   }
 
   return async (request, raw) => {
@@ -46,8 +48,6 @@ export function createAuthenticator(tokens: ApiTokens): Authenticate {
     checkTime(credential, Date.now());
     const id = idInAccessKey(credential.accessKeyId);
     const secret = id === null ? null : await tokens.secretOf(id);
-    const address = visitorOf(raw.socket.remoteAddress ?? '');
-    const allowance = allowanceOf(secret === null ? address : `${address} ${id}`);
     try {
       if (id === null || secret === null)
         throw new AgentError('unauthorized', 'this cluster has no S3 key with that access key id');
@@ -55,7 +55,7 @@ export function createAuthenticator(tokens: ApiTokens): Authenticate {
       checkSignature(request, raw.headersDistinct, credential, isSigned);
       return tokens.callerOfKey(id).then((caller) => ({ caller, credential, isSigned }));
     } catch (thrown) {
-      allowance.left -= 1;
+      countFailure(raw);
       throw thrown;
     }
   };

@@ -4,6 +4,7 @@
  * routes.
  */
 import type { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import Fastify, { type FastifyReply } from 'fastify';
 import type { Ms } from '../../../base/brand.ts';
 import { checkScope } from '../../../node/access/api.ts';
@@ -22,7 +23,7 @@ import {
 } from '../../server/connections.ts';
 import { listenOn, noSchemas } from '../../server/listening.ts';
 import { createReadGate } from '../../server/read-gate.ts';
-import { readersOf } from '../../server/readers.ts';
+import { type Reader, readersOf } from '../../server/readers.ts';
 import { reading, whenGone, whole } from '../../server/request-body.ts';
 import type { Exchange } from '../../server/route.ts';
 import { followCertificate, tlsOptions } from '../../server/tls.ts';
@@ -38,6 +39,8 @@ import { escapedPath } from './signature.ts';
 
 const connectionsMax = 4096;
 const requestsPerIteration = 8;
+const roomEveryMs: Ms = 50;
+const roomMsMax: Ms = 20_000;
 
 export interface S3Options {
   readonly host: string;
@@ -66,6 +69,17 @@ async function* bodyOf({ request, reply }: Exchange, body: Readable): AsyncGener
   } catch {
     throw new S3Error('IncompleteBody', 'the body broke off before its end');
   }
+}
+
+/** Clients of S3 download many parts at once, and give up after a few refusals. */
+async function reserveSoon(reader: Reader, bytes: number): Promise<void> {
+  for (let waitedMs = 0; ; waitedMs += roomEveryMs)
+    try {
+      return reader.reserve(bytes);
+    } catch (thrown) {
+      if (reader.signal.aborted || waitedMs >= roomMsMax) throw thrown;
+      await sleep(roomEveryMs);
+    }
 }
 
 async function send(reply: FastifyReply, { status = 200, headers = {}, body }: Answer) {
@@ -103,10 +117,10 @@ function createResponder(agent: Agent, buckets: Buckets, { host, names, onBug }:
       payload: payloadOf(request, signed, bodyOf(exchange, body), (thrown) => {
         refusal = thrown;
       }),
-      read: (cid, span) => {
-        readersOf(agent)(exchange).reserve(span.length);
+      async *read(cid, span) {
+        await reserveSoon(readersOf(agent)(exchange), span.length);
         endWhenRefused(reply.raw, () => tokens.callerOfKey(caller.id));
-        return agent.cat(cid, '', span);
+        yield* agent.cat(cid, '', span);
       },
     };
     if (isChange) {

@@ -351,3 +351,11 @@ test('open uploads count against the quota until they are aborted or expire', as
   agent.clusterWallMs = Date.now;
   expect((await uploadInParts(target, '/home/f', [body])).status).toBe(200);
 });
+
+test('downloads beyond the budget wait for their turn', async () => {
+  const { send } = await open();
+  const body = mebibytes(4, 9);
+  await send('PUT /home/large', { body });
+  const answers = await Promise.all(Array.from({ length: 32 }, () => send('GET /home/large')));
+  expect(answers.filter(({ bytes }) => bytes.equals(body))).toHaveLength(32);
+});

@@ -175,9 +175,9 @@ test('a key reaches only what its token reaches, and only while that lasts', asy
   expect(root()).toBe(before);
 });
 
-test('guessing a secret is slowed down, and other keys go on', async () => {
-  const { send, targetOf } = await open();
-  const { url, key } = await targetOf();
+test('guessing a secret is slowed down, and the right secret goes on', async () => {
+  const { send, target } = await open();
+  const { url, key } = target;
   const guess = () => sendS3({ url, key: { ...key, secretAccessKey: 'guess' } }, 'GET /');
   expect((await guess()).json.code).toBe('SignatureDoesNotMatch');
   const answers = await Promise.all(Array.from({ length: 200 }, guess));
