@@ -7,10 +7,13 @@ import { pinItems } from '../../../src/cli/pin-import.ts';
 import { readPinLine } from '../../../src/cli/pin-lists/entry.ts';
 import { readNames } from '../../../src/content/formats/entry-path.ts';
 import { codecOf, transcode } from '../../../src/content/formats/ipld-codecs.ts';
+import { decodeEntryNode } from '../../../src/content/formats/objects/object-node.ts';
 import { readTar } from '../../../src/content/formats/tar-folder.ts';
 import { ipnsIdOf } from '../../../src/content/ipns/ipns-id.ts';
 import { readNameKey, verifyRecord } from '../../../src/content/ipns/records.ts';
 import { filesOf } from '../../../src/http/compat/multipart.ts';
+import { decodeChunks } from '../../../src/http/compat/s3/chunked-body.ts';
+import { readXml } from '../../../src/http/compat/s3/xml-reader.ts';
 import { negotiate } from '../../../src/http/gateway/formats.ts';
 import { isTooDeep, lossOf } from '../../../src/http/server/json-body.ts';
 import { createHttpServer } from '../../../src/http/server/server.ts';
@@ -52,6 +55,11 @@ function readJsonBody(text: string): unknown {
   return lossOf(text);
 }
 
+const asBody =
+  (read: (content: AsyncIterable<Uint8Array>) => Promise<unknown>): Decode =>
+  (bytes) =>
+    read(Readable.from([bytes]));
+
 async function readArchive(bytes: Uint8Array): Promise<void> {
   for await (const { path, content } of readTar(Readable.from([bytes]))) {
     if (path !== null) readNames(path);
@@ -81,6 +89,9 @@ decodeText(Uint8Array.of(0xff, 0x20, 0x20));
 const corpusKey = 'k51qzi5uqu5dghujcalhghmu22maey44gftlv5ypj5g1m2igouoeuxf3k4kycw';
 
 export const fromPeople: Decoders = {
+  decodeEntryNode,
+  decodeChunks: asBody((content) => Array.fromAsync(decodeChunks(content, null, new Map()))),
+  readXml: asBody((content) => readXml({ open: () => ({ content }) } as never, 'Delete', 2 ** 22)),
   readContent: contentOf,
   decodeJoinToken: asText(decodeJoinToken),
   parseNetworkKey: asText(parseNetworkKey),
