@@ -81,7 +81,11 @@ function openCache(path: string, isSecondTry = false): DatabaseSync {
 function createBlockIndex(db: DatabaseSync, { files, paths }: Generation): BlockIndex {
   const insertPack = db.prepare('INSERT OR IGNORE INTO packs (id, facts) VALUES (?, ?)');
   const selectPack = db.prepare('SELECT number FROM packs WHERE id = ?');
-  const insertBlock = db.prepare('INSERT OR IGNORE INTO blocks VALUES (?, ?, ?, ?, ?)');
+  // A pack may have a node twice: as partial, and later as whole.
+  const insertBlock = db.prepare(
+    `INSERT INTO blocks VALUES (?, ?, ?, ?, ?)
+     ON CONFLICT DO UPDATE SET kind = min(kind, excluded.kind)`,
+  );
   const selectBlock = db.prepare('SELECT pack, offset, length, kind FROM blocks WHERE key = ?');
   const inTransaction = transactionsOf(db);
   const ids = new Map<number, PackId>();

@@ -55,6 +55,12 @@ interface Pin {
   misses: number;
 }
 
+/**
+ * Why a DAG is incomplete. `missing`: the agent was asked for one of its blocks in vain. `unread`:
+ * some were only given up with a broken pin, so another pin may still have them all.
+ */
+type Lack = 'missing' | 'unread';
+
 /** A block that the target lacks, until it is written or given up. */
 interface Node {
   readonly key: WalkKey;
@@ -67,13 +73,13 @@ interface Node {
   below: Map<string, WholePlace> | null;
   /** The children that are not done. */
   waitingFor: number;
-  isPartial: boolean;
+  lack: Lack | null;
   bytes: Uint8Array | null;
 }
 
-function noteChild(parent: Node, place: WholePlace | null): void {
-  if (place === null) parent.isPartial = true;
-  else parent.below?.set(`${place.kind}${place.pack}`, place);
+function noteChild(parent: Node, child: WholePlace | Lack): void {
+  if (typeof child !== 'string') parent.below?.set(`${child.kind}${child.pack}`, child);
+  else if (parent.lack !== 'missing') parent.lack = child;
 }
 
 /** null for a block that does not fit its codec. No node can have a whole copy of its pin. */
@@ -95,22 +101,24 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
   const stack: Node[] = [];
   const incomplete = new Set<WalkKey>();
   const missing: CidText[] = [];
+  /** The pins that have waited for unread nodes. Each is walked again, with its own misses. */
+  const again: Root[] = [];
   const pace = createPace();
   let waitingBytes = 0;
 
-  /** Returns where the DAG is, null if it is incomplete, or `open` if the parent has to wait. */
+  /** Returns where the DAG is, or `open` if the parent has to wait. */
   function visit(
     key: WalkKey,
     claimedBytes: number | null,
     parent: Node | null,
     pin: Pin,
-  ): WholePlace | null | 'open' {
+  ): WholePlace | 'missing' | 'open' {
     const known = open.get(key);
     const place = known ? null : writer.wholeAt(key);
     if (known || place || incomplete.has(key)) {
       onProgress(claimedBytes ?? 0);
       known?.parents.push(parent);
-      return known ? 'open' : place;
+      return known ? 'open' : (place ?? 'missing');
     }
     const node = {
       key,
@@ -119,7 +127,7 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
       parents: [parent],
       below: null,
       waitingFor: 0,
-      isPartial: false,
+      lack: null,
       bytes: null,
     };
     open.set(key, node);
@@ -127,8 +135,9 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
     return 'open';
   }
 
-  async function write(node: Node, bytes: Uint8Array): Promise<WholePlace | null> {
-    const { key, isPartial, below } = node;
+  async function write(node: Node, bytes: Uint8Array): Promise<WholePlace | Lack> {
+    const { key, lack, below } = node;
+    const isPartial = lack !== null;
     const kind = blockKinds[isPartial ? 'partial' : below === null ? 'leaf' : 'whole'];
     const place = await writer.add({
       key,
@@ -136,19 +145,21 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
       kind,
       below: isPartial ? [] : (below?.values() ?? []),
     });
-    return isPartial ? null : place;
+    return lack ?? place;
   }
 
-  /** Writes the node, or gives it up without bytes. So it does with parents that are then done. */
-  async function finish(first: Node, firstBytes: Uint8Array | null): Promise<void> {
-    const done: [Node, Uint8Array | null][] = [[first, firstBytes]];
+  /** Writes the node, or gives it up. It writes the parents that are then done too. */
+  async function finish(first: Node, answer: Uint8Array | Lack): Promise<void> {
+    const done: [Node, Uint8Array | Lack][] = [[first, answer]];
     for (const [node, bytes] of done) {
-      const place = bytes && (await write(node, bytes));
+      const place = typeof bytes === 'string' ? bytes : await write(node, bytes);
       open.delete(node.key);
-      if (place === null) incomplete.add(node.key);
+      if (place === 'missing') incomplete.add(node.key);
       for (const parent of node.parents) {
         if (parent === null) {
-          if (place === null) missing.push(cidText(cidOfWalkKey(node.key)));
+          const cid = cidText(cidOfWalkKey(node.key));
+          if (place === 'missing') missing.push(cid);
+          if (place === 'unread') again.push({ cid, bytes: node.claimedBytes });
           continue;
         }
         noteChild(parent, place);
@@ -165,7 +176,7 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
     if (node.below !== null) return finish(node, bytes);
     onProgress(bytes.length);
     const links = linksIn(node, bytes);
-    if (links === null) return finish(node, null);
+    if (links === null) return finish(node, 'missing');
     if (links.length > 0) node.below = new Map();
     for (const link of links.reverse()) {
       const child = visit(keyOfLink(link), link.bytes, node, node.pin);
@@ -183,11 +194,11 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
   async function nextNode(): Promise<Node | undefined> {
     while (stack.length === 0) {
       await pace();
-      const { done, value: root } = await rootsLeft.next();
-      if (done) break;
+      const root: Root | undefined = again.pop() ?? (await rootsLeft.next()).value;
+      if (root === undefined) break;
       const cid = wantedCid(root.cid);
       const found = cid && visit(walkKey(cid), root.bytes, null, { cid: root.cid, misses: 0 });
-      if (found === null) missing.push(root.cid);
+      if (found === 'missing') missing.push(root.cid);
     }
     return stack.pop();
   }
@@ -197,7 +208,7 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
     for (let bytes = 0; batch.length < batchLimits.blocks && bytes < batchLimits.bytes; ) {
       const node = await nextNode();
       if (node === undefined) break;
-      if (node.pin.misses >= missesMax) await finish(node, null);
+      if (node.pin.misses >= missesMax) await finish(node, node.lack ?? 'unread');
       else {
         batch.push(node);
         bytes += node.claimedBytes ?? unknownBytes;
@@ -253,7 +264,7 @@ export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Prom
     for (let batch = await nextBatch(); batch.length > 0; batch = await nextBatch())
       for await (const [node, bytes] of repeating(batch)) {
         if (bytes === null) node.pin.misses += 1;
-        await (bytes === null ? finish(node, null) : take(node, bytes));
+        await (bytes === null ? finish(node, 'missing') : take(node, bytes));
       }
   } finally {
     await rootsLeft.return?.();
