@@ -1,6 +1,7 @@
 /**
  * Gathers blocks into packs, and writes each pack and then its index. One pack fills while two are
- * sent, and their buffers are used again. A pack is a CARv1 in an age file.
+ * sent, and their buffers are used again. A pack is a CARv1 in an age file. Its nodes follow all of
+ * its leaves, so that a restore can follow the links without reading the leaves.
  */
 import { CID } from 'multiformats/cid';
 import { carHeader, sectionHead } from '../../content/formats/car-file.ts';
@@ -50,7 +51,21 @@ interface OpenPack {
   readonly entries: IndexEntry[];
   readonly leavesIn: Set<PackId>;
   readonly nodesIn: Set<PackId>;
+  /** They wait for the end of the pack. */
+  readonly nodes: Block[];
+  writtenBytes: number;
+  /** With the nodes. */
   plainBytes: number;
+}
+
+type Block = Omit<NewBlock, 'below'>;
+
+function write(pack: OpenPack, { key, bytes, kind }: Block): void {
+  const head = sectionHead(blobOf(key), bytes.length);
+  pack.encryptor.write(head);
+  pack.encryptor.write(bytes);
+  pack.entries.push({ key, offset: pack.writtenBytes + head.length, length: bytes.length, kind });
+  pack.writtenBytes += head.length + bytes.length;
 }
 
 export function createPackWriter(
@@ -82,11 +97,15 @@ export function createPackWriter(
       entries: [],
       leavesIn: new Set(),
       nodesIn: new Set(),
+      nodes: [],
+      writtenBytes: packHeader.length,
       plainBytes: packHeader.length,
     };
   }
 
-  async function send({ id, buffer, entries, ...pack }: OpenPack): Promise<void> {
+  async function send(pack: OpenPack): Promise<void> {
+    const { id, buffer, entries } = pack;
+    for (const node of pack.nodes.splice(0)) write(pack, node);
     pack.encryptor.end();
     const bytes = pack.sealedBytes();
     await repository.target.put(paths.pack(id), () => [buffer.subarray(0, bytes)]);
@@ -115,17 +134,16 @@ export function createPackWriter(
   async function add({ key, bytes, kind, below }: NewBlock): Promise<WholePlace> {
     open ??= await begin();
     const pack = open;
-    const head = sectionHead(blobOf(key), bytes.length);
-    pack.encryptor.write(head);
-    pack.encryptor.write(bytes);
-    pack.entries.push({ key, offset: pack.plainBytes + head.length, length: bytes.length, kind });
-    pack.plainBytes += head.length + bytes.length;
+    if (kind === blockKinds.leaf) write(pack, { key, bytes, kind });
+    // A view would keep the whole buffer of the response.
+    else pack.nodes.push({ key, bytes: new Uint8Array(bytes), kind });
+    pack.plainBytes += sectionHead(blobOf(key), bytes.length).length + bytes.length;
     for (const child of below)
       if (child.pack !== pack.id)
         (child.kind === blockKinds.leaf ? pack.leavesIn : pack.nodesIn).add(child.pack);
     const place = { pack: pack.id, kind };
     if (kind !== blockKinds.partial) unsent.set(key, place);
-    if (pack.plainBytes >= packBytes || pack.entries.length >= packBlocksMax)
+    if (pack.plainBytes >= packBytes || pack.entries.length + pack.nodes.length >= packBlocksMax)
       await close(sendingMax);
     return place;
   }
