@@ -1,7 +1,7 @@
 /** A target in a folder. A file is written under a temporary name, synced, and then renamed. */
 import { randomBytes } from 'node:crypto';
 import { createReadStream, existsSync, statSync } from 'node:fs';
-import { mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { lchown, mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError, isDiskFull, systemCode } from '../../../base/error.ts';
 import { systemReason } from '../../../base/system-reason.ts';
@@ -38,6 +38,16 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
     }
   }
 
+  /** A nightly job may run as another user, who must still be able to use what root adds. */
+  async function handOver(path: string): Promise<void> {
+    const { uid, gid } = statSync(root);
+    if (process.geteuid?.() !== 0 || uid === 0) return;
+    await lchown(path, uid, gid).catch((cause: unknown) => {
+      // Some file systems have no owners, and an NFS server may refuse root.
+      if (!['EPERM', 'ENOTSUP', 'EINVAL'].includes(systemCode(cause))) throw cause;
+    });
+  }
+
   /** Makes no folder above the target: a missing one is probably a disk that is not mounted. */
   async function makeFolder(folder: string): Promise<void> {
     if (existsSync(folder)) return;
@@ -48,6 +58,7 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
         `the target ${root}: ${dirname(root)} is not there; mount its disk, or create it`,
       );
     await mkdir(folder, { recursive: true, mode: 0o700 });
+    await handOver(folder);
     await syncPath(dirname(folder));
   }
 
@@ -71,6 +82,7 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
       try {
         await makeFolder(dirname(file));
         await writeFile(draft, throttle(open()), { mode: 0o600, flag: 'wx', flush: true });
+        await handOver(draft);
         await rename(draft, file);
         await syncPath(dirname(file));
       } catch (cause) {
