@@ -4,8 +4,10 @@
  * they must not run on the thread that carries heartbeats.
  */
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { copyFile, mkdir, open, rename, rm, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { copyFile, mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+
+const syncsAtOnce = 16;
 
 const draftOf = (path: string): string => `${path}.tmp`;
 
@@ -17,6 +19,20 @@ export async function syncPath(path: string): Promise<void> {
   } finally {
     await file.close();
   }
+}
+
+/** Fsyncs a folder and everything below it. Syncs that overlap share the commits of the journal. */
+export async function syncTree(folder: string): Promise<void> {
+  async function* pathsIn(parent: string): AsyncGenerator<string> {
+    for (const entry of await readdir(parent, { withFileTypes: true }))
+      yield* entry.isDirectory() ? pathsIn(join(parent, entry.name)) : [join(parent, entry.name)];
+    yield parent;
+  }
+  const paths = pathsIn(folder);
+  const lanes = Array.from({ length: syncsAtOnce }, async () => {
+    for await (const path of paths) await syncPath(path);
+  });
+  await Promise.all(lanes);
 }
 
 export function syncPathSync(path: string): void {

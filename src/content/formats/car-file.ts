@@ -117,6 +117,16 @@ export interface CarStats {
 
 export type KeepBlock = (key: BlockKey, bytes: Uint8Array, cid: CID) => Promise<void>;
 
+export interface Block {
+  readonly cid: CID;
+  readonly bytes: Uint8Array;
+}
+
+/** The bytes of a CAR, or what a CAR would hold. Both are checked alike. */
+export type CarInput =
+  | AsyncIterable<Uint8Array>
+  | { readonly roots: readonly CID[]; readonly blocks: AsyncIterable<Block> };
+
 interface CarRules {
   /** Limit on the header and on each block, checked before they are buffered. */
   readonly sectionBytesMax: number;
@@ -154,13 +164,16 @@ export function createCarScan(keep: KeepBlock, rules: CarRules) {
     await keep(key, data, cid);
   }
 
-  async function read(source: AsyncIterable<Uint8Array>, refuse: Refuse): Promise<void> {
+  async function read(source: CarInput, refuse: Refuse): Promise<void> {
     const tooLarge = (length: number): AgentError =>
       refuse(
         `it is no CAR file, or has a block over ${sectionBytesMax} bytes: one claims ${length}`,
       );
     try {
-      for await (const section of carSections(source, sectionBytesMax, tooLarge))
+      if ('blocks' in source) source.roots.forEach(rules.onRoot);
+      const sections =
+        'blocks' in source ? source.blocks : carSections(source, sectionBytesMax, tooLarge);
+      for await (const section of sections)
         if ('roots' in section) section.roots.forEach(rules.onRoot);
         else await take(section.cid, section.bytes, refuse);
     } catch (thrown) {
@@ -216,10 +229,7 @@ export async function missingBelow(
 }
 
 /** Reads the CAR of a backup, whose DAGs may be incomplete. Throws `damaged` for a wrong block. */
-export async function readCar(
-  source: AsyncIterable<Uint8Array>,
-  keep: KeepBlock,
-): Promise<CarStats> {
+export async function readCar(source: CarInput, keep: KeepBlock): Promise<CarStats> {
   const links = new Map<WalkKey, WalkKey[]>();
   const roots: CID[] = [];
   const scan = createCarScan(keep, {

@@ -7,7 +7,8 @@
 import { mkdirSync } from 'node:fs';
 import { present } from '../../base/assert.ts';
 import { freeBytesOfSync } from '../../system/disk-space.ts';
-import { type CarStats, readCar } from '../formats/car-file.ts';
+import { syncTree } from '../../system/durable-file.ts';
+import { type CarInput, type CarStats, readCar } from '../formats/car-file.ts';
 import { type BlockKey, parseCid } from '../formats/cid-text.ts';
 import { createBlockLinks } from '../stores/block-links.ts';
 import { createBlockStore } from '../stores/block-store.ts';
@@ -88,13 +89,11 @@ export function openStorage(
   return { db, files, store, links, table, generation, monoMs, local, damage, places, writes };
 }
 
-/** Puts a CAR into the engine's folder `dir`, whose agent must not run, and pins its roots. */
-export async function importBlocks(
-  dir: string,
-  source: AsyncIterable<Uint8Array>,
+async function importInto(
+  { db, store, links, table }: ReturnType<typeof openStorage>,
+  source: CarInput,
   nowMs: number,
 ): Promise<CarStats> {
-  const { db, store, links, table } = openStorage({}, { dir });
   try {
     const gcLease = -1;
     // The folder may have blocks already. They count only if they are intact.
@@ -114,4 +113,21 @@ export async function importBlocks(
     await store.settle(0);
     db.close();
   }
+}
+
+/**
+ * Puts a CAR into the engine's folder `dir`, whose agent must not run, and pins its roots. A draft
+ * is a folder that nothing uses unless this resolves, so its files are synced only at the end.
+ */
+export async function importBlocks(
+  dir: string,
+  source: CarInput,
+  nowMs: number,
+  { isDraft = false } = {},
+): Promise<CarStats> {
+  const storage = openStorage({}, { dir });
+  if (isDraft) storage.local?.stopSyncing();
+  const stats = await importInto(storage, source, nowMs);
+  if (isDraft) await syncTree(dir);
+  return stats;
 }

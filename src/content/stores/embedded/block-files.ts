@@ -117,11 +117,20 @@ export const blockFoldersOf = (dir: string): { blocks: string; temporary: string
 export const blockFileOf = (dir: string, key: BlockKey): string =>
   join(dir, 'blocks', key.slice(-2), `${key}${extension}`);
 
-export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: string }): BlockFiles {
+export interface OwnBlockFiles extends BlockFiles {
+  /** No later write is synced. It is for a folder that its maker syncs whole before it is used. */
+  stopSyncing(): void;
+}
+
+export function createBlockFiles(
+  deps: { lanes: Semaphore },
+  options: { dir: string },
+): OwnBlockFiles {
   const { blocks: folder, temporary } = blockFoldersOf(options.dir);
   const unsynced = new Set<string>();
   const writeDirect = createDirectWrites();
   let serial = 0;
+  let isSyncing = true;
   rmSync(join(options.dir, 'tmp'), { recursive: true, force: true }); // of releases before 0.5
   rmSync(temporary, { recursive: true, force: true });
   mkdirSync(temporary, { recursive: true, mode: 0o700 });
@@ -136,7 +145,7 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
       const from = join(temporary, String(serial));
       const fd = (await writeDirect(from, bytes)) ?? writeTemporary(from, bytes);
       try {
-        await fdatasync(fd);
+        if (isSyncing) await fdatasync(fd);
       } catch (thrown) {
         rmSync(from, { force: true });
         throw thrown;
@@ -190,7 +199,7 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
   }
 
   async function sync(): Promise<void> {
-    const paths = [...unsynced];
+    const paths = isSyncing ? [...unsynced] : [];
     unsynced.clear();
     try {
       await Promise.all(paths.map((path) => deps.lanes.run(() => syncFolder(path))));
@@ -209,5 +218,9 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
     }
   }
 
-  return { write, read, remove, found, sync, keys };
+  function stopSyncing(): void {
+    isSyncing = false;
+  }
+
+  return { write, read, remove, found, sync, keys, stopSyncing };
 }

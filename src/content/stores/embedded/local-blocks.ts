@@ -9,14 +9,19 @@ import { isExhaustion } from '../../../base/error.ts';
 import type { Allocate } from '../../../system/lent-buffers.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
-import { type BlockFiles, blockFileOf, blockFoldersOf, createBlockFiles } from './block-files.ts';
+import {
+  blockFileOf,
+  blockFoldersOf,
+  createBlockFiles,
+  type OwnBlockFiles,
+} from './block-files.ts';
 import { type BlockRows, rowBytesMax, rowFileOf } from './block-rows.ts';
 
 /** Half of libuv's threads (cli/main.ts), so that the consensus log never waits for one. */
 const diskLanesMax = Math.ceil(Math.min(16, Number(process.env.UV_THREADPOOL_SIZE) || 4) / 2);
 const samples = 16;
 
-export interface LocalBlocks extends BlockFiles {
+export interface LocalBlocks extends OwnBlockFiles {
   readonly readRows: BlockRows['readMany'];
   sizeOf(key: BlockKey): number | null;
   placeOf(key: BlockKey, bytes: number | null): string;
@@ -103,6 +108,7 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
       const results = await Promise.allSettled([rows.sync(), files.sync()]);
       for (const result of results) if (result.status === 'rejected') throw result.reason;
     },
+    stopSyncing: files.stopSyncing,
     keys,
     placeOf,
     check: rows.check,
