@@ -36,6 +36,8 @@ function succeeds([file = '', ...args]: readonly string[]): boolean {
 
 const known = {
   '/proc': () => existsSync('/proc/self/stat'),
+  "root's rights": () => process.geteuid?.() === 0,
+  'GNU sed': () => succeeds(['sed', '--version']),
   prlimit: () => succeeds(['prlimit', '--version']),
   '/dev/full': () => existsSync('/dev/full'),
   'the address ::1': () =>

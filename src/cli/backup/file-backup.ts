@@ -37,14 +37,34 @@ function missingText({ pinsMissing }: BackupInfo): string {
   return `NOT in it: the blocks of ${plural(count, 'pin')}: ${first.join(', ')}${more}\n`;
 }
 
-export const keysOf = (names: readonly string[]): string =>
-  `the IPNS ${names.length === 1 ? 'key' : 'keys'} of ${listOf(names.map((name) => `@${name}`))}`;
+/** Empty if there are none. */
+export function keysOf(names: readonly string[], withSeed: boolean): string {
+  const ofNames = listOf(names.map((name) => `@${name}`));
+  const parts = [
+    names.length > 0 && `the IPNS ${names.length === 1 ? 'key' : 'keys'} of ${ofNames}`,
+    withSeed && 'the seed of the S3 keys',
+  ];
+  return parts.filter(Boolean).join(', and ');
+}
 
-function keysText({ ipnsKeys: { included, leftOut } }: BackupInfo): string {
+type Keys = Pick<BackupInfo, 'ipnsKeys' | 's3Keys'>;
+
+const keysThatAre = (state: 'included' | 'leftOut', { ipnsKeys, s3Keys }: Keys): string =>
+  keysOf(ipnsKeys[state], s3Keys === state);
+
+/** The keys that the earlier backup has sealed and the later one leaves out. */
+const keysOnlyIn = (earlier: Keys, later: Keys): string =>
+  keysOf(
+    later.ipnsKeys.leftOut.filter((name) => earlier.ipnsKeys.included.includes(name)),
+    later.s3Keys === 'leftOut' && earlier.s3Keys === 'included',
+  );
+
+function keysText(keys: Keys): string {
+  const included = keysThatAre('included', keys);
+  const leftOut = keysThatAre('leftOut', keys);
   const advice = 'On a master, backup with --key-file or --ask-passphrase includes the keys';
   return (
-    (included.length === 0 ? '' : `sealed in it: ${keysOf(included)}\n`) +
-    (leftOut.length === 0 ? '' : `NOT in it: ${keysOf(leftOut)}. ${advice}\n`)
+    (included && `sealed in it: ${included}\n`) + (leftOut && `NOT in it: ${leftOut}. ${advice}\n`)
   );
 }
 
@@ -87,12 +107,12 @@ function targetOf(file: string): string {
 
 /** What the backup lacks that an earlier one may have, or null. */
 function lackOf(facts: BackupInfo, wantsKeys: boolean): string | null {
-  const { pinsMissing, linearizable, ipnsKeys } = facts;
+  const { pinsMissing, linearizable } = facts;
   const { count } = pinsMissing ?? { count: 0 };
   if (count > 0) return `no member had all blocks of ${plural(count, 'pin')}; the rest is in it`;
   if (!linearizable) return 'no leader could be asked: it may lack what was written last';
-  if (!wantsKeys || ipnsKeys.leftOut.length === 0) return null;
-  return `the agent could not give ${keysOf(ipnsKeys.leftOut)}; the rest is in it`;
+  const leftOut = keysThatAre('leftOut', facts);
+  return wantsKeys && leftOut ? `the agent could not give ${leftOut}; the rest is in it` : null;
 }
 
 /** Whether the earlier backup has what this one lacks. */
@@ -104,26 +124,25 @@ async function hasMore(earlier: string, { facts, missing }: ReadBackup): Promise
   const { epoch, index } = before.facts;
   const isContained = epoch === facts.epoch && index <= facts.index;
   if (!facts.linearizable && !isContained) return true;
-  if (before.facts.ipnsKeys.included.some((name) => facts.ipnsKeys.leftOut.includes(name)))
-    return true;
+  if (keysOnlyIn(before.facts, facts) !== '') return true;
   const whole = new Set(before.whole);
   return missing === null ? whole.size > 0 : missing.some((cid) => whole.has(cid));
 }
 
-/** Says which keys the earlier backup has sealed and this one leaves out, or returns null. */
-async function keysLost(earlier: string, { ipnsKeys }: BackupInfo): Promise<string | null> {
-  if (ipnsKeys.leftOut.length === 0 || !existsSync(earlier)) return null;
+/** Says which keys only the earlier backup has, or returns null. */
+async function keysLost(earlier: string, facts: BackupInfo): Promise<string | null> {
+  if (keysThatAre('leftOut', facts) === '' || !existsSync(earlier)) return null;
   const { readBackup } = await loadRestore();
   const before = await readBackup(earlier).catch(() => null);
-  const lost = ipnsKeys.leftOut.filter((name) => before?.facts.ipnsKeys.included.includes(name));
-  return lost.length === 0 ? null : `it lacks ${keysOf(lost)}; give --key-file or --ask-passphrase`;
+  const lost = before && keysOnlyIn(before.facts, facts);
+  return lost ? `it lacks ${lost}; give --key-file or --ask-passphrase` : null;
 }
 
-/** Reports missing IPNS keys only if a passphrase was given, which shows that they are expected. */
-const keysAbsent = ({ ipnsKeys }: BackupInfo, passphrase?: Uint8Array): string | null =>
-  passphrase === undefined || ipnsKeys.leftOut.length === 0
-    ? null
-    : `the backup does not have ${keysOf(ipnsKeys.leftOut)}`;
+/** Reports missing keys only if a passphrase was given, which shows that they are expected. */
+function keysAbsent(keys: Keys, passphrase?: Uint8Array): string | null {
+  const leftOut = keysThatAre('leftOut', keys);
+  return passphrase && leftOut ? `the backup does not have ${leftOut}` : null;
+}
 
 /** The keys that the agent can give. A backup without some is better than none in an outage. */
 async function secretsOf(client: Client): Promise<Secrets> {
@@ -188,7 +207,7 @@ export async function verify(file: string, options: Options, io: Io) {
   const passphrase = await passphraseOf(options, io, { isNew: false });
   const { verifyBackup } = await loadRestore();
   const facts = await verifyBackup(resolve(file), passphrase);
-  const opens = passphrase && facts.ipnsKeys.included.length > 0 ? 'the keys open\n' : '';
+  const opens = passphrase && keysThatAre('included', facts) ? 'the keys open\n' : '';
   const text = `${file} is whole\n${backupText(facts)}${keysText(facts)}${opens}`;
   return { value: { file, ...facts }, text, lacks: keysAbsent(facts, passphrase) };
 }
@@ -202,14 +221,25 @@ function keptText({ count, until }: Restored['pinsKept']): string {
 }
 
 function restoredKeysText({ ipnsKeys, ipnsKeysRestored: { included, leftOut } }: Restored): string {
-  const restored = included.length === 0 ? '' : `restored: ${keysOf(included)}\n`;
+  const restored = included.length === 0 ? '' : `restored: ${keysOf(included, false)}\n`;
   if (leftOut.length === 0) return restored;
   const isSealed = ipnsKeys.included.length > included.length;
   const remedy = isSealed
     ? 'The backup has sealed keys: restore into an empty folder with --key-file or --ask-passphrase'
     : "It is not in the backup; 'name import' gives back a key from 'name export'";
-  const loss = `NOT restored: ${keysOf(leftOut)}, so no new IPNS records are signed`;
+  const loss = `NOT restored: ${keysOf(leftOut, false)}, so no new IPNS records are signed`;
   return `${restored}${loss}. ${remedy}\n`;
+}
+
+function restoredSeedText({ s3Keys, s3KeysRestored }: Restored): string {
+  if (s3KeysRestored === 'none') return '';
+  if (s3KeysRestored === 'included') return `restored: ${keysOf([], true)}\n`;
+  const remedy =
+    s3Keys === 'included'
+      ? 'Restore into an empty folder with --key-file or --ask-passphrase, or make'
+      : 'Make';
+  const loss = `NOT restored: ${keysOf([], true)}, so no S3 key works`;
+  return `${loss}. ${remedy} new ones with 'api-token create --s3'\n`;
 }
 
 function publicAgainText({ names, pins }: Restored['public']): string {
@@ -236,7 +266,7 @@ function rulesText({ pins, nodes }: Restored['absentInRules']): string {
 export async function restore(
   file: string,
   options: Options,
-  { passphrase, otherBlocks }: Pick<RestoreOptions, 'passphrase' | 'otherBlocks'>,
+  sources: Pick<RestoreOptions, 'passphrase' | 'otherBlocks' | 'otherSecrets'>,
 ) {
   const { restoreBackup } = await loadRestore();
   const made = await restoreBackup({
@@ -244,8 +274,7 @@ export async function restore(
     data: String(options.data),
     name: typeof options.name === 'string' ? options.name : null,
     withBlocks: options.blocks !== false,
-    passphrase,
-    otherBlocks,
+    ...sources,
     wallMs: Date.now(),
   });
   const text =
@@ -253,10 +282,12 @@ export async function restore(
     `${backupText(made)}\nnew cluster ${made.newClusterId}, epoch 1 (${made.newEpoch})\n` +
     keptText(made.pinsKept) +
     restoredKeysText(made) +
+    restoredSeedText(made) +
     publicAgainText(made.public) +
     rulesText(made.absentInRules) +
     `start it: ${programText()} agent --role master --node-id ${made.name} --data ${made.data}\n` +
     'The others join it anew, with their blocks after `repair --as-new-node --force` on each; ' +
     'the old cluster is untouched and knows nothing of it.\n';
-  return { value: made, text, lacks: keysAbsent(made, passphrase) };
+  const keys = { ipnsKeys: made.ipnsKeysRestored, s3Keys: made.s3KeysRestored };
+  return { value: made, text, lacks: keysAbsent(keys, sources.passphrase) };
 }

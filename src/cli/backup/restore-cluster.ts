@@ -5,21 +5,24 @@
 import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
 import { plural, sizeOf } from '../../base/words.ts';
+import type { CarInput } from '../../content/formats/car-file.ts';
 import { wantedCid } from '../../content/formats/cid-text.ts';
+import { findSecrets } from '../../operations/backups/snapshot-keys.ts';
 import { fetchCatalog, readList, type Snapshot } from '../../operations/backups/snapshots.ts';
 import { type StoredDags, withStoredDags } from '../../operations/backups/stored-dags.ts';
+import type { NeededSecret } from '../../operations/recovery/name-keys.ts';
 import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
 import { createProgress, type Progress } from '../progress.ts';
 import { type Options, restore } from './file-backup.ts';
 import {
+  lackOf,
   snapshotOfCluster,
   snapshotText,
   type Unlocked,
   withRepository,
 } from './target-options.ts';
-import { lackOf } from './to-target.ts';
 
 /** The tables of the store, and the reserve that an agent leaves free. */
 const neededFor = (bytes: number): number => 1.05 * bytes + 512 * 1024 * 1024;
@@ -57,11 +60,9 @@ export function restoreCluster(options: Options, io: Io): Promise<Outcome> {
     let progress: Progress | undefined;
     let shortage: string | null = null;
 
-    async function blocksFrom(
-      dags: StoredDags,
-      freeBytes: number,
-    ): Promise<AsyncIterable<Uint8Array> | null> {
-      const { bytes, car } = await dags.select(await rootsOf(unlocked, snapshot));
+    async function blocksFrom(dags: StoredDags, freeBytes: number): Promise<CarInput | null> {
+      const roots = await rootsOf(unlocked, snapshot);
+      const { bytes, blocks } = await dags.select(roots);
       if (neededFor(bytes) > freeBytes) {
         shortage =
           `the content has ${sizeOf(bytes)}, ` +
@@ -69,14 +70,16 @@ export function restoreCluster(options: Options, io: Io): Promise<Outcome> {
         return null;
       }
       progress = createProgress(io, id, bytes);
-      return car(progress.add);
+      return { roots, blocks: blocks(progress.add) };
     }
+
+    const otherSecrets = (lacking: readonly NeededSecret[]) =>
+      findSecrets(repository, snapshot, lacking, { folder: workspace.folder, passphrase });
 
     async function make(dags: StoredDags | null): Promise<Outcome> {
       const otherBlocks = dags ? (freeBytes: number) => blocksFrom(dags, freeBytes) : undefined;
-      const made = await restore(file, options, { passphrase, otherBlocks }).finally(() =>
-        progress?.end(),
-      );
+      const sources = { passphrase, otherBlocks, otherSecrets };
+      const made = await restore(file, options, sources).finally(() => progress?.end());
       const { blocks, pinsMissing } = made.value;
       const problems = dags?.problems() ?? [];
       const next =

@@ -3,28 +3,21 @@
  * cluster. A name gets a new version, and an existing pin stays as it is.
  */
 import type { CID } from 'multiformats/cid';
-import { AgentError, errorText } from '../../base/error.ts';
+import { AgentError } from '../../base/error.ts';
 import type { Client } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { resolvePath } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
-import { secretsOf } from '../../operations/backups/snapshot-keys.ts';
-import {
-  type Listed,
-  type ListedName,
-  readList,
-  type Snapshot,
-} from '../../operations/backups/snapshots.ts';
+import { type Listed, readList, type Snapshot } from '../../operations/backups/snapshots.ts';
 import { type StoredDags, withStoredDags } from '../../operations/backups/stored-dags.ts';
-import { temporaryName } from '../../wire/reserved-keys.ts';
-import { nullIfMissing } from '../client/failure.ts';
 import { type Outcome, withClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import type { Options } from './file-backup.ts';
+import { type Found, type Restored, supply } from './found-content.ts';
+import { restoreName } from './restore-name.ts';
 import { candidatesOf, snapshotText, type Unlocked, withRepository } from './target-options.ts';
-import { type SendCar, uploadDags } from './upload-dags.ts';
 
 interface Wanted {
   readonly text: string;
@@ -32,22 +25,6 @@ interface Wanted {
   readonly type: Listed['type'];
   readonly id: string;
   readonly path: readonly string[];
-}
-
-/** What is wanted, in a snapshot that has it. */
-interface Found extends Unlocked {
-  readonly client: Client;
-  readonly snapshot: Snapshot;
-  readonly root: CID;
-  readonly upload: <T>(send: SendCar<T>) => Promise<T>;
-}
-
-interface Restored {
-  readonly cid: string;
-  /** Of the name. */
-  readonly version?: number;
-  readonly notes: readonly string[];
-  readonly lacks?: string;
 }
 
 function wantedOf(text: string): Wanted {
@@ -58,15 +35,6 @@ function wantedOf(text: string): Wanted {
     return { text, type: 'name', id: reference.name, path: namesIn(reference.path) };
   const { cid, names } = cidReferenceOf(text);
   return { text, type: 'pin', id: cid, path: namesIn(names.join('/')) };
-}
-
-/** Stores the content. Resolves with true if its only pin is one that lasts a day. */
-async function supply({ client, upload, root }: Found, on: readonly string[]): Promise<boolean> {
-  const { cids } = await upload((car) => client.supplyBackupContent({ ...car, on }));
-  if (cids.length > 0) return true;
-  // An interrupted restore leaves such a pin.
-  const { name, expiresAt } = await client.getPin({ cid: cidText(root) });
-  return name === temporaryName && expiresAt !== null;
 }
 
 async function restorePin(
@@ -87,73 +55,6 @@ async function restorePin(
   else await client.retryPins({ cid });
   const state = expires ? 'was pinned already, and still expires' : 'was pinned already';
   return { cid, notes: [isNew ? `is pinned as ${cid}` : `${state}; it has a copy now`] };
-}
-
-async function restorePath(found: Found, listed: ListedName, { path }: Wanted): Promise<Restored> {
-  const { client, root } = found;
-  const { name } = listed;
-  const isNew = await supply(found, listed.on);
-  const changes = [{ type: 'put', path: path.join('/'), source: root.toString() }] as const;
-  const { cid, version, moved } = await client.editNameFiles({
-    name,
-    confirmPublic: true,
-    body: { changes },
-  });
-  // The name has the blocks now. If this fails, the pin expires by itself.
-  if (isNew)
-    await Promise.allSettled([client.deletePin({ cid: cidText(root), confirmMany: true })]);
-  return { cid, version, notes: [moved ? `is in version ${version} of @${name}` : 'is unchanged'] };
-}
-
-/** A name takes a rule only from the pin that it is made for. */
-async function makeName(found: Found, { name, cid, keep, min, max, on }: ListedName) {
-  const { client, upload } = found;
-  if (on.length === 0)
-    return upload((car) =>
-      client.addNameContent({ name, ...car, keep, min, max, expectedVersion: 0 }),
-    );
-  const isNew = await supply(found, on);
-  if (isNew) await client.putPin({ cid, body: { name, min, max, expiresAt: null } });
-  const made = await client.putName({ name, expectedVersion: 0, body: { cid, keep } });
-  // This leaves the pin to the name.
-  if (isNew) await client.deletePin({ cid });
-  return made;
-}
-
-async function restoreKey(found: Found, { name, ipns }: ListedName): Promise<void> {
-  const { repository, snapshot, workspace, passphrase, client } = found;
-  const secrets = await secretsOf(repository, snapshot, { folder: workspace.folder, passphrase });
-  const secret = secrets.get(ipns ?? '');
-  if (secret === undefined) throw new AgentError('not-found', 'the snapshot does not have it');
-  await client.importNameKey({ name, body: { secret: Buffer.from(secret).toString('base64') } });
-}
-
-async function restoreName(found: Found, listed: ListedName): Promise<Restored> {
-  const { client, upload } = found;
-  const { name, cid, ipns } = listed;
-  const now = await client.getName({ name, consistency: 'linearizable' }).catch(nullIfMissing);
-  if (now !== null) {
-    const keep = now.keep < 2 && now.cid !== cid ? 2 : undefined;
-    const { version, moved } = await upload((car) => client.addNameContent({ name, ...car, keep }));
-    const back = `is version ${version}; 'bellwether name rollback ${name}' undoes that`;
-    const raised =
-      keep === undefined ? [] : ['now keeps 2 versions, so that the replaced one stays'];
-    return { cid, version, notes: [moved ? back : 'is unchanged', ...raised] };
-  }
-  const { version } = await makeName(found, listed);
-  const notes = [`is back, as version ${version}`];
-  if (listed.public)
-    notes.push(`was public, and is private until 'bellwether name set ${name} ${cid} --public'`);
-  if (ipns === null) return { cid, version, notes };
-  return restoreKey(found, listed).then(
-    () => ({ cid, version, notes: [...notes, `has the key of /ipns/${ipns} again`] }),
-    (thrown: unknown) => ({
-      cid,
-      version,
-      notes,
-      lacks: `the IPNS key of @${name} is not restored: ${errorText(thrown)}`,
-    }),
-  );
 }
 
 async function entryOf(
@@ -189,14 +90,11 @@ async function restoreOne(
       const top = parseCid(listed?.cid ?? wanted.id, 'cid');
       const root = listed !== undefined || dags.has(top) ? await rootIn(dags, top, wanted) : null;
       if (root === null) return null;
-      const upload: Found['upload'] = (send) =>
-        uploadDags(dags, { roots: [root.toV1()], shown: wanted.text }, io, send);
-      const found = { ...unlocked, client, snapshot, root, upload };
-      const restored = await (listed?.type !== 'name'
-        ? restorePin(found, listed, wanted)
-        : wanted.path.length === 0
-          ? restoreName(found, listed)
-          : restorePath(found, listed, wanted));
+      const shown = wanted.text;
+      const found = { ...unlocked, client, io, snapshot, dags, shown, root, folders: [] };
+      const restored = await (listed?.type === 'name'
+        ? restoreName(found, listed, { path: wanted.path, mayPublish: options.yes === true })
+        : restorePin(found, listed, wanted));
       return { only: wanted.text, snapshot, ...restored };
     });
 

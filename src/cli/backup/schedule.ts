@@ -113,7 +113,7 @@ export async function installSchedule(
         ['--limit-rate', options.limitRate && `${options.limitRate}B`],
         ...(only ?? []).map((name) => ['--only', `@${name}`]),
       ].filter(([, value]) => value !== undefined);
-      const command = [...program, 'backup', ...flags.flat().map(String)];
+      const command = [...program, 'backup', '--existing', ...flags.flat().map(String)];
       // This comes first, since it also shows that the token has the scope `admin`.
       await client.putBackupSchedule({ body: { only } });
       const where = await installJob(

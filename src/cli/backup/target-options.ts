@@ -1,9 +1,15 @@
 /** What the commands on a target share: its passphrase, and the choice of a snapshot. */
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import { isName } from '../../content/formats/name-reference.ts';
 import { openRepository, type Repository } from '../../operations/backups/repository.ts';
-import { type Snapshot, snapshotsIn } from '../../operations/backups/snapshots.ts';
+import {
+  isComplete,
+  type Manifest,
+  type Snapshot,
+  snapshotsIn,
+} from '../../operations/backups/snapshots.ts';
 import type { Target } from '../../operations/backups/targets/api.ts';
 import { openTarget } from '../../operations/backups/targets/open-target.ts';
 import { type Workspace, withWorkspace } from '../../operations/backups/workspace.ts';
@@ -11,7 +17,10 @@ import { cacheFolder, homeFolder } from '../../system/home.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf } from '../passphrase.ts';
-import type { Options } from './file-backup.ts';
+import { firstOf } from '../table.ts';
+import { keysOf, type Options } from './file-backup.ts';
+
+const shownMax = 10;
 
 export interface Opened {
   readonly target: Target;
@@ -87,18 +96,49 @@ export async function* candidatesOf(
   });
 }
 
-/** The newest snapshot of the whole cluster, or else the newest of some names. */
+/** Why a snapshot is incomplete, or null. */
+export function lackOf(manifest: Manifest): string | null {
+  const { pinsMissing, linearizable } = manifest;
+  const keys = keysOf(manifest.keysLeftOut, manifest.s3KeysLeftOut);
+  const lacks = [
+    pinsMissing.length > 0 &&
+      `no member had all blocks of ${plural(pinsMissing.length, 'pin')} ` +
+        `(${firstOf(pinsMissing, shownMax)})`,
+    keys && `the agent could not give ${keys}`,
+    !linearizable && 'no leader could be asked, so it may lack what was written last',
+  ];
+  return lacks.filter(Boolean).join('; ') || null;
+}
+
+/**
+ * The newest snapshot of the whole cluster, or else the newest of some names. If it is incomplete,
+ * the user is told of the last complete one.
+ */
 export async function snapshotOfCluster(
   repository: Repository,
   options: Options,
   io: Io,
 ): Promise<Snapshot> {
+  let newest: Snapshot | undefined;
   let limited: Snapshot | undefined;
   for await (const snapshot of candidatesOf(repository, options, io)) {
-    if (snapshot.manifest.only === null) return snapshot;
-    limited ??= snapshot;
+    const { manifest } = snapshot;
+    if (manifest.only !== null) {
+      limited ??= snapshot;
+      continue;
+    }
+    newest ??= snapshot;
+    if (!isComplete(manifest)) continue;
+    if (newest !== snapshot)
+      io.err(
+        `bellwether: the newest snapshot is incomplete: ${lackOf(newest.manifest)}. ` +
+          `To take the last complete one, of ${manifest.createdAt}, ` +
+          `give --snapshot ${manifest.id}\n`,
+      );
+    break;
   }
-  if (limited !== undefined) return limited;
+  const chosen = newest ?? limited;
+  if (chosen !== undefined) return chosen;
   throw new AgentError('damaged', `no snapshot in ${repository.target.shown} can be read`);
 }
 

@@ -3,29 +3,14 @@
 import { errorText } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
 import { type MadeSnapshot, makeSnapshot } from '../../operations/backups/make-snapshot.ts';
-import { claimRepository } from '../../operations/backups/repository.ts';
-import { isComplete, type Manifest } from '../../operations/backups/snapshots.ts';
+import { claimRepository, reopenRepository } from '../../operations/backups/repository.ts';
+import { isComplete } from '../../operations/backups/snapshots.ts';
 import { type Outcome, withClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgress, type Progress } from '../progress.ts';
-import { firstOf } from '../table.ts';
 import { withClusterSource } from './cluster-source.ts';
-import { keysOf, type Options } from './file-backup.ts';
-import { onlyNamesOf, withTarget } from './target-options.ts';
-
-const shownMax = 10;
-
-/** Why a snapshot is incomplete, or null. */
-export function lackOf({ pinsMissing, keysLeftOut, linearizable }: Manifest): string | null {
-  const lacks = [
-    pinsMissing.length > 0 &&
-      `no member had all blocks of ${plural(pinsMissing.length, 'pin')} ` +
-        `(${firstOf(pinsMissing, shownMax)})`,
-    keysLeftOut.length > 0 && `the agent could not give ${keysOf(keysLeftOut)}`,
-    !linearizable && 'no leader could be asked, so it may lack what was written last',
-  ];
-  return lacks.filter(Boolean).join('; ') || null;
-}
+import type { Options } from './file-backup.ts';
+import { lackOf, onlyNamesOf, withTarget } from './target-options.ts';
 
 function outcomeOf(
   target: string,
@@ -50,6 +35,7 @@ function outcomeOf(
       ...counts,
       pinsMissing,
       keysLeftOut,
+      s3KeysLeftOut: manifest.s3KeysLeftOut,
       problems,
     },
     text,
@@ -62,11 +48,12 @@ export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
   return withTarget(options, io, ({ target, passphrase, workspace }) =>
     withClient(options, io, async (client) => {
       const clusterId = (await client.getStatus()).cluster.id;
-      const repository = await claimRepository(target, { passphrase, clusterId });
+      const opener = options.existing ? reopenRepository : claimRepository;
+      const open = () => opener(target, { passphrase, clusterId });
       const begunMs = performance.now();
       let progress: Progress | undefined;
       const made = await withClusterSource(client, passphrase, (source) =>
-        makeSnapshot(repository, source, {
+        makeSnapshot(open, source, {
           only,
           isNewGeneration: options.newGeneration === true,
           workspace,

@@ -2,26 +2,50 @@
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
 import type { Upload } from '../../client/index.ts';
+import { type Block, carHeader, sectionHead } from '../../content/formats/car-file.ts';
 import type { StoredDags } from '../../operations/backups/stored-dags.ts';
 import type { Io } from '../io.ts';
 import { createProgress } from '../progress.ts';
 
+/** Small blocks are joined up to this size. */
+const partBytesMin = 256 * 1024;
+
 export interface Dags {
   readonly roots: readonly CID[];
+  /** New folders around the one root, from the inside out. The last is the root of the CAR. */
+  readonly folders?: readonly Block[];
   /** For the bar and for errors. */
   readonly shown: string;
 }
 
 export type SendCar<T> = (car: { readonly body: Upload; readonly bytes: number }) => Promise<T>;
 
+async function* partsOf(
+  blocks: AsyncIterable<Block> | Iterable<Block>,
+): AsyncGenerator<Uint8Array> {
+  let part: Uint8Array[] = [];
+  let partBytes = 0;
+  for await (const { cid, bytes } of blocks) {
+    part.push(sectionHead(cid.bytes, bytes.length), bytes);
+    partBytes += bytes.length;
+    if (partBytes < partBytesMin) continue;
+    yield* bytes.length < partBytesMin
+      ? [Buffer.concat(part)]
+      : [Buffer.concat(part.slice(0, -1)), bytes];
+    part = [];
+    partBytes = 0;
+  }
+  if (part.length > 0) yield Buffer.concat(part);
+}
+
 /** Throws `damaged` if the target lacks a block. The agent then keeps nothing of the CAR. */
 export async function uploadDags<T>(
   dags: StoredDags,
-  { roots, shown }: Dags,
+  { roots, folders = [], shown }: Dags,
   io: Io,
   send: SendCar<T>,
 ): Promise<T> {
-  const { bytes, car, isWhole } = await dags.select(roots);
+  const { bytes, blocks, isWhole } = await dags.select(roots);
   const loss = (): AgentError => {
     const why = dags.problems().join('; ') || 'some were missing when the snapshot was made';
     return new AgentError('damaged', `the backup lacks blocks of ${shown}: ${why}`);
@@ -32,7 +56,10 @@ export async function uploadDags<T>(
   let failure: unknown;
   async function* body(): AsyncGenerator<Uint8Array> {
     try {
-      yield* car(progress.add);
+      const top = folders.at(-1);
+      yield carHeader(top ? [top.cid] : roots);
+      yield* partsOf(blocks(progress.add));
+      yield* partsOf(folders);
     } catch (thrown) {
       if (thrown instanceof AgentError) failure = thrown;
       throw thrown;

@@ -18,11 +18,12 @@ const backupFlags = [
   'only',
   'limitRate',
   'newGeneration',
+  'existing',
   'withBlocks',
   'at',
   'remove',
 ];
-const restoreFlags = ['only', 'missing', 'snapshot', 'name', 'blocks'];
+const restoreFlags = ['only', 'missing', 'snapshot', 'name', 'blocks', 'yes'];
 
 const flagOf = (name: string): string =>
   name === 'blocks' ? '--no-blocks' : `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`;
@@ -46,7 +47,7 @@ async function runBackup(words: readonly string[], options: Options, io: Io): Pr
     takesOnly(`backup ${form}`, taken, backupFlags, options);
   const isWord = ['verify', 'ls', 'prune', 'schedule'].includes(first ?? '');
   if (first === undefined && options.to !== undefined) {
-    takes('--to', 'to', 'only', 'limitRate', 'newGeneration');
+    takes('--to', 'to', 'only', 'limitRate', 'newGeneration', 'existing');
     return (await import('../backup/to-target.ts')).backUpToTarget(options, io);
   }
   if (first === 'verify' && second !== undefined) {
@@ -84,13 +85,14 @@ async function runRestore(file: string | undefined, options: Options, io: Io): P
   if ((file === undefined) === (options.from === undefined))
     throw new ExitError('usage', 'restore takes either a backup FILE or --from TARGET');
   if (file === undefined && (options.only !== undefined || options.missing)) {
-    const flag = options.missing ? 'missing' : 'only';
-    takes(`--${flag}`, flag, 'snapshot');
+    if (options.missing) takes('--missing', 'missing', 'snapshot');
+    else takes('--only', 'only', 'snapshot', 'yes');
     const { restoreOnly } = await import('../backup/restore-only.ts');
     const { restoreMissing } = await import('../backup/restore-missing.ts');
     return (options.missing ? restoreMissing : restoreOnly)(options, io);
   }
-  if (file !== undefined) takes('FILE', 'name', 'blocks');
+  if (file === undefined) takes('--from', 'snapshot', 'name', 'blocks');
+  else takes('FILE', 'name', 'blocks');
   if (options.data === undefined)
     throw new ExitError(
       'usage',
@@ -118,6 +120,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       '--new-generation',
       'with --to: send everything again, so that `prune` can delete the older sets',
     )
+    .option('--existing', 'with --to: fail if the target is empty, as when its disk is not mounted')
     .option('--at <time>', 'for `schedule`: the local time of day (default: 02:20)')
     .option('--remove', 'for `schedule`: remove the timer, and end the alert backup-stale')
     .option(
@@ -142,6 +145,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       'bring @NAME, @NAME/path or a CID back into the running cluster; may be repeated',
       repeated,
     )
+    .option('--yes', 'with --only: confirm, although a name that was private is public now')
     .option('--missing', 'send the running cluster the content of all its pins that have no copy')
     .option('--name <name>', 'name of the first master (default: the node that made the backup)')
     .option('--no-blocks', 'skip the blocks, if other nodes have them or space is short')

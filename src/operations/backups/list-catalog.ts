@@ -10,12 +10,14 @@ import { openCatalog } from '../../catalog/catalog.ts';
 import { allNames, type NameRecord, policyOf } from '../../catalog/names.ts';
 import { copiesDefault } from '../../catalog/pin-request.ts';
 import { allPages, pageLimitMax } from '../../catalog/query.ts';
+import { indexList } from '../../catalog/query-index.ts';
 import { type PinRecord, pinsGet, pinsList } from '../../catalog/query-pins.ts';
 import { type BackupHeader, extractBackup } from '../../store/backup-file.ts';
 import { readSnapshot } from '../../store/snapshot-file.ts';
 import { openDatabase } from '../../system/sqlite.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { keyReportOf } from '../recovery/name-keys.ts';
+import { neededSeedOf, seedReportOf } from '../recovery/s3-keys.ts';
 import type { ListedName, ListedPin } from './snapshots.ts';
 
 interface PinFacts {
@@ -31,6 +33,7 @@ export interface ListFacts extends Readonly<PinFacts> {
   readonly header: BackupHeader;
   readonly names: number;
   readonly keysLeftOut: readonly string[];
+  readonly s3KeysLeftOut: boolean;
 }
 
 export interface ListOptions {
@@ -51,6 +54,8 @@ function listedName(db: DatabaseSync, record: NameRecord): ListedName {
     cid,
     versions: [...new Set(versions.map((one) => one.cid))],
     keep: settings.keep,
+    keepForMs: settings.keepForMs ?? null,
+    quotaBytes: settings.quotaBytes ?? null,
     public: settings.public,
     ipns: settings.ipns?.id ?? null,
     min,
@@ -105,9 +110,12 @@ export async function listCatalog(options: ListOptions): Promise<ListFacts> {
     db.exec('PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF');
     readSnapshot(catalogPath, (_, chunks) => openCatalog(db).restore(chunks));
     const names = namesIn(db, options.only);
-    const { leftOut } = keyReportOf(names, Object.keys(keys?.sealed ?? {}));
+    const sealed = Object.keys(keys?.sealed ?? {});
+    const { leftOut } = keyReportOf(names, sealed);
+    const neededSeed = await neededSeedOf(async (page) => indexList(db, page));
+    const s3KeysLeftOut = seedReportOf(neededSeed, sealed) === 'leftOut';
     const facts = await writeList(db, names, options);
-    return { header, names: names.length, ...facts, keysLeftOut: leftOut };
+    return { header, names: names.length, ...facts, keysLeftOut: leftOut, s3KeysLeftOut };
   } finally {
     db.close();
     await Promise.all([rm(path), rm(catalogPath)]);

@@ -20,8 +20,9 @@ import { type Root, type SendDeps, sendDags } from './send-dags.ts';
 import { entriesOf, type Manifest } from './snapshots.ts';
 import type { Workspace } from './workspace.ts';
 
-/** A run reads back one old pack for each so many, chosen at random. */
-const packsPerSample = 200;
+/** A run reads back a part of one old pack for each so many, both chosen at random. */
+const packsPerSample = 50;
+const sampleBytes = 4 * 1024 * 1024;
 
 /** The cluster, as a run needs it. */
 export interface BackupSource extends Pick<SendDeps, 'readBlocks' | 'mayPass'> {
@@ -63,7 +64,7 @@ async function checkSample(
   const problems: string[] = [];
   for (let left = Math.ceil(packs.length / packsPerSample); left > 0; left--) {
     const [id = ''] = packs.splice(randomInt(packs.length), 1);
-    const problem = await checkPack(repository, generation, id);
+    const problem = await checkPack(repository, generation, id, { sampleBytes });
     if (problem === null) continue;
     problems.push(problem);
     await markDamaged(repository, generation, id);
@@ -89,11 +90,16 @@ async function sendFile(
   return statSync(sealed).size;
 }
 
+const filesIn = ({ folder }: Workspace) => ({
+  backupFile: join(folder, 'cluster.backup'),
+  listFile: join(folder, 'list'),
+});
+
 async function takeCatalog(
   source: BackupSource,
-  files: { readonly backupFile: string; readonly listFile: string },
   { only, workspace }: RunOptions,
 ): Promise<ListFacts> {
+  const files = filesIn(workspace);
   await source.hold(null);
   await pipeline(await source.backupFile(), createWriteStream(files.backupFile, { mode: 0o600 }));
   const facts = await listCatalog({ ...files, folder: workspace.folder, only });
@@ -108,24 +114,21 @@ async function checkKey({ target, sealedKey }: Repository): Promise<void> {
   throw new AgentError('conflict', `another run has begun ${target.shown} too; try again`);
 }
 
-export async function makeSnapshot(
+async function sendSnapshot(
   repository: Repository,
   source: BackupSource,
+  taking: Promise<ListFacts>,
   options: RunOptions,
 ): Promise<MadeSnapshot> {
   const { workspace, only } = options;
   const generation = generationFor(repository, options.isNewGeneration);
   const { paths } = generation;
-  const backupFile = join(workspace.folder, 'cluster.backup');
-  const listFile = join(workspace.folder, 'list');
+  const { backupFile, listFile } = filesIn(workspace);
   workspace.dropOtherCaches(repository, generation);
   const cache = workspace.cacheOf(repository, generation);
   return withBlockIndex(repository, generation, cache, async (index) => {
-    const taking = takeCatalog(source, { backupFile, listFile }, options);
-    const checking = checkSample(repository, generation, index);
-    await Promise.allSettled([taking, checking]);
+    const problems = await checkSample(repository, generation, index);
     const { header, ...facts } = await taking;
-    const problems = await checking;
     if (header.clusterId !== repository.clusterId)
       throw new AgentError('cluster-mismatch', 'the addresses of --url are not of one cluster');
     if (repository.generations.length === 0) await checkKey(repository);
@@ -152,9 +155,25 @@ export async function makeSnapshot(
       linearizable: header.linearizable,
       pinsMissing,
       keysLeftOut: [...facts.keysLeftOut],
+      s3KeysLeftOut: facts.s3KeysLeftOut,
       packs: index.intact(),
     };
     await writeJson(repository, paths.snapshot(id, 'manifest'), manifest);
     return { manifest, generation: generation.number, sentBlocks: writer.sent.blocks, problems };
   });
+}
+
+/** It takes the catalog while `open` waits for scrypt. */
+export async function makeSnapshot(
+  open: () => Promise<Repository>,
+  source: BackupSource,
+  options: RunOptions,
+): Promise<MadeSnapshot> {
+  const taking = takeCatalog(source, options);
+  const settled = Promise.allSettled([taking]);
+  try {
+    return await sendSnapshot(await open(), source, taking, options);
+  } finally {
+    await settled;
+  }
 }

@@ -1,16 +1,31 @@
 /** Reads a pack and its index back. A damaged one gets a mark, so that the next run replaces it. */
+import { randomInt } from 'node:crypto';
 import { plural } from '../../base/words.ts';
 import type { Generation, PackId } from './layout.ts';
 import { type IndexEntry, readIndex } from './pack-index.ts';
 import { createPackReader } from './pack-reader.ts';
 import { isLoss, type Repository } from './repository.ts';
 
-/** Says what is wrong with the pack, or returns null. `accepts` gets each authentic block. */
+export interface PackCheck {
+  /** Gets each authentic block. */
+  readonly accepts?: (entry: IndexEntry, bytes: Uint8Array) => Promise<boolean>;
+  /** Limits the check to the blocks that begin in a random range of this size. */
+  readonly sampleBytes?: number;
+}
+
+/** The range goes on at the pack's start if it passes the end, so every block is as likely. */
+function sampleOf(entries: readonly IndexEntry[], bytes: number): IndexEntry[] {
+  const end = (entries.at(-1)?.offset ?? 0) + 1;
+  const start = randomInt(end);
+  return entries.filter(({ offset }) => (offset - start + end) % end < bytes);
+}
+
+/** Says what is wrong with the pack, or returns null. */
 export async function checkPack(
   repository: Repository,
   generation: Generation,
   id: PackId,
-  accepts: (entry: IndexEntry, bytes: Uint8Array) => Promise<boolean> | boolean = () => true,
+  { accepts = async () => true, sampleBytes = Infinity }: PackCheck,
 ): Promise<string | null> {
   const path = generation.paths.pack(id);
   const listedBytes = generation.files.get(path);
@@ -25,11 +40,11 @@ export async function checkPack(
     },
   );
   if (listedBytes !== bytes) problems.push(`${path} has ${listedBytes} bytes instead of ${bytes}`);
+  const sample = sampleOf(entries, sampleBytes);
   let lost = 0;
-  for await (const [entry, block] of reader.read({ id, bytes }, entries))
+  for await (const [entry, block] of reader.read({ id, bytes }, sample))
     if (block === null || !(await accepts(entry, block))) lost += 1;
-  if (lost > 0)
-    problems.push(`${path} is damaged in ${lost} of ${plural(entries.length, 'block')}`);
+  if (lost > 0) problems.push(`${path} is damaged in ${lost} of ${plural(sample.length, 'block')}`);
   return problems.join('; ') || null;
 }
 

@@ -46,6 +46,9 @@ export interface PackReader {
 const chunkAt = (offset: number): number => Math.floor(offset / chunkBytes);
 const endOf = ({ offset, length }: IndexEntry): number => offset + length;
 
+const joined = (parts: Buffer[]): Buffer =>
+  (parts.length === 1 && parts[0]) || Buffer.concat(parts);
+
 function* runsOf<Entry extends IndexEntry>(entries: readonly Entry[]): Generator<Entry[]> {
   let run: Entry[] = [];
   for (const entry of entries) {
@@ -121,7 +124,7 @@ export function createPackReader(repository: Repository, { paths }: Generation):
             chunk?.subarray(Math.max(0, entry.offset - start), endOf(entry) - start) ?? null,
           );
         }
-        yield [entry, parts.every((part) => part !== null) ? Buffer.concat(parts) : null];
+        yield [entry, parts.every((part) => part !== null) ? joined(parts) : null];
       }
       // A response that is read to its end leaves its connection for the next request.
       await chunks.next();

@@ -132,6 +132,19 @@ export function checkOwner({ target, clusterId }: Repository, own: string): void
   );
 }
 
+/** Like `claimRepository`, but refuses an empty target, as the mount point of an absent disk is. */
+export async function reopenRepository(target: Target, owner: Owner): Promise<Repository> {
+  const found = await findRepository(target, owner.passphrase);
+  if (found === null)
+    throw new AgentError(
+      'unavailable',
+      `the target ${target.shown} is empty or not there, so no backup was made; ` +
+        'mount its disk, or begin it anew with a run without --existing',
+    );
+  checkOwner(found, owner.clusterId);
+  return found;
+}
+
 /** Opens a target for a cluster's backups. An empty one gets its key. */
 export async function claimRepository(target: Target, owner: Owner): Promise<Repository> {
   const { passphrase, clusterId, workFactor = workFactorDefault } = owner;

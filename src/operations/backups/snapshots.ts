@@ -27,6 +27,8 @@ const manifestSchema = z.object({
   pinsMissing: texts,
   /** The names whose IPNS keys it lacks. */
   keysLeftOut: texts,
+  /** Whether it lacks the seed that the cluster's S3 keys need. */
+  s3KeysLeftOut: z.boolean().default(false),
   /** The packs of its generation that were intact. */
   packs: texts,
 });
@@ -41,6 +43,8 @@ const listedName = z.object({
   /** All that it keeps, newest first. */
   versions: texts,
   keep: z.int(),
+  keepForMs: z.int().nullable().default(null),
+  quotaBytes: z.int().nullable().default(null),
   public: z.boolean(),
   ipns: z.string().nullable(),
   ...policy,
@@ -65,8 +69,10 @@ export interface Snapshot {
   readonly manifest: Manifest;
 }
 
-export const isComplete = ({ pinsMissing, keysLeftOut, linearizable }: Manifest): boolean =>
-  linearizable && pinsMissing.length === 0 && keysLeftOut.length === 0;
+export function isComplete(manifest: Manifest): boolean {
+  const { pinsMissing, keysLeftOut, s3KeysLeftOut, linearizable } = manifest;
+  return linearizable && pinsMissing.length === 0 && keysLeftOut.length === 0 && !s3KeysLeftOut;
+}
 
 /** Throws `not-found` or `damaged`. */
 async function readManifest(

@@ -4,7 +4,7 @@
  */
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
-import { type BlockLoader, carHeader, sectionHead } from '../../content/formats/car-file.ts';
+import type { Block, BlockLoader } from '../../content/formats/car-file.ts';
 import { inlineBytes } from '../../content/formats/cid-text.ts';
 import { linksOf } from '../../content/formats/dag.ts';
 import { cidOfWalkKey, keyOfLink, type WalkKey, walkKey } from '../../content/formats/dag-walk.ts';
@@ -17,8 +17,6 @@ import type { Snapshot } from './snapshots.ts';
 import type { Workspace } from './workspace.ts';
 
 const packsAtOnce = 8;
-/** Small blocks are joined up to this size. */
-const partBytesMin = 256 * 1024;
 
 const schema = `
   CREATE TEMP TABLE wanted (
@@ -32,8 +30,8 @@ export interface Selection {
   readonly bytes: number;
   /** False once a block has turned out to be lost. */
   isWhole(): boolean;
-  /** The roots' CAR, without the lost blocks. */
-  car(onProgress: (bytes: number) => void): AsyncGenerator<Uint8Array>;
+  /** Each block once, without those that are lost. */
+  blocks(onProgress: (bytes: number) => void): AsyncGenerator<Block>;
 }
 
 export interface StoredDags {
@@ -134,22 +132,12 @@ function createStoredDags(
       return packs.length > 0;
     }
 
-    async function* car(onProgress: (bytes: number) => void): AsyncGenerator<Uint8Array> {
-      let part: Uint8Array[] = [carHeader(roots)];
-      let partBytes = 0;
+    async function* blocks(onProgress: (bytes: number) => void): AsyncGenerator<Block> {
       for (const { pack } of allPacks.all())
         for await (const [key, block] of blocksOf(String(pack), allOfPack.all(String(pack)))) {
           onProgress(block.length);
-          part.push(sectionHead(blobOf(key), block.length), block);
-          partBytes += block.length;
-          if (partBytes < partBytesMin) continue;
-          yield* block.length < partBytesMin
-            ? [Buffer.concat(part)]
-            : [Buffer.concat(part.slice(0, -1)), block];
-          part = [];
-          partBytes = 0;
+          yield { cid: cidOfWalkKey(key), bytes: block };
         }
-      if (part.length > 0) yield Buffer.concat(part);
     }
 
     db.exec('BEGIN');
@@ -159,7 +147,7 @@ function createStoredDags(
     } finally {
       if (db.isTransaction) db.exec('COMMIT');
     }
-    return { bytes, isWhole: () => isWhole, car };
+    return { bytes, isWhole: () => isWhole, blocks };
   }
 
   return {

@@ -14,6 +14,7 @@ import { verifyBackup } from '../recovery/restore.ts';
 import { blobOf } from './block-index.ts';
 import { type Generation, keyPath, type PackId, type SnapshotId } from './layout.ts';
 import { checkPack, markDamaged } from './pack-check.ts';
+import type { IndexEntry } from './pack-index.ts';
 import { isLoss, type Repository, readFile, readRaw } from './repository.ts';
 import { fetchCatalog, isComplete, readList, type Snapshot, snapshotsIn } from './snapshots.ts';
 
@@ -69,16 +70,19 @@ async function checkPacks(
   const insertGood = db.prepare('INSERT OR IGNORE INTO good VALUES (?)');
   const insertLink = db.prepare('INSERT OR IGNORE INTO links VALUES (?, ?)');
   const problems: string[] = [];
+
+  async function accepts({ key }: IndexEntry, bytes: Uint8Array): Promise<boolean> {
+    const cid = cidOfWalkKey(key);
+    const parent = blobOf(key);
+    onProgress(bytes.length);
+    if (!(await matchesKey(blockKey(cid), bytes))) return false;
+    insertGood.run(parent);
+    for (const link of linksOf(cid, bytes)) insertLink.run(blobOf(keyOfLink(link)), parent);
+    return true;
+  }
+
   for (const id of packs) {
-    const problem = await checkPack(repository, generation, id, async ({ key }, bytes) => {
-      const cid = cidOfWalkKey(key);
-      const parent = blobOf(key);
-      onProgress(bytes.length);
-      if (!(await matchesKey(blockKey(cid), bytes))) return false;
-      insertGood.run(parent);
-      for (const link of linksOf(cid, bytes)) insertLink.run(blobOf(keyOfLink(link)), parent);
-      return true;
-    });
+    const problem = await checkPack(repository, generation, id, { accepts });
     if (problem === null) continue;
     problems.push(problem);
     await markDamaged(repository, generation, id).catch((thrown: unknown) => {

@@ -70,6 +70,22 @@ export function keyReportOf(names: readonly NameRecord[], ids: Iterable<string>)
   return { included, leftOut };
 }
 
+/** The IPNS key of a name. The seed has no name, and the id of its row. */
+export interface NeededSecret {
+  readonly id: string;
+  readonly name: string | null;
+}
+
+/** The entry of `secrets` that is the needed one, or null. */
+export function entryFor(
+  secrets: Secrets,
+  { id, name }: NeededSecret,
+): [string, Uint8Array] | null {
+  const key = name === null ? seedInBackup : id;
+  const secret = secrets.get(key);
+  return secret && (name !== null || seedIdOf(secret) === id) ? [key, secret] : null;
+}
+
 /** The rows that give the new CA these secrets, and mark the other keys as missing. */
 export function keyRewrites(
   names: readonly NameRecord[],

@@ -13,7 +13,7 @@ import { dirname, join, resolve } from 'node:path';
 import { AgentError, systemCode } from '../../base/error.ts';
 import type { RowRewrite } from '../../catalog/restore-fixup.ts';
 import { legacyOfBackup } from '../../consensus/new-log.ts';
-import { type CarStats, readCar } from '../../content/formats/car-file.ts';
+import { type CarInput, type CarStats, readCar } from '../../content/formats/car-file.ts';
 import { importBlocks } from '../../content/pins/content-storage.ts';
 import { loadIdentity } from '../../mesh/identity.ts';
 import { loadNetworkKey } from '../../mesh/network-key.ts';
@@ -26,8 +26,17 @@ import { freeBytesOf } from '../../system/disk-space.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { makeFolder } from '../../system/make-folder.ts';
 import { withTempFiles } from '../../system/temp-files.ts';
-import { type KeyReport, keyReportOf, keyRewrites, openKeys, type Secrets } from './name-keys.ts';
+import {
+  entryFor,
+  type KeyReport,
+  keyReportOf,
+  keyRewrites,
+  type NeededSecret,
+  openKeys,
+  type Secrets,
+} from './name-keys.ts';
 import { openOwnStores } from './new-epoch.ts';
+import { type SeedReport, seedReportOf } from './s3-keys.ts';
 import {
   type CatalogInfo,
   firstMaster,
@@ -55,6 +64,7 @@ export interface BackupInfo {
   /** Pins with missing blocks: their number and first CIDs. Null if made without blocks. */
   readonly pinsMissing: { readonly count: number; readonly first: readonly string[] } | null;
   readonly ipnsKeys: KeyReport;
+  readonly s3Keys: SeedReport;
 }
 
 const missingShownMax = 100;
@@ -71,6 +81,7 @@ function backupInfoOf(
 ): BackupInfo {
   const { createdAt, clusterId, epoch, epochNumber, meta, linearizable, node } = header;
   const missing = car && missingIn(catalog, car);
+  const sealed = Object.keys(keys?.sealed ?? {});
   return {
     createdAt,
     clusterId,
@@ -87,7 +98,8 @@ function backupInfoOf(
     // The CAR's roots also include the packs of search results, which are no user's pins.
     pinsWithBlocks: missing === null ? 0 : catalog.pins.length - missing.length,
     pinsMissing: missing && { count: missing.length, first: missing.slice(0, missingShownMax) },
-    ipnsKeys: keyReportOf(catalog.names, Object.keys(keys?.sealed ?? {})),
+    ipnsKeys: keyReportOf(catalog.names, sealed),
+    s3Keys: seedReportOf(catalog.neededSeed, sealed),
   };
 }
 
@@ -178,6 +190,7 @@ export interface Restored extends BackupInfo {
   readonly pinsKept: PinsKept;
   /** The IPNS keys that the new cluster has. `ipnsKeys` tells which the backup has. */
   readonly ipnsKeysRestored: KeyReport;
+  readonly s3KeysRestored: SeedReport;
   /** What its public gateways serve, even if that was made private after the backup. */
   readonly public: { readonly names: readonly string[]; readonly pins: readonly string[] };
   /** The nodes of the old cluster that rules name, and the number of pins with those rules. */
@@ -190,11 +203,12 @@ async function takeBlocks(
   { blocksPath, catalogPath }: ExtractedBackup,
   { otherBlocks, wallMs }: RestoreOptions,
 ): Promise<CarStats | null> {
+  const how = { isDraft: dirname(content) === dirname(catalogPath) };
   if (blocksPath === null) {
     const car = await otherBlocks?.(await freeBytesOf(dirname(catalogPath)));
-    return car ? importBlocks(content, car, wallMs) : null;
+    return car ? importBlocks(content, car, wallMs, how) : null;
   }
-  const facts = await importBlocks(content, createReadStream(blocksPath), wallMs);
+  const facts = await importBlocks(content, createReadStream(blocksPath), wallMs, how);
   await rm(blocksPath);
   return facts;
 }
@@ -207,10 +221,10 @@ export interface RestoreOptions {
   /** Whether to take the blocks that are in it. @default true */
   readonly withBlocks?: boolean;
   /** Gives a CAR for a file that has no blocks, or null, as when they would not fit. */
-  readonly otherBlocks?:
-    | ((freeBytes: number) => Promise<AsyncIterable<Uint8Array> | null>)
-    | undefined;
-  /** Without it, the IPNS keys are left out. */
+  readonly otherBlocks?: ((freeBytes: number) => Promise<CarInput | null>) | undefined;
+  /** Gives those that it can of the secrets that the file lacks. */
+  readonly otherSecrets?: ((lacking: readonly NeededSecret[]) => Promise<Secrets>) | undefined;
+  /** Without it, the IPNS keys and the S3 keys are left out. */
   readonly passphrase?: Uint8Array | undefined;
   readonly wallMs: number;
 }
@@ -248,13 +262,27 @@ async function putInPlace(dir: string, data: string): Promise<void> {
   await syncDir(data);
 }
 
+async function secretsFor(
+  extracted: ExtractedBackup,
+  { names, neededSeed }: CatalogInfo,
+  { passphrase, otherSecrets }: RestoreOptions,
+): Promise<Secrets> {
+  const own = await secretsIn(extracted, passphrase);
+  const lacking = [
+    ...names.flatMap(({ name, settings: { ipns } }) => (ipns ? { id: ipns.id, name } : [])),
+    ...(neededSeed === null ? [] : [{ id: neededSeed, name: null }]),
+  ].filter((needed) => entryFor(own, needed) === null);
+  if (lacking.length === 0 || otherSecrets === undefined) return own;
+  return new Map([...own, ...(await otherSecrets(lacking))]);
+}
+
 /** Builds the new folder in `dir` and moves it to `data`. */
 async function restoreInto(dir: string, data: string, options: RestoreOptions): Promise<Restored> {
   const { extracted, catalog } = await unpack(options.file, dir, options.withBlocks);
   const { meta, node } = extracted.header;
   const name = options.name ?? node.name;
   // A wrong passphrase must fail before anything is written outside of `dir`.
-  const secrets = await secretsIn(extracted, options.passphrase);
+  const secrets = await secretsFor(extracted, catalog, options);
   // Existing blocks stay, and the backup's blocks are added to them.
   const own = join(data, contentName);
   const content = existsSync(own) ? own : join(dir, contentName);
@@ -296,6 +324,7 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
     newEpoch: epoch,
     ...fixed,
     ipnsKeysRestored: keyReportOf(catalog.names, secrets.keys()),
+    s3KeysRestored: seedReportOf(catalog.neededSeed, [...secrets.keys()]),
     public: { names: names.map((one) => one.name), pins: pins.map(({ cid }) => cid) },
   };
 }

@@ -16,6 +16,7 @@ import { timeText } from '../../system/time-text.ts';
 import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { pinsOf } from './backup.ts';
+import { neededSeedOf } from './s3-keys.ts';
 
 export interface Origin {
   readonly clusterId: string;
@@ -78,6 +79,8 @@ export interface CatalogInfo {
   readonly pins: readonly string[];
   readonly names: readonly NameRecord[];
   readonly publicRoots: PublicRoots;
+  /** The id of the seed of its S3 keys, if it has any. */
+  readonly neededSeed: string | null;
 }
 
 async function namesIn(catalog: CatalogStore): Promise<NameRecord[]> {
@@ -101,7 +104,10 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
     const pins = (await pinsOf(catalog)).filter((pin) => !isPackPin(pin)).map(({ cid }) => cid);
     const names = await namesIn(catalog);
     const { value: publicRoots } = await catalog.query('public.list', {});
-    return { index, digest: await catalog.digest(), pins, names, publicRoots };
+    const neededSeed = await neededSeedOf(
+      async (page) => (await catalog.query('index.list', page)).value,
+    );
+    return { index, digest: await catalog.digest(), pins, names, publicRoots, neededSeed };
   } finally {
     await catalog.close();
   }

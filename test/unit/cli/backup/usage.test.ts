@@ -19,6 +19,7 @@ test.each([
   ['backup schedule --to T --token x', 2, 'process list'],
   ['restore', 2, 'either a backup FILE or --from'],
   ['restore --from T', 2, '--data <folder>'],
+  ['restore --from T --yes', 2, 'restore --from does not take --yes'],
   ['restore file --only @a', 2, 'restore FILE does not take --only'],
   ['restore --from T --only @a --missing', 2, 'does not take --only'],
   ['restore --from T --only @a --no-blocks', 2, 'does not take --no-blocks'],

@@ -96,6 +96,7 @@ export async function fakeCluster() {
     target,
     blocks,
     asked,
+    bench,
     source,
     open,
     leaf: (seed: number, length = 30_000): CID => put(rawCode, bytesOf(seed, length)),
@@ -105,29 +106,32 @@ export async function fakeCluster() {
     },
     unpin: (root: CID) => bench.run({ type: 'pin.rm', cid: `${root}`, expectedVersion: null }),
     /** A pack takes four leaves of the usual size. */
-    backUp: (how: { to?: Target; from?: BackupSource; isNewGeneration?: boolean } = {}) =>
+    backUp: (
+      how: { to?: Target; from?: BackupSource; isNewGeneration?: boolean; packBytes?: number } = {},
+    ) =>
       withWorkspace(join(scratch, 'cache'), async (workspace) =>
-        makeSnapshot(await claimRepository(how.to ?? target, owner), how.from ?? source, {
+        makeSnapshot(() => claimRepository(how.to ?? target, owner), how.from ?? source, {
           only: null,
           isNewGeneration: how.isNewGeneration ?? false,
           workspace,
           onBegin: () => () => undefined,
-          packBytes: 100_000,
+          packBytes: how.packBytes ?? 100_000,
         }),
       ),
     /** Reads the newest snapshot without a cache. `readCar` checks every block's hash and links. */
-    restore: () =>
+    restore: (from = target) =>
       withWorkspace(null, async (workspace) => {
-        const repository = await open();
+        const repository = await openRepository(from, passphrase);
         const [newest] = await Array.fromAsync(
           snapshotsIn(repository, repository.generations, () => undefined),
         );
         const snapshot = present(newest, 'a snapshot');
         const listed = await Array.fromAsync(readList(repository, snapshot));
         return withStoredDags(repository, snapshot, workspace, async (dags) => {
-          const { car } = await dags.select(listed.map(({ cid }) => CID.parse(cid)));
+          const wanted = listed.map(({ cid }) => CID.parse(cid));
+          const selected = (await dags.select(wanted)).blocks(() => undefined);
           const { roots } = await readCar(
-            car(() => undefined),
+            { roots: wanted, blocks: selected },
             async () => undefined,
           );
           return { roots: [...roots].sort(), problems: dags.problems() };

@@ -1,11 +1,27 @@
 /** Runs against a folder: what they send, and what the target alone restores afterwards. */
-import { readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  chownSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { present } from '../../../../src/base/assert.ts';
 import { AgentError } from '../../../../src/base/error.ts';
-import { claimRepository, openRepository } from '../../../../src/operations/backups/repository.ts';
+import { checkPack } from '../../../../src/operations/backups/pack-check.ts';
+import {
+  claimRepository,
+  openRepository,
+  reopenRepository,
+} from '../../../../src/operations/backups/repository.ts';
+import type { Target } from '../../../../src/operations/backups/targets/api.ts';
 import { openTarget } from '../../../../src/operations/backups/targets/open-target.ts';
 import { filesBelow, flipByte } from '../../../e2e/shared/backup-target.ts';
+import { needs } from '../../../machine.ts';
 import { fakeCluster, owner, textsOf, treeOf } from './fake-cluster.ts';
 
 test('a run reads only the changed path, and stores a shared block once', async () => {
@@ -95,6 +111,23 @@ test('a block that the cluster lacks leaves its pins incomplete, until it is bac
   expect((await fake.restore()).roots).toEqual(textsOf(one, two, whole));
 });
 
+test('a pin is sent whole, although it shares nodes with one that is given up', async () => {
+  const fake = await fakeCluster();
+  const { node, leaf } = fake;
+  const lost = Array.from({ length: 100 }, (_, seed) => leaf(seed, 10));
+  const shared = node(node(leaf(200, 10)));
+  const broken = node(shared, ...lost);
+  // The first waits for the shared node, and the second comes to it after it was given up.
+  const healthy = [node(node(shared)), node(node(node(node(shared))))];
+  fake.pin(broken, ...healthy);
+  for (const cid of lost) fake.blocks.delete(`${cid}`);
+  expect((await fake.backUp()).manifest.pinsMissing).toEqual(textsOf(broken));
+  expect((await fake.restore()).roots).toEqual(textsOf(...healthy));
+  fake.asked.length = 0;
+  await fake.backUp();
+  expect(fake.asked.sort()).toEqual(textsOf(broken, ...lost));
+});
+
 test('a response that breaks off is continued, and a wrong block is refused', async () => {
   const fake = await fakeCluster();
   const root = treeOf(fake, 0);
@@ -134,7 +167,7 @@ test('a wrong key, another cluster and a folder with other files are refused', a
   expect(filesBelow(fake.folder)).toEqual(before);
 });
 
-test("a generation's copy stands in for a damaged key, and a damaged cache is built anew", async () => {
+test("a generation's copy stands in for a damaged key, and a damaged cache is rebuilt", async () => {
   const fake = await fakeCluster();
   fake.pin(fake.leaf(1));
   await fake.backUp();
@@ -142,4 +175,55 @@ test("a generation's copy stands in for a damaged key, and a damaged cache is bu
   const cache = join(fake.scratch, 'cache');
   for (const name of readdirSync(cache)) writeFileSync(join(cache, name), 'no database'.repeat(99));
   expect((await fake.backUp()).sentBlocks).toBe(0);
+});
+
+test("a nightly run takes only the cluster's target, and no empty mount point", async () => {
+  const fake = await fakeCluster();
+  mkdirSync(fake.folder);
+  await expect(reopenRepository(fake.target, owner)).rejects.toThrow('mount its disk');
+  expect(readdirSync(fake.folder)).toEqual([]);
+  await fake.backUp();
+  await reopenRepository(fake.target, owner);
+  await expect(
+    reopenRepository(fake.target, { ...owner, clusterId: 'f'.repeat(32) }),
+  ).rejects.toMatchObject({ code: 'cluster-mismatch' });
+});
+
+test("what root adds belongs to the target's owner", async (context) => {
+  needs("root's rights", context);
+  const fake = await fakeCluster();
+  mkdirSync(fake.folder);
+  chownSync(fake.folder, 1234, 5678);
+  fake.pin(fake.leaf(1));
+  await fake.backUp();
+  for (const path of readdirSync(fake.folder, { recursive: true, encoding: 'utf8' }))
+    expect(statSync(join(fake.folder, path)), path).toMatchObject({ uid: 1234, gid: 5678 });
+});
+
+test('a restore reads the leaves once, and a sample reads only a part of its pack', async () => {
+  const fake = await fakeCluster();
+  const objects = Array.from({ length: 40 }, (_, seed) => fake.node(fake.leaf(seed)));
+  // As roots, the objects are done one after another: a leaf, and then its node.
+  fake.pin(...objects);
+  await fake.backUp({ packBytes: 2_000_000 });
+  let readBytes = 0;
+  const target: Target = {
+    ...fake.target,
+    async *get(path, span) {
+      for await (const chunk of fake.target.get(path, span)) {
+        readBytes += chunk.length;
+        yield chunk;
+      }
+    },
+  };
+  expect((await fake.restore(target)).roots).toEqual(textsOf(...objects));
+  expect(readBytes).toBeLessThan(1_400_000);
+
+  readBytes = 0;
+  const repository = { ...(await fake.open()), target };
+  const generation = present(repository.generations[0], 'a generation');
+  const [pack = ''] = generation.indexed;
+  expect(await checkPack(repository, generation, pack, { sampleBytes: 100_000 })).toBeNull();
+  expect(readBytes).toBeGreaterThan(90_000);
+  expect(readBytes).toBeLessThan(400_000);
 });
