@@ -1,6 +1,8 @@
 /** The options with which `name set` limits a name's size and the age of its versions. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseSize } from '../base/units.ts';
+import { sizeOf, spanOf } from '../base/words.ts';
+import type { NameWritten } from '../client/index.ts';
 import type { Context } from './command.ts';
 import { durationMsOrNever } from './option-values.ts';
 
@@ -30,3 +32,8 @@ export function limitsOf({ options }: Context) {
   const { quota, keepFor } = options as { quota?: number; keepFor?: number };
   return { quotaBytes: limitOf(quota), keepForMs: limitOf(keepFor) };
 }
+
+/** Empty for a name without limits. */
+export const limitsText = ({ quotaBytes, keepForMs }: NameWritten): string =>
+  (quotaBytes ? `its quota is ${sizeOf(quotaBytes)}\n` : '') +
+  (keepForMs ? `its earlier versions go after ${spanOf(keepForMs)}\n` : '');

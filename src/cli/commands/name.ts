@@ -12,7 +12,7 @@ import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { bytesOf } from '../local-tree.ts';
-import { limitsOf, withLimitOptions } from '../name-limits.ts';
+import { limitsOf, limitsText, withLimitOptions } from '../name-limits.ts';
 import { wholeNumber } from '../option-values.ts';
 import { keepOption } from '../pin-options.ts';
 import { isConfirmed } from '../prompt.ts';
@@ -76,7 +76,7 @@ async function set(context: Context): Promise<void> {
     await guardStored(context, body.cid);
   const done = await client.putName({ name: nameIn(context), expectedVersion, body });
   warnOfRules(context, done);
-  print(done, () => movedText(done));
+  print(done, () => movedText(done) + limitsText(done));
 }
 
 async function rollback(context: Context): Promise<void> {
