@@ -68,7 +68,12 @@ test('of conditional writers on all nodes exactly one wins', async () => {
 });
 
 test('a bucket is private until its name is public, and synced files are objects', async () => {
-  await control.sync('master-1', 'site', { 'index.html': 'synced' });
+  const dates = new Set<unknown>();
+  for (const text of ['SYNCED', 'synced']) {
+    await control.sync('master-1', 'site', { 'index.html': text });
+    dates.add((await s3('worker-1', 'HEAD /site/index.html')).headers['last-modified']);
+  }
+  expect(dates.size).toBe(2);
   await put('master-2', '/site/new.txt', { body: 'put' });
   expect((await s3('worker-1', 'GET /site/index.html')).text).toBe('synced');
   const visit = async () =>
@@ -100,7 +105,8 @@ test('an emptied bucket comes back with a rollback, until its versions are too o
   });
   const full = await rootOf('master-1', 'history');
   await empty();
-  await command('name', 'set', 'history', '--keep-for', '1s', '--quota', '1kB');
+  const { out } = await command('name', 'set', 'history', '--keep-for', '1s', '--quota', '1kB');
+  expect(out).toContain('its quota is 1.00 kB');
   await eventually('the old versions are released', async () => {
     const { versions } = (await must('master-1', 'GET /v1/names/history/history')).json;
     return (versions as unknown[]).length === 1 ? null : versions;

@@ -3,7 +3,7 @@ import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import { isName } from '../../content/formats/name-reference.ts';
-import { beyondName, type Rights } from '../../node/access/api.ts';
+import type { Rights } from '../../node/access/api.ts';
 import { createBatcher } from '../../system/batcher.ts';
 import { S3Error } from '../../wire/s3-error.ts';
 import { latestRead, localRead, type PinsetDeps } from '../api.ts';
@@ -42,7 +42,8 @@ export async function bucketOf(
   caller: Rights,
   name: string,
 ): Promise<NameRecord> {
-  if (caller.only !== null && caller.only !== name) throw beyondName(caller);
+  if (caller.only !== null && caller.only !== name)
+    throw new S3Error('AccessDenied', `this key reaches only the bucket ${caller.only}`);
   const record = isName(name) ? await latest(name) : null;
   if (record === null) throw noBucket(name);
   return record;

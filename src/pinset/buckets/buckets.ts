@@ -81,6 +81,12 @@ async function corsOf({ deps }: BucketDeps, name: string, how: Reading) {
   return corsRows.read((await deps.query('index.get', corsRows.at(name), how)).value);
 }
 
+/** The rule may have been set through another node a moment ago, so a miss asks the leader. */
+async function findCorsRule(context: BucketDeps, name: string, fits: (rule: CorsRule) => boolean) {
+  const find = async () => (await corsOf(context, name, localRead))?.value.rules.find(fits);
+  return (await find()) ?? (isName(name) ? context.latest(name).then(find) : undefined);
+}
+
 /** null removes the rules. */
 async function setCors(
   context: BucketDeps,
@@ -109,6 +115,7 @@ export const createBuckets = (deps: PinsetDeps, edit: BucketDeps['edit']) =>
       create,
       remove,
       corsOf,
+      findCorsRule,
       setCors,
       findObject: objects.findObject,
       listObjects: objects.listObjects,

@@ -1,5 +1,5 @@
 /** The operations that list, make, describe and remove buckets. */
-import { dateOf, type Handler, noContent, owner, xmlAnswer } from './call.ts';
+import { type Handler, noContent, owner, xmlAnswer } from './call.ts';
 import { numberIn } from './request.ts';
 import { readXml } from './xml-reader.ts';
 
@@ -17,7 +17,7 @@ export const listBuckets: Handler = async (call) => {
   // A name does not record when it was made.
   const Bucket = page.map(({ name, versions }) => ({
     Name: name,
-    CreationDate: dateOf(versions.at(-1)?.atMs ?? null).toISOString(),
+    CreationDate: new Date((versions.at(-1) ?? versions[0]).atMs).toISOString(),
   }));
   return xmlAnswer('ListAllMyBucketsResult', {
     Owner: owner,

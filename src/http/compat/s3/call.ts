@@ -1,6 +1,6 @@
 /** What the handler of an S3 operation gets, and what it answers. */
-import type { Ms } from '../../../base/brand.ts';
 import type { Span } from '../../../content/api.ts';
+import type { ListedObject } from '../../../content/formats/objects/stored-object.ts';
 import type { Caller } from '../../../node/access/api.ts';
 import type { Buckets } from '../../../pinset/buckets/buckets.ts';
 import type { Payload } from './payload.ts';
@@ -40,7 +40,11 @@ export const owner: XmlFields = { ID: 'bellwether', DisplayName: 'bellwether' };
 
 export const quoted = (etag: string): string => `"${etag}"`;
 
-/** A file that has no mtime shows this one. Clients take the time 0 for a missing one. */
-const fixedAtMs: Ms = Date.UTC(2000, 0, 1);
-
-export const dateOf = (wallMs: Ms | null): Date => new Date(wallMs ?? fixedAtMs);
+/**
+ * A file without an mtime gets a time in the year 2000 that follows from its ETag. So the time
+ * changes with the content, and tools that compare only size and time notice that.
+ */
+export function dateOf({ modifiedAtMs, etag }: ListedObject): Date {
+  const seconds = Number.parseInt(etag.slice(0, 6), 16);
+  return new Date(modifiedAtMs ?? Date.UTC(2000, 0, 1, 0, 0, seconds));
+}

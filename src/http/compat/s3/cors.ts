@@ -85,7 +85,8 @@ export async function corsHeadersOf(
   const method = isPreflight ? (headers.get('access-control-request-method') ?? '') : own;
   const named = isPreflight ? headers.get('access-control-request-headers') : undefined;
   const asked = named?.match(/[^\s,]+/g) ?? [];
-  const rule = (await buckets.corsOf(bucket, localRead))?.value.rules.find(
+  const rule = await buckets.findCorsRule(
+    bucket,
     (one) =>
       fitsOne(one.origins, origin) &&
       one.methods.includes(method) &&

@@ -37,7 +37,7 @@ async function pageOf(call: Call, after: string) {
   );
   const itemOf = (object: ListedObject, more: XmlFields): XmlFields => ({
     Key: shown(object.key),
-    LastModified: dateOf(object.modifiedAtMs).toISOString(),
+    LastModified: dateOf(object).toISOString(),
     ETag: quoted(object.etag),
     Size: object.bytes,
     StorageClass: 'STANDARD',
@@ -139,7 +139,7 @@ export const listUploads: Handler = async (call) => {
     IsTruncated: last !== undefined,
     Upload: page.flatMap(({ key, upload }) => {
       if (upload === undefined) return [];
-      const Initiated = dateOf(upload.begunAtMs).toISOString();
+      const Initiated = new Date(upload.begunAtMs).toISOString();
       const who = { Initiator: owner, Owner: owner };
       return { Key: shown(key), UploadId: upload.id, Initiated, ...who, StorageClass: 'STANDARD' };
     }),

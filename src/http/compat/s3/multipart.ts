@@ -10,7 +10,7 @@ import {
 import type { OpenUpload, UploadName } from '../../../pinset/buckets/uploads.ts';
 import { type Checksum, checksumAlgorithms } from '../../../wire/object-info.ts';
 import { S3Error } from '../../../wire/s3-error.ts';
-import { type Call, dateOf, type Handler, noContent, owner, quoted, xmlAnswer } from './call.ts';
+import { type Call, type Handler, noContent, owner, quoted, xmlAnswer } from './call.ts';
 import {
   algorithmOf,
   checksumOfParts,
@@ -113,7 +113,7 @@ export const copyPart: Handler = async (call) => {
     signal,
   });
   return xmlAnswer('CopyPartResult', {
-    LastModified: dateOf(part.storedAtMs).toISOString(),
+    LastModified: new Date(part.storedAtMs).toISOString(),
     ETag: quoted(part.etag),
     ...partChecksumXml(part.checksum),
   });
@@ -203,7 +203,7 @@ export const listParts: Handler = async (call) => {
     IsTruncated: following.length > page.length,
     Part: page.map((part) => ({
       PartNumber: part.number,
-      LastModified: dateOf(part.storedAtMs).toISOString(),
+      LastModified: new Date(part.storedAtMs).toISOString(),
       ETag: quoted(part.etag),
       Size: part.bytes,
       ...partChecksumXml(part.checksum),

@@ -44,7 +44,7 @@ export const getObject: Handler = async (call) => {
   const own = sentHeadersOf(storedHeadersIn(object), call);
   const validators = {
     etag: quoted(object.etag),
-    'last-modified': dateOf(object.modifiedAtMs).toUTCString(),
+    'last-modified': dateOf(object).toUTCString(),
   };
   if (isUnchanged(call, object)) {
     const kept = Object.entries(own).filter(([name]) => /^(cache-control|expires)$/.test(name));

@@ -4,7 +4,7 @@ import type { StoredObject } from '../../../content/formats/objects/stored-objec
 import { checkBodyBytes } from '../../../pinset/buckets/rules.ts';
 import type { Checksum } from '../../../wire/object-info.ts';
 import { S3Error } from '../../../wire/s3-error.ts';
-import { type Call, dateOf, type Handler, noContent, quoted, xmlAnswer } from './call.ts';
+import { type Call, type Handler, noContent, quoted, xmlAnswer } from './call.ts';
 import { algorithmOf, checksumHeaders, checksumXml } from './checksums.ts';
 import { writeConditionsOf } from './conditions.ts';
 import { storedHeadersOf } from './object-headers.ts';
@@ -78,7 +78,7 @@ export const copyObject: Handler = async (call) => {
   const { bytes, etag, type } = source;
   const answer = (wallMs: number, checksum?: Checksum) =>
     xmlAnswer('CopyObjectResult', {
-      LastModified: dateOf(wallMs).toISOString(),
+      LastModified: new Date(wallMs).toISOString(),
       ETag: quoted(etag),
       ...checksumXml(checksum),
     });
