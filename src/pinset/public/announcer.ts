@@ -19,6 +19,9 @@ const repeatMs: Ms = 12 * hourMs;
 /** The DHT keeps a provider's address for this long. */
 const lastsMs: Ms = 24 * hourMs;
 const overdueMs: Ms = 6 * hourMs;
+/** An older catalog may show as public what has become private. */
+const staleMsMax: Ms = 300_000;
+const staleText = 'this node is out of touch with the cluster';
 const failuresOverdue = 3;
 const retry: Backoff = { firstMs: 2000, maxMs: hourMs };
 const checkEveryMs = { working: 60_000, failing: 5000 };
@@ -37,7 +40,7 @@ export interface Announcer {
 }
 
 interface Network {
-  readonly service: Pick<NetworkService, 'call'>;
+  readonly service: Pick<NetworkService, 'call' | 'callWith'>;
   /** `gateway.url` */
   readonly url: string | null;
 }
@@ -57,6 +60,8 @@ interface Entry extends Subject {
   failures: number;
   error: string | null;
   isRunning: boolean;
+  /** Aborted when the entry leaves the list. So a name has one version under way at most. */
+  readonly dropped: AbortController;
 }
 
 function addressProblem(url: string | null): string | null {
@@ -85,6 +90,8 @@ export function createAnnouncer(
   let ofGateway = unusable;
   let ofRound: string | null = null;
 
+  const isStale = (): boolean => (deps.freshness().staleMs ?? Infinity) > staleMsMax;
+
   async function list(): Promise<void> {
     const { value: roots, appliedIndex } = await deps.query('public.list', {}, localRead);
     const { value: withIpns } = await deps.query('names.withIpns', {}, localRead);
@@ -101,9 +108,12 @@ export function createAnnouncer(
     const kept = [...subjects].map(([key, subject]): [string, Entry] => {
       const old = entries.get(key);
       if (old !== undefined && old.record?.base64 === subject.record?.base64) return [key, old];
-      return [key, { ...subject, ...never, failures: 0, error: null, isRunning: false }];
+      const idle = { failures: 0, error: null, isRunning: false, dropped: new AbortController() };
+      return [key, { ...subject, ...never, ...idle }];
     });
+    const before = entries;
     entries = new Map(kept);
+    for (const [key, entry] of before) if (entries.get(key) !== entry) entry.dropped.abort();
     unlisted = new Set(names.filter(({ settings }) => !settings.listing).map(({ name }) => name));
     listed = { appliedIndex, atMs: nowMs };
   }
@@ -133,19 +143,30 @@ export function createAnnouncer(
 
   async function announce(entry: Entry): Promise<void> {
     const { cid, record } = entry;
+    const { signal } = entry.dropped;
     try {
       if (!(await isStillPublic(entry))) return;
       if (wallMs() - entry.storedMs >= repeatMs) {
         await (record === undefined
-          ? service.call('provide', cid, multiaddrOf(new URL(url)))
-          : service.call('publish', record.id, Buffer.from(record.base64, 'base64')));
+          ? service.callWith({ signal }, 'provide', cid, multiaddrOf(new URL(url)))
+          : service.callWith(
+              { signal },
+              'publish',
+              record.id,
+              Buffer.from(record.base64, 'base64'),
+            ));
         entry.storedMs = wallMs();
       }
-      if (record === undefined) await service.call('checkGateway', url, cid);
+      if (record === undefined)
+        await service.callWith({ signal }, 'checkGateway', url, cid).catch((thrown: unknown) => {
+          entry.confirmedMs = -Infinity;
+          throw thrown;
+        });
       const dueMs = entry.storedMs + repeatMs;
       const confirmedMs = entry.storedMs;
       Object.assign(entry, { confirmedMs, dueMs, tryMs: dueMs, failures: 0, error: null });
     } catch (thrown) {
+      if (signal.aborted) return;
       entry.failures += 1;
       entry.error = errorText(thrown);
       entry.tryMs = wallMs() + backoffMs(retry, entry.failures);
@@ -154,7 +175,7 @@ export function createAnnouncer(
   }
 
   function startDue(): void {
-    while (running < atOnce && ofDht === null && unusable === null) {
+    while (running < atOnce && ofDht === null && unusable === null && !isStale()) {
       const entry = queue.pop();
       if (entry === undefined) return;
       running += 1;
@@ -169,17 +190,17 @@ export function createAnnouncer(
 
   async function round(): Promise<void> {
     if (!isChecking && wallMs() >= checkMs) void check();
-    const { appliedIndex, staleMs } = deps.freshness();
-    // After a start, the catalog may still show as public what has long been private.
-    if (staleMs === null && listed.appliedIndex < 0) return;
+    const { appliedIndex } = deps.freshness();
     // A record expires without any change of the catalog.
     if (appliedIndex !== listed.appliedIndex || wallMs() - listed.atMs > hourMs) await list();
     const nowMs = wallMs();
-    const rankOf = ({ confirmedMs, failures }: Entry): number =>
-      failures > 0 ? 0 : 1 + Number(confirmedMs === -Infinity);
+    // Names that change all the time are always new, and must not let other records lapse.
+    const rankOf = ({ confirmedMs, failures, dueMs }: Entry): number =>
+      failures > 0 ? 0 : 1 + Number(confirmedMs === -Infinity || nowMs - dueMs > overdueMs);
+    // The last one starts first.
     queue = [...entries.values()]
       .filter(({ isRunning, tryMs }) => !isRunning && tryMs <= nowMs)
-      .sort((a, b) => rankOf(a) - rankOf(b) || a.dueMs - b.dueMs);
+      .sort((a, b) => rankOf(a) - rankOf(b) || b.dueMs - a.dueMs);
     ofRound = overdue();
     startDue();
   }
@@ -187,7 +208,7 @@ export function createAnnouncer(
   function obstacleOf(key: string): string | null {
     const entry = entries.get(key);
     if (entry !== undefined && wallMs() - entry.confirmedMs < lastsMs) return null;
-    return ofDht ?? entry?.error ?? 'waiting';
+    return ofDht ?? (isStale() ? staleText : entry?.error) ?? 'waiting';
   }
 
   function overdue(): string | null {
@@ -196,7 +217,8 @@ export function createAnnouncer(
       ({ dueMs, failures }) => failures >= failuresOverdue || nowMs - dueMs > overdueMs,
     );
     if (late.length === 0) return null;
-    const error = late.find((entry) => entry.error !== null)?.error ?? 'the round takes too long';
+    const failed = late.find((entry) => entry.error !== null);
+    const error = isStale() ? staleText : (failed?.error ?? 'the round takes too long');
     return `${plural(late.length, 'announcement is', 'announcements are')} overdue: ${error}`;
   }
 

@@ -12,6 +12,7 @@ import { CID } from 'multiformats/cid';
 import { assert } from '../../../base/assert.ts';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
+import type { CallContext } from '../../../system/call-server.ts';
 import { withDeadline } from '../../../system/deadline.ts';
 import type { NetworkHost } from './network-host.ts';
 import type { NetworkFunctions } from './network-service.ts';
@@ -45,12 +46,18 @@ const routingKeyOf = (id: string): Uint8Array =>
     CID.parse(id).multihash as Parameters<typeof multihashToIPNSRoutingKey>[0],
   );
 
-export function createDht({ libp2p, dht, enter, remember }: NetworkHost): Dht {
+export function createDht({
+  libp2p,
+  dht,
+  enter,
+  remember,
+}: NetworkHost): Dht & ThisType<CallContext> {
   const { contentRouting } = dht as unknown as DhtInside;
   assert(typeof contentRouting?.provide === 'function', 'the DHT provides with any address');
 
   async function* responses(query: Query, signal: AbortSignal): AsyncGenerator<PeerResponseEvent> {
     await enter();
+    signal.throwIfAborted();
     for await (const event of query({ signal }))
       if (event.name === 'PEER_RESPONSE' && !event.from.equals(libp2p.peerId)) yield event;
   }
@@ -65,15 +72,22 @@ export function createDht({ libp2p, dht, enter, remember }: NetworkHost): Dht {
   }
 
   /** Writes a record, and then looks it up as anybody else would. */
-  const announce = (write: Query, read: Query, isOurs: (one: PeerResponseEvent) => boolean) =>
-    withDeadline(announceMsMax, 'the DHT', async (signal) => {
+  function announce(
+    write: Query,
+    read: Query,
+    isOurs: (one: PeerResponseEvent) => boolean,
+    cancelled: AbortSignal,
+  ): Promise<void> {
+    async function work(signal: AbortSignal): Promise<void> {
       await isAnswered(write, () => false, signal);
       for (const pauseMs of confirmAfterMs) {
         await wait(pauseMs, undefined, { signal });
         if (await isAnswered(read, isOurs, signal)) return remember();
       }
       throw new AgentError('unavailable', 'no peer of the DHT returns the record');
-    });
+    }
+    return withDeadline(announceMsMax, 'the DHT', work, cancelled);
+  }
 
   return {
     reach: () =>
@@ -82,7 +96,7 @@ export function createDht({ libp2p, dht, enter, remember }: NetworkHost): Dht {
         if (await isAnswered(query, () => true, signal)) return remember();
         throw new AgentError('unavailable', 'no peer of the DHT answers');
       }),
-    provide: async (text, address) => {
+    async provide(text, address) {
       const cid = CID.parse(text);
       const key = cid as unknown as Key;
       const own = multiaddr(address);
@@ -93,18 +107,19 @@ export function createDht({ libp2p, dht, enter, remember }: NetworkHost): Dht {
       const write: Query = (how) => contentRouting.provide(cid, [own], how);
       const read: Query = (how) => dht.findProviders(key, how);
       try {
-        await announce(write, read, ({ providers }) => providers.some(isOurs));
+        await announce(write, read, ({ providers }) => providers.some(isOurs), this.signal);
       } finally {
         // The library would repeat the record, even after the root has become private.
         await dht.cancelReprovide(key);
       }
     },
-    publish: (id, record) => {
+    publish(id, record) {
       const key = routingKeyOf(id);
       return announce(
         (how) => dht.put(key, record, how),
         (how) => dht.get(key, how),
         (response) => Buffer.compare(response.record?.value ?? Buffer.of(), record) === 0,
+        this.signal,
       );
     },
     resolve: async (id) => {

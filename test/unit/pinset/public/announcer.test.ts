@@ -17,9 +17,20 @@ function setUp(url: string | null = 'https://example.org') {
   async function call(name: string, ...args: string[]): Promise<void> {
     if (name === 'provide') provided.push(args.join(' '));
     if (name === 'provide') await state.held;
-    if (name in failing) throw new Error(failing[name]);
+    const why = failing[name] ?? failing[`${name} ${args.at(-1)}`];
+    if (why !== undefined) throw new Error(why);
   }
-  const service = { call } as Pick<NetworkService, 'call'>;
+  /** The CIDs whose announcement was cancelled. */
+  const cancelled: string[] = [];
+  const callWith = ({ signal }: { signal: AbortSignal }, name: string, ...args: string[]) =>
+    new Promise((resolve, reject) => {
+      const cancel = (): void => reject(cancelled.push(args[0] ?? ''));
+      signal.addEventListener('abort', cancel);
+      call(name, ...args)
+        .then(resolve, reject)
+        .finally(() => signal.removeEventListener('abort', cancel));
+    });
+  const service = { call, callWith } as Pick<NetworkService, 'call' | 'callWith'>;
   const announcer = createAnnouncer(node.agent, { service, url }, () => Date.now() + state.aheadMs);
 
   /** The catalog and the network answer without I/O. */
@@ -35,7 +46,7 @@ function setUp(url: string | null = 'https://example.org') {
     return root;
   }
   const codes = (): string[] => announcer.findings().map(({ code }) => code);
-  return { ...node, announcer, provided, failing, state, roundAfter, publish, codes };
+  return { ...node, announcer, provided, cancelled, failing, state, roundAfter, publish, codes };
 }
 
 test('a root is announced once, again after 12 hours, and no more once it is private', async () => {
@@ -77,6 +88,60 @@ test('a root counts as announced only while the gateway serves it', async () => 
   delete failing.checkGateway;
   await roundAfter(60_000);
   expect([announcer.stateOf({ cid }).announced, codes(), provided.length]).toEqual([true, [], 1]);
+});
+
+test('a root whose check fails at the repeat no longer counts as announced', async () => {
+  const { announcer, failing, roundAfter, publish } = setUp();
+  const cid = await publish('one');
+  await roundAfter();
+  failing[`checkGateway ${cid}`] = 'HTTP 404';
+  await roundAfter(12 * hourMs);
+  expect(announcer.stateOf({ cid })).toEqual({ announced: false, why: 'HTTP 404' });
+});
+
+test.each([null, hourMs])('a catalog of the age %s announces nothing', async (staleMs) => {
+  const { agent, announcer, provided, roundAfter, publish } = setUp();
+  const cid = await publish('one');
+  await roundAfter();
+  const { freshness } = agent;
+  agent.freshness = () => ({ ...freshness(), staleMs });
+  await roundAfter(24 * hourMs);
+  expect(provided).toHaveLength(1);
+  expect(announcer.stateOf({ cid }).why).toContain('out of touch');
+  agent.freshness = freshness;
+  await roundAfter();
+  expect(provided).toHaveLength(2);
+});
+
+test('an announcement is cancelled when its root is made private or superseded', async () => {
+  const { cancelled, state, roundAfter, publish, call, store } = setUp();
+  state.held = new Promise(() => undefined);
+  const pin = await publish('one');
+  const versions = [(await store({ a: 'two' })).root, (await store({ a: 'three' })).root];
+  for (const cid of versions) {
+    await call('PUT', '/v1/names/site', { cid, public: true });
+    await roundAfter();
+  }
+  await call('DELETE', `/v1/public/${pin}`);
+  await roundAfter();
+  expect(cancelled).toEqual([versions[0], pin]);
+});
+
+test('new roots go in the order of their arrival, but after an overdue repeat', async () => {
+  const { provided, state, roundAfter, publish } = setUp();
+  const cids = [await publish('repeated')];
+  await roundAfter();
+  const held = Promise.withResolvers<void>();
+  state.held = held.promise;
+  for (let at = 0; at < 16; at++) await publish(`${at}`);
+  await roundAfter();
+  for (const text of ['earlier', 'later']) {
+    cids.push(await publish(text));
+    await roundAfter(19 * hourMs);
+  }
+  held.resolve();
+  await nextTurn();
+  expect(provided.slice(17).map((one) => one.split(' ')[0])).toEqual(cids);
 });
 
 test('failures make a round overdue, and a record lapses after a day', async () => {
