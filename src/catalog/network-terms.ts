@@ -2,6 +2,7 @@
  * Decides which pins may be looked up on the IPFS network, where a search tells strangers the CID.
  * Somebody must have asked for that very CID, and the cluster must never have had its content. So
  * whatever was added, synced, edited or shared stays unknown, even when all its copies are lost.
+ * So does a CID that was given as `@NAME` or by a path.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
@@ -11,6 +12,7 @@ import { above, privatePrefixes } from '../wire/reserved-keys.ts';
 import { anyValue, defineRow } from '../wire/row.ts';
 import { belongsToHolders, holdsGet } from './holds.ts';
 import { namesGet } from './names.ts';
+import { isDerivedCid } from './pin-sizes.ts';
 import { defineQuery, statement } from './query.ts';
 import { readRow } from './query-index.ts';
 
@@ -42,6 +44,7 @@ export const pinsNetworkTerms = defineQuery(
   (db, { cid }): { peers: readonly PeerId[]; origins: string[] } | null => {
     const [holds] = holdsGet(db, { cids: [cid] });
     if (!holds?.pin || holds.pin.bytes !== null || pinKindOf(holds.pin) !== 'user') return null;
+    if (isDerivedCid(db, cid)) return null;
     const isRequested = holds.count > holds.names.length + holds.shares;
     const isCurrent = holds.names.some((name) => {
       const record = namesGet(db, { name });

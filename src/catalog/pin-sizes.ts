@@ -3,14 +3,19 @@
  * the pin would change the version that users and holds compare. So it is a reserved row,
  * `$bw/size/CID/BYTES`, which every release can store. The number is in the key, where SQL can read
  * it.
+ *
+ * The row `$bw/size/CID/`, without a number, says that the CID was taken from the cluster's own
+ * content. No release reads it as a size, and each removes it with the sizes when the pin is gone.
  */
 
+import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, PeerId } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { above, reservedPrefix } from '../wire/reserved-keys.ts';
 import { defineRow } from '../wire/row.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
+import { readRow } from './query-index.ts';
 
 const sizeRows = defineRow(`${reservedPrefix}size/`, z.object({}));
 const { index, prefix } = sizeRows.range;
@@ -25,6 +30,11 @@ export const pinSizeSql = `coalesce(pins.bytes, (
 
 export const sizePut = (cid: CidText, bytes: number): SimpleCommand =>
   sizeRows.put(`${cid}/${bytes}`, {});
+
+export const derivedPut = (cid: CidText): SimpleCommand => sizeRows.put(`${cid}/`, {});
+
+export const isDerivedCid = (db: DatabaseSync, cid: CidText): boolean =>
+  readRow(db, sizeRows, `${cid}/`) !== null;
 
 export const sizeRemove = (key: string): SimpleCommand => sizeRows.remove(sizeRows.idOf(key));
 

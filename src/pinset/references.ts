@@ -4,10 +4,12 @@ import type { CidText, Ms } from '../base/brand.ts';
 import { asAgentError, errorText } from '../base/error.ts';
 import { wrongField } from '../base/problem-error.ts';
 import type { NameRecord } from '../catalog/names.ts';
+import { derivedPut } from '../catalog/pin-sizes.ts';
 import { cidOf, cidReferenceOf, exactReferenceOf } from '../content/formats/cid-reference.ts';
 import { cidText, inlineBytes, parseCid, pinnableCid } from '../content/formats/cid-text.ts';
-import { isName, nameReferenceOf } from '../content/formats/name-reference.ts';
+import { isName, isNameReference, nameReferenceOf } from '../content/formats/name-reference.ts';
 import type { PutCondition } from '../content/formats/tree-edit/changes.ts';
+import type { SimpleCommand } from '../wire/command.ts';
 import { latestRead, localRead, type PinsetDeps, type Reading } from './api.ts';
 import { noName } from './names/rules.ts';
 import type { Target } from './pins/rules.ts';
@@ -129,6 +131,19 @@ export function targetOf(text: string): Target {
 /** What is to be pinned for a CID or `@NAME`, with or without a path. */
 export const resolveTarget = async (deps: Deps, text: string, how: Reading): Promise<Target> =>
   targetOf(await followPasted(deps, await resolveToText(deps, text, how)));
+
+/** Whether the text leaves it to the cluster to find the CID. */
+export const isDerived = (text: string): boolean =>
+  isNameReference(text) || exactReferenceOf(text).names.length > 0;
+
+/**
+ * The commands that keep a derived CID off the IPFS network, since it may be private. A search that
+ * somebody has asked for by that very CID goes on.
+ */
+export async function markDerived(deps: Deps, cid: CidText): Promise<SimpleCommand[]> {
+  const { value: terms } = await deps.query('pins.networkTerms', { cid }, localRead);
+  return terms === null ? [derivedPut(cid)] : [];
+}
 
 /** Users' own graph nodes may begin with `@` too, so only an existing name is replaced. */
 export async function resolveGraphNode(deps: Deps, node: string, how: Reading): Promise<string> {

@@ -35,7 +35,7 @@ import { placementBeforeUpload } from '../pins/adds.ts';
 import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
 import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
-import { resolveToText, targetOf } from '../references.ts';
+import { isDerived, markDerived, resolveToText, targetOf } from '../references.ts';
 import { checkQuotaOfVersion } from './quota.ts';
 import * as rules from './rules.ts';
 
@@ -55,6 +55,8 @@ export interface Move extends NameChange {
   /** Set if the move comes from a followed name. Gives what is to be stored of that. */
   readonly follow?: (old: NameRecord | null) => Follow;
   readonly isRollback?: boolean;
+  /** Set if the caller has found the CID by a path. */
+  readonly isDerived?: boolean;
   /** May refuse the name as it is when the move is planned. */
   readonly check?: (old: NameRecord | null) => void;
 }
@@ -164,9 +166,10 @@ async function planMove(
   const isFollowing = move.follow !== undefined;
   const wanted = { name, cid, settings, keyed, isFollowing, isRollback };
   const domains = await planDomains(deps, name, old, settings);
-  const commands = rules.moveCommands(old, wanted, [...hold, ...domains]);
-  if (old?.versions[0].cid === cid)
-    return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
+  const stays = old?.versions[0].cid === cid;
+  const marks = move.isDerived && !stays ? await markDerived(deps, cid) : [];
+  const commands = rules.moveCommands(old, wanted, [...hold, ...domains, ...marks]);
+  if (stays) return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
   if (old === null) await checkNewName(deps);
   else if (old.versions.length >= versionsMax.unverified)
     checkVersionCount(name, old.versions.length, supersedes(await pinNow(deps, cid)));
@@ -202,7 +205,11 @@ export function moveName(deps: PinsetDeps, move: Move, to: Destination): Promise
     const policy = await (old === null ? firstPolicyOf(deps, target) : policyOfName(deps, old));
     const put = newPin(target, { name, on: ruleOf(policy) }, policy);
     const indexing = deps.search().isEnabled ? [requestIndexing(target.cid)] : [];
-    return planMove(deps, { ...move, isRollback: 'version' in to }, old, [put, ...indexing]);
+    const how = {
+      isRollback: 'version' in to,
+      isDerived: move.isDerived || ('cid' in to && isDerived(to.cid)),
+    };
+    return planMove(deps, { ...move, ...how }, old, [put, ...indexing]);
   });
 }
 

@@ -98,7 +98,9 @@ export async function publishRecord(
     );
   }
   const settings = { published: { cid, path } };
-  await moveName(deps, { ...change, settings, check }, { cid: names.length > 0 ? cid : spelling });
+  const isDerived = names.length > 0;
+  const move = { ...change, settings, check, isDerived };
+  await moveName(deps, move, { cid: isDerived ? cid : spelling });
   // Any other node leaves the signing to the upkeep of the masters.
   if (deps.role === 'master') await renewRecord(deps, change);
   const { ipns } = (await existingName(deps, change.name, localRead)).settings;

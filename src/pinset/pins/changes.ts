@@ -13,8 +13,15 @@ import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
 import { temporaryName } from '../../wire/reserved-keys.ts';
-import { latestRead, localRead, type PinsetDeps, type Reading, type WriteOptions } from '../api.ts';
-import { resolveCid, resolveTarget } from '../references.ts';
+import {
+  latestRead,
+  localRead,
+  type PinsetDeps,
+  plainWrite,
+  type Reading,
+  type WriteOptions,
+} from '../api.ts';
+import { isDerived, markDerived, resolveCid, resolveTarget } from '../references.ts';
 import { checkIndexing } from './indexing.ts';
 import { withNamePolicies } from './name-policies.ts';
 import type { Fleet } from './placement.ts';
@@ -171,7 +178,8 @@ async function changesOf(
     const wanted = wantedPinOf(asked.fields, 'body', deps.clusterWallMs);
     const reference = nameReferenceOf(asked.cid);
     const ofName = reference?.path === '' ? reference.name : undefined;
-    return { action: 'pin', ...target, wanted, expectedVersion, ofName };
+    const origin = { ofName, isDerived: isDerived(asked.cid) };
+    return { action: 'pin', ...target, wanted, expectedVersion, ...origin };
   }
 
   const changes: (Change | AgentError)[] = [];
@@ -233,7 +241,21 @@ export async function changePins(
       return { action, cid: given, refusal };
     });
 
-  return commit(proposerOf(deps, options, request), async (attempt) => {
+  const marks: SimpleCommand[] = [];
+  for (const change of changes)
+    if (change.action === 'pin' && change.isDerived)
+      marks.push(...(await markDerived(deps, change.cid)));
+  // A list may fill its entry, and a repeat counts its commands. So its marks are written before
+  // it, and again after it, because the leader removes a mark that has no pin.
+  const isList = isPartial || changes.length > 1;
+  const markList = (): Promise<void> =>
+    commit(proposerOf(deps, { ...plainWrite, timeoutMs: options.timeoutMs }), async () => ({
+      commands: isList ? marks : [],
+      result: () => undefined,
+    }));
+
+  await markList();
+  const changed = await commit(proposerOf(deps, options, request), async (attempt) => {
     const planned = changes.length === 0 ? [] : await planChanges(deps, changes, options);
     if (isPartial) checkBacklog(deps, planned);
     const byCid = new Map(planned.map((one) => [one.holds.cid, one]));
@@ -266,11 +288,13 @@ export async function changePins(
 
     const isConditional = changes.some(({ expectedVersion = null }) => expectedVersion !== null);
     return {
-      commands: repeat ? [repeat] : [...own, ...forNames, ...indexing],
+      commands: repeat ? [repeat] : [...own, ...forNames, ...indexing, ...(isList ? [] : marks)],
       isConditional,
       result,
     };
   });
+  await markList();
+  return changed;
 }
 
 /** Waits until the pin has its copies, since it may need blocks that only the old one keeps. */

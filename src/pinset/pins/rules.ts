@@ -50,6 +50,8 @@ export interface PinChange extends Conditional, Target {
   readonly wanted: WantedPin;
   /** Set if the pin was given as `@NAME`. Its copies and its rule are then the name's too. */
   readonly ofName?: string | undefined;
+  /** Whether it was given as `@NAME` or by a path. */
+  readonly isDerived?: boolean;
   /** Known if the content was just stored. */
   readonly size?: { readonly bytes: number; readonly blocks: number };
 }

@@ -10,7 +10,7 @@ import type { Row } from '../../wire/row.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite } from '../api.ts';
 import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
-import { resolveToText, targetOf } from '../references.ts';
+import { isDerived, markDerived, resolveToText, targetOf } from '../references.ts';
 import { createListing, type ListQuery, type RequestPage, type RequestStatus } from './listing.ts';
 import type { ProviderHints } from './provider-hints.ts';
 import { adoptedIdRows, type PinningRequest, readRow, replacedRows, requestRows } from './rows.ts';
@@ -102,7 +102,8 @@ export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): P
         newestMs = Math.max(Date.now(), newestMs + 1);
         const request = { id: `${newestMs}-${randomUUID()}`, createdMs: newestMs, cid, pin };
         const own = requestCommands(request, { holds, taken: old.cids, usual: deps.copiesDefault });
-        return { commands: [...own, ...old.removal], result: () => request };
+        const marks = isDerived(asked.cid) ? await markDerived(deps, cid) : [];
+        return { commands: [...own, ...old.removal, ...marks], result: () => request };
       });
       hints.dial(pin.origins ?? []);
       const now = await statusOf(made);

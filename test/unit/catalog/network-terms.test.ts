@@ -1,7 +1,7 @@
 /** Which pins may be looked up on the IPFS network. */
 import { expect, test } from 'vitest';
 import { pinsNetworkTerms } from '../../../src/catalog/network-terms.ts';
-import { sizePut } from '../../../src/catalog/pin-sizes.ts';
+import { sizePut, sizesUnused } from '../../../src/catalog/pin-sizes.ts';
 import { useNodes } from '../pinset/names/cluster.ts';
 
 const nodeOf = useNodes();
@@ -48,4 +48,44 @@ test('the pin of a share is not looked up', async () => {
   await call('PUT', `/v1/pins/${root}`, {});
   await call('POST', '/v1/shares', { path: `${root}/in`, ttlSeconds: 60 });
   expect([pinOf(inner)?.bytes, originsOf(inner)]).toEqual([null, null]);
+});
+
+type Door = (call: ReturnType<typeof setUp>['call'], root: string) => Promise<{ status: number }>;
+const doors: Record<string, Door> = {
+  'a pin of a path in a name': (call) => call('PUT', '/v1/pins/@private%2Fin', {}),
+  'a pin of a path in a CID': (call, root) => call('PUT', `/v1/pins/${root}%2Fin`, {}),
+  'a list of pins': (call) => call('POST', '/v1/pins/batch', { pin: [{ cid: '@private/in' }] }),
+  'a name': (call) => call('PUT', '/v1/names/other', { cid: '@private/in' }),
+  'a pinning request': (call) => call('POST', '/pinning/pins', { cid: '@private/in' }),
+};
+
+test.each(Object.entries(doors))('the inner CID of %s is not looked up', async (_, door) => {
+  for (const isShared of [false, true]) {
+    const { call, set, store, pinOf, originsOf } = setUp();
+    const { root, cids } = await store({ 'in/a': 'one' });
+    const inner = cids.in ?? '';
+    await set('private', root);
+    if (isShared) await call('POST', '/v1/shares', { path: `${root}/in`, ttlSeconds: 60 });
+    expect((await door(call, root)).status).toBeLessThan(300);
+    expect([pinOf(inner)?.bytes, originsOf(inner)]).toEqual([null, null]);
+  }
+});
+
+test('the mark of an inner CID outlasts a change of the pin, and goes with the pin', async () => {
+  const { bench, call, store, originsOf } = setUp();
+  const { root, cids } = await store({ 'in/a': 'one' });
+  const unused = () => sizesUnused(bench.db, { after: null, limit: 10 }).keys;
+  await call('PUT', `/v1/pins/${root}%2Fin`, {});
+  await call('PUT', `/v1/pins/${cids.in}`, { labels: { a: 'b' } });
+  expect([originsOf(cids.in ?? ''), unused()]).toEqual([null, []]);
+  await call('DELETE', `/v1/pins/${cids.in}`);
+  expect(unused()).toEqual([`$bw/size/${cids.in}/`]);
+});
+
+test('a change by @NAME does not end the search for a CID that was asked for', async () => {
+  const { call, set, cidOf, originsOf } = setUp();
+  const cid = await cidOf('one');
+  await set('wiki', cid);
+  expect((await call('PUT', '/v1/pins/@wiki', { min: 1 })).status).toBe(200);
+  expect(originsOf(cid)).toEqual([]);
 });
