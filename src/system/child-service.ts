@@ -23,6 +23,8 @@ export interface ChildOptions {
   readonly callMsMax: Ms;
   /** The child is killed if it uses more memory. */
   readonly megabytesMax?: number;
+  /** Set if the child also works between calls. Its memory is then checked all the time. */
+  readonly worksUnasked?: boolean;
 }
 
 export interface ChildService<F extends Functions<F>> extends Calls<F> {
@@ -80,8 +82,8 @@ function launch<F extends Functions<F>>(options: ChildOptions, onIdle: () => voi
     send: (requests) => child.send?.(requests, () => undefined),
   });
   const checkMemory = async (): Promise<void> => {
-    if (caller.pending() > 0 && (await megabytesOf(child.pid)) > (megabytesMax ?? 0))
-      kill(tooLarge);
+    const isWorking = options.worksUnasked || caller.pending() > 0;
+    if (isWorking && (await megabytesOf(child.pid)) > (megabytesMax ?? 0)) kill(tooLarge);
   };
   const watch = megabytesMax === undefined ? undefined : setInterval(checkMemory, memoryCheckMs);
   const end = (how: string): void => {

@@ -34,3 +34,9 @@ test('a child that exceeds its memory is killed, and the next call works', async
   await expect(child.call('hoard')).rejects.toThrow('it needed over 250 MB of memory');
   expect(await child.call('pid')).toBeGreaterThan(0);
 });
+
+test('a child that works unasked is killed for its memory between calls too', async () => {
+  const child = childWith({ megabytesMax: 250, worksUnasked: true });
+  await child.call('growLater');
+  await expect.poll(child.isRunning, { timeout: 20_000 }).toBe(false);
+});

@@ -1,6 +1,8 @@
 import { AgentError } from '../../../src/base/error.ts';
 import { serveParent } from '../../../src/system/child-server.ts';
 
+const kept: Buffer[] = [];
+
 const functions = {
   pid: () => process.pid,
   refuse: () => Promise.reject(new AgentError('bad-request', 'no')),
@@ -8,8 +10,9 @@ const functions = {
     for (;;);
   },
   hoard: () => {
-    for (const kept = []; ; ) kept.push(Buffer.alloc(1e6, 1));
+    for (;;) kept.push(Buffer.alloc(1e6, 1));
   },
+  growLater: () => void setImmediate(() => kept.push(Buffer.alloc(250e6, 1))),
 };
 export type Misbehaving = typeof functions;
 

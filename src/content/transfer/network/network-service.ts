@@ -52,4 +52,6 @@ export const createNetworkService = (settings: NetworkSettings): NetworkService 
     idleMs,
     callMsMax,
     megabytesMax,
+    // A connected peer can send at any time.
+    worksUnasked: true,
   });
