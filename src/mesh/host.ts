@@ -8,7 +8,7 @@ import { yamux } from '@chainsafe/libp2p-yamux';
 import { type GossipSub, gossipsub, StrictNoSign } from '@libp2p/gossipsub';
 import { createTopicScoreParams } from '@libp2p/gossipsub/score';
 import { type Identify, identify } from '@libp2p/identify';
-import type { ComponentLogger, Ed25519PrivateKey, Libp2p, Logger } from '@libp2p/interface';
+import type { Ed25519PrivateKey, Libp2p } from '@libp2p/interface';
 import { type Ping, ping } from '@libp2p/ping';
 import { tcp } from '@libp2p/tcp';
 import type { ServiceFactoryMap } from 'libp2p';
@@ -21,6 +21,7 @@ import { addressSorter, dialOpts } from './pnet/dial-options.ts';
 import { createHandshakeLimiter } from './pnet/handshake-limiter.ts';
 import { quietNoise } from './pnet/noise.ts';
 import { createProtector, type Traffic } from './pnet/protector.ts';
+import { silentLogger } from './pnet/silent-logger.ts';
 
 /** Connections of all peers together: every member may have a link here, for a moment two. */
 const connectionsMax = 2 * membersMax;
@@ -97,15 +98,6 @@ export interface HostOptions {
   /** An incoming connection did not get through the handshake. */
   readonly onHandshakeFailed?: (address: string) => void;
 }
-
-/** libp2p formats every log line of every stream; what matters leaves by events instead. */
-const silent: Logger = Object.assign(() => undefined, {
-  error: () => undefined,
-  trace: () => undefined,
-  enabled: false,
-  newScope: () => silent,
-});
-const silentLogger: ComponentLogger = { forComponent: () => silent };
 
 /**
  * The id by which duplicates are dropped before validation; most messages arrive three or four

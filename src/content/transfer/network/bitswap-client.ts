@@ -83,12 +83,15 @@ function createPeer(connection: Connection) {
   async function read(stream: Stream): Promise<void> {
     const limits = { maxDataLength: blockBytesMax, maxBufferSize: 2 * blockBytesMax };
     const decoder = new LengthPrefixedDecoder(limits);
+    // libp2p's iterator misses an end that came before it began. All data is then in one chunk.
+    const hasEnded = stream.remoteWriteStatus === 'closed';
     try {
-      for await (const chunk of stream) {
+      for await (const chunk of hasEnded && stream.readBufferLength === 0 ? [] : stream) {
         unwantedBytes += chunk.byteLength;
         if (unwantedBytes > unwantedBytesMax) throw new Error('it sends what nobody has asked for');
         for (const message of decoder.decode(chunk))
           if (wants.size > 0) await take(message.subarray());
+        if (hasEnded) break;
       }
       await stream.close();
     } catch (thrown) {
@@ -110,7 +113,20 @@ function createPeer(connection: Connection) {
   return { ask, read, fail };
 }
 
+/**
+ * libp2p rewrites the peer's record for each stream, to note its protocol, and ignores the result.
+ * Here a stream often carries only one block, and nothing reads that note.
+ */
+function skipProtocolNotes({ peerStore }: Libp2p): void {
+  const merge = peerStore.merge.bind(peerStore);
+  peerStore.merge = async (id, data, options) => {
+    const isNote = Object.keys(data).length === 1 && data.protocols?.join() === protocol;
+    return isNote ? (undefined as never) : merge(id, data, options);
+  };
+}
+
 export async function startBitswapClient(libp2p: Libp2p): Promise<AskPeer> {
+  skipProtocolNotes(libp2p);
   const peers = new Map<string, ReturnType<typeof createPeer>>();
 
   function peerOf(connection: Connection): ReturnType<typeof createPeer> {

@@ -17,6 +17,7 @@ import { z } from 'zod';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError, errorText } from '../../../base/error.ts';
 import { quietNoise } from '../../../mesh/pnet/noise.ts';
+import { silentLogger } from '../../../mesh/pnet/silent-logger.ts';
 import { writeDurably } from '../../../system/durable-file.ts';
 import { checkedJson, readStoredJson } from '../../../system/stored-file.ts';
 import { openHostKey } from '../host-key.ts';
@@ -65,6 +66,7 @@ export async function startNetworkHost(
   const dialOpts = { noDelay: true, lookup: policy.lookup };
   const libp2p = await createLibp2p({
     privateKey: await openHostKey(dir, () => undefined),
+    logger: silentLogger,
     transports: [tcp({ dialOpts })],
     connectionEncrypters: [quietNoise()],
     streamMuxers: [yamux()],
