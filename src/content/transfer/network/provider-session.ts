@@ -1,11 +1,12 @@
 /**
  * Fetches the blocks of one DAG from strangers. A search asks several providers for a block at
  * once, and the first that delivers it serves the next blocks too. One that fails, lies or stalls
- * is dropped for the session, and a new search finds another.
+ * is dropped for the session, and a new search finds another. One that is only slow is set aside,
+ * and serves again if that search finds nobody.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../../base/brand.ts';
-import { AgentError, errorText } from '../../../base/error.ts';
+import { AgentError, asAgentError, errorText } from '../../../base/error.ts';
 import { atMost, withDeadline } from '../../../system/deadline.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
 import type { BlockSource } from '../../stores/block-source.ts';
@@ -18,16 +19,32 @@ const reasonCharactersMax = 200;
 const sessionTiming = {
   /** A provider that owes blocks must deliver one within this time. */
   stallMs: 20_000 as Ms,
+  /** A request of this age gets no more time for the delivery of other blocks. */
+  wantMs: 60_000 as Ms,
+  /** After this time a probe goes on, but lets the next one start. */
+  probeMs: 5000 as Ms,
   /** The DHT is asked only if the providers so far do not deliver within this time. */
   headStartMs: 5000 as Ms,
   searchMs: 60_000 as Ms,
 };
 
+export interface ProviderSource extends BlockSource {
+  /** Tells a peer's sets of addresses apart, so that a bad one hides no other. @default the name */
+  readonly key?: string;
+  /** Why it is never asked. */
+  readonly refusal?: string;
+}
+
+const keyOf = ({ name, key = name }: ProviderSource): string => key;
+
+/** The name for each key. */
+type Asked = Map<string, string>;
+
 export interface SessionDeps {
   readonly root: CID;
-  readonly origins: readonly BlockSource[];
+  readonly origins: readonly ProviderSource[];
   /** The providers of a CID. Their blocks are verified. */
-  find(cid: CID, signal: AbortSignal): AsyncIterable<BlockSource>;
+  find(cid: CID, signal: AbortSignal): AsyncIterable<ProviderSource>;
 }
 
 export interface Delivery {
@@ -39,14 +56,17 @@ export interface Delivery {
 export type ProviderSession = (cid: CID, signal: AbortSignal) => Promise<Delivery>;
 
 interface Provider {
-  readonly source: BlockSource;
+  readonly source: ProviderSource;
   /** Each call extends the deadline of one request to it. */
   readonly waiting: Set<() => void>;
+  /** Doubles whenever no faster provider is found. */
+  wantMs: Ms;
 }
 
 export function createProviderSession(deps: SessionDeps, timing = sessionTiming): ProviderSession {
   const serving = new Set<Provider>();
-  /** The reason for each provider's name. */
+  const slow = new Map<string, Provider>();
+  /** The provider's name and the reason, for each key. */
   const dropped = new Map<string, string>();
   const oneSearch = createSemaphore(1);
   /** A DAG with a missing block can't be completed, so no further search is worth its time. */
@@ -54,7 +74,13 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
 
   async function ask(provider: Provider, cid: CID, signal: AbortSignal): Promise<Delivery | null> {
     const { source, waiting } = provider;
-    function get(own: AbortSignal, extend: () => void): Promise<Uint8Array | null> {
+    const begunMs = performance.now();
+    let isTooOld = false;
+    function get(own: AbortSignal, onProgress: () => void): Promise<Uint8Array | null> {
+      function extend(): void {
+        isTooOld = performance.now() - begunMs > provider.wantMs;
+        if (!isTooOld) onProgress();
+      }
       waiting.add(extend);
       return source.get(cid, own).finally(() => waiting.delete(extend));
     }
@@ -65,17 +91,22 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
       return { bytes, provider: source.name };
     } catch (thrown) {
       signal.throwIfAborted();
+      if (isTooOld && asAgentError(thrown).code === 'timeout') {
+        if (serving.has(provider)) slow.set(keyOf(source), provider);
+      } else {
+        slow.delete(keyOf(source));
+        dropped.set(keyOf(source), `${source.name}: ${errorText(thrown).replace(/^it: /, '')}`);
+      }
       serving.delete(provider);
-      dropped.set(source.name, errorText(thrown).replace(/^it: /, ''));
       return null;
     }
   }
 
-  function failureOf(cid: CID, asked: ReadonlySet<string>, ofDht: string | null): AgentError {
-    const lacking = [...asked].filter((name) => !dropped.has(name));
+  function failureOf(cid: CID, asked: Asked, ofDht: string | null): AgentError {
+    const lacking = [...asked].filter(([key]) => !dropped.has(key));
     const reasons = [
-      ...[...dropped].map(([name, why]) => `${name}: ${why}`),
-      ...lacking.map((name) => `${name} did not deliver ${cid}`),
+      ...dropped.values(),
+      ...lacking.map(([, name]) => `${name} did not deliver ${cid}`),
     ];
     const more = reasons.length - reasonsShown;
     const parts = [
@@ -86,7 +117,8 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     return new AgentError('unavailable', parts.join('; ') || 'the DHT knows no provider');
   }
 
-  async function search(cid: CID, asked: Set<string>, outer: AbortSignal): Promise<Delivery> {
+  /** Returns null if it finds nobody, but a slow provider is left. */
+  async function search(cid: CID, asked: Asked, outer: AbortSignal): Promise<Delivery | null> {
     const over = new AbortController();
     const signal = AbortSignal.any([outer, over.signal]);
     const found = Promise.withResolvers<Delivery>();
@@ -94,18 +126,30 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     const probes: Promise<unknown>[] = [];
     let ofDht: string | null = null;
 
-    function probe(source: BlockSource): void {
-      if (asked.has(source.name) || dropped.has(source.name) || asked.size >= providersMax) return;
-      asked.add(source.name);
-      const provider = { source, waiting: new Set<() => void>() };
+    function probe(source: ProviderSource): void {
+      const { name, refusal } = source;
+      const key = keyOf(source);
+      if (refusal !== undefined) {
+        if (dropped.size < providersMax) dropped.set(key, `${name}: ${refusal}`);
+        return;
+      }
+      if (asked.has(key) || dropped.has(key) || slow.has(key) || asked.size >= providersMax) return;
+      asked.set(key, name);
+      const provider = { source, waiting: new Set<() => void>(), wantMs: timing.wantMs };
       async function run(): Promise<void> {
         const delivery = await ask(provider, cid, signal);
         if (delivery === null) return;
         serving.add(provider);
         found.resolve(delivery);
       }
+      let running: Promise<void> | undefined;
+      function start(): Promise<void> {
+        running = run();
+        return atMost(timing.probeMs, running);
+      }
       // It fails only when the search is over.
-      probes.push(slots.run(run, signal).catch(() => undefined));
+      const ended = slots.run(start, signal).then(() => running);
+      probes.push(ended.catch(() => undefined));
     }
 
     async function probeAll(): Promise<undefined> {
@@ -133,26 +177,37 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     over.abort();
     outer.throwIfAborted();
     if (delivery) return delivery;
+    if (slow.size > 0) return null;
     failure = failureOf(cid, asked, why);
     throw failure;
   }
 
+  function fallBack(): null {
+    for (const provider of slow.values()) {
+      provider.wantMs *= 2;
+      serving.add(provider);
+    }
+    slow.clear();
+    return null;
+  }
+
   return async (cid, signal) => {
-    const asked = new Set<string>();
+    const asked: Asked = new Map();
     const next = (): Provider | undefined =>
-      [...serving].find(({ source }) => !asked.has(source.name));
+      [...serving].find(({ source }) => !asked.has(keyOf(source)));
     async function searchUnlessFound(): Promise<Delivery | null> {
       if (next() !== undefined) return null;
       if (failure !== null) throw failure;
-      return search(cid, asked, signal);
+      return (await search(cid, asked, signal)) ?? fallBack();
     }
     for (;;) {
       const provider = next();
-      if (provider !== undefined) asked.add(provider.source.name);
       const delivery = await (provider === undefined
         ? oneSearch.run(searchUnlessFound, signal)
         : ask(provider, cid, signal));
       if (delivery !== null) return delivery;
+      if (provider !== undefined && !slow.has(keyOf(provider.source)))
+        asked.set(keyOf(provider.source), provider.source.name);
     }
   };
 }

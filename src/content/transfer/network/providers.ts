@@ -1,28 +1,31 @@
 /** Turns the addresses of strangers into sources of verified blocks, by HTTP and by Bitswap. */
-import type { Libp2p } from '@libp2p/interface';
+import type { Libp2p, PeerId } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createHttpClient } from '../../../system/http-client.ts';
 import { blockKey, matchesKey } from '../../formats/cid-text.ts';
-import type { BlockSource } from '../../stores/block-source.ts';
 import { askGateway } from '../sources/gateway-request.ts';
 import { rawBlock } from '../sources/gateway-source.ts';
 import { type AddressPolicy, privateAdvice } from './addresses.ts';
 import { startBitswapClient } from './bitswap-client.ts';
+import type { ProviderSource } from './provider-session.ts';
 
 const connectionsPerOrigin = 8;
 const addressesMax = 32;
+/** Each origin takes a place in a search. */
+const originsPerPeerMax = 2;
 
 export interface Providers {
   /** The sources behind one peer's addresses. Without addresses, the DHT is asked for them. */
-  ofPeer(id: string | null, addresses: readonly string[]): BlockSource[];
+  ofPeer(id: string | null, addresses: readonly string[]): ProviderSource[];
   /** The same for multiaddrs of any peers. */
-  ofOrigins(origins: readonly string[]): BlockSource[];
+  ofOrigins(origins: readonly string[]): ProviderSource[];
 }
 
-const refused = (name: string): BlockSource => ({
+const refused = (name: string): ProviderSource => ({
   name,
-  get: () => Promise.reject(new Error(`it has no public TCP or HTTP address; ${privateAdvice}`)),
+  refusal: `it has no public TCP or HTTP address; ${privateAdvice}`,
+  get: async () => null,
 });
 
 export async function createProviders(libp2p: Libp2p, policy: AddressPolicy): Promise<Providers> {
@@ -31,7 +34,7 @@ export async function createProviders(libp2p: Libp2p, policy: AddressPolicy): Pr
   const how = { direct: true, lookup: policy.lookup, connections: connectionsPerOrigin };
   const http = createHttpClient(how);
 
-  const byHttp = (origin: string): BlockSource => ({
+  const byHttp = (origin: string): ProviderSource => ({
     name: origin,
     get: async (cid, signal) => {
       const url = new URL(`${origin}/ipfs/${cid}?format=raw`);
@@ -41,24 +44,26 @@ export async function createProviders(libp2p: Libp2p, policy: AddressPolicy): Pr
     },
   });
 
-  const byBitswap = (id: string, addresses: readonly string[]): BlockSource => ({
-    name: id,
-    get: async (cid, signal) => {
-      const peer = peerIdFromString(id);
+  function byBitswap(id: string, addresses: readonly string[]): ProviderSource {
+    let peer: PeerId | undefined;
+    const get: ProviderSource['get'] = async (cid, signal) => {
+      // An id that can't be parsed must fail only this source.
+      peer ??= peerIdFromString(id);
       const [open] = libp2p.getConnections(peer).filter(({ status }) => status === 'open');
       const target = () => addresses.map((one) => multiaddr(`${one}/p2p/${id}`));
       const connection =
         open ?? (await libp2p.dial(addresses.length === 0 ? peer : target(), { signal }));
       return askPeer(connection, cid, signal);
-    },
-  });
+    };
+    return { name: id, key: `${id} ${addresses.toSorted()}`, get };
+  }
 
-  function ofPeer(id: string | null, given: readonly string[]): BlockSource[] {
+  function ofPeer(id: string | null, given: readonly string[]): ProviderSource[] {
     const addresses = given.map((one) => one.replace(/\/p2p\/\w+$/, '')).filter(Boolean);
-    const origins = addresses.flatMap((one) => policy.originOf(one) ?? []);
+    const origins = [...new Set(addresses.flatMap((one) => policy.originOf(one) ?? []))];
     // libp2p resolves a dnsaddr, and checks the addresses that it stands for.
     const dialable = addresses.filter((one) => policy.isDialable(one) || /^\/dnsaddr\//.test(one));
-    const sources = origins.slice(0, addressesMax).map(byHttp);
+    const sources = origins.slice(0, id === null ? addressesMax : originsPerPeerMax).map(byHttp);
     if (id !== null && (dialable.length > 0 || addresses.length === 0))
       sources.push(byBitswap(id, dialable.slice(0, addressesMax)));
     return sources.length > 0 ? sources : [refused(id ?? addresses.join(', '))];

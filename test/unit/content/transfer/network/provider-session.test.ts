@@ -1,9 +1,11 @@
 /** Which providers a session asks, and what it does when they fail. */
 import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
-import { expect, test } from 'vitest';
-import type { BlockSource } from '../../../../../src/content/stores/block-source.ts';
-import { createProviderSession } from '../../../../../src/content/transfer/network/provider-session.ts';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import {
+  createProviderSession,
+  type ProviderSource,
+} from '../../../../../src/content/transfer/network/provider-session.ts';
 
 const cidOf = (word: string): CID => CID.createV1(0x55, identity.digest(Buffer.from(word)));
 const wordOf = (cid: CID): string => Buffer.from(cid.multihash.digest).toString();
@@ -13,19 +15,20 @@ const { signal } = new AbortController();
 /** Each provider has some blocks, and does `otherwise` for the rest. */
 function setUp(timing = {}) {
   const asked: string[] = [];
-  const provider = (name: string, has: string[], otherwise = async () => null): BlockSource => ({
+  const provider = (name: string, has: string[], otherwise = async () => null): ProviderSource => ({
     name,
     get: async (cid) => {
       asked.push(`${name} ${wordOf(cid)}`);
       return has.includes(wordOf(cid)) ? cid.multihash.digest : otherwise();
     },
   });
-  function open(origins: BlockSource[], inDht: Record<string, Iterable<BlockSource>>) {
-    async function* find(cid: CID): AsyncGenerator<BlockSource> {
+  function open(origins: ProviderSource[], inDht: Record<string, Iterable<ProviderSource>>) {
+    async function* find(cid: CID): AsyncGenerator<ProviderSource> {
       asked.push(`DHT ${wordOf(cid)}`);
       yield* inDht[wordOf(cid)] ?? [];
     }
-    const long = { stallMs: 60_000, headStartMs: 60_000, searchMs: 60_000, ...timing };
+    const ms = 60_000;
+    const long = { stallMs: ms, wantMs: ms, probeMs: ms, headStartMs: ms, searchMs: ms, ...timing };
     const session = createProviderSession({ root: cidOf('root'), origins, find }, long);
     return async (word: string) => (await session(cidOf(word), signal)).provider;
   }
@@ -72,4 +75,49 @@ test('a search ends in time, however long its providers take', async () => {
   const { provider, open } = setUp({ searchMs: 20 });
   const get = open([], { root: [provider('slow', [], () => never)] });
   await expect(get('root')).rejects.toThrow(/^slow did not deliver .*the search: no answer/);
+});
+
+test('silent providers and refused ones leave room for a good one', async () => {
+  const { provider, open } = setUp({ probeMs: 1 });
+  const many = (count: number, make: (name: string) => ProviderSource): ProviderSource[] =>
+    Array.from({ length: count }, (_, at) => make(`${at} of ${count}`));
+  const root = [
+    ...many(100, (name) => ({ ...provider(name, []), refusal: 'no address' })),
+    ...many(16, (name) => provider(name, [], () => never)),
+    provider('good', ['root']),
+  ];
+  expect(await open([], { root })('root')).toBe('good');
+});
+
+test('bad addresses of a peer do not hide its good ones', async () => {
+  const { provider, open } = setUp();
+  const bad = { ...provider('peer', [], () => Promise.reject(new Error('no route'))), key: 'lan' };
+  const get = open([bad], { root: [{ ...provider('peer', ['root']), key: 'public' }] });
+  expect(await get('root')).toBe('peer');
+});
+
+test.each([
+  ['is replaced', true, 'fast'],
+  ['serves on if there is no other', false, 'dripping'],
+])('a provider that sends a block every 19 s %s', async (_, hasOther, last) => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { provider, open } = setUp({ stallMs: 20_000 });
+  const words = [...'abcdefghijklmnop'];
+  const owed = new Set<() => void>();
+  const get: ProviderSource['get'] = (cid, own) =>
+    new Promise((resolve) => {
+      function send(): void {
+        owed.delete(send);
+        resolve(cid.multihash.digest);
+      }
+      owed.add(send);
+      own.addEventListener('abort', () => owed.delete(send));
+    });
+  setInterval(() => [...owed][0]?.(), 19_000);
+  const dripping = { name: 'dripping', get };
+  const root = hasOther ? [dripping, provider('fast', words)] : [dripping];
+  const fetching = Promise.all(words.map(open([dripping], { root })));
+  await vi.advanceTimersByTimeAsync(600_000);
+  expect((await fetching).at(-1)).toBe(last);
 });
