@@ -182,8 +182,9 @@ export async function openContentService(
   });
   const { ipfsNetwork } = options;
   const network = ipfsNetwork?.fetch ? createNetworkService(ipfsNetwork) : null;
+  const termsOf = (deps.members ?? noMemberFacts).networkTermsOf;
   const widen = network
-    ? withNetwork({ service: network, termsOf: (deps.members ?? noMemberFacts).networkTermsOf })
+    ? withNetwork({ service: network, stores: exchange, termsOf })
     : ipfsNetwork && withoutNetwork;
   const runner = createPinRunner(
     {

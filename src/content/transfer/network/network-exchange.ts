@@ -16,11 +16,16 @@ import type { BlockExchange } from '../block-exchange.ts';
 import { createSlowLimit } from '../sources/search-limits.ts';
 import type { NetworkService } from './network-service.ts';
 
-/** A holder waits this long for each holder before it, up to `placesMax` of them. */
-const turnMsDefault: Ms = 15_000;
+const exchangeTiming = {
+  /** A holder waits this long for each holder before it, up to `placesMax` of them. */
+  turnMs: 15_000 as Ms,
+  /** After each pause a waiting holder asks for all its missing blocks, so it must not be short. */
+  pollMs: 1000 as Ms,
+  /** A pin whose last block took this long leaves most of its slots to other pins. */
+  slowMs: 60_000 as Ms,
+};
 const placesMax = 3;
-const pollMs: Ms = 200;
-const blocksAtOnce = { ofPin: 32, inAll: 128 };
+const blocksAtOnce = { ofPin: 32, ofSlowPin: 4, inAll: 128 };
 /** A pin's source and its last error must fit into a report. */
 const providerCharactersMax = 100;
 const reasonCharactersMax = { members: 300, network: 600 };
@@ -34,6 +39,8 @@ export type Widen = (
 
 export interface NetworkDeps {
   readonly service: Pick<NetworkService, 'callWith'>;
+  /** The members' stores without any other source, for questions that are repeated. */
+  readonly stores: Pick<BlockExchange, 'lookup' | 'fetch'>;
   /** null if this pin may not be looked up. */
   termsOf(root: CidText): Promise<NetworkTerms | null>;
 }
@@ -58,7 +65,9 @@ export const withoutNetwork: Widen = (members) => ({
     }),
 });
 
-export function withNetwork({ service, termsOf }: NetworkDeps, turnMs = turnMsDefault): Widen {
+export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
+  const { service, stores, termsOf } = deps;
+  const { turnMs, pollMs, slowMs } = timing;
   const limit = createSlowLimit();
   const allSlots = createSemaphore(blocksAtOnce.inAll);
   let lastId = 0;
@@ -67,9 +76,11 @@ export function withNetwork({ service, termsOf }: NetworkDeps, turnMs = turnMsDe
     lastId += 1;
     const id = lastId;
     const ownSlots = createSemaphore(blocksAtOnce.ofPin);
+    const fewSlots = createSemaphore(blocksAtOnce.ofSlowPin);
+    let isSlow = false;
     let asking: Promise<NetworkTerms | null> | undefined;
     let waiting: Promise<void> | null = null;
-    /** Set while the network is asked before the members. */
+    /** Set while this node takes blocks from the network. */
     let outside: NetworkTerms | null = null;
     let failure: string | null = null;
 
@@ -88,7 +99,7 @@ export function withNetwork({ service, termsOf }: NetworkDeps, turnMs = turnMsDe
         onSource('through another holder');
         await pause(pollMs, signal);
         signal.throwIfAborted();
-        if (await members.lookup(cid, signal).catch(() => null)) return;
+        if (await stores.lookup(cid, signal).catch(() => null)) return;
       }
       if (outside === null) onSource('searching the IPFS network');
       outside = terms;
@@ -97,8 +108,10 @@ export function withNetwork({ service, termsOf }: NetworkDeps, turnMs = turnMsDe
     /** Returns null, and notes why, if the network does not deliver the block. */
     async function fromNetwork(cid: CID, { origins }: NetworkTerms, signal: AbortSignal) {
       const attempt = { id, root: cidText(root), origins };
+      const begunMs = performance.now();
       try {
         const { bytes, provider } = await service.callWith({ signal }, 'block', attempt, `${cid}`);
+        isSlow = performance.now() - begunMs > slowMs;
         if (!(await matchesKey(blockKey(cid), bytes))) throw new Error(`${cid} has a wrong hash`);
         onSource(`from ${provider.slice(0, providerCharactersMax)}`);
         return bytes;
@@ -130,14 +143,22 @@ export function withNetwork({ service, termsOf }: NetworkDeps, turnMs = turnMsDe
         const { signal } = options;
         const ask = async (): Promise<Uint8Array | null> =>
           outside && fromNetwork(cid, outside, signal);
-        for (;;) {
+        const inShared = () => allSlots.run(ask, signal);
+        const inOwn = () => (isSlow ? fewSlots.run(inShared, signal) : inShared());
+        const fromStores = (): Promise<Uint8Array | null> =>
+          stores
+            .fetch(session, cid, options)
+            .catch((thrown: unknown) => (isMiss(thrown) ? null : Promise.reject(thrown)));
+        for (let isRepeat = false; ; isRepeat = true) {
           if (outside !== null) {
-            const bytes =
-              impliedBytes(cid) ?? (await ownSlots.run(() => allSlots.run(ask, signal), signal));
+            // An earlier holder may have the block, or may have resumed.
+            const held = outside.place > 0 ? await fromStores() : impliedBytes(cid);
+            const bytes = held ?? (await ownSlots.run(inOwn, signal));
             if (bytes !== null) return bytes;
           }
           try {
-            return await members.fetch(session, cid, options);
+            const sources = isRepeat && failure === null ? stores : members;
+            return await sources.fetch(session, cid, options);
           } catch (thrown) {
             const terms = await termsAfter(thrown);
             // Only one missing block is polled for, and then all of them are asked for again.

@@ -1,4 +1,5 @@
 /** When a pin's attempt asks the network, and when the members. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test } from 'vitest';
@@ -12,21 +13,35 @@ const block = Buffer.from('block');
 const cid = CID.createV1(0x55, await sha256.digest(block));
 const { signal } = new AbortController();
 
-function setUp(terms: NetworkTerms | null, turnMs = 60_000) {
-  const world = { memberHas: false, sent: block, calls: 0, sources: [] as string[] };
+function setUp(terms: NetworkTerms | null, turnMs = 60_000, slowMs = 60_000) {
+  const world = {
+    memberHas: false,
+    sent: block,
+    calls: 0,
+    sources: [] as string[],
+    asksOfGateways: 0,
+    asksOfStores: 0,
+    held: Promise.resolve(),
+  };
   const session = { peers: new Set<string>() };
   const ifHeld = async <T>(value: T): Promise<T> =>
     world.memberHas ? value : Promise.reject(new AgentError('unavailable', 'no member has it'));
-  const members = { lookup: () => ifHeld(session), fetch: () => ifHeld(block) };
+  function counted(counter: 'asksOfGateways' | 'asksOfStores'): BlockExchange {
+    const answer = (value: object) => () => {
+      world[counter] += 1;
+      return ifHeld(value);
+    };
+    return { lookup: answer(session), fetch: answer(block) } as unknown as BlockExchange;
+  }
   async function callWith(): Promise<object> {
     world.calls += 1;
+    await world.held;
     return { bytes: world.sent, provider: 'stranger' };
   }
   const service = { callWith } as Pick<NetworkService, 'callWith'>;
-  const widen = withNetwork({ service, termsOf: async () => terms }, turnMs);
-  const exchange = widen(members as unknown as BlockExchange, cid, (text) =>
-    world.sources.push(text),
-  );
+  const deps = { service, stores: counted('asksOfStores'), termsOf: async () => terms };
+  const widen = withNetwork(deps, { turnMs, pollMs: 1, slowMs });
+  const exchange = widen(counted('asksOfGateways'), cid, (text) => world.sources.push(text));
   return {
     world,
     lookup: () => exchange.lookup(cid, signal),
@@ -52,13 +67,28 @@ test('a later holder waits for the block to reach a member', async () => {
   const { world, fetch } = setUp({ place: 1, origins: [] });
   const fetching = fetch();
   await expect.poll(() => world.sources).toContain('through another holder');
+  await expect.poll(() => world.asksOfStores).toBeGreaterThan(1);
   world.memberHas = true;
-  expect([await fetching, world.calls]).toEqual([block, 0]);
+  expect([await fetching, world.calls, world.asksOfGateways]).toEqual([block, 0, 1]);
 });
 
-test('a later holder takes over if nothing arrives', async () => {
+test('a later holder takes over if nothing arrives, but only for what members lack', async () => {
   const { world, fetch } = setUp({ place: 2, origins: [] }, 1);
   expect([await fetch(), world.calls]).toEqual([block, 1]);
+  world.memberHas = true;
+  expect([await fetch(), world.calls]).toEqual([block, 1]);
+});
+
+test.each([
+  [60_000, 32],
+  [-1, 4],
+])('if a block is slow after %i ms, the pin takes %i slots', async (slowMs, slots) => {
+  const { world, lookup, fetch } = setUp({ place: 0, origins: [] }, 1, slowMs);
+  await lookup();
+  world.held = new Promise(() => undefined);
+  for (let at = 0; at < 40; at++) void fetch();
+  await nextTurn();
+  expect(world.calls).toBe(1 + slots);
 });
 
 test('a wrong block is refused, and after that only the members are asked', async () => {
