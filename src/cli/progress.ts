@@ -55,8 +55,16 @@ export function createStatusLine(io: Io): StatusLine {
   };
 }
 
+const amountAndRate = (bytes: number, tookMs: number): string =>
+  `${sizeOf(bytes)} ${sizeOf(Math.round((bytes * 1000) / Math.max(1, tookMs)))}/s`;
+
 /** A bar that is drawn only on a terminal, and at most ten times a second. */
-export function createProgress(io: Io, name: string, bytesTotal: number | null): Progress {
+export function createProgress(
+  io: Io,
+  name: string,
+  bytesTotal: number | null,
+  figuresOf = amountAndRate,
+): Progress {
   if (!io.watched) return { add: () => undefined, end: () => undefined };
   const startedMs = performance.now();
   let bytes = 0;
@@ -67,8 +75,7 @@ export function createProgress(io: Io, name: string, bytesTotal: number | null):
       const nowMs = performance.now();
       if (nowMs - drawnMs < drawEveryMs) return;
       drawnMs = nowMs;
-      const rate = sizeOf(Math.round((bytes * 1000) / Math.max(1, nowMs - startedMs)));
-      const figures = `${sizeOf(bytes)} ${rate}/s`;
+      const figures = figuresOf(bytes, nowMs - startedMs);
       const share = bytesTotal ? Math.min(1, bytes / bytesTotal) : null;
       io.err(`\r\x1b[K${progressLine({ name, share, figures }, progressColumns())}`);
     },

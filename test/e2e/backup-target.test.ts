@@ -75,6 +75,8 @@ test('a deleted name comes back, and so does an older file of it', async () => {
   await cli('master-1', 'gc');
   const { out } = await cli('master-1', 'restore', '--from', target, '--only', '@family');
   expect(out).toContain('is back');
+  const again = await cli('master-1', 'restore', '--from', target, '--only', '@family');
+  expect(again.out).toContain(`--snapshot ${made.snapshot} restores that`);
   const older = ['--only', '@family/letter.txt', '--snapshot', made.snapshot];
   await cli('master-1', 'restore', '--from', target, ...older);
   await expectContent('master-1', '@family', first);

@@ -215,8 +215,8 @@ export async function verify(file: string, options: Options, io: Io) {
 function keptText({ count, until }: Restored['pinsKept']): string {
   if (count === 0) return '';
   return (
-    `${count} pins that end before ${until} stay until then: one may have been prolonged since ` +
-    'the backup. Prolong again what is to stay longer.\n'
+    `The expiry of ${plural(count, 'pin')} is put off until ${until}, in case it was prolonged ` +
+    'since the backup. Prolong again what is to stay longer.\n'
   );
 }
 

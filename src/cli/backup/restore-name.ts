@@ -10,6 +10,8 @@ import { nullIfMissing } from '../client/failure.ts';
 import { isConfirmed } from '../prompt.ts';
 import { atPath, type Found, type Restored, supply, topOf, upload } from './found-content.ts';
 
+export const unchanged = 'is unchanged';
+
 export interface WantedOfName {
   readonly path: readonly string[];
   /** Whether what was private may become public without a question. */
@@ -44,6 +46,7 @@ async function bringBack(found: Found, listed: ListedName): Promise<Restored> {
   const notes = [`is back, as version ${version}`];
   if (listed.public)
     notes.push(`was public, and is private until 'bellwether name set ${name} ${cid} --public'`);
+  if (listed.hasCors) notes.push('had CORS rules, which you must set again');
   return { cid, version, notes };
 }
 
@@ -55,7 +58,7 @@ async function addVersion(found: Found, now: Name): Promise<Restored> {
   );
   const back = `is version ${version}; 'bellwether name rollback ${name}' undoes that`;
   const raised = keep === undefined ? [] : ['now keeps 2 versions, so that the replaced one stays'];
-  return { cid, version, notes: [moved ? back : 'is unchanged', ...raised] };
+  return { cid, version, notes: [moved ? back : unchanged, ...raised] };
 }
 
 async function putPath(
@@ -73,7 +76,7 @@ async function putPath(
   });
   // The name has the blocks now. If this fails, the pin expires by itself.
   if (isNew) await Promise.allSettled([client.deletePin({ cid: topOf(found), confirmMany: true })]);
-  return { cid, version, notes: [moved ? `is in version ${version} of @${name}` : 'is unchanged'] };
+  return { cid, version, notes: [moved ? `is in version ${version} of @${name}` : unchanged] };
 }
 
 async function confirmPublishing({ io, shown }: Found, { name }: Name): Promise<void> {

@@ -16,7 +16,7 @@ import { type Outcome, withClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import type { Options } from './file-backup.ts';
 import { type Found, type Restored, supply } from './found-content.ts';
-import { restoreName } from './restore-name.ts';
+import { restoreName, unchanged } from './restore-name.ts';
 import { candidatesOf, snapshotText, type Unlocked, withRepository } from './target-options.ts';
 
 interface Wanted {
@@ -33,6 +33,8 @@ function wantedOf(text: string): Wanted {
   const reference = nameReferenceOf(text);
   if (reference !== null)
     return { text, type: 'name', id: reference.name, path: namesIn(reference.path) };
+  if (/^[a-z0-9-]{1,30}(\/|$)/.test(text) && !text.startsWith('baf'))
+    throw new AgentError('bad-request', `--only takes a CID or a name; did you mean @${text}?`);
   const { cid, names } = cidReferenceOf(text);
   return { text, type: 'pin', id: cid, path: namesIn(names.join('/')) };
 }
@@ -77,6 +79,22 @@ async function rootIn(dags: StoredDags, top: CID, { path }: Wanted): Promise<CID
   });
 }
 
+/** The last backup may have run after the accident. */
+async function hintAtOlder(
+  unlocked: Unlocked,
+  older: AsyncIterable<Snapshot>,
+  wanted: Wanted,
+  cid: string,
+): Promise<string[]> {
+  for await (const snapshot of older) {
+    const listed = await entryOf(unlocked, snapshot, wanted);
+    if (listed === undefined || listed.cid === cid) continue;
+    const { id, createdAt } = snapshot.manifest;
+    return [`was different at ${createdAt}; --snapshot ${id} restores that`];
+  }
+  return [];
+}
+
 async function restoreOne(
   unlocked: Unlocked,
   client: Client,
@@ -100,13 +118,17 @@ async function restoreOne(
 
   // A CID that is no pin may still be a file or folder inside one.
   const newestOfGenerations = new Map<number, Snapshot>();
-  for await (const snapshot of candidatesOf(repository, options, io)) {
+  const candidates = candidatesOf(repository, options, io);
+  for await (const snapshot of candidates) {
     const { number } = snapshot.generation;
     if (wanted.type === 'pin' && !newestOfGenerations.has(number))
       newestOfGenerations.set(number, snapshot);
     const listed = await entryOf(unlocked, snapshot, wanted);
     const restored = listed && (await restoreFrom(snapshot, listed));
-    if (restored) return restored;
+    if (!restored) continue;
+    if (wanted.path.length > 0 || !restored.notes.includes(unchanged)) return restored;
+    const hints = await hintAtOlder(unlocked, candidates, wanted, restored.cid);
+    return { ...restored, notes: [...restored.notes, ...hints] };
   }
   for (const snapshot of newestOfGenerations.values()) {
     const restored = await restoreFrom(snapshot, undefined);

@@ -57,8 +57,10 @@ export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
           only,
           isNewGeneration: options.newGeneration === true,
           workspace,
-          onBegin: (bytes) => {
-            progress = createProgress(io, target.shown, bytes);
+          onBegin: (bytes, sent) => {
+            const figuresOf = (done: number): string =>
+              `${Math.floor((100 * done) / Math.max(1, bytes, done))}%, ${sizeOf(sent.bytes)} sent`;
+            progress = createProgress(io, target.shown, bytes, figuresOf);
             return progress.add;
           },
         }),

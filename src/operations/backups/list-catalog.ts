@@ -10,11 +10,12 @@ import { openCatalog } from '../../catalog/catalog.ts';
 import { allNames, type NameRecord, policyOf } from '../../catalog/names.ts';
 import { copiesDefault } from '../../catalog/pin-request.ts';
 import { allPages, pageLimitMax } from '../../catalog/query.ts';
-import { indexList } from '../../catalog/query-index.ts';
+import { indexGet, indexList } from '../../catalog/query-index.ts';
 import { type PinRecord, pinsGet, pinsList } from '../../catalog/query-pins.ts';
 import { type BackupHeader, extractBackup } from '../../store/backup-file.ts';
 import { readSnapshot } from '../../store/snapshot-file.ts';
 import { openDatabase } from '../../system/sqlite.ts';
+import { corsRows } from '../../wire/cors-rules.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { keyReportOf } from '../recovery/name-keys.ts';
 import { neededSeedOf, seedReportOf } from '../recovery/s3-keys.ts';
@@ -56,6 +57,7 @@ function listedName(db: DatabaseSync, record: NameRecord): ListedName {
     keep: settings.keep,
     keepForMs: settings.keepForMs ?? null,
     quotaBytes: settings.quotaBytes ?? null,
+    hasCors: indexGet(db, corsRows.at(name)) !== null,
     public: settings.public,
     ipns: settings.ipns?.id ?? null,
     min,

@@ -14,7 +14,7 @@ import { type BlockIndex, withBlockIndex } from './block-index.ts';
 import { emptyGeneration, type Generation, keyPath, newSnapshotId } from './layout.ts';
 import { type ListFacts, listCatalog } from './list-catalog.ts';
 import { checkPack, markDamaged } from './pack-check.ts';
-import { createPackWriter } from './pack-writer.ts';
+import { createPackWriter, type PackWriter } from './pack-writer.ts';
 import { type Repository, readRaw, writeJson } from './repository.ts';
 import { type Root, type SendDeps, sendDags } from './send-dags.ts';
 import { entriesOf, type Manifest } from './snapshots.ts';
@@ -36,8 +36,8 @@ export interface RunOptions {
   readonly only: readonly string[] | null;
   readonly isNewGeneration: boolean;
   readonly workspace: Workspace;
-  /** Gets the bytes of all pins, and returns what counts those that are done. */
-  readonly onBegin: (bytes: number) => (bytes: number) => void;
+  /** Gets the bytes of all pins and a live count. Returns what counts the bytes that are done. */
+  readonly onBegin: (bytes: number, sent: PackWriter['sent']) => (bytes: number) => void;
   readonly packBytes?: number;
 }
 
@@ -136,7 +136,7 @@ async function sendSnapshot(
       await repository.target.put(paths.keyCopy, () => [repository.sealedKey]);
 
     const writer = createPackWriter(repository, generation, index, options.packBytes);
-    const deps = { ...source, writer, onProgress: options.onBegin(facts.bytes) };
+    const deps = { ...source, writer, onProgress: options.onBegin(facts.bytes, writer.sent) };
     const pinsMissing = await sendDags(deps, rootsIn(listFile))
       .then((missing) => writer.flush().then(() => missing))
       .finally(writer.settled);

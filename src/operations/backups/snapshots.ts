@@ -45,6 +45,7 @@ const listedName = z.object({
   keep: z.int(),
   keepForMs: z.int().nullable().default(null),
   quotaBytes: z.int().nullable().default(null),
+  hasCors: z.boolean().optional(),
   public: z.boolean(),
   ipns: z.string().nullable(),
   ...policy,

@@ -176,8 +176,9 @@ async function mustBeEmpty(data: string): Promise<void> {
   if (found.length > 0 && !isLeft)
     throw new AgentError(
       'bad-request',
-      `${data} is not empty (${found[0]}): a backup is restored into a new folder, or into that ` +
-        'of a node that gave up its key (repair --as-new-node --force), with the blocks there',
+      `${data} is not empty (${found[0]}): to bring content back into a running cluster, add ` +
+        '--only. A whole restore needs a new folder, or that of a node that gave up its key ' +
+        '(repair --as-new-node --force), with the blocks there',
     );
 }
 
