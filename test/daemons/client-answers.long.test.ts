@@ -45,7 +45,7 @@ test.each([
   await client.compatGetLogs({ backend: 'ipfs' });
   await client.compatGetClusterConfig({ which });
   await client.compatUpdateClusterConfig({ which, body: {} });
-  await readAll(client, 'whatIf', 'getAdoption');
+  await readAll(client, 'whatIf', 'getAdoption', 'exportKeySeed');
   await client.compatDaemonAction({ body: { daemon_name: type, action: 'restart', force: true } });
   await client.listEvents({ limit: 1000 });
 });

@@ -54,7 +54,7 @@ test('the answers of an agent are as /openapi.json says', async () => {
   const { id } = await at.createSilence({ body: { rule: 'disk', durationMs: 60_000 } });
   await at.setSetting({ key: 'replication.min', body: { value: 1 } });
   await at.createJoinToken({ body: { role: 'worker' } });
-  await at.createApiToken({ body: { scope: 'read' } });
+  await at.createApiToken({ body: { scope: 'read', s3: true } });
   await at.setMemberRole({ name, body: { role: 'worker' } });
   await at.transferLeadership({ body: { dryRun: true } });
   await until('extracted text', () => at.getExtractedText({ cid }).catch(() => null), patience);

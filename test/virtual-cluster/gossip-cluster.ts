@@ -80,18 +80,23 @@ async function createMemberBodies(): Promise<
 function linksOf(ids: readonly PeerId[], prng: Prng): Map<PeerId, Set<PeerId>> {
   const mayVote = new Set(ids.slice(0, 2 + Math.floor((ids.length * 2) / 5)));
   const voters = [...mayVote].slice(0, votersFor(mayVote.size));
-  const directory = {
+  const roleOf = (peer: PeerId) => (mayVote.has(peer) ? 'worker' : 'leecher');
+  const members = ids.map((peerId) => ({ peerId, role: roleOf(peerId) }));
+  const shared = {
+    configuration: () => ({ members }),
+    isMember: () => true,
     meshPeers: () =>
       ids.map((peerId) => ({ peerId, votes: voters.includes(peerId), addresses: [] })),
-    certificateOf: (peer: PeerId) => ({ votes: mayVote.has(peer) }),
-  } as unknown as Directory;
-  const peers = linkTargets(directory, ids[0] ?? null, 0);
+    certificateOf: (peer: PeerId) => ({ votes: mayVote.has(peer), role: roleOf(peer) }),
+  };
   const links = new Map(ids.map((id) => [id, new Set<PeerId>()]));
-  for (const self of ids)
+  for (const self of ids) {
+    const peers = linkTargets({ ...shared, self } as unknown as Directory, ids[0] ?? null, 0);
     for (const peer of chooseNeighbours({ self, peers, last: [], refresh: false, prng })) {
       links.get(self)?.add(peer);
       links.get(peer)?.add(self);
     }
+  }
   return links;
 }
 
