@@ -1,6 +1,9 @@
 /**
  * The rules of layers. A layer has the results of the paths in which a version of a name differs
  * from its base. All other results are those of the base, which may be a layer itself.
+ *
+ * Stored rows therefore name the version in which a file was read, and the links of an unchanged
+ * file are not resolved again when their target is added or removed.
  */
 import type { CidText } from '../../base/brand.ts';
 import type { PackedRow } from './packs.ts';
