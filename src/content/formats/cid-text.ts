@@ -3,6 +3,7 @@
  * compared by multihash alone, so a block under two codecs is stored once. The file name is the
  * multihash in upper-case base32, as in blockstore-fs.
  */
+import { hash } from 'node:crypto';
 import { base32, base32upper } from 'multiformats/bases/base32';
 import { CID } from 'multiformats/cid';
 import { decode as decodeMultihash } from 'multiformats/hashes/digest';
@@ -111,8 +112,20 @@ export function blockKey(cid: CID): BlockKey {
 export const cidOfKey = (key: BlockKey, code = rawCode): CID =>
   CID.createV1(code, decodeMultihash(base32upper.decode(key)));
 
+/** How the key of every block with a whole sha2-256 digest begins. */
+const usualKeyHead = 'BCIQ';
+const usualMultihash = Buffer.from([0x12, 0x20, ...new Uint8Array(32)]);
+
+/** The key of these bytes under sha2-256. */
+export function usualKeyOf(bytes: Uint8Array): BlockKey {
+  usualMultihash.write(hash('sha256', bytes, 'binary'), 2, 'latin1');
+  return base32upper.encode(usualMultihash);
+}
+
 /** Hashes `bytes` and returns whether they match `key`. */
 export async function matchesKey(key: BlockKey, bytes: Uint8Array): Promise<boolean> {
+  // Decoding the key costs ten times as much as the hash of a small block.
+  if (key.startsWith(usualKeyHead) && usualKeyOf(bytes) === key) return true;
   const wanted = decodeMultihash(base32upper.decode(key));
   const found = await hasherOf(wanted.code)?.digest(bytes, { truncate: wanted.size });
   return found !== undefined && Buffer.compare(found.bytes, wanted.bytes) === 0;

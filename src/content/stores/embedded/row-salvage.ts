@@ -5,11 +5,11 @@
  * is named by its hash, so an outdated page yields nothing wrong; at worst a removed block returns
  * until the next collection. The layout is that of https://www.sqlite.org/fileformat2.html.
  */
-import { hash } from 'node:crypto';
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { base32upper } from 'multiformats/bases/base32';
-import { create as createDigest, decode as decodeMultihash } from 'multiformats/hashes/digest';
+import { decode as decodeMultihash } from 'multiformats/hashes/digest';
 import { systemCode } from '../../../base/error.ts';
+import { usualKeyOf } from '../../formats/cid-text.ts';
 import { type BlockRows, type Row, rowBytesMax, rowPageBytes } from './block-rows.ts';
 
 const tableLeaf = 0x0d;
@@ -60,7 +60,7 @@ function recordAt(leaf: Buffer, cell: number, readPage: PageReader): Buffer {
  * hashes than SHA-256 are left to the readers, which verify every block.
  */
 function intactRow([key, data]: Row): Row | null {
-  const own = base32upper.encode(createDigest(sha256Code, hash('sha256', data, 'buffer')).bytes);
+  const own = usualKeyOf(data);
   const wrong = key === own ? [] : [...own].filter((character, at) => character !== key[at]);
   if (key.length === own.length && wrong.length <= 1) return [own, data];
   const { code, digest } = decodeMultihash(base32upper.decode(key));
