@@ -6,13 +6,18 @@ import { LRUCache } from 'lru-cache';
 import { AgentError } from '../../base/error.ts';
 import { type Keyed, nameKeyOf } from '../../base/name-order.ts';
 import type { BlockLoader } from './car-file.ts';
-import { rawCode } from './cid-text.ts';
+import { dagPbCode, rawCode } from './cid-text.ts';
 import { cidOfWalkKey, type WalkKey, walkKey } from './dag-walk.ts';
 import { sizeOf } from './file-bytes.ts';
 import { childrenOf, sourceOf } from './folder-entries.ts';
 import type { Pace } from './pace.ts';
 import { loadEntry } from './resolve-path.ts';
-import { usualShardLinks, type WrittenLink, walkKeyOfWritten } from './usual-links.ts';
+import {
+  usualFolderLinks,
+  usualShardLinks,
+  type WrittenLink,
+  walkKeyOfWritten,
+} from './usual-links.ts';
 
 /** An entry takes about 200 bytes. */
 export const folderEntriesMax = 250_000;
@@ -115,11 +120,26 @@ function decodeUsualShard(block: Uint8Array | null | undefined): FolderNode | nu
   return links ? shardOf(links, 2) : null;
 }
 
+function decodeUsualFolder(block: Uint8Array | null): FolderNode | null {
+  const links = block && usualFolderLinks(block);
+  if (links === null) return null;
+  const children = links.map(({ name, cid, bytes }) => ({
+    name,
+    cid: walkKeyOfWritten(cid),
+    bytes,
+  }));
+  return folderOf(children, null);
+}
+
 export function createNodeReader(kept: KeptNodes, source: NodeSource, pace: Pace): NodeReader {
   const { load, peek } = source;
 
   async function readAny(key: WalkKey): Promise<FolderNode> {
-    const entry = await loadEntry(cidOfWalkKey(key), load);
+    const cid = cidOfWalkKey(key);
+    const block = cid.code === dagPbCode ? await load(cid) : null;
+    const usual = decodeUsualFolder(block);
+    if (usual !== null) return usual;
+    const entry = await loadEntry(cid, async (one) => (one.equals(cid) && block) || load(one));
     if (entry.type !== 'directory') return { ...folderOf([], null), fileBytes: sizeOf(entry) };
     const { type, fanout } = entry.unixfs;
     if (type !== 'hamt-sharded-directory') {

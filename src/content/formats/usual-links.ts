@@ -90,19 +90,35 @@ export function usualLinks<Link>(
   return at === bytes.length ? { links, data } : null;
 }
 
-/** The links of a shard with 256 buckets and no attributes. Returns null for any other block. */
-export function usualShardLinks(
+type NameOf = (name: Buffer) => string;
+
+const utf8Name: NameOf = (name) => name.toString('utf8');
+
+/** `data` has one character for each byte. */
+function namedLinks(
   block: Uint8Array,
-  nameOf = (name: Buffer): string => name.toString('utf8'),
-): WrittenLink[] | null {
+  nameOf: NameOf,
+): { links: WrittenLink[]; data: string } | null {
   const bytes = Buffer.from(block.buffer, block.byteOffset, block.length);
   const text = bytes.toString('latin1');
   const read = usualLinks(block, (cid, size, start, end): WrittenLink => {
     const latin = text.slice(start, end);
     return { name: isAscii(latin) ? latin : nameOf(bytes.subarray(start, end)), cid, bytes: size };
   });
+  return read && { links: read.links, data: text.slice(read.data) };
+}
+
+/** The links of a flat folder without attributes. Returns null for any other block. */
+export function usualFolderLinks(block: Uint8Array): WrittenLink[] | null {
+  const read = namedLinks(block, utf8Name);
+  return read?.data === flatFolderData ? read.links : null;
+}
+
+/** The links of a shard with 256 buckets and no attributes. Returns null for any other block. */
+export function usualShardLinks(block: Uint8Array, nameOf = utf8Name): WrittenLink[] | null {
+  const read = namedLinks(block, nameOf);
   if (read === null || !read.links.every(({ name }) => /^[\dA-F]{2}/.test(name))) return null;
-  const data = text.slice(read.data);
+  const { data } = read;
   const bitsBytes = data.charCodeAt(dataHead.length);
   const isShard =
     data.startsWith(dataHead) &&

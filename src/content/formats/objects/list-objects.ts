@@ -53,6 +53,8 @@ interface Range {
 
 /** A common prefix is a plain text. */
 type Item = ListedObject | string;
+/** Items come in groups, because each yield costs a promise at every level of the tree. */
+type Items = AsyncGenerator<readonly Item[]>;
 
 const isName = ({ name }: CompactEntry): boolean => !/^\.{0,2}$|\//.test(name);
 
@@ -68,19 +70,18 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
   const pageEntries = Math.min(pageEntriesMax, query.limit + 1);
 
   async function childrenOf(page: readonly OrderedEntry[]): Promise<Child[]> {
-    const unsized = page.flatMap(({ entry }) => (entry.isSized ? [] : entry.cid));
+    const unsized = page.filter(({ entry }) => !entry.isSized).map(({ entry }) => entry.cid);
     const peeked = peek?.(unsized) ?? [];
-    const blocks = new Map(unsized.map((cid, at) => [cid, peeked[at]]));
+    let next = 0;
     const nodes = await Promise.all(
-      page.map(({ entry: { cid } }) => {
-        const block = blocks.get(cid);
+      page.map(({ entry: { cid, isSized } }) => {
+        const block = isSized ? null : peeked[next++];
         return block ? decodeEntryNode(block) : entryNodeOf(cidOfWalkKey(cid), load);
       }),
     );
-    return page.flatMap((one, at) => {
-      const node = nodes[at];
-      return node && isName(one.entry) ? { ...one, node } : [];
-    });
+    return page
+      .map(({ order, entry }, at) => ({ order, entry, node: nodes[at] ?? null }))
+      .filter((child): child is Child => child.node !== null && isName(child.entry));
   }
 
   /** In the order of their names. It may include some whose keys are not after `after`. */
@@ -104,36 +105,42 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
     return listedOf(key, node, link, load);
   }
 
-  async function* folderItems(range: Range, child: Child): AsyncGenerator<Item> {
+  async function* folderItems(range: Range, child: Child): Items {
     const own = `${child.order}/`;
     const path = `${range.path}${child.entry.name}/`;
     const isAhead = own > range.after;
-    if (query.delimiter === '/') return yield* isAhead ? [path] : [];
+    if (query.delimiter === '/') return yield isAhead ? [path] : [];
     if (range.depth >= depthMax || !(isAhead || range.after.startsWith(own))) return;
-    if (isAhead && isMarker(child.node)) yield await objectOf(path, child);
+    if (isAhead && isMarker(child.node)) yield [await objectOf(path, child)];
     const after = isAhead ? '' : range.after.slice(own.length);
     yield* walk({ folder: child.entry.cid, path, namePrefix: '', after, depth: range.depth + 1 });
   }
 
-  async function* walk(range: Range): AsyncGenerator<Item> {
+  async function* walk(range: Range): Items {
     /** The folder `a` comes after the file `a.txt`. The last of these is the next one due. */
     const folders: Child[] = [];
     let previous: string | undefined;
-    for await (const page of candidatesOf(range))
+    for await (const page of candidatesOf(range)) {
+      const objects: ListedObject[] = [];
       for (const child of page) {
         // Of links with one name, UnixFS reads the first.
         if (child.order === previous) continue;
         previous = child.order;
-        for (let due = folders.at(-1); due && `${due.order}/` < child.order; due = folders.at(-1))
+        for (let due = folders.at(-1); due && `${due.order}/` < child.order; due = folders.at(-1)) {
+          yield objects.splice(0);
           yield* folderItems(range, folders.pop() as Child);
+        }
         if (child.node.type === 'folder') folders.push(child);
-        else if (child.order > range.after) yield objectOf(range.path + child.entry.name, child);
+        else if (child.order > range.after)
+          objects.push(await objectOf(range.path + child.entry.name, child));
       }
+      yield objects;
+    }
     for (const child of folders.reverse()) yield* folderItems(range, child);
   }
 
   /** The objects with the prefix after a key. With the delimiter `/`, folders are not entered. */
-  return async function* itemsAfter(root: CID, afterKey: string): AsyncGenerator<Item> {
+  return async function* itemsAfter(root: CID, afterKey: string): Items {
     const path = query.prefix.slice(0, query.prefix.lastIndexOf('/') + 1);
     const link = await linkAt(root, path.split('/').slice(0, -1), load);
     const node = link && (await entryNodeOf(link.cid, load));
@@ -143,7 +150,7 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
     const isAhead = own > after;
     if (!isAhead && !after.startsWith(own)) return;
     if (isAhead && path === query.prefix && isMarker(node))
-      yield listedOf(path, node, () => link, load);
+      yield [await listedOf(path, node, () => link, load)];
     yield* walk({
       folder: walkKey(link.cid),
       path,
@@ -154,22 +161,26 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
   };
 }
 
-async function* itemsOf(deps: ListingDeps, root: CID, query: ObjectQuery): AsyncGenerator<Item> {
+async function* oneByOne(groups: Items): AsyncGenerator<Item> {
+  for await (const group of groups) yield* group;
+}
+
+async function* itemsOf(deps: ListingDeps, root: CID, query: ObjectQuery): Items {
   const { prefix, delimiter } = query;
   const itemsAfter = createWalk(deps, query);
   if (delimiter === '' || delimiter === '/') return yield* itemsAfter(root, query.after);
   // With another delimiter, the walk begins again behind each common prefix.
   for (let after: string | null = query.after; after !== null; ) {
-    const items = itemsAfter(root, after) as AsyncGenerator<ListedObject>;
+    const items = oneByOne(itemsAfter(root, after)) as AsyncGenerator<ListedObject>;
     after = null;
     for await (const object of items) {
       const end = object.key.indexOf(delimiter, prefix.length);
       if (end < 0) {
-        yield object;
+        yield [object];
         continue;
       }
       const common = object.key.slice(0, end + delimiter.length);
-      if (orderKeyOf(common) > orderKeyOf(query.after)) yield common;
+      if (orderKeyOf(common) > orderKeyOf(query.after)) yield [common];
       const behind = common + lastCharacters;
       after = orderKeyOf(object.key) > orderKeyOf(behind) ? object.key : behind;
       break;
@@ -185,11 +196,13 @@ export async function listObjects(
   const objects: ListedObject[] = [];
   const prefixes: string[] = [];
   let last: string | null = null;
-  for await (const item of query.limit === 0 ? [] : itemsOf(deps, root, query)) {
-    if (objects.length + prefixes.length === query.limit) return { objects, prefixes, next: last };
-    if (typeof item === 'string') prefixes.push(item);
-    else objects.push(item);
-    last = typeof item === 'string' ? item : item.key;
-  }
+  for await (const group of query.limit === 0 ? [] : itemsOf(deps, root, query))
+    for (const item of group) {
+      if (objects.length + prefixes.length === query.limit)
+        return { objects, prefixes, next: last };
+      if (typeof item === 'string') prefixes.push(item);
+      else objects.push(item);
+      last = typeof item === 'string' ? item : item.key;
+    }
   return { objects, prefixes, next: null };
 }

@@ -25,6 +25,8 @@ const infoTag = (infoField << 3) | wireTypes.bytes;
 /** The last moment of the year 9999. */
 const wallMsMax: Ms = 253_402_300_799_999;
 
+const utf8 = new TextDecoder();
+
 /** What an object's node says about its content. */
 export interface ObjectFacts {
   readonly bytes: number;
@@ -65,7 +67,7 @@ function infoFieldOf(data: Uint8Array): Uint8Array | null {
 export function infoOf(data: Uint8Array): ObjectInfo | null {
   try {
     const field = infoFieldOf(data);
-    return field && objectInfoSchema.parse(JSON.parse(Buffer.from(field).toString()));
+    return field && objectInfoSchema.parse(JSON.parse(utf8.decode(field)));
   } catch {
     return null;
   }

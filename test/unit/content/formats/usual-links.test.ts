@@ -7,13 +7,16 @@ import { linksOf, writtenLinksOf } from '../../../../src/content/formats/dag.ts'
 import {
   encodeBlock,
   usualEntryOf,
+  usualFolderLinks,
   usualShardLinks,
 } from '../../../../src/content/formats/usual-links.ts';
 import { folderBlock, rawBlock, shardBlock } from '../dag-blocks.ts';
 
-function byLibraries(block: Uint8Array) {
+const shardData = { type: 'hamt-sharded-directory', fanout: 256n };
+
+function byLibraries(block: Uint8Array, data: object = shardData) {
   const { Data = new Uint8Array(), Links } = decode(block);
-  expect(UnixFS.unmarshal(Data)).toMatchObject({ type: 'hamt-sharded-directory', fanout: 256n });
+  expect(UnixFS.unmarshal(Data)).toMatchObject(data);
   return Links.map(({ Name, Hash, Tsize }) => ({
     name: Name,
     cid: Buffer.from(Hash.bytes).toString('latin1'),
@@ -95,6 +98,18 @@ test('it finds the entry of a flat folder that they find, and leaves a shard to 
         const cid = link && Buffer.from(link.Hash.bytes).toString('latin1');
         expect(usualEntryOf(bytes, names)).toBe(cid);
         expect(usualEntryOf(shardBlock(entries).bytes, names)).toBeNull();
+      },
+    ),
+  ));
+
+test('it reads all links of a flat folder as they do, and takes no shard for one', () =>
+  fc.assert(
+    fc.property(
+      fc.dictionary(fc.stringMatching(/^[aé語]{1,3}$/), fc.constantFrom(...targets)),
+      (entries) => {
+        const { bytes } = folderBlock(entries);
+        expect(usualFolderLinks(bytes)).toEqual(byLibraries(bytes, { type: 'directory' }));
+        expect(usualFolderLinks(shardBlock(entries).bytes)).toBeNull();
       },
     ),
   ));
