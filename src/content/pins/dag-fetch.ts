@@ -8,7 +8,7 @@ import type { Ms } from '../../base/brand.ts';
 import type { PinStatus } from '../api.ts';
 import { type BlockKey, blockKey, cidText, rawCode } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
-import { createDagWalk, type DagLink } from '../formats/dag-walk.ts';
+import { createDagWalk, type DagLink, type WalkKey, walkKey } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
 import { isInStore } from '../stores/block-source.ts';
@@ -24,6 +24,9 @@ import type { VerifiedBlocks } from './verified-blocks.ts';
 const underWayMax = 128;
 /** Limit on bytes in flight. Received blocks wait in memory if the disk is slower than the link. */
 const inHandMax = 16 * blockBytesGuess;
+
+/** A smaller leaf is not worth the memory that it takes to remember it. */
+const leafBytesMin = 32 * 1024;
 
 export type FetchProgress = Pick<PinStatus, 'bytesDone' | 'bytesTotal' | 'blocks'>;
 
@@ -64,6 +67,8 @@ export interface DagFetchOptions {
   readonly signal: AbortSignal;
   /** Takes the whole nodes at which the walk stopped. */
   readonly skipped: Set<NodeId>;
+  /** Takes the large blocks that have no links although their codec allows them, as in CIDv0. */
+  readonly leaves?: Set<WalkKey>;
   /** Of a DAG that seems to lack more bytes, only the root is stored. @default Infinity */
   readonly bytesMax?: number;
   onProgress(progress: FetchProgress): void;
@@ -100,6 +105,7 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   let unchecked: number | null = null;
   let rootIsLocal = false;
   let failure: { readonly error: unknown } | null = null;
+  let onVisited = (): void => undefined;
 
   function fetchBlock({ cid, bytes }: DagLink): Promise<Uint8Array> {
     const how = { bytesHint: bytes, isRead: false, signal, onQueued: guard.moved };
@@ -133,6 +139,8 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
       unchecked = null;
     }
     const below = linksOf(cid, bytes);
+    const isLargeLeaf = below.length === 0 && bytes.length >= leafBytesMin;
+    if (isLargeLeaf && cid.code !== rawCode) options.leaves?.add(walkKey(cid));
     const whole = links.findWhole(below);
     skip(whole);
     walk.descend(below.filter((link) => !whole.has(link)));
@@ -195,6 +203,7 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
         .finally(() => {
           inHand -= bytes;
           active.delete(work);
+          onVisited();
         });
       active.add(work);
     }
@@ -218,7 +227,10 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   async function run(): Promise<boolean> {
     const pace = createPace(signal);
     for (launch(); active.size > 0; launch()) {
-      await Promise.race(active);
+      // A race would add a reaction to every block in flight, each time that one ends.
+      await new Promise<void>((resolve) => {
+        onVisited = resolve;
+      });
       await pace();
       // Several may have ended at once; none of their failures may be lost.
       if (failure !== null) throw failure.error;

@@ -7,7 +7,7 @@ import { AgentError } from '../../base/error.ts';
 import type { BlockCount } from '../api.ts';
 import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
-import { blocksMax, type DagLink } from '../formats/dag-walk.ts';
+import { blocksMax, type DagLink, keyOfLink, type WalkKey } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
 import type { BlockStore } from '../stores/block-store.ts';
@@ -46,6 +46,8 @@ export interface TraceOptions {
    * longer whole, everything below it is hashed.
    */
   readonly skipped?: Set<NodeId> | undefined;
+  /** Blocks in which the caller has found no links. They are not read again. */
+  readonly leaves?: ReadonlySet<WalkKey> | undefined;
   readonly signal?: AbortSignal | undefined;
   /** @default the floor of `links` */
   readonly stamp?: number;
@@ -116,7 +118,7 @@ export async function traceDag(
     const key = blockKey(cid);
     const mustHash = parent?.mustHash === true || skipped?.has(node.id) === true;
     if (mustHash) store.hold(gcLease, key);
-    const isLeaf = kindOf(cid) === 0 || store.isLeaf?.(key);
+    const isLeaf = kindOf(cid) === 0 || options.leaves?.has(keyOfLink(link)) || store.isLeaf?.(key);
     if (isLeaf && !mustHash) {
       nodes.push({ id: node.id, key, children: noChildren });
       return node.id;

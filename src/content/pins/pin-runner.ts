@@ -14,11 +14,10 @@ import { type AgentError, asAgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { PinState, PinStatus } from '../api.ts';
 import { blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
-import type { NodeId } from '../stores/node-id.ts';
 import { storeError } from '../stores/store-error.ts';
 import type { Widen } from '../transfer/network/network-exchange.ts';
 import { completePin } from './complete-pin.ts';
-import type { DagFetchDeps } from './dag-fetch.ts';
+import type { DagFetchDeps, DagFetchOptions } from './dag-fetch.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
 import { traceAndRecord } from './dag-trace.ts';
 import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
@@ -45,6 +44,8 @@ const pauseMsMax: Ms = 30_000; // short, so that pins resume soon after space is
 const hurrySpreadMs: Ms = 500;
 
 type Lane = 'fresh' | 'tried';
+/** What a fetch has learned, and its trace need not find out again. */
+type Walked = Pick<DagFetchOptions, 'skipped' | 'leaves'>;
 
 export interface PinRunnerOptions {
   readonly stallMs: Ms;
@@ -149,8 +150,8 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     report(job, job.row.attempts, null);
   }
 
-  function record({ row, abort }: Job, root: CID, skipped?: Set<NodeId>): Promise<void> {
-    const how = { gcLease: row.id, skipped, signal: abort.signal };
+  function record({ row, abort }: Job, root: CID, walked?: Walked): Promise<void> {
+    const how = { gcLease: row.id, ...walked, signal: abort.signal };
     return traceAndRecord(deps, root, how, (trace) => completePin(deps, row.id, trace, wallMs()));
   }
 
@@ -176,9 +177,9 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       // A restart treats `fetching` like `queued`, so a single block is not worth the write.
       if (root.code === rawCode) begin(job);
       else save(job, 'fetching', row);
-      const skipped = new Set<NodeId>();
+      const walked: Walked = { skipped: new Set(), leaves: new Set() };
       const isWhole = await fetchDag({ ...deps, exchange }, root, {
-        skipped,
+        ...walked,
         bytesMax,
         gcLease: row.id,
         session,
@@ -189,7 +190,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
           if (wallMs() - job.reportedMs >= progressMsMin) report(job, row.attempts, null);
         },
       });
-      if (isWhole) await record(job, root, skipped);
+      if (isWhole) await record(job, root, walked);
       return isWhole;
     };
     const lane = fetchLanes[root.code === rawCode && row.attempts === 0 ? 'single' : laneOf(row)];

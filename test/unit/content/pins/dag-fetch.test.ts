@@ -8,6 +8,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { blockKey, dagPbCode, rawCode } from '../../../../src/content/formats/cid-text.ts';
 import { fetchDag } from '../../../../src/content/pins/dag-fetch.ts';
+import { traceDag } from '../../../../src/content/pins/dag-trace.ts';
 import { listDag } from '../../../../src/content/pins/legacy/list-dag.ts';
 import { createVerifiedBlocks } from '../../../../src/content/pins/verified-blocks.ts';
 import { type BlockStore, createBlockStore } from '../../../../src/content/stores/block-store.ts';
@@ -228,4 +229,23 @@ test('a block that the disk fails to read stays until its bytes come from elsewh
   isAlone = false;
   await fetchAll();
   expect(await opened.store.get(key)).toEqual(new Uint8Array(blocks.get(key) ?? []));
+});
+
+test('a trace reads no large leaf again, but follows a large node with links', async () => {
+  const leafBytes = encode({ Data: Buffer.alloc(100_000), Links: [] });
+  const leaf = await cidOf(leafBytes, dagPbCode);
+  const rootBytes = encode({ Data: Buffer.alloc(100_000), Links: [{ Hash: leaf }] });
+  const root = await cidOf(rootBytes, dagPbCode);
+  const deps = openStore();
+  const exchange = exchangeOf(async (cid) => (cid.equals(root) ? rootBytes : leafBytes));
+  const how = { ...options(), leaves: new Set<string>() };
+  await fetchDag({ ...deps, exchange }, root, how);
+  const reads: string[] = [];
+  function read(key: string) {
+    reads.push(key);
+    return deps.verifiedBlocks.read(key);
+  }
+  const { nodes } = await traceDag({ ...deps, verifiedBlocks: { read } }, root, how);
+  expect(nodes.map(({ key }) => key)).toEqual([leaf, root].map(blockKey));
+  expect(reads).toEqual([blockKey(root)]);
 });
