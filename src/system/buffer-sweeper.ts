@@ -9,16 +9,23 @@ const sweepBytes = 8 * 1024 * 1024;
 /** Counts all streams of the thread, because many short ones leave garbage too. */
 let bytes = 0;
 
-/** Passes the chunks on, and collects this thread's young garbage after every few megabytes. */
+/** Counts buffers that are dead now, and collects this thread's young garbage every few MB. */
+export function sweepAfter(deadBytes: number): void {
+  bytes += deadBytes;
+  if (bytes < sweepBytes) return;
+  bytes = 0;
+  collectGarbage('minor');
+}
+
+/** Passes the chunks on, and counts each as dead once the next is asked for. */
 export async function* swept(
   source: AsyncIterable<Uint8Array>,
   isReused?: (chunk: Uint8Array) => boolean,
 ): AsyncGenerator<Uint8Array> {
   for await (const chunk of source) {
+    // The consumer may hand the buffer to another thread, which empties it here.
     if (!isReused?.(chunk)) bytes += chunk.length;
     yield chunk;
-    if (bytes < sweepBytes) continue;
-    bytes = 0;
-    collectGarbage('minor');
+    sweepAfter(0);
   }
 }

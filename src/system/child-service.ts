@@ -18,6 +18,7 @@ export interface ChildOptions {
   /** Passed to the child as JSON. */
   readonly input?: unknown;
   readonly env?: Readonly<Record<string, string>>;
+  readonly nodeFlags?: readonly string[];
   readonly idleMs: Ms;
   /** The child is killed if a call takes longer. */
   readonly callMsMax: Ms;
@@ -54,10 +55,11 @@ async function megabytesOf(pid: number | undefined): Promise<number> {
 }
 
 function launch<F extends Functions<F>>(options: ChildOptions, onIdle: () => void): Running<F> {
-  const { name, file, input = null, env, megabytesMax, callMsMax } = options;
+  const { name, file, input = null, env, nodeFlags = [], megabytesMax, callMsMax } = options;
+  const heapLimit = megabytesMax === undefined ? [] : [`--max-old-space-size=${megabytesMax}`];
   const child = fork(file, [JSON.stringify(input)], {
     env: { ...process.env, ...env },
-    execArgv: megabytesMax === undefined ? [] : [`--max-old-space-size=${megabytesMax}`],
+    execArgv: [...heapLimit, ...nodeFlags],
     serialization: 'advanced',
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });

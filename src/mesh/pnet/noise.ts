@@ -3,6 +3,7 @@
  * length prefix by throwing, and the stack trace is a large part of a small frame's cost. The patch
  * returns a length beyond the buffered bytes instead, so the decoder waits in the same way.
  */
+import { createSecretKey, type KeyObject } from 'node:crypto';
 import { noise } from '@chainsafe/libp2p-noise';
 import type { SecuredConnection } from '@libp2p/interface';
 
@@ -22,11 +23,37 @@ function quieten<T>(secured: SecuredConnection<T>): SecuredConnection<T> {
   return secured;
 }
 
+type Decrypt = (
+  sealed: { readonly byteLength: number },
+  nonce: Uint8Array,
+  data: Uint8Array,
+  key: Uint8Array | KeyObject,
+  output?: Uint8Array,
+) => unknown;
+
+/** Noise gives frames of this size to Node's cipher, and small ones to its own. */
+const nativeBytesMin = 4096;
+
+/** Node recognises a key of plain bytes by two exceptions, which cost more than the decryption. */
+function useKeyObjects(encrypter: object): void {
+  const { crypto } = encrypter as { crypto?: { decrypt?: Decrypt } };
+  const usual = crypto?.decrypt;
+  if (crypto === undefined || usual === undefined) return;
+  const keys = new WeakMap<object, KeyObject>();
+  crypto.decrypt = (sealed, nonce, data, key, output) => {
+    if (sealed.byteLength < nativeBytesMin) return usual(sealed, nonce, data, key, output);
+    const known = keys.get(key) ?? createSecretKey(key as Uint8Array);
+    keys.set(key, known);
+    return usual(sealed, nonce, data, known, output);
+  };
+}
+
 /** The encrypter of every connection between agents. */
 export function quietNoise(): Noise {
   const make = noise();
   return (components) => {
     const encrypter = make(components);
+    useKeyObjects(encrypter);
     const outbound = encrypter.secureOutbound.bind(encrypter);
     const inbound = encrypter.secureInbound.bind(encrypter);
     return Object.assign(encrypter, {

@@ -1,6 +1,7 @@
 /** The child process that talks to the IPFS network. See network-service.ts. */
 import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../../base/brand.ts';
+import { sweepAfter } from '../../../system/buffer-sweeper.ts';
 import type { CallContext } from '../../../system/call-server.ts';
 import { parentInput, serveParent } from '../../../system/child-server.ts';
 import { parseCid } from '../../formats/cid-text.ts';
@@ -12,6 +13,8 @@ import type { Attempt, NetworkFunctions, NetworkSettings } from './network-servi
 import { createProviderSession, type ProviderSession } from './provider-session.ts';
 import { createProviders, type Providers } from './providers.ts';
 
+/** The socket, the cipher, the decoder and the channel to the agent each make one. */
+const copiesOfBlock = 4;
 const sessionsMax = 1000;
 const sessionIdleMs: Ms = 300_000;
 
@@ -47,7 +50,9 @@ const functions: NetworkFunctions & ThisType<CallContext> = {
   checkGateway,
   async block(attempt, cid) {
     starting ??= createProviders(host.libp2p, policy);
-    return sessionOf(attempt, await starting)(parseCid(cid, 'cid'), this.signal);
+    const delivery = await sessionOf(attempt, await starting)(parseCid(cid, 'cid'), this.signal);
+    sweepAfter(copiesOfBlock * delivery.bytes.length);
+    return delivery;
   },
 };
 serveParent<NetworkFunctions>(functions);

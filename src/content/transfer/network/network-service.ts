@@ -43,12 +43,22 @@ const idleMs: Ms = 120_000;
 /** The calls have shorter deadlines of their own. This one ends a process that hangs. */
 const callMsMax: Ms = 900_000;
 const megabytesMax = 512;
+/** As in the content thread, the buffers of blocks would cause a full collection every few MB. */
+const heapFlags = [
+  '--expose-gc',
+  '--max-semi-space-size=8',
+  '--initial-old-space-size=40',
+  '--external-memory-accounted-in-global-limit',
+];
 
 export const createNetworkService = (settings: NetworkSettings): NetworkService =>
   createChildService({
     name: 'the process for the IPFS network',
     file: workerFile('network-process', import.meta.url),
     input: settings,
+    // Each block is copied several times. With the agent's settings, each copy maps new pages.
+    env: { MALLOC_MMAP_THRESHOLD_: `${8 * 2 ** 20}`, MALLOC_TRIM_THRESHOLD_: `${32 * 2 ** 20}` },
+    nodeFlags: heapFlags,
     idleMs,
     callMsMax,
     megabytesMax,
