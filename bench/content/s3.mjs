@@ -58,10 +58,10 @@ const puts = (clients, count) => async (s3) => {
   };
 };
 
-const gets = (count) => async (s3) => {
-  const bodies = Array.from({ length: Math.min(count, 500) }, () => randomBytes(1000));
+const gets = (count, objects) => async (s3) => {
+  const bodies = Array.from({ length: Math.min(count, objects) }, () => randomBytes(1000));
   const folder = freshName();
-  await inLanes(bodies.length, 64, (n) => s3(`PUT /small/${folder}/${n}`, bodies[n]));
+  await inLanes(bodies.length, 256, (n) => s3(`PUT /small/${folder}/${n}`, bodies[n]));
   return async () => {
     await inLanes(count, 16, async (n) => {
       const { bytes } = await s3(`GET /small/${folder}/${n % bodies.length}`);
@@ -121,7 +121,8 @@ function loadsOf(listed) {
     load('puts', '1 kB puts, 64 clients', '1/s', 0.8, puts(64, scaled(3000))),
     load('puts', '1 kB puts, 4 clients', '1/s', 0.4, puts(4, scaled(600))),
     load('puts', '1 kB puts, 1 client', '1/s', 0.8, puts(1, scaled(150))),
-    load('gets', '1 kB gets, 16 clients', '1/s', 0.7, gets(scaled(10_000))),
+    load('gets', '1 kB gets of 500 objects, 16 clients', '1/s', 0.7, gets(scaled(10_000), 500)),
+    load('first-gets', 'the same, each object once', '1/s', 0.7, gets(scaled(3000), Infinity)),
     load('multipart', `multipart upload of ${scaled(1000)} MB`, 'MB/s', 1, multipart(scaled(1e9))),
     load('listing', `listing of ${listed} objects`, '1/s', 0.5, listing(listed)),
   ];

@@ -76,6 +76,7 @@ export function createFacade(context: Context, services: Services): Facade {
       appliedIndex: node.current()?.stores.catalog.appliedIndex() ?? 0,
       staleMs: node.current()?.replica.staleMs() ?? null,
     }),
+    readIndex: async (timeoutMs) => joined(node).replica.read(timeoutMs),
     propose: async (command, how) => joined(node).replica.proposer.propose(command, how),
     query: async (name, args, { consistency, timeoutMs }) => {
       const { replica, stores } = joined(node);

@@ -4,6 +4,7 @@ import { withDeadline } from '../system/deadline.ts';
 import type { ObjectReads } from './api.ts';
 import type { BlockLoader } from './formats/car-file.ts';
 import { parseCid, rawCode } from './formats/cid-text.ts';
+import { walkKey } from './formats/dag-walk.ts';
 import type { NodeSource } from './formats/folder-nodes.ts';
 import { createKeyOrder } from './formats/objects/key-order.ts';
 import { listObjects } from './formats/objects/list-objects.ts';
@@ -33,7 +34,10 @@ export function createObjectReads(
 
   return {
     findObject: async ({ root: text, key, wantsBytes }, timeoutMs) => {
-      const { root, load, fail } = open(text, timeoutMs, deps.signal);
+      const { root, load: loadAny, fail } = open(text, timeoutMs, deps.signal);
+      // A peek takes one query, and a load three.
+      const load: BlockLoader = async (cid) =>
+        peekRows(deps.local, [walkKey(cid)])[0] ?? loadAny(cid);
       const object = await objectAt(root, key, load).catch(fail);
       if (object === null) return null;
       const content =

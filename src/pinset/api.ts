@@ -85,6 +85,8 @@ export interface PinsetDeps
   extends CatalogReader,
     Adding,
     Pick<Replication, 'findObject' | 'listObjects'> {
+  /** Resolves once this node has applied every write that was acknowledged before the call. */
+  readIndex(timeoutMs: Ms): Promise<unknown>;
   /** Proposes through the leader; resolves with the result of applying it. */
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
   /** One verified block; see `ContentEngine.block`. */

@@ -79,6 +79,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
   const { clock, signatures, event } = deps;
   /** Tokens as last read. An entry is current until the catalog applies anything. */
   const cache = new Map<string, Stored & { readonly readIndex: LogIndex }>();
+  const secrets = new WeakMap<ApiTokenRow, string>();
   const asks = { left: unknownTokens.burst, countedMs: clock.now().monoMs };
   const tryCatchUp = (): Promise<unknown> => deps.catchUp(catchUpMsMax).catch(() => undefined);
 
@@ -160,8 +161,11 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
       const row = (await read(id))?.value;
       if (row?.s3Seed === undefined) return null;
       const seed = await deps.s3Seed.current();
-      if (seed.id === row.s3Seed) return secretAccessKeyOf(seed.key, id, row.sha256);
-      throw refusal(`the S3 key ${accessKeyIdOf(id)} is from before a restore without its keys`);
+      if (seed.id !== row.s3Seed)
+        throw refusal(`the S3 key ${accessKeyIdOf(id)} is from before a restore without its keys`);
+      const secret = secrets.get(row) ?? secretAccessKeyOf(seed.key, id, row.sha256);
+      secrets.set(row, secret);
+      return secret;
     },
 
     async callerOfKey(id, timeoutMs) {

@@ -4,36 +4,20 @@ import { ProblemError } from '../../base/problem-error.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import { isName } from '../../content/formats/name-reference.ts';
 import type { Rights } from '../../node/access/api.ts';
-import { createBatcher } from '../../system/batcher.ts';
 import { S3Error } from '../../wire/s3-error.ts';
-import { latestRead, localRead, type PinsetDeps } from '../api.ts';
+import type { PinsetDeps } from '../api.ts';
 import type { Edits, FileChange, NameEdit } from '../names/edits.ts';
 import { conditionFails, noBucket, writeMs } from './rules.ts';
+import type { SharedReads } from './shared-reads.ts';
 
-export interface BucketDeps {
+export interface BucketDeps extends SharedReads {
   readonly deps: PinsetDeps;
   readonly edit: Edits['edit'];
-  /** Sees every write that was acknowledged before the call. */
-  readonly latest: (name: string) => Promise<NameRecord | null>;
 }
 
 export interface ObjectName {
   readonly bucket: string;
   readonly key: string;
-}
-
-/** Reads that wait together share one confirmation by the leader, and one query for each name. */
-export function createLatest(deps: Pick<PinsetDeps, 'query'>): BucketDeps['latest'] {
-  return createBatcher<string, NameRecord | null>({
-    run: async (batch) => {
-      let how = latestRead();
-      for (const [name, readers] of Map.groupBy(batch, ({ item }) => item)) {
-        const { value } = await deps.query('names.get', { name }, how);
-        how = localRead;
-        for (const { resolve } of readers) resolve(value);
-      }
-    },
-  });
 }
 
 /** Throws `NoSuchBucket`. */

@@ -20,9 +20,10 @@ import { bound } from '../bound.ts';
 import { checkNewName, removeName } from '../names/changes.ts';
 import { proposerOf } from '../pins/changes.ts';
 import { checkEditor, checkUnlimited } from '../rights.ts';
-import { type BucketDeps, bucketOf, createLatest } from './access.ts';
+import { type BucketDeps, bucketOf } from './access.ts';
 import * as objects from './objects.ts';
 import { checkBucketName, writeMs } from './rules.ts';
+import { createSharedReads } from './shared-reads.ts';
 import { endUpload } from './upload-ends.ts';
 import * as uploads from './uploads.ts';
 
@@ -108,7 +109,7 @@ export type Buckets = ReturnType<typeof createBuckets>;
 
 export const createBuckets = (deps: PinsetDeps, edit: BucketDeps['edit']) =>
   bound(
-    { deps, edit, latest: createLatest(deps) },
+    { deps, edit, ...createSharedReads(deps) },
     {
       list,
       get: bucketOf,

@@ -46,7 +46,7 @@ export const findObject = (
   { bucket, key }: ObjectName,
   wantsBytes = false,
 ): Promise<FoundObject | null> =>
-  readState(context, caller, bucket, (root) => context.deps.findObject({ root, key, wantsBytes }));
+  readState(context, caller, bucket, (root) => context.objectAt({ root, key, wantsBytes }));
 
 /** A name may also point to a file, which has no objects either. */
 export async function isEmptyFolder(deps: PinsetDeps, cid: CidText): Promise<boolean> {

@@ -12,9 +12,9 @@ import type { NameRecord } from '../../catalog/names.ts';
 import { cidText, inlineBytes } from '../../content/formats/cid-text.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { type Fresh, localRead, type PinsetDeps } from '../api.ts';
+import { createCatalogCache } from '../catalog-cache.ts';
 import { type Blocks, type OpenBlocks, pinCidCharactersMax } from '../pins/blocks.ts';
 import { createBlockIndex } from './block-index.ts';
-import { createCatalogCache } from './catalog-cache.ts';
 import { createShareFinder, type FindShare, type ShareDeps } from './shared-content.ts';
 
 const indexWaitMs: Ms = 5000;

@@ -9,10 +9,10 @@ import { refill } from '../../base/token-bucket.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
 import { type ShareRow, shareIdOf, shareRows } from '../../wire/share.ts';
 import { type Fresh, latestRead, localRead, type PinsetDeps, type Reading } from '../api.ts';
+import { createCatalogCache } from '../catalog-cache.ts';
 import type { OpenBlocks } from '../pins/blocks.ts';
 import { hasEnded } from '../shares/rules.ts';
 import { shareClockMs } from '../shares/shares.ts';
-import { createCatalogCache } from './catalog-cache.ts';
 
 /** Long enough for an election. */
 const confirmMsMax: Ms = 5000;

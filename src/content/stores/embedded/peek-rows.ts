@@ -1,5 +1,5 @@
 /**
- * Reads many small dag-pb blocks with one query, and checks their hashes. It gives null for a block
+ * Reads many small blocks with one query, and checks their hashes. It gives null for a block
  * that it can't vouch for, and reports nothing. The usual read of that block then finds the cause.
  */
 import { hash } from 'node:crypto';
@@ -7,8 +7,8 @@ import { base32upper } from 'multiformats/bases/base32';
 import type { WalkKey } from '../../formats/dag-walk.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 
-/** CIDv1 and dag-pb, and then the multihash of sha2-256. */
-const cidHead = '\x01\x70';
+/** The CID's version and a codec of one byte. The multihash of sha2-256 follows them. */
+const cidHeadBytes = 2;
 const hashHead = '\x12\x20';
 
 export function peekRows(
@@ -16,14 +16,16 @@ export function peekRows(
   keys: readonly WalkKey[],
 ): (Uint8Array | null)[] {
   if (local === null || keys.length === 0) return [];
-  const multihashes = keys.map((key) => Buffer.from(key.slice(cidHead.length), 'latin1'));
+  const multihashes = keys.map((key) => key.slice(cidHeadBytes));
   let rows: (Uint8Array | null)[];
   try {
-    rows = local.readRows(multihashes.map((bytes) => base32upper.encode(bytes)));
+    rows = local.readRows(
+      multihashes.map((text) => base32upper.encode(Buffer.from(text, 'latin1'))),
+    );
   } catch {
     return [];
   }
   return rows.map((row, at) =>
-    row && keys[at] === cidHead + hashHead + hash('sha256', row, 'binary') ? row : null,
+    row && multihashes[at] === hashHead + hash('sha256', row, 'binary') ? row : null,
   );
 }

@@ -37,6 +37,9 @@ const guardsOf = (type: string | undefined): Record<string, string> => ({
   ...(type !== 'application/pdf' && { 'content-security-policy': 'sandbox' }),
 });
 
+const asVersion1 = (cid: string): string =>
+  cid.startsWith('Qm') ? cidText(parseCid(cid, 'cid')) : cid;
+
 export const getObject: Handler = async (call) => {
   const { bucket, key, method, query } = call;
   checkVersionId(query.get('versionId'));
@@ -62,7 +65,7 @@ export const getObject: Handler = async (call) => {
     ...(wantsChecksum && checksumHeaders(object.info?.checksum)),
     ...(hasParts && { 'x-amz-mp-parts-count': `${partCountOf(object)}` }),
     ...(isPart && { 'content-range': `bytes ${offset}-${offset + length - 1}/${object.bytes}` }),
-    [cidHeader]: cidText(parseCid(object.content, 'cid')),
+    [cidHeader]: asVersion1(object.content),
     'accept-ranges': 'bytes',
     'content-length': `${length}`,
   };

@@ -31,6 +31,7 @@ export function unescapedText(text: string): string {
 export const asHeaderValue = (text: string): string => Buffer.from(text).toString('latin1');
 
 function queryOf(text: string): URLSearchParams {
+  if (text === '') return new URLSearchParams();
   const pairs = text.split('&').flatMap((pair): [string, string][] => {
     const [name = '', ...value] = pair.replaceAll('+', ' ').split('=');
     return pair === '' ? [] : [[unescapedText(name), unescapedText(value.join('='))]];
@@ -66,8 +67,8 @@ export function s3RequestOf(
   if (path === undefined) throw new S3Error('InvalidURI', 'the path must begin with a slash');
   const query = queryOf(search);
   const headers = new Map<string, string>();
-  for (const [name, values = []] of Object.entries(raw.headersDistinct))
-    headers.set(name, values.join(','));
+  const sent = raw.headersDistinct;
+  for (const name in sent) headers.set(name, sent[name]?.join(',') ?? '');
   for (const [name, value] of query)
     if (/^x-amz-/i.test(name)) headers.set(name.toLowerCase(), asHeaderValue(value));
   const hosted = bucketInHost(raw.headers.host, isOurs);

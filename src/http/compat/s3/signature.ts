@@ -42,10 +42,14 @@ function parsed(fields: Fields, refusal: (why: string) => S3Error) {
   return { accessKeyId, scope, time, signature, signedHeaders: signedHeaders.split(';') };
 }
 
+/** The requests of one second have the same time. */
+const times = new LRUCache<string, Ms>({
+  max: 16,
+  memoMethod: (time) => Date.parse(time.replace(/(....)(..)(.....)(..)/, '$1-$2-$3:$4:')),
+});
+
 const wallMsOf = (time: string): Ms =>
-  /^\d{8}T\d{6}Z$/.test(time)
-    ? Date.parse(time.replace(/(....)(..)(.....)(..)/, '$1-$2-$3:$4:'))
-    : Number.NaN;
+  /^\d{8}T\d{6}Z$/.test(time) ? times.memo(time) : Number.NaN;
 
 function fromQuery({ query, headers }: S3Request): Credential {
   const refusal = (why: string) => new S3Error('AuthorizationQueryParametersError', why);
@@ -69,13 +73,13 @@ function fromQuery({ query, headers }: S3Request): Credential {
 }
 
 function fromHeader({ headers }: S3Request, authorization: string): Credential {
-  const field = (name: string) => new RegExp(`[ ,]${name}=([^ ,]+)`).exec(authorization)?.[1];
-  const dated = new Date(headers.get('date') ?? '').toJSON()?.replace(/[-:]|\.\d+/g, '');
+  const dated = (): string | undefined =>
+    new Date(headers.get('date') ?? '').toJSON()?.replace(/[-:]|\.\d+/g, '');
   const fields = {
-    credential: field('Credential'),
-    signedHeaders: field('SignedHeaders'),
-    signature: field('Signature'),
-    time: headers.get('x-amz-date') ?? dated,
+    credential: /[ ,]Credential=([^ ,]+)/.exec(authorization)?.[1],
+    signedHeaders: /[ ,]SignedHeaders=([^ ,]+)/.exec(authorization)?.[1],
+    signature: /[ ,]Signature=([^ ,]+)/.exec(authorization)?.[1],
+    time: headers.get('x-amz-date') ?? dated(),
   };
   const known = parsed(fields, (why) => new S3Error('AuthorizationHeaderMalformed', why));
   const hasBody = headers.has('transfer-encoding') || Number(headers.get('content-length')) > 0;
@@ -147,6 +151,12 @@ function checkCoverage(sent: NodeJS.Dict<string[]>, signed: readonly string[]): 
   throw new S3Error('AccessDenied', `these headers are not signed: ${unsigned.join(', ')}`);
 }
 
+function canonicalQueryOf(query: URLSearchParams): string {
+  if (query.size === 0) return '';
+  const fields = Object.fromEntries([...query.keys()].map((name) => [name, query.getAll(name)]));
+  return getCanonicalQuery({ query: fields } as never);
+}
+
 /** `sent` are the headers without the fields of the query. Throws unless the signature matches. */
 export function checkSignature(
   { method, path, query }: S3Request,
@@ -155,13 +165,11 @@ export function checkSignature(
   isSigned: SignatureCheck,
 ): void {
   checkCoverage(sent, signedHeaders);
-  const fields = Object.fromEntries([...query.keys()].map((name) => [name, query.getAll(name)]));
   const headers = signedHeaders.map((name) => {
     const values = Object.hasOwn(sent, name) ? (sent[name] ?? []) : [];
     return `${name}:${values.join(',').replace(/[ \t]+/g, ' ')}\n`;
   });
-  const canonicalQuery = getCanonicalQuery({ query: fields } as never);
-  const rest = [canonicalQuery, headers.join(''), signedHeaders.join(';'), payloadHash];
+  const rest = [canonicalQueryOf(query), headers.join(''), signedHeaders.join(';'), payloadHash];
   function fits(signedPath: string): boolean {
     const canonical = Buffer.from([method, signedPath, ...rest].join('\n'), 'latin1');
     return isSigned(signature, '', [hash('sha256', canonical, 'hex')]);

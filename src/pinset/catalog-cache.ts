@@ -1,6 +1,6 @@
 /** Keeps the answers of catalog queries until this node applies the next log entry. */
 import { LRUCache } from 'lru-cache';
-import type { CatalogReader, Fresh } from '../api.ts';
+import type { CatalogReader, Fresh } from './api.ts';
 
 const answersMax = 2000;
 

@@ -1,0 +1,75 @@
+/**
+ * Lets concurrent reads of buckets share their work. Every read still waits for a confirmation by
+ * the leader that began after it, so it sees every acknowledged write.
+ */
+import { LRUCache } from 'lru-cache';
+import type { Ms } from '../../base/brand.ts';
+import type { NameRecord } from '../../catalog/names.ts';
+import type { FoundObject } from '../../content/api.ts';
+import { createBatcher } from '../../system/batcher.ts';
+import { atMost } from '../../system/deadline.ts';
+import { localRead, type PinsetDeps, timeoutMsDefault } from '../api.ts';
+import { createCatalogCache } from '../catalog-cache.ts';
+
+/** A confirmation costs as much as five reads. After a shared one, the next waits for more. */
+const gatherMsMax: Ms = 5;
+const keptBytesMax = 8 * 1024 * 1024;
+const objectBytesMax = 32 * 1024;
+const keptMs: Ms = 10_000;
+
+type ReadDeps = Pick<PinsetDeps, 'query' | 'freshness' | 'readIndex' | 'findObject'>;
+
+export interface SharedReads {
+  /** Sees every write that was acknowledged before the call. */
+  readonly latest: (name: string) => Promise<NameRecord | null>;
+  readonly objectAt: PinsetDeps['findObject'];
+}
+
+function createLatest(deps: ReadDeps): SharedReads['latest'] {
+  const cached = createCatalogCache<NameRecord | null>(deps);
+  /** As many new reads as the last batch had end the wait. */
+  let awaited = 0;
+  let gathered = Promise.withResolvers<void>();
+  const inBatch = createBatcher<string, NameRecord | null>({
+    run: async (batch) => {
+      await deps.readIndex(timeoutMsDefault);
+      for (const [name, readers] of Map.groupBy(batch, ({ item }) => item)) {
+        const record = await cached(name, () => deps.query('names.get', { name }, localRead));
+        for (const { resolve } of readers) resolve(record);
+      }
+      if (batch.length === 1) return;
+      awaited = batch.length;
+      gathered = Promise.withResolvers();
+      await atMost(gatherMsMax, gathered.promise);
+    },
+  });
+  return (name) => {
+    awaited -= 1;
+    if (awaited === 0) gathered.resolve();
+    return inBatch(name);
+  };
+}
+
+/** Keeps small objects by the CID of their bucket's state, so an entry can't become stale. */
+function createObjectCache(deps: ReadDeps): SharedReads['objectAt'] {
+  const kept = new LRUCache<string, FoundObject>({
+    maxSize: keptBytesMax,
+    maxEntrySize: objectBytesMax,
+    sizeCalculation: ({ object, bytes }) =>
+      2 * JSON.stringify(object).length + (bytes?.length ?? 0),
+    ttl: keptMs,
+  });
+  return async (place) => {
+    const id = `${place.root} ${place.wantsBytes} ${place.key}`;
+    const known = kept.get(id);
+    if (known !== undefined) return known;
+    const found = await deps.findObject(place);
+    if (found !== null) kept.set(id, found);
+    return found;
+  };
+}
+
+export const createSharedReads = (deps: ReadDeps): SharedReads => ({
+  latest: createLatest(deps),
+  objectAt: createObjectCache(deps),
+});

@@ -1,0 +1,73 @@
+import { expect, test } from 'vitest';
+import { createSharedReads } from '../../../../src/pinset/buckets/shared-reads.ts';
+
+/** A follower that applies the committed entries only when the test confirms a read. */
+function createFollower() {
+  const state = { committed: 1, applied: 1, queries: 0, finds: 0 };
+  const rounds: { confirm(): void; fail(why: Error): void }[] = [];
+  const reads = createSharedReads({
+    freshness: () => ({ appliedIndex: state.applied }),
+    readIndex: () =>
+      new Promise<void>((resolve, fail) => {
+        const { committed } = state;
+        function confirm() {
+          state.applied = committed;
+          resolve();
+        }
+        rounds.push({ confirm, fail });
+      }),
+    query: async () => {
+      state.queries += 1;
+      return { value: { version: state.applied }, appliedIndex: state.applied };
+    },
+    findObject: async (place: { key: string; wantsBytes: boolean }) => {
+      state.finds += 1;
+      const bytes = new Uint8Array(place.key === 'large' ? 100_000 : 10);
+      return { object: place, bytes: place.wantsBytes ? bytes : null };
+    },
+  } as never);
+  async function nextRound() {
+    await expect.poll(() => rounds.length, { interval: 1 }).toBe(1);
+    return rounds.pop() as (typeof rounds)[number];
+  }
+  return { ...reads, state, nextRound };
+}
+
+test('a read does not share a confirmation that began before it', async () => {
+  const { latest, state, nextRound } = createFollower();
+  const early = [latest('a'), latest('a')];
+  const first = await nextRound();
+  state.committed = 2;
+  const late = latest('a');
+  first.confirm();
+  expect(await Promise.all(early)).toEqual([{ version: 1 }, { version: 1 }]);
+  (await nextRound()).confirm();
+  expect(await late).toEqual({ version: 2 });
+});
+
+test('a known record saves the query, but not the confirmation', async () => {
+  const { latest, state, nextRound } = createFollower();
+  for (let count = 0; count < 2; count++) {
+    const read = latest('a');
+    (await nextRound()).confirm();
+    await read;
+  }
+  expect(state.queries).toBe(1);
+  const read = latest('a');
+  (await nextRound()).fail(new Error('no leader'));
+  await expect(read).rejects.toThrow('no leader');
+});
+
+test('a small object is kept for one state and key, and a large one is not', async () => {
+  const { objectAt, state } = createFollower();
+  const places = [
+    { root: 'one', key: 'a', wantsBytes: false },
+    { root: 'one', key: 'a', wantsBytes: true },
+    { root: 'one', key: 'b', wantsBytes: true },
+    { root: 'two', key: 'a', wantsBytes: true },
+    { root: 'two', key: 'large', wantsBytes: true },
+  ];
+  for (const place of [...places, ...places])
+    expect((await objectAt(place))?.object).toEqual(place);
+  expect(state.finds).toBe(places.length + 1);
+});
