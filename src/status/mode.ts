@@ -36,7 +36,8 @@ const still: readonly (DegradedReason | null)[] = [
   'identity-clash',
   'version',
 ];
-export const standsStill = ({ degradedReason }: Mode): boolean => still.includes(degradedReason);
+export const standsStill = (mode: { readonly degradedReason: string | null }): boolean =>
+  still.some((reason) => reason === mode.degradedReason);
 
 /** Why this node has no leader that can commit; null if it has one. */
 export function leaderlessReason({ degradedReason: why, unmet }: Readiness): string | null {

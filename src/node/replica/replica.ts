@@ -286,8 +286,9 @@ export function createReplica(deps: ReplicaDeps): Replica {
     read: async (timeoutMs) => {
       const deadlineMs = deadline(timeoutMs);
       const outcome = await waiting.reads.open((ref) => post({ type: 'read', ref, deadlineMs }));
-      if (outcome.type === 'refused') throw new AgentError(outcome.code, outcome.detail);
-      return outcome.index;
+      if (outcome.type !== 'refused') return outcome.index;
+      const ownFault = "this node's disk takes no writes, so it can't catch up with the leader";
+      throw new AgentError(outcome.code, storage.failure() === null ? outcome.detail : ownFault);
     },
     order: (right) => waiting.orders.open((ref) => post({ type: 'order', ref, ...right })),
     reconfigure: async (change, timeoutMs) => {

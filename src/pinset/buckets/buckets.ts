@@ -3,7 +3,7 @@ import { ProblemError } from '../../base/problem-error.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import { mtimeOfMs } from '../../content/formats/attributes.ts';
 import { isName } from '../../content/formats/name-reference.ts';
-import type { Rights } from '../../node/access/api.ts';
+import { checkScope, type Rights } from '../../node/access/api.ts';
 import { commit } from '../../node/replica/commit.ts';
 import { pagesOf } from '../../system/pages.ts';
 import { type CorsRule, corsRows } from '../../wire/cors-rules.ts';
@@ -19,7 +19,7 @@ import {
 import { bound } from '../bound.ts';
 import { checkNewName, removeName } from '../names/changes.ts';
 import { proposerOf } from '../pins/changes.ts';
-import { checkEditor, checkUnlimited } from '../rights.ts';
+import { checkEditor } from '../rights.ts';
 import { type BucketDeps, bucketOf } from './access.ts';
 import * as objects from './objects.ts';
 import { checkBucketName, writeMs } from './rules.ts';
@@ -57,7 +57,9 @@ async function create({ deps, edit }: BucketDeps, caller: Rights, name: string):
 /** Removes the name with its earlier versions, as `name rm` does. */
 async function remove(context: BucketDeps, caller: Rights, name: string): Promise<void> {
   const { deps } = context;
-  checkUnlimited(caller, 'write');
+  if (caller.only !== null)
+    throw new S3Error('AccessDenied', "a key for one bucket can't delete a bucket");
+  checkScope(caller, 'write');
   const { versions, settings } = await bucketOf(context, caller, name);
   const [{ cid, version }] = versions;
   const notEmpty = new S3Error('BucketNotEmpty', `the bucket ${name} is not empty`);

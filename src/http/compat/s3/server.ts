@@ -10,6 +10,8 @@ import type { Ms } from '../../../base/brand.ts';
 import { checkScope } from '../../../node/access/api.ts';
 import { withCallerCheck } from '../../../node/access/caller-check.ts';
 import type { Buckets } from '../../../pinset/buckets/buckets.ts';
+import { standsStill } from '../../../status/mode.ts';
+import { degradedReasonText } from '../../../wire/health-text.ts';
 import { S3Error } from '../../../wire/s3-error.ts';
 import type { Agent } from '../../agent.ts';
 import { endWhenRefused } from '../../server/access.ts';
@@ -39,6 +41,7 @@ import { escapedPath } from './signature.ts';
 
 const connectionsMax = 4096;
 const requestsPerIteration = 8;
+const modeKeptMs: Ms = 100;
 const roomEveryMs: Ms = 50;
 const roomMsMax: Ms = 20_000;
 
@@ -88,9 +91,25 @@ async function send(reply: FastifyReply, { status = 200, headers = {}, body }: A
   reply.code(status).headers(headers).send(payload);
 }
 
+/** A node that applies no more entries can serve no request, and says so at once. */
+function createStandstillCheck(agent: Agent): () => void {
+  let mode = agent.readiness();
+  let askedMs = performance.now();
+  return () => {
+    if (performance.now() - askedMs > modeKeptMs) {
+      mode = agent.readiness();
+      askedMs = performance.now();
+    }
+    if (!standsStill(mode)) return;
+    const why = degradedReasonText(mode.degradedReason);
+    throw new S3Error('ServiceUnavailable', `${why}; use another node`);
+  };
+}
+
 function createResponder(agent: Agent, buckets: Buckets, { host, names, onBug }: S3Options) {
   const { tokens, audit, certificate } = agent.access;
   const authenticate = createAuthenticator(tokens);
+  const refuseStandstill = createStandstillCheck(agent);
   const own = new Set(['localhost', host, ...names].map((name) => name.toLowerCase()));
   const isOurs = (name: string): boolean =>
     own.has(name) ||
@@ -107,6 +126,7 @@ function createResponder(agent: Agent, buckets: Buckets, { host, names, onBug }:
     }
     const handler = handlerOf(request);
     refuseUnserved(request);
+    refuseStandstill();
     let refusal: unknown;
     const call: Call = {
       ...request,

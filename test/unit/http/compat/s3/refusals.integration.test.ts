@@ -197,3 +197,13 @@ test('the audit log names the token and the object, and no value of the query', 
     status: 200,
   });
 });
+
+test('a node whose disk has failed refuses with that cause', async () => {
+  const { agent, send, root } = await open();
+  const before = root();
+  const usual = agent.readiness();
+  agent.readiness = () => ({ ...usual, mode: 'degraded', degradedReason: 'store-failed' });
+  await expect.poll(async () => (await send('GET /home')).status).toBe(503);
+  expect((await send('PUT /home/a', { body: 'a' })).text).toMatch('write to its data folder');
+  expect(root()).toBe(before);
+});
