@@ -12,6 +12,7 @@ import { debianProgram } from '../debian-programs.ts';
 import { serve } from '../http-server.ts';
 import { createCluster } from './cluster.ts';
 import { nodeBinary } from './program.ts';
+import type { S3Key } from './s3-requests.ts';
 import {
   commandsOn,
   expectTree,
@@ -174,4 +175,13 @@ test('a run is killed at each of its writes in turn, and a full bucket harms not
   expect(full).toMatchObject({ exit: 1, err: expect.stringContaining('it is full') });
   await cli('master-1', 'backup', 'verify', '--from', target);
   await expectRestorable(saved);
+});
+
+test('a bucket of the cluster itself is refused as a target', async () => {
+  const key = await json<S3Key>('master-1', 'api-token', 'create', '--s3');
+  env.AWS_ACCESS_KEY_ID = key.accessKeyId;
+  env.AWS_SECRET_ACCESS_KEY = key.secretAccessKey;
+  env.AWS_ENDPOINT_URL = cluster.node('master-1').url;
+  const refused = await run('master-1', 'backup', '--to', 's3://files/self');
+  expect(refused).toMatchObject({ exit: 2, err: expect.stringContaining('a key of this cluster') });
 });

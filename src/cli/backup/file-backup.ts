@@ -278,7 +278,7 @@ export async function restore(
     wallMs: Date.now(),
   });
   const text =
-    `${made.data} holds the first master of a new cluster and was read back whole\n` +
+    `${made.data} holds the first master of a new cluster, and its catalog was read back whole\n` +
     `${backupText(made)}\nnew cluster ${made.newClusterId}, epoch 1 (${made.newEpoch})\n` +
     keptText(made.pinsKept) +
     restoredKeysText(made) +

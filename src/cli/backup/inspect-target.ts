@@ -116,7 +116,7 @@ async function verify(unlocked: Unlocked, io: Io): Promise<Outcome> {
     `${isIntact ? `: ${verdict}` : ''}\n`;
   const damage =
     `${target.shown} is damaged. The rest restores, and the next backup sends again what ` +
-    'the cluster still has';
+    `the cluster still has. 'backup --new-generation' and 'backup prune' clear the damaged files`;
   return {
     value: { target: target.shown, packs, bytes, problems, snapshots },
     text,

@@ -65,7 +65,7 @@ export function restoreCluster(options: Options, io: Io): Promise<Outcome> {
       const { bytes, blocks } = await dags.select(roots);
       if (neededFor(bytes) > freeBytes) {
         shortage =
-          `the content has ${sizeOf(bytes)}, ` +
+          `the content needs ${sizeOf(neededFor(bytes))} with its tables and the reserve, ` +
           `and ${options.data} has only ${sizeOf(freeBytes)} free`;
         return null;
       }

@@ -58,7 +58,8 @@ async function addVersion(found: Found, now: Name): Promise<Restored> {
   );
   const back = `is version ${version}; 'bellwether name rollback ${name}' undoes that`;
   const raised = keep === undefined ? [] : ['now keeps 2 versions, so that the replaced one stays'];
-  return { cid, version, notes: [moved ? back : unchanged, ...raised] };
+  const later = `has only the snapshot's files now; later ones are in version ${now.version}`;
+  return { cid, version, notes: [...(moved ? [back, later] : [unchanged]), ...raised] };
 }
 
 async function putPath(

@@ -5,6 +5,7 @@
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { claimRepository } from '../../operations/backups/repository.ts';
+import type { Target } from '../../operations/backups/targets/api.ts';
 import { s3Variables } from '../../operations/backups/targets/s3-requests.ts';
 import { run, tryRun } from '../../system/run.ts';
 import { localFolder, type Outcome, withClient } from '../connection.ts';
@@ -20,14 +21,18 @@ import {
   thisMachine,
   timeOf,
 } from './nightly-job.ts';
-import { onlyNamesOf, withTarget } from './target-options.ts';
+import { isBucket, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
 
-const passedOn = new Set([
-  ...s3Variables,
-  'BELLWETHER_TOKEN',
-  'BELLWETHER_URL',
-  'BELLWETHER_HTTP_PORT',
-]);
+const agentVariables = ['BELLWETHER_TOKEN', 'BELLWETHER_URL', 'BELLWETHER_HTTP_PORT'];
+
+/** A job for a folder gets no S3 key. */
+function variablesFor(target: Target, { env }: Io): NightlyJob['variables'] {
+  const passedOn = new Set([...agentVariables, ...(isBucket(target) ? s3Variables : [])]);
+  const pairs = Object.entries(env).flatMap(([name, value]) =>
+    value && (passedOn.has(name) || foreignVariable.test(name)) ? [[name, value]] : [],
+  );
+  return Object.fromEntries(pairs);
+}
 
 function timeIn({ at = '02:20' }: Options): Pick<NightlyJob, 'hour' | 'minute'> {
   const [, hour, minute] = /^([01]?\d|2[0-3]):([0-5]\d)$/.exec(String(at)) ?? [];
@@ -96,16 +101,13 @@ export async function installSchedule(
     program,
     Object.values(files).filter((file) => file !== undefined),
   );
-  const variables = Object.entries(io.env).flatMap(([name, value]) =>
-    value && (passedOn.has(name) || foreignVariable.test(name)) ? [[name, value]] : [],
-  );
   return withTarget(options, io, ({ target, passphrase }) =>
     withClient(options, io, async (client) => {
+      await refuseOwnBucket(client, target, io);
       const clusterId = (await client.getStatus()).cluster.id;
       for (const name of only ?? []) await client.getName({ name });
       await claimRepository(target, { passphrase, clusterId });
-      if (user !== null && !target.shown.startsWith('s3://'))
-        await run('chown', ['-R', `${user}:`, target.shown]);
+      if (user !== null && !isBucket(target)) await run('chown', ['-R', `${user}:`, target.shown]);
       const flags = [
         ['--to', target.shown],
         ...Object.entries(files),
@@ -117,7 +119,7 @@ export async function installSchedule(
       // This comes first, since it also shows that the token has the scope `admin`.
       await client.putBackupSchedule({ body: { only } });
       const where = await installJob(
-        { command, variables: Object.fromEntries(variables), user, ...time },
+        { command, variables: variablesFor(target, io), user, ...time },
         machine,
       );
       return {

@@ -2,8 +2,13 @@
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
+import type { Client } from '../../client/index.ts';
 import { isName } from '../../content/formats/name-reference.ts';
-import { openRepository, type Repository } from '../../operations/backups/repository.ts';
+import {
+  fittingPassphrase,
+  openRepository,
+  type Repository,
+} from '../../operations/backups/repository.ts';
 import {
   isComplete,
   type Manifest,
@@ -14,6 +19,7 @@ import type { Target } from '../../operations/backups/targets/api.ts';
 import { openTarget } from '../../operations/backups/targets/open-target.ts';
 import { type Workspace, withWorkspace } from '../../operations/backups/workspace.ts';
 import { cacheFolder, homeFolder } from '../../system/home.ts';
+import { idInAccessKey } from '../../wire/s3-key.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf } from '../passphrase.ts';
@@ -41,13 +47,15 @@ export async function withTarget<T>(
   const rate = typeof options.limitRate === 'number' ? options.limitRate : undefined;
   const target = await openTarget(String(options.to ?? options.from), io.env, rate);
   try {
-    const passphrase = await passphraseOf(options, io, { isNew: options.to !== undefined });
-    if (passphrase === undefined)
+    const given = await passphraseOf(options, io, { isNew: options.to !== undefined });
+    if (given === undefined)
       throw new ExitError(
         'usage',
         'a target is encrypted, so it needs --key-file FILE or --ask-passphrase. For a new key: ' +
           '(umask 077; head -c 32 /dev/urandom | base64 > backup.key)',
       );
+    if (given.length === 0) throw new ExitError('usage', 'the passphrase or key file is empty');
+    const passphrase = await fittingPassphrase(target, given);
     const hasCache = io.env.XDG_CACHE_HOME || homeFolder(io.env) !== null;
     const cache = hasCache ? join(cacheFolder(io.env, ''), 'backups') : null;
     return await withWorkspace(cache, (workspace) => work({ target, passphrase, workspace }));
@@ -64,6 +72,21 @@ export const withRepository = <T>(
   withTarget(options, io, async (opened) =>
     work({ ...opened, repository: await openRepository(opened.target, opened.passphrase) }),
   );
+
+export const isBucket = ({ shown }: Target): boolean => shown.startsWith('s3://');
+
+/** Whoever uses the cluster's S3 port has its key in the variables that a target reads. */
+export async function refuseOwnBucket(client: Client, target: Target, { env }: Io): Promise<void> {
+  const id = isBucket(target) ? idInAccessKey(env.AWS_ACCESS_KEY_ID?.trim() ?? '') : null;
+  if (id === null) return;
+  const { tokens } = await client.listApiTokens();
+  if (!tokens.some((token) => token.id === id)) return;
+  throw new ExitError(
+    'usage',
+    `AWS_ACCESS_KEY_ID is a key of this cluster, so ${target.shown} would be lost with it; ` +
+      'set AWS_ENDPOINT_URL and the key for another server',
+  );
+}
 
 /** The names of `backup --only`, or null. */
 export function onlyNamesOf({ only }: Options): string[] | null {

@@ -10,7 +10,7 @@ import type { Io } from '../io.ts';
 import { createProgress, type Progress } from '../progress.ts';
 import { withClusterSource } from './cluster-source.ts';
 import type { Options } from './file-backup.ts';
-import { lackOf, onlyNamesOf, withTarget } from './target-options.ts';
+import { lackOf, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
 
 function outcomeOf(
   target: string,
@@ -47,6 +47,7 @@ export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
   const only = onlyNamesOf(options);
   return withTarget(options, io, ({ target, passphrase, workspace }) =>
     withClient(options, io, async (client) => {
+      await refuseOwnBucket(client, target, io);
       const clusterId = (await client.getStatus()).cluster.id;
       const opener = options.existing ? reopenRepository : claimRepository;
       const open = () => opener(target, { passphrase, clusterId });

@@ -18,6 +18,7 @@ import { createPackWriter, type PackWriter } from './pack-writer.ts';
 import { type Repository, readRaw, writeJson } from './repository.ts';
 import { type Root, type SendDeps, sendDags } from './send-dags.ts';
 import { entriesOf, type Manifest } from './snapshots.ts';
+import type { Target } from './targets/api.ts';
 import type { Workspace } from './workspace.ts';
 
 /** A run reads back a part of one old pack for each so many, both chosen at random. */
@@ -108,10 +109,28 @@ async function takeCatalog(
   return facts;
 }
 
+const lostMeanwhile = ({ shown }: Target, path: string): AgentError =>
+  new AgentError(
+    'unavailable',
+    `the target ${shown} lost ${path} during the run, so no backup was made; ` +
+      'check that its disk is still mounted, and try again',
+  );
+
 /** Two first runs at the same moment each write a key, and only one of those stays. */
 async function checkKey({ target, sealedKey }: Repository): Promise<void> {
   if ((await readRaw(target, keyPath))?.equals(sealedKey)) return;
   throw new AgentError('conflict', `another run has begun ${target.shown} too; try again`);
+}
+
+/** A disk may be unmounted, or a bucket emptied, while a run goes on writing to it. */
+async function checkFiles(
+  { target }: Repository,
+  needed: Map<string, number | undefined>,
+): Promise<void> {
+  for await (const { path, bytes } of target.list())
+    if (needed.get(path) === bytes) needed.delete(path);
+  const [lost] = needed.keys();
+  if (lost !== undefined) throw lostMeanwhile(target, lost);
 }
 
 async function sendSnapshot(
@@ -158,7 +177,15 @@ async function sendSnapshot(
       s3KeysLeftOut: facts.s3KeysLeftOut,
       packs: index.intact(),
     };
+    const packFiles = manifest.packs.flatMap((pack) => [paths.pack(pack), paths.index(pack)]);
+    const needed = new Map(packFiles.map((path) => [path, generation.files.get(path)]));
+    needed.set(paths.snapshot(id, 'catalog'), catalogBytes);
+    needed.set(paths.snapshot(id, 'list'), listBytes);
+    await checkFiles(repository, needed);
     await writeJson(repository, paths.snapshot(id, 'manifest'), manifest);
+    const { target } = repository;
+    const key = (await readRaw(target, keyPath)) ?? (await readRaw(target, paths.keyCopy));
+    if (key === null) throw lostMeanwhile(target, keyPath);
     return { manifest, generation: generation.number, sentBlocks: writer.sent.blocks, problems };
   });
 }

@@ -7,7 +7,7 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import type { z } from 'zod';
-import { AgentError } from '../../base/error.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
 import { parseStoredJson } from '../../system/stored-file.ts';
 import {
   decrypted,
@@ -106,7 +106,18 @@ export async function findRepository(
     );
   throw new AgentError(
     'bad-request',
-    `${target.shown} has files (${first}) but no ${keyPath}: a target is empty, or holds backups`,
+    `${target.shown} has files (${first}) but no ${keyPath}: choose an empty target`,
+  );
+}
+
+/** A key that was pasted back may have gained spaces or empty lines. Drops them if it needs to. */
+export async function fittingPassphrase(target: Target, given: Uint8Array): Promise<Uint8Array> {
+  const trimmed = Buffer.from(Buffer.from(given).toString().trim());
+  if (!isUtf8(given) || trimmed.equals(given)) return given;
+  // Whoever opens the target next gets any other error again.
+  return findRepository(target, given).then(
+    () => given,
+    (thrown: unknown) => (asAgentError(thrown).code === 'forbidden' ? trimmed : given),
   );
 }
 

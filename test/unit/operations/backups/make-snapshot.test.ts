@@ -15,6 +15,7 @@ import { AgentError } from '../../../../src/base/error.ts';
 import { checkPack } from '../../../../src/operations/backups/pack-check.ts';
 import {
   claimRepository,
+  fittingPassphrase,
   openRepository,
   reopenRepository,
 } from '../../../../src/operations/backups/repository.ts';
@@ -226,4 +227,32 @@ test('a restore reads the leaves once, and a sample reads only a part of its pac
   expect(await checkPack(repository, generation, pack, { sampleBytes: 100_000 })).toBeNull();
   expect(readBytes).toBeGreaterThan(90_000);
   expect(readBytes).toBeLessThan(400_000);
+});
+
+test.each([
+  ['its folder', /packs/, ''],
+  ['its folder', /list\.age/, ''],
+  ['its folder', /snapshots.*json/, ''],
+  ['its packs', /list\.age/, 'g1/packs'],
+])('a run fails if the target loses %s before it takes %s', async (_, moment, lost) => {
+  const fake = await fakeCluster();
+  fake.pin(treeOf(fake, 0));
+  await fake.backUp();
+  fake.pin(fake.leaf(99));
+  const put: Target['put'] = (path, open) => {
+    if (moment.test(path)) rmSync(join(fake.folder, lost), { recursive: true });
+    return fake.target.put(path, open);
+  };
+  await expect(fake.backUp({ to: { ...fake.target, put } })).rejects.toThrow(
+    /lost .* during the run/,
+  );
+});
+
+test.each([
+  ['a long passphrase', ' a long passphrase \r\n\n'],
+  ['it ends in a space ', 'it ends in a space '],
+])('the key %j opens its target when it is given as %j', async (own, given) => {
+  const { target } = await fakeCluster();
+  await claimRepository(target, { ...owner, passphrase: Buffer.from(own) });
+  expect(`${await fittingPassphrase(target, Buffer.from(given))}`).toBe(own);
 });
