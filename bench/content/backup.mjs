@@ -77,14 +77,19 @@ async function measure(cluster, { count, meanBytes, rounds, peer, say }) {
   say(`${count} files were stored in ${(await sync()).seconds.toFixed(1)} s`);
   // The agent's peak counts from here.
   writeFileSync(`/proc/${node.pid()}/clear_refs`, '5');
+  const sayPeak = () =>
+    say(`the agent's peak is ${peakMegabytesOf({ pid: node.pid() }).toFixed()} MB`);
+  sayPeak();
   await restic('init');
   const first = await both('first backup', backUp, () => restic('backup', at('files')));
+  sayPeak();
   const changes = [];
   for (let round = 0; round < rounds; round++) {
     writeFileSync(at('files/d0/f1'), randomBytes(meanBytes));
     await sync();
     changes.push(await both('one changed file', backUp, () => restic('backup', at('files'))));
   }
+  sayPeak();
   const agentMegabytes = peakMegabytesOf({ pid: node.pid() });
   await cluster.signal('master-1', 'SIGTERM');
   for (const folder of [at('cache'), at('files'), node.data]) rmSync(folder, { recursive: true });

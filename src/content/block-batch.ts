@@ -21,10 +21,27 @@ export async function* readBlockBatch(
   options: ReadOptions,
 ): AsyncGenerator<Uint8Array> {
   const loaders = new Map<string, BlockLoader>();
+  /** Any other buffer may be shared, for example with a pending write. */
+  const ownBuffers = new WeakSet<ArrayBufferLike>();
+
+  function allocate(bytes: number): ArrayBuffer {
+    const buffer = new ArrayBuffer(bytes);
+    ownBuffers.add(buffer);
+    return buffer;
+  }
+
+  /** Blocks that were read ahead are too old for a minor collection, so they would pile up. */
+  function joinAndFree(pieces: readonly Uint8Array[]): Uint8Array {
+    const joined = Buffer.concat(pieces);
+    for (const { buffer } of pieces)
+      if (ownBuffers.delete(buffer)) (buffer as ArrayBuffer).transfer(0);
+    return joined;
+  }
 
   async function read({ cid: text, root }: WantedBlock): Promise<[CID, Uint8Array] | null> {
     const cid = parseCid(text, 'cid');
-    const load = loaders.get(root) ?? createLoader(deps, parseCid(root, 'root'), options);
+    const load =
+      loaders.get(root) ?? createLoader(deps, parseCid(root, 'root'), { ...options, allocate });
     loaders.set(root, load);
     try {
       return [cid, await load(cid)];
@@ -43,15 +60,12 @@ export async function* readBlockBatch(
   for await (const [, found] of readAhead(wanted, how)) {
     if (found === null) continue;
     const [cid, bytes] = found;
-    part.push(sectionHead(cid.bytes, bytes.length));
-    const isLarge = bytes.length >= partBytesMin;
-    if (!isLarge) part.push(bytes);
+    part.push(sectionHead(cid.bytes, bytes.length), bytes);
     partBytes += bytes.length;
     if (partBytes < partBytesMin) continue;
-    yield Buffer.concat(part);
-    if (isLarge) yield bytes;
+    yield joinAndFree(part);
     part = [];
     partBytes = 0;
   }
-  if (part.length > 0) yield Buffer.concat(part);
+  if (part.length > 0) yield joinAndFree(part);
 }
