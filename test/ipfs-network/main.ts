@@ -3,8 +3,9 @@ import { later, outages } from './announcing.ts';
 import { fetching } from './fetching.ts';
 import { enterOwnNetwork } from './kubos.ts';
 import { privacy } from './privacy.ts';
+import { slowLink } from './slow-link.ts';
 
-const scenarios = { privacy, later, outages, fetching };
+const scenarios = { privacy, later, outages, fetching, slowLink };
 export type Scenario = keyof typeof scenarios;
 
 const [name, dir = ''] = process.argv.slice(2);

@@ -14,3 +14,6 @@ test.concurrent('outages are incidents, and announcing goes on after them and af
 
 test.concurrent('pins come from origins and followed names, and resume after kills', (context) =>
   runScenario('fetching', context));
+
+test.concurrent('a pin ends on a slow link, although its first holder stays frozen', (context) =>
+  runScenario('slowLink', context));

@@ -126,7 +126,9 @@ async function portFinding(
   const detail = `taken by process ${pid}: ${command}`;
   const adopt = 'if no agent manages it: doctor --adopt proposes how to take it over';
   if (daemon) return fine(what, detail, `${adopt}, or ${setting}`);
-  if (user === 'agent' && /bellwether|src\/cli\/main/.test(command)) return fine(what, detail);
+  const isAgent = /bellwether|src\/cli\/main/.test(command);
+  // The public gateway often has the port of kubo's.
+  if (isAgent && (user === 'agent' || argv.includes('agent'))) return fine(what, detail);
   const managed = user === 'agent' ? '' : '; a managed daemon takes the next free one by itself';
   return problem(
     what,

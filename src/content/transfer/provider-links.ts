@@ -229,7 +229,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   function describe(): string {
     const away = sources.filter((peerId) => !host.connected(peerId));
     const why = away.map((peerId) => links.get(peerId)?.lastError).find(Boolean);
-    const known = plural(sources.length, 'provider');
+    const known = plural(sources.length, 'other member');
     const head = `${known} known, ${sources.length - away.length} connected`;
     const hint =
       away.length === sources.length

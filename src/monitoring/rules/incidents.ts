@@ -609,7 +609,7 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
     'dht-unreachable',
     {
       severity: 'warning',
-      advice: 'Nothing is announced. Check ipfsNetwork.bootstrap, and that it may dial out by TCP.',
+      advice: 'Announcements wait. Check ipfsNetwork.bootstrap, and that it may dial out by TCP.',
     },
   ],
   [

@@ -24,13 +24,17 @@ const unwantedBytesMax = 16 * blockBytesMax;
 const streamAgeMsMax: Ms = 2000;
 /** The entries of this time share a message. */
 const gatherMs: Ms = 4;
-const openMsMax: Ms = 10_000;
+/** On a slow link the peer's consent to a stream waits behind the blocks that it is sending. */
+const openMsMax: Ms = 300_000;
 
-/** The verified block, or null if the peer does not have it. */
+type OnBytes = (count: number) => void;
+
+/** The verified block, or null if the peer lacks it. `onBytes` counts all that the peer sends. */
 export type AskPeer = (
   connection: Connection,
   cid: CID,
   signal: AbortSignal,
+  onBytes?: OnBytes,
 ) => Promise<Uint8Array | null>;
 
 function createPeer(connection: Connection) {
@@ -39,6 +43,8 @@ function createPeer(connection: Connection) {
   const queued: WantEntry[] = [];
   let sender: { readonly stream: Stream; readonly untilMs: Ms } | null = null;
   let unwantedBytes = 0;
+  /** Each with the number of its waiting requests. */
+  const listeners = new Map<OnBytes, number>();
 
   function fail(thrown: unknown): void {
     for (const waiters of wants.values()) for (const waiter of waiters) waiter.reject(thrown);
@@ -89,6 +95,7 @@ function createPeer(connection: Connection) {
       for await (const chunk of hasEnded && stream.readBufferLength === 0 ? [] : stream) {
         unwantedBytes += chunk.byteLength;
         if (unwantedBytes > unwantedBytesMax) throw new Error('it sends what nobody has asked for');
+        for (const onBytes of listeners.keys()) onBytes(chunk.byteLength);
         for (const message of decoder.decode(chunk))
           if (wants.size > 0) await take(message.subarray());
         if (hasEnded) break;
@@ -110,7 +117,17 @@ function createPeer(connection: Connection) {
     });
   }
 
-  return { ask, read, fail };
+  /** Returns the function that ends it. */
+  function listen(onBytes: OnBytes): () => void {
+    listeners.set(onBytes, (listeners.get(onBytes) ?? 0) + 1);
+    return () => {
+      const left = (listeners.get(onBytes) ?? 1) - 1;
+      if (left === 0) listeners.delete(onBytes);
+      else listeners.set(onBytes, left);
+    };
+  }
+
+  return { ask, read, fail, listen };
 }
 
 /**
@@ -144,5 +161,8 @@ export async function startBitswapClient(libp2p: Libp2p): Promise<AskPeer> {
   await libp2p.handle(protocol, (stream, connection) => peerOf(connection).read(stream), {
     maxInboundStreams: streamsMax,
   });
-  return async (connection, cid, signal) => peerOf(connection).ask(cid, signal);
+  return async (connection, cid, signal, onBytes) => {
+    const peer = peerOf(connection);
+    return peer.ask(cid, signal).finally(onBytes && peer.listen(onBytes));
+  };
 }

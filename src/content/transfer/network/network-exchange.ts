@@ -83,6 +83,8 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
     /** Set while this node takes blocks from the network. */
     let outside: NetworkTerms | null = null;
     let failure: string | null = null;
+    /** The blocks that wait for another holder. */
+    const missing = new Set<CID>();
 
     /** Takes the error of the other sources, and throws it unless the network may be asked. */
     async function termsAfter(thrown: unknown): Promise<NetworkTerms> {
@@ -101,6 +103,11 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
         signal.throwIfAborted();
         if (await stores.lookup(cid, signal).catch(() => null)) return;
       }
+      // On a slow link, the earlier holder may have got any of them first.
+      const lookups = [...(terms.place > 0 ? missing : [])].map((one) =>
+        stores.lookup(one, signal),
+      );
+      if (await Promise.any(lookups).catch(() => null)) return;
       if (outside === null) onSource('searching the IPFS network');
       outside = terms;
     }
@@ -165,7 +172,8 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
             waiting ??= awaitTurn(cid, terms, signal).finally(() => {
               waiting = null;
             });
-            await waiting;
+            missing.add(cid);
+            await waiting.finally(() => missing.delete(cid));
           }
         }
       },

@@ -13,11 +13,12 @@ import type { BlockSource } from '../../stores/block-source.ts';
 
 const probesAtOnce = 8;
 const providersMax = 64;
+const progressBytes = 64 * 1024;
 const reasonsShown = 3;
 const reasonCharactersMax = 200;
 
 const sessionTiming = {
-  /** A provider that owes blocks must deliver one within this time. */
+  /** A provider that owes blocks must send one, or `progressBytes`, within this time. */
   stallMs: 20_000 as Ms,
   /** A request of this age gets no more time for the delivery of other blocks. */
   wantMs: 60_000 as Ms,
@@ -33,6 +34,8 @@ export interface ProviderSource extends BlockSource {
   readonly key?: string;
   /** Why it is never asked. */
   readonly refusal?: string;
+  /** `onBytes` counts the bytes of blocks that are still arriving. */
+  get(cid: CID, signal: AbortSignal, onBytes?: (count: number) => void): Promise<Uint8Array | null>;
 }
 
 const keyOf = ({ name, key = name }: ProviderSource): string => key;
@@ -61,6 +64,19 @@ interface Provider {
   readonly waiting: Set<() => void>;
   /** Doubles whenever no faster provider is found. */
   wantMs: Ms;
+  readonly onBytes: (count: number) => void;
+}
+
+function createProvider(source: ProviderSource, wantMs: Ms): Provider {
+  const waiting = new Set<() => void>();
+  let bytes = 0;
+  function onBytes(count: number): void {
+    bytes += count;
+    if (bytes < progressBytes) return;
+    bytes = 0;
+    for (const extend of waiting) extend();
+  }
+  return { source, waiting, wantMs, onBytes };
 }
 
 export function createProviderSession(deps: SessionDeps, timing = sessionTiming): ProviderSession {
@@ -73,7 +89,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
   let failure: AgentError | null = null;
 
   async function ask(provider: Provider, cid: CID, signal: AbortSignal): Promise<Delivery | null> {
-    const { source, waiting } = provider;
+    const { source, waiting, onBytes } = provider;
     const begunMs = performance.now();
     let isTooOld = false;
     function get(own: AbortSignal, onProgress: () => void): Promise<Uint8Array | null> {
@@ -82,7 +98,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
         if (!isTooOld) onProgress();
       }
       waiting.add(extend);
-      return source.get(cid, own).finally(() => waiting.delete(extend));
+      return source.get(cid, own, onBytes).finally(() => waiting.delete(extend));
     }
     try {
       const bytes = await withDeadline(timing.stallMs, 'it', get, signal);
@@ -135,7 +151,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
       }
       if (asked.has(key) || dropped.has(key) || slow.has(key) || asked.size >= providersMax) return;
       asked.set(key, name);
-      const provider = { source, waiting: new Set<() => void>(), wantMs: timing.wantMs };
+      const provider = createProvider(source, timing.wantMs);
       async function run(): Promise<void> {
         const delivery = await ask(provider, cid, signal);
         if (delivery === null) return;

@@ -36,9 +36,9 @@ export async function createProviders(libp2p: Libp2p, policy: AddressPolicy): Pr
 
   const byHttp = (origin: string): ProviderSource => ({
     name: origin,
-    get: async (cid, signal) => {
+    get: async (cid, signal, onBytes) => {
       const url = new URL(`${origin}/ipfs/${cid}?format=raw`);
-      const bytes = await askGateway(http, url, { ...rawBlock, signal });
+      const bytes = await askGateway(http, url, { ...rawBlock, signal, onBytes });
       if (bytes === null || (await matchesKey(blockKey(cid), bytes))) return bytes;
       throw new Error('it sent a block that does not match its hash');
     },
@@ -46,14 +46,14 @@ export async function createProviders(libp2p: Libp2p, policy: AddressPolicy): Pr
 
   function byBitswap(id: string, addresses: readonly string[]): ProviderSource {
     let peer: PeerId | undefined;
-    const get: ProviderSource['get'] = async (cid, signal) => {
+    const get: ProviderSource['get'] = async (cid, signal, onBytes) => {
       // An id that can't be parsed must fail only this source.
       peer ??= peerIdFromString(id);
       const [open] = libp2p.getConnections(peer).filter(({ status }) => status === 'open');
       const target = () => addresses.map((one) => multiaddr(`${one}/p2p/${id}`));
       const connection =
         open ?? (await libp2p.dial(addresses.length === 0 ? peer : target(), { signal }));
-      return askPeer(connection, cid, signal);
+      return askPeer(connection, cid, signal, onBytes);
     };
     return { name: id, key: `${id} ${addresses.toSorted()}`, get };
   }

@@ -36,13 +36,17 @@ export function gatewayRootOf(base: string): string {
   return `${origin}${pathname.replace(/(\/ipfs)?\/*$/, '')}`;
 }
 
-async function bodyOf({ body }: HttpResponse, bytesMax: number): Promise<Uint8Array> {
+async function bodyOf(
+  { body }: HttpResponse,
+  { bytesMax, onBytes }: GatewayRequest,
+): Promise<Uint8Array> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of body as AsyncIterable<Buffer>) {
     bytes += chunk.length;
     if (bytes > bytesMax) throw new Error(`an answer of more than ${bytesMax} bytes`);
     chunks.push(chunk);
+    onBytes?.(chunk.length);
   }
   return Buffer.concat(chunks);
 }
@@ -51,20 +55,22 @@ interface GatewayRequest {
   readonly accept: string;
   readonly bytesMax: number;
   readonly signal: AbortSignal;
+  readonly onBytes?: ((count: number) => void) | undefined;
 }
 
 /** The body of the answer, or null for a 404. */
 export async function askGateway(
   http: HttpClient,
   first: URL,
-  { accept, bytesMax, signal }: GatewayRequest,
+  request: GatewayRequest,
 ): Promise<Uint8Array | null> {
+  const { accept, signal } = request;
   let hop: Hop = { url: first, host: first.host };
   for (let redirects = 0; ; redirects++) {
     const headers = { accept, host: hop.host };
     const response = await http.request(hop.url, { method: 'GET', headers, signal });
     const { statusCode: status, headers: got } = response;
-    if (status < 300) return bodyOf(response, bytesMax);
+    if (status < 300) return bodyOf(response, request);
     await response.body.dump();
     if (status === 404) return null;
     const isRedirect = redirectStatuses.includes(status) && typeof got.location === 'string';

@@ -117,7 +117,7 @@ test('a host does not dial itself at an address of another one', async () => {
   const own = reader.engine.provider().addresses.map((address) => address.replace(/\/p2p\/.*/, ''));
   reader.engine.setProviders([{ ...host, addresses: own }]);
   const read = reader.engine.cat(item.cid, '', { timeoutMs: 500 });
-  await expect(readAll(read)).rejects.toThrow(/1 provider known, 0 connected(?!; last dial)/);
+  await expect(readAll(read)).rejects.toThrow(/1 other member known, 0 connected(?!; last dial)/);
 });
 
 test('content is fetched also where the first addresses of its host are silent', async () => {

@@ -89,7 +89,9 @@ test('all are asked after a second if the holders are silent', async () => {
 
 test('a root is unavailable only when all have said no', async () => {
   const { exchange, dialled } = setUp({ having: '' });
-  await expect(exchange.lookup(root, signal)).rejects.toThrow('10 providers known, 10 connected');
+  await expect(exchange.lookup(root, signal)).rejects.toThrow(
+    '10 other members known, 10 connected',
+  );
   expect(dialled()).toEqual(all);
 });
 

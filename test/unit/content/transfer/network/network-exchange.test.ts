@@ -98,3 +98,20 @@ test('a wrong block is refused, and after that only the members are asked', asyn
   world.memberHas = true;
   expect([await fetch(), world.calls]).toEqual([block, 1]);
 });
+
+test('a later holder goes on waiting if any of its missing blocks has arrived', async () => {
+  const other = CID.createV1(0x55, await sha256.digest(Buffer.from('other')));
+  const miss = () => Promise.reject(new AgentError('unavailable', 'no member has it'));
+  const session = { peers: new Set<string>() };
+  const stores = {
+    lookup: async (one: CID) => (one === other ? session : miss()),
+    fetch: async () => block,
+  };
+  const deps = { service: {} as never, stores, termsOf: async () => ({ place: 1, origins: [] }) };
+  const widen = withNetwork(deps, { turnMs: 200, pollMs: 50, slowMs: 60_000 });
+  const sources = new Set<string>();
+  const { fetch } = widen({ fetch: miss } as never, cid, (text) => sources.add(text));
+  const how = { bytesHint: null, isRead: false, signal };
+  await Promise.all([cid, other].map((one) => fetch(session, one, how)));
+  expect([...sources]).toEqual(['through another holder']);
+});

@@ -121,3 +121,22 @@ test.each([
   await vi.advanceTimersByTimeAsync(600_000);
   expect((await fetching).at(-1)).toBe(last);
 });
+
+test.each([
+  [30_000, 'origin'],
+  [1000, 'other'],
+])('a block that arrives at %i bytes a second comes from the %s', async (rate, wanted) => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { provider, open } = setUp({ stallMs: 20_000 });
+  const get: ProviderSource['get'] = async (cid, _signal, onBytes) => {
+    for (let second = 0; second < 35; second++) {
+      await new Promise((resolve) => setTimeout(resolve, 1000));
+      onBytes?.(rate);
+    }
+    return cid.multihash.digest;
+  };
+  const found = open([{ name: 'origin', get }], { root: [provider('other', ['root'])] })('root');
+  await vi.advanceTimersByTimeAsync(40_000);
+  expect(await found).toBe(wanted);
+});
