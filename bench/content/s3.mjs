@@ -136,7 +136,9 @@ async function measure(system, { what, unit, prepare }, say) {
   const done = await work();
   const rate = (1000 * done) / (performance.now() - begunMs);
   const cpuMs = rounded((1000 * (cpuSeconds() - cpuBefore)) / done, 2);
-  say(`${what}, ${system.name}: ${rounded(rate, 0)} ${unit}, ${cpuMs} ms of CPU each`);
+  const peak = rounded(Math.max(...system.processes.map(peakMegabytesOf)), 0);
+  const costs = `${cpuMs} ms of CPU each, at most ${peak} MB so far`;
+  say(`${what}, ${system.name}: ${rounded(rate, 0)} ${unit}, ${costs}`);
   return rate;
 }
 

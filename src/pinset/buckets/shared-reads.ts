@@ -13,7 +13,7 @@ import { createCatalogCache } from '../catalog-cache.ts';
 
 /** A confirmation costs as much as five reads. After a shared one, the next waits for more. */
 const gatherMsMax: Ms = 5;
-const keptBytesMax = 8 * 1024 * 1024;
+const keptBytesMax = 4 * 1024 * 1024;
 const objectBytesMax = 32 * 1024;
 const keptMs: Ms = 10_000;
 

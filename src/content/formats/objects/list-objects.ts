@@ -10,6 +10,8 @@ import { decodeEntryNode, type EntryNode } from './object-node.ts';
 import { entryNodeOf, isMarker, type ListedObject, linkAt, listedOf } from './stored-object.ts';
 
 const pageEntriesMax = 128;
+/** One folder may fill the answer, so the nodes of its siblings are read only a few at a time. */
+const groupEntriesMin = 2;
 /** No key that a client can write continues with this. */
 const lastCharacters = '\u{10ffff}'.repeat(256);
 const depthMax = 512;
@@ -58,6 +60,8 @@ type Items = AsyncGenerator<readonly Item[]>;
 
 const isName = ({ name }: CompactEntry): boolean => !/^\.{0,2}$|\//.test(name);
 
+const isFolder = ({ node }: Child): boolean => node.type === 'folder';
+
 /** The names that sort up to `after`, although their keys as folders may not. */
 function namesAround(after: string): string[] {
   const [name = ''] = after.split('/', 1);
@@ -93,9 +97,16 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
         break;
       }
     const from = namePrefix > after ? namePrefix : `${after}\0`;
+    let groupEntries = groupEntriesMin;
     for await (const page of order.pagesFrom(reader, folder, from, pageEntries)) {
       const fitting = page.filter(fits);
-      yield await childrenOf(fitting);
+      for (let at = 0; at < fitting.length; ) {
+        const children = await childrenOf(fitting.slice(at, at + groupEntries));
+        at += groupEntries;
+        const entersFolder = query.delimiter !== '/' && children.some(isFolder);
+        groupEntries = entersFolder ? groupEntriesMin : Math.min(pageEntries, 8 * groupEntries);
+        yield children;
+      }
       if (fitting.length < page.length) return;
     }
   }
@@ -130,7 +141,7 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
           yield objects.splice(0);
           yield* folderItems(range, folders.pop() as Child);
         }
-        if (child.node.type === 'folder') folders.push(child);
+        if (isFolder(child)) folders.push(child);
         else if (child.order > range.after)
           objects.push(await objectOf(range.path + child.entry.name, child));
       }

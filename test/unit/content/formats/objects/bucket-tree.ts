@@ -32,7 +32,9 @@ export const leaf: Linked = {
 export function createBucketTree(windowMax?: number) {
   const stored = new Map<string, Uint8Array>([[`${leaf.cid}`, Buffer.from('a')]]);
   const load = async (cid: CID) => stored.get(`${cid}`) ?? expect.unreachable(`no block ${cid}`);
-  const source = { load };
+  /** The blocks that listings have read. */
+  const listed = new Set<string>();
+  const source = { load: (cid: CID) => load(cid).finally(() => listed.add(`${cid}`)) };
   const reader = createNodeReader(createKeptNodes(), source, async () => undefined);
   const deps = { order: createKeyOrder(windowMax), reader, source };
   const info = { etag: hash('md5', 'a'), headers: {} };
@@ -50,6 +52,7 @@ export function createBucketTree(windowMax?: number) {
 
   return {
     change,
+    listed,
     put: (key: string): TreeChange =>
       key.endsWith('/')
         ? { type: 'mark-folder', path: key.slice(0, -1), mtime: '1' }

@@ -104,3 +104,12 @@ test('files and empty folders that came another way are objects without a time',
   ]);
   expect(await tree.find('f')).toMatchObject({ ...objects[1], content: `${leaf.cid}`, info: null });
 });
+
+test('a page that one folder fills reads only few of the folders after it', async () => {
+  const tree = createBucketTree();
+  const own = Array.from({ length: 60 }, (_, n) => `a/${n}`);
+  const others = Array.from({ length: 60 }, (_, n) => `b${n}/${n}`);
+  await tree.change(...[...own, ...others].map(tree.put));
+  expect((await tree.list({ limit: 50 })).objects).toHaveLength(50);
+  expect(tree.listed.size).toBeLessThan(10);
+});
