@@ -16,6 +16,7 @@ export const benchmarks = {
   update: { folder: 'consensus', smallest: '' },
   'status-load': { folder: 'consensus', smallest: '--seconds 1' },
   get: { folder: 'content', smallest: '' },
+  commands: { folder: 'content', smallest: '--count 100' },
   backup: { folder: 'content', smallest: '--count 100 --no-peer' },
   gateway: { folder: 'content', smallest: '--seconds 1' },
   'ipfs-network': { folder: 'content', smallest: '--count 50' },

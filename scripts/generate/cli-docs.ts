@@ -1,12 +1,13 @@
 /** Generates docs/cli.md from the command definitions: `npm run docs`. A test keeps it current. */
 import { writeFileSync } from 'node:fs';
 import { Command, type Option } from 'commander';
+import { watchFlags } from '../../src/cli/act.ts';
 import { withConnection } from '../../src/cli/connection.ts';
 import { type ExitName, exitCodes } from '../../src/cli/exit-code.ts';
 import { commandsIn, fullNameOf as nameOf } from '../../src/cli/help.ts';
 import { examples, lookAlikesOf, topics } from '../../src/cli/help-texts.ts';
 import { processIo } from '../../src/cli/io.ts';
-import { createProgram, watchFlags } from '../../src/cli/program.ts';
+import { createProgram } from '../../src/cli/program.ts';
 
 const exitMeanings: Readonly<Record<ExitName, string>> = {
   ok: 'success',
@@ -102,8 +103,8 @@ const topicRows = topics.map(({ name, heading, summary }) => [
   summary,
 ]);
 
-export function cliDocs(): string {
-  const program = createProgram(processIo, () => undefined);
+export async function cliDocs(): Promise<string> {
+  const program = await createProgram(processIo, () => undefined);
   const commands = topics.flatMap((topic) => commandsIn(program, topic)).flatMap(leavesOf);
   const offline = commands.filter((one) => !connects(one)).map((one) => `\`${nameOf(one)}\``);
   const exits = Object.entries(exitMeanings).map(([name, meaning]) => [
@@ -137,4 +138,4 @@ export function cliDocs(): string {
   return `${parts.join('\n\n')}\n`;
 }
 
-if (import.meta.main) writeFileSync(new URL('../../docs/cli.md', import.meta.url), cliDocs());
+if (import.meta.main) writeFileSync(new URL('../../docs/cli.md', import.meta.url), await cliDocs());

@@ -2,7 +2,7 @@
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite';
 import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
-import { firstIssues } from '../wire/decode-checked.ts';
+import { firstIssues } from '../base/first-issues.ts';
 
 export type Query<Args, Result> = (db: DatabaseSync, args: Args) => Result;
 

@@ -15,7 +15,7 @@ import { connect } from '../client/connect.ts';
 import type { AddressOptions, Client } from '../client/index.ts';
 import { certificatesIn, trustOf } from '../client/trust.ts';
 import { usersAt } from '../daemons/port-table.ts';
-import { isServiceLink } from '../node/config/config.ts';
+import { isServiceLink } from '../node/config/as-typed.ts';
 import { recordedAgentCertificates, recordedAgentUrl } from '../node/datadir/agent-url.ts';
 import { expandHome, homeFolder } from '../system/home.ts';
 import { savedText } from '../system/saved-text.ts';

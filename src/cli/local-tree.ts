@@ -9,17 +9,19 @@ import {
   lstatSync,
   mkdirSync,
   openSync,
+  readdirSync,
   readlinkSync,
   type Stats,
   writeFileSync,
 } from 'node:fs';
-import { mkdir, readdir, rename, stat, symlink } from 'node:fs/promises';
+import { mkdir, rename, stat, symlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { present } from '../base/assert.ts';
 import { systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
 import { type Attributes, attributesOfStats } from '../content/formats/attributes.ts';
+import { createPace, type Pace } from '../content/formats/pace.ts';
 import { pathInside, readTar, type TarItem, writeTar } from '../content/formats/tar-folder.ts';
 import { syncPath } from '../system/durable-file.ts';
 import { intoFile, writeAtomically } from './atomic-output.ts';
@@ -78,7 +80,11 @@ interface Walk {
   readonly hidden: string[];
   readonly hiddenLeftOut: string[];
   readonly globs: readonly Glob[];
+  readonly pace: Pace;
 }
+
+/** No name in a path of this length can be too long to be stored. */
+const shortPathMax = 85;
 
 const notUtf8 = 'the name is not UTF-8, so it cannot be stored; rename it, for example with convmv';
 
@@ -101,6 +107,7 @@ export async function treeOf(path: string, filter: TreeFilter = {}): Promise<Tre
     hidden: [],
     hiddenLeftOut: [],
     globs,
+    pace: createPace(),
   };
   const { items, skipped, hidden, hiddenLeftOut } = found;
   if (top.isFile()) items.push({ path: '', type: 'file', bytes: Number(top.size) });
@@ -127,7 +134,11 @@ const escaped = (name: Buffer): string =>
     .replace(/[\x80-\xff]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`);
 
 /** It blocks, because a trip to the thread pool takes longer than the call. */
-function infoOf(path: Buffer): Stats {
+function infoOf(folder: string, name: string | Buffer): Stats {
+  const path =
+    typeof name === 'string'
+      ? `${folder}/${name}`
+      : Buffer.concat([Buffer.from(`${folder}/`), name]);
   try {
     return lstatSync(path);
   } catch (cause) {
@@ -155,15 +166,26 @@ function excludes({ globs }: Walk, path: string, isFolder: boolean): boolean {
   return matching.length > 0;
 }
 
+/** In the order of their bytes. Only a name that is not UTF-8 is a Buffer. */
+function namesIn(folder: string, below: string): (string | Buffer)[] {
+  try {
+    const names = readdirSync(folder);
+    // Below the surrogates, strings sort as their bytes do, and no invalid byte was replaced.
+    if (!names.some((name) => /[\ud800-\uffff]/.test(name))) return names.sort();
+    const exact = readdirSync(folder, 'buffer').sort(Buffer.compare);
+    return exact.map((name) => (isUtf8(name) ? name.toString() : name));
+  } catch (cause) {
+    throw unreadable(folder, cause, below === '' ? null : below);
+  }
+}
+
 async function walk(found: Walk, below: string): Promise<void> {
   const { top, items } = found;
   const { hidden = true, keepsWellKnown = false, includes, preserve } = found.filter;
   const folder = join(top, below);
-  const names = await readdir(folder, 'buffer').catch((cause: unknown) => {
-    throw unreadable(folder, cause, below === '' ? null : below);
-  });
-  for (const raw of names.sort(Buffer.compare)) {
-    const name = raw.toString('utf8');
+  await found.pace();
+  for (const raw of namesIn(folder, below)) {
+    const name = raw.toString();
     const isHidden = name.startsWith('.');
     const path = below === '' ? name : `${below}/${name}`;
     if (excludes(found, path, false)) continue;
@@ -175,14 +197,15 @@ async function walk(found: Walk, below: string): Promise<void> {
       if (!excludes(found, path, true)) found.hiddenLeftOut.push(path);
       continue;
     }
-    const info = infoOf(Buffer.concat([Buffer.from(`${folder}/`), raw]));
+    const info = infoOf(folder, raw);
     if (info.isDirectory() && excludes(found, path, true)) continue;
     if (!info.isDirectory() && !info.isFile() && !(preserve && info.isSymbolicLink())) {
       found.skipped.push(path);
       continue;
     }
-    if (!isUtf8(raw)) throw new ExitError('usage', `${join(folder, escaped(raw))}: ${notUtf8}`);
-    pathInside(path, 'file');
+    if (typeof raw !== 'string')
+      throw new ExitError('usage', `${join(folder, escaped(raw))}: ${notUtf8}`);
+    if (path.length > shortPathMax) pathInside(path, 'file');
     if (isHidden && !/(^|\/)\./.test(below)) found.hidden.push(path);
     const preserved = preserve ? preservedOf(join(top, path)) : {};
     if (info.isDirectory()) {

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { z } from 'zod';
 import { AgentError, systemCode } from '../base/error.ts';
-import { firstIssues } from '../wire/decode-checked.ts';
+import { firstIssues } from '../base/first-issues.ts';
 
 /** A failed `read` does not say which file it was, unlike a failed `open`. */
 export function namingFile(thrown: unknown, path: string): unknown {

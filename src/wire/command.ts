@@ -6,10 +6,11 @@
 
 import { z } from 'zod';
 import { AgentError, type ErrorCode } from '../base/error.ts';
+import { firstIssues } from '../base/first-issues.ts';
 import { argumentEnd, matchesAt, readArgument } from './canonical-scan.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { nestingOf } from './cbor-items.ts';
-import { briefly, checked, firstIssues, fromCbor } from './decode-checked.ts';
+import { briefly, checked, fromCbor } from './decode-checked.ts';
 import { editCommands, requestKeySchema } from './edit-command.ts';
 import { entryBytesMax } from './entry.ts';
 import { clusterDaemonSchema } from './federation-message.ts';

@@ -4,21 +4,9 @@
  */
 import type { z } from 'zod';
 import { AgentError } from '../base/error.ts';
+import { firstIssues } from '../base/first-issues.ts';
 import { decode as decodeCbor } from './cbor.ts';
 import { refuseCrowded } from './cbor-items.ts';
-
-const issuesMax = 3;
-const issueCharactersMax = 200;
-
-/** The first few things that are wrong, each with the path of its field. */
-export function firstIssues(error: z.ZodError): string {
-  const shown = error.issues.slice(0, issuesMax);
-  const rest = error.issues.length - shown.length;
-  const text = shown.map(({ path, message }) =>
-    `${path.join('.') || 'value'}: ${message}`.slice(0, issueCharactersMax),
-  );
-  return rest > 0 ? `${text.join('; ')}; and ${rest} more` : text.join('; ');
-}
 
 /** The value of the bytes; throws `bad-request` when they are no CBOR. */
 export function fromCbor(what: string, bytes: Uint8Array): unknown {

@@ -4,6 +4,7 @@ import { execa } from 'execa';
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import { treeOf } from '../../src/cli/local-tree.ts';
+import { emptyCache } from '../../src/cli/sync/file-cache.ts';
 import { localDagOf } from '../../src/cli/sync/local-dag.ts';
 import { daemonBinary } from './binaries.ts';
 import type { ForeignKubo } from './foreign-daemons.ts';
@@ -98,6 +99,6 @@ export async function compareWithKubo(sides: Sides, seed: number, count: number)
   const folder = join(scratch, `seed-${seed}`);
   await kubo.ipfs('get', await kubo.ipfs('files', 'stat', '--hash', '/'), '-o', folder);
   const listing = { folder, tree: await treeOf(folder), listedMs: 0 };
-  const { root } = await localDagOf(listing, new Map(), () => undefined);
+  const { root } = await localDagOf(listing, emptyCache, () => undefined);
   expect(await kubo.ipfs(...ours, 'files', 'stat', '--hash', '/')).toBe(`${root}`);
 }

@@ -6,11 +6,12 @@
 import { stripVTControlCharacters } from 'node:util';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
+import { firstIssues } from '../../base/first-issues.ts';
 import type { Pin } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
-import { briefly, firstIssues } from '../../wire/decode-checked.ts';
+import { briefly } from '../../wire/decode-checked.ts';
 import { ruleSchema } from '../../wire/pin-rule.ts';
 
 /** An item of `POST /v1/pins/batch`. An existing pin keeps the fields that are left out. */

@@ -1,7 +1,7 @@
 /** Tells from a series of listings whether a folder is at rest, and which files never are. */
 import type { Ms } from '../../base/brand.ts';
 import type { TreeItem } from '../local-tree.ts';
-import { stampOf } from './file-cache.ts';
+import { stampOf } from './file-table.ts';
 
 /** Many files that keep changing are builds in a row, and not a log. */
 const busyFilesMax = 16;

@@ -1,5 +1,6 @@
 /** Finds what a local DAG has that a stored version lacks, and writes that as a CAR. */
 import { once } from 'node:events';
+import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import type { CID } from 'multiformats/cid';
 import type { Client } from '../../client/index.ts';
@@ -9,6 +10,7 @@ import { linksOf } from '../../content/formats/dag.ts';
 import {
   cidOfWalkKey,
   createDagWalk,
+  keyOfLink,
   type WalkKey,
   walkKey,
 } from '../../content/formats/dag-walk.ts';
@@ -34,7 +36,7 @@ export async function compare(client: Client, old: string, dag: LocalDag): Promi
     (await client.getGatewayContent({ cid: `${cid}`, format: 'raw' })).bytes();
   async function loadStored(cid: CID): Promise<Uint8Array> {
     const bytes = await blockOf(cid);
-    for (const link of linksOf(cid, bytes)) stored.add(walkKey(link.cid));
+    for (const link of linksOf(cid, bytes)) stored.add(keyOfLink(link));
     return bytes;
   }
   const root = parseCid(old, 'cid');
@@ -53,7 +55,7 @@ function addDescendants(stored: Set<WalkKey>, { folderBlocks }: LocalDag): void 
   for (const key of stored) {
     const block = folderBlocks.get(key);
     if (block === undefined) continue;
-    for (const link of linksOf(cidOfWalkKey(key), block)) stored.add(walkKey(link.cid));
+    for (const link of linksOf(cidOfWalkKey(key), block)) stored.add(keyOfLink(link));
   }
 }
 
@@ -63,7 +65,8 @@ async function writeBlocks(dag: LocalDag, isNew: (cid: CID) => boolean, put: Put
   for await (const { cid } of walk.steps()) {
     if (!isNew(cid)) continue;
     const block = dag.folderBlocks.get(walkKey(cid));
-    if (block === undefined) files.push({ cid, path: dag.files.get(walkKey(cid)) ?? '' });
+    if (block === undefined)
+      files.push({ cid, path: join(dag.folder, dag.files.get(walkKey(cid)) ?? '') });
     else {
       await put(cid, block);
       walk.descend(linksOf(cid, block));
@@ -72,7 +75,7 @@ async function writeBlocks(dag: LocalDag, isNew: (cid: CID) => boolean, put: Put
   const queue = files.values();
   async function work(): Promise<void> {
     for (const { cid, path } of queue)
-      if (!(await readBlocks(path, put, dag.preserves)).cid.equals(cid)) throw changed(path);
+      if ((await readBlocks(path, put, dag.preserves)).key !== walkKey(cid)) throw changed(path);
   }
   await Promise.all(Array.from({ length: filesAtOnce }, work));
 }

@@ -1,77 +1,69 @@
 /**
- * Remembers the CID of each file of a folder between syncs, so that an unchanged file is not read.
- * The cache says nothing about what the cluster has. Losing it only costs time.
+ * Remembers the CID of each file and the blocks of each folder between syncs, so that an unchanged
+ * file is not read and an unchanged folder is not encoded. The cache says nothing about what the
+ * cluster has. Losing it only costs time.
  */
 import { hash } from 'node:crypto';
-import { mkdir, readFile, realpath, rename, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { CID } from 'multiformats/cid';
-import { z } from 'zod';
-import type { TreeNode } from '../../content/formats/unixfs-import.ts';
+import { crc32 } from 'node:zlib';
+import { decode as decodeCbor, encode } from 'cborg';
+import type { WalkKey } from '../../content/formats/dag-walk.ts';
 import { cacheFolder, homeFolder } from '../../system/home.ts';
 import type { Io } from '../io.ts';
-import type { TreeItem } from '../local-tree.ts';
+import { type FileTable, fileTableOf, type HashedNode } from './file-table.ts';
 
-/** File times advance in ticks of up to 2 s, and a second write in one tick may not change them. */
-const tickMsMax = 2000;
+/** Change it with the layout, and whenever a file or folder would get other blocks. */
+const format = 2;
+const checksumBytes = 4;
 
-const cacheSchema = z.array(
-  z.tuple([z.string(), z.base64(), z.int().min(0), z.string().nullable()]),
-);
-
-export interface HashedFile extends TreeNode {
-  /** What `secretIn` says of its content. */
-  readonly secret: string | null;
+export interface BuiltFolder extends HashedNode {
+  /** One block, or the shards of a large folder. */
+  readonly blocks: readonly (readonly [WalkKey, Uint8Array])[];
 }
 
-/** The hashed files, by their `stampOf`. */
-export type FileCache = ReadonlyMap<string, HashedFile>;
-
-/**
- * Changes whenever a file's CID does. It lacks the time of a folder, which also changes with files
- * that are left out or never rest.
- */
-export function stampOf({ path, bytes, version, attributes }: TreeItem): string {
-  const stamp = `${bytes} ${version?.inode} ${version?.mtimeMs} ${version?.ctimeMs} ${path}`;
-  return attributes === undefined ? stamp : `mode ${attributes.mode} ${stamp}`;
+export interface FileCache {
+  readonly files: FileTable;
+  /** Each has the digest of all that it was built from, so none can be out of date. */
+  readonly folders: readonly (readonly [digest: string, folder: BuiltFolder])[];
 }
 
-/** Whether a write after `listedMs` is certain to change the stamp. */
-export const isSettled = ({ version }: TreeItem, listedMs: number): boolean =>
-  version !== undefined && version.ctimeMs < listedMs - tickMsMax;
+export const emptyCache: FileCache = { files: fileTableOf([]), folders: [] };
 
 /** null for a user without a home folder. */
 export async function cacheFileOf(folder: string, env: Io['env']): Promise<string | null> {
   if (!env.XDG_CACHE_HOME && homeFolder(env) === null) return null;
-  return join(cacheFolder(env, ''), 'sync', `${hash('sha256', await realpath(folder))}.json`);
+  return join(cacheFolder(env, ''), 'sync', hash('sha256', await realpath(folder)));
+}
+
+/** It starts from the format's number, so that a cache of another format fails it too. */
+function checksumOf(body: Uint8Array): Buffer {
+  const checksum = Buffer.alloc(checksumBytes);
+  checksum.writeUInt32LE(crc32(body, format));
+  return checksum;
 }
 
 /** A cache that is missing or damaged is empty. */
 export async function readCache(file: string | null): Promise<FileCache> {
-  if (file === null) return new Map();
+  if (file === null) return emptyCache;
   try {
-    const rows = cacheSchema.parse(JSON.parse(await readFile(file, 'utf8')));
-    return new Map(
-      rows.map(([stamp, cid, size, secret]) => [
-        stamp,
-        { cid: CID.decode(Buffer.from(cid, 'base64')), size: BigInt(size), secret },
-      ]),
-    );
+    const bytes = await readFile(file);
+    const body = bytes.subarray(checksumBytes);
+    return checksumOf(body).equals(bytes.subarray(0, checksumBytes))
+      ? decodeCbor(body)
+      : emptyCache;
   } catch {
-    return new Map();
+    return emptyCache;
   }
 }
 
 export async function writeCache(file: string | null, cache: FileCache): Promise<void> {
   if (file === null) return;
-  const rows = [...cache].map(([stamp, { cid, size, secret }]) => [
-    stamp,
-    Buffer.from(cid.bytes).toString('base64'),
-    Number(size),
-    secret,
-  ]);
+  const body = encode(cache);
   const draft = `${file}.${process.pid}`;
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-  await writeFile(draft, JSON.stringify(rows), { mode: 0o600 });
+  await writeFile(draft, [checksumOf(body), body], { mode: 0o600 });
   await rename(draft, file);
+  // Releases before 0.5 kept their cache there.
+  await rm(`${file}.json`, { force: true });
 }

@@ -2,11 +2,12 @@
  * Computes the DAG that `add` would make of a local folder. It keeps the blocks of the folders, and
  * of each file only its CID.
  */
+import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
 import { type Attributes, attributesOfStats } from '../../content/formats/attributes.ts';
-import { type WalkKey, walkKey } from '../../content/formats/dag-walk.ts';
+import { cidOfWalkKey, type WalkKey, walkKey } from '../../content/formats/dag-walk.ts';
 import { type PutBlock, storeSymlink } from '../../content/formats/file-nodes.ts';
 import { shapeOf } from '../../content/formats/import-profile.ts';
 import {
@@ -14,11 +15,17 @@ import {
   importFolderNode,
   type TreeNode,
 } from '../../content/formats/unixfs-import.ts';
-import { createSemaphore } from '../../system/semaphore.ts';
-import type { Tree } from '../local-tree.ts';
+import type { Tree, TreeItem } from '../local-tree.ts';
 import { watchHead } from '../secrets.ts';
 import { openStable } from '../stable-file.ts';
-import { type FileCache, type HashedFile, isSettled, stampOf } from './file-cache.ts';
+import type { BuiltFolder, FileCache } from './file-cache.ts';
+import {
+  fileTableOf,
+  finderIn,
+  type HashedFile,
+  type HashedNode,
+  isSettled,
+} from './file-table.ts';
 
 export const filesAtOnce = 8;
 
@@ -39,7 +46,8 @@ export interface LocalDag {
   readonly preserves: boolean;
   /** With those of symbolic links. */
   readonly folderBlocks: ReadonlyMap<WalkKey, Uint8Array>;
-  /** A path on this machine for the CID of each file. */
+  readonly folder: string;
+  /** A path in the folder for the CID of each file. */
   readonly files: ReadonlyMap<WalkKey, string>;
   /** What the files hold whose content looks secret, by their paths in the folder. */
   readonly secrets: ReadonlyMap<string, string>;
@@ -47,6 +55,11 @@ export interface LocalDag {
   /** The hashes that the next sync can reuse. */
   readonly cache: FileCache;
 }
+
+const hashedOf = ({ cid, size }: TreeNode): HashedNode => ({
+  key: walkKey(cid),
+  size: Number(size),
+});
 
 /** Cuts one version of a file into blocks. */
 export async function readBlocks(
@@ -59,65 +72,114 @@ export async function readBlocks(
   try {
     const { bytes, secret } = watchHead(file.read(onBytes, file.bytes));
     const attributes = preserves ? attributesOfStats(file.stats) : undefined;
-    const { cid, size } = await importFileNode(put, bytes, attributes);
-    return { cid, size, secret: secret() };
+    const node = await importFileNode(put, bytes, attributes);
+    return { ...hashedOf(node), secret: secret() };
   } finally {
     await file.close();
   }
 }
 
+/** All that decides the blocks of a folder. */
+interface Folder {
+  readonly attributes: Attributes | undefined;
+  readonly names: string[];
+  readonly nodes: HashedNode[];
+}
+
+function digestOf({ attributes, names, nodes }: Folder): string {
+  const sizes = nodes.map(({ size }) => size);
+  // A CID states its own length, so the keys need no separator.
+  const keys = nodes.map(({ key }) => key).join('');
+  return hash('sha256', JSON.stringify([attributes, names, sizes]) + keys, 'base64');
+}
+
+async function build({ attributes, names, nodes }: Folder): Promise<BuiltFolder> {
+  const children = nodes.map(({ key, size }, at): [string, TreeNode] => [
+    present(names[at], 'the name of an entry'),
+    { cid: cidOfWalkKey(key), size: BigInt(size) },
+  ]);
+  const blocks: [WalkKey, Uint8Array][] = [];
+  const keep: PutBlock = async (cid, bytes) => void blocks.push([walkKey(cid), bytes]);
+  return { ...hashedOf(await importFolderNode(keep, new Map(children), attributes)), blocks };
+}
+
+/** Finds or computes the hash of each item that is a file. The hashes are in the items' order. */
+async function hashFiles(
+  { folder, tree, kept }: Listing,
+  known: FileCache,
+  onBytes: (count: number) => void,
+): Promise<{ hashes: (HashedFile | undefined)[]; filesRead: number }> {
+  const find = finderIn(known.files);
+  const unknown: [at: number, path: string][] = [];
+  const hashes = tree.items.map((item, at) => {
+    const isPlain = item.type === 'file' && item.target === undefined;
+    const found = kept?.get(item.path) ?? (isPlain ? find(item) : undefined);
+    if (isPlain && found === undefined) unknown.push([at, join(folder, item.path)]);
+    return found;
+  });
+  const preserves = tree.attributes !== undefined;
+  const queue = unknown.values();
+  const failed = new AbortController();
+  async function work(): Promise<void> {
+    for (const [at, path] of queue) {
+      failed.signal.throwIfAborted();
+      hashes[at] = await readBlocks(path, async () => undefined, preserves, onBytes);
+    }
+  }
+  await Promise.all(Array.from({ length: filesAtOnce }, work)).finally(() => failed.abort());
+  return { hashes, filesRead: unknown.length };
+}
+
 export async function localDagOf(
-  { folder, tree, listedMs, kept }: Listing,
+  listing: Listing,
   known: FileCache,
   onBytes: (count: number) => void,
 ): Promise<LocalDag> {
-  const cache = new Map<string, HashedFile>();
+  const { folder, tree, listedMs, kept } = listing;
+  const { hashes, filesRead } = await hashFiles(listing, known, onBytes);
+  const settled: [TreeItem, HashedFile][] = [];
   const secrets = new Map<string, string>();
   const files = new Map<WalkKey, string>();
   const folderBlocks = new Map<WalkKey, Uint8Array>();
-  const folders = new Map<string, Map<string, TreeNode>>([['', new Map()]]);
-  const folderAttributes = new Map<string, Attributes | undefined>();
-  const preserves = tree.attributes !== undefined;
+  const top: Folder = { attributes: tree.attributes, names: [], nodes: [] };
+  const folders = new Map<string, Folder>([['', top]]);
+  const builtBefore = new Map(known.folders);
+  const built = new Map<string, BuiltFolder>();
   const keep: PutBlock = async (cid, bytes) => void folderBlocks.set(walkKey(cid), bytes);
-  const readers = createSemaphore(filesAtOnce);
-  const failed = new AbortController();
-  let filesRead = 0;
 
-  function link(path: string, node: TreeNode): void {
+  function link(path: string, node: HashedNode): void {
     const at = path.lastIndexOf('/');
     const parent = present(folders.get(path.slice(0, Math.max(0, at))), 'a listed folder');
-    parent.set(path.slice(at + 1), node);
+    parent.names.push(path.slice(at + 1));
+    parent.nodes.push(node);
   }
 
-  function read(path: string): Promise<HashedFile> {
-    filesRead += 1;
-    return readers.run(async () => {
-      failed.signal.throwIfAborted();
-      return readBlocks(path, async () => undefined, preserves, onBytes);
-    });
+  function addFile(item: TreeItem, file: HashedFile): void {
+    if (isSettled(item, listedMs) && !kept?.has(item.path)) settled.push([item, file]);
+    files.set(file.key, item.path);
+    if (file.secret !== null) secrets.set(item.path, file.secret);
+    link(item.path, file);
   }
 
-  const hashing = tree.items.map(async (item) => {
-    if (item.type === 'directory') {
-      folderAttributes.set(item.path, item.attributes);
-      return void folders.set(item.path, new Map());
-    }
-    if (item.target !== undefined && !kept?.has(item.path))
-      return link(item.path, await storeSymlink(keep, shapeOf(), item.target, item.attributes));
-    const path = join(folder, item.path);
-    const stamp = stampOf(item);
-    const node = kept?.get(item.path) ?? known.get(stamp) ?? (await read(path));
-    if (isSettled(item, listedMs) && !kept?.has(item.path)) cache.set(stamp, node);
-    files.set(walkKey(node.cid), path);
-    if (node.secret !== null) secrets.set(item.path, node.secret);
-    link(item.path, node);
-  });
-  await Promise.all(hashing).finally(() => failed.abort());
+  async function finish(entries: Folder): Promise<HashedNode> {
+    const digest = digestOf(entries);
+    const node = builtBefore.get(digest) ?? (await build(entries));
+    built.set(digest, node);
+    for (const [key, bytes] of node.blocks) folderBlocks.set(key, bytes);
+    return node;
+  }
 
+  for (const [at, item] of tree.items.entries()) {
+    const { path, type, target = '', attributes } = item;
+    const file = hashes[at];
+    if (type === 'directory') folders.set(path, { attributes, names: [], nodes: [] });
+    else if (file !== undefined) addFile(item, file);
+    else link(path, hashedOf(await storeSymlink(keep, shapeOf(), target, attributes)));
+  }
   // A listing has each folder before what is in it.
-  for (const [path, children] of [...folders].slice(1).reverse())
-    link(path, await importFolderNode(keep, children, folderAttributes.get(path)));
-  const top = present(folders.get(''), 'the top folder');
-  const { cid: root } = await importFolderNode(keep, top, tree.attributes);
-  return { root, preserves, folderBlocks, files, secrets, filesRead, cache };
+  for (const [path, entries] of [...folders].slice(1).reverse()) link(path, await finish(entries));
+  const root = cidOfWalkKey((await finish(top)).key);
+  const cache: FileCache = { files: fileTableOf(settled), folders: [...built] };
+  const preserves = tree.attributes !== undefined;
+  return { root, preserves, folderBlocks, folder, files, secrets, filesRead, cache };
 }

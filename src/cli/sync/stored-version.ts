@@ -5,12 +5,13 @@ import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
 import { ClientError, type ContentListing } from '../../client/index.ts';
 import { inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
+import { walkKey } from '../../content/formats/dag-walk.ts';
 import { childrenOf, sourceOf } from '../../content/formats/folder-entries.ts';
 import { loadEntry, resolvePath } from '../../content/formats/resolve-path.ts';
 import type { Context } from '../command.ts';
 import { currentOf } from '../commands/name.ts';
 import { contentAt } from '../pin-name.ts';
-import type { HashedFile } from './file-cache.ts';
+import type { HashedFile } from './file-table.ts';
 
 export interface Outline {
   readonly files: number;
@@ -51,7 +52,7 @@ export function createStoredVersion(context: Context, name: string): StoredVersi
     for await (const { name: found, cid, bytes = 0 } of childrenOf(folder, sourceOf(load))) {
       if (found !== posix.basename(path)) continue;
       const { type } = await loadEntry(cid, load);
-      return type === 'directory' ? null : { cid, size: BigInt(bytes), secret: null };
+      return type === 'directory' ? null : { key: walkKey(cid), size: bytes, secret: null };
     }
     return null;
   }

@@ -7,7 +7,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../base/brand.ts';
 import { exitCodes } from '../exit-code.ts';
 import { createActivity, type Rest } from './activity.ts';
-import { stampOf } from './file-cache.ts';
+import { stampOf } from './file-table.ts';
 import type { Listing } from './local-dag.ts';
 import { type Outline, outlineOf, type StoredVersion } from './stored-version.ts';
 

@@ -1,13 +1,9 @@
-/** Parses `@NAME[/path]`, which stands for a name's current version wherever a CID is taken. */
-import { z } from 'zod';
 import { wrongField } from '../../base/problem-error.ts';
 import { cidOf } from './cid-reference.ts';
 
 /** A DNS label, so that a name can be a subdomain. */
-const namePattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
+export const namePattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 export const takesName = 'It takes 1 to 63 lower-case letters, digits and inner hyphens';
-
-export const nameField = z.string().regex(namePattern, takesName);
 
 export interface NameReference {
   readonly name: string;

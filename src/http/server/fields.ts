@@ -8,6 +8,7 @@ import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { wrongField } from '../../base/problem-error.ts';
 import { parseDuration } from '../../base/units.ts';
+import { namePattern, takesName } from '../../content/formats/name-reference.ts';
 import { type Freshness, timeoutMsDefault, type WriteOptions } from '../../pinset/api.ts';
 
 export const timeoutMsMax = 60_000;
@@ -100,3 +101,5 @@ export const writeOptionsOf = (
   confirmMany: query.confirmMany ?? false,
   idempotencyKey: idempotencyKeyOf(request),
 });
+
+export const nameField = z.string().regex(namePattern, takesName);

@@ -1,11 +1,10 @@
 /** Routes that manage the cluster's API tokens and read this node's audit log. */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
-import { nameField } from '../../content/formats/name-reference.ts';
 import { apiTokenId, scopes } from '../../wire/api-token.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
-import { limit, orDuration, timeoutMs, wholeNumber } from '../server/fields.ts';
+import { limit, nameField, orDuration, timeoutMs, wholeNumber } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const ttlSecondsMax = 10 * 366 * 86_400;

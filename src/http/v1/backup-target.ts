@@ -4,7 +4,6 @@ import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { cidOf } from '../../content/formats/cid-reference.ts';
 import { carType } from '../../content/formats/media-type.ts';
-import { nameField } from '../../content/formats/name-reference.ts';
 import { timeoutMsDefault } from '../../pinset/api.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { timeText } from '../../system/time-text.ts';
@@ -12,7 +11,7 @@ import { heldSnapshotSchema } from '../../wire/backup-hold.ts';
 import { ruleSchema } from '../../wire/pin-rule.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
-import { wholeNumber } from '../server/fields.ts';
+import { nameField, wholeNumber } from '../server/fields.ts';
 import { reading, whole } from '../server/request-body.ts';
 import { type Route, route } from '../server/route.ts';
 

@@ -1,10 +1,9 @@
 /** The routes for the IPNS keys of names, and for following other people's names. */
 
 import { z } from 'zod';
-import { nameField } from '../../content/formats/name-reference.ts';
 import type { Pinset } from '../../pinset/pinset.ts';
 import { callerOf } from '../server/access.ts';
-import { timeoutMs } from '../server/fields.ts';
+import { nameField, timeoutMs } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 
 const params = z.object({ name: nameField });

@@ -5,7 +5,6 @@ import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { wrongField } from '../../base/problem-error.ts';
 import { unescaped } from '../../content/formats/cid-reference.ts';
-import { nameField } from '../../content/formats/name-reference.ts';
 import { readTar } from '../../content/formats/tar-folder.ts';
 import { timeoutMsDefault } from '../../pinset/api.ts';
 import type { Moved } from '../../pinset/names/changes.ts';
@@ -18,6 +17,7 @@ import {
   expectedVersion,
   expectedVersionOf,
   idempotencyKeyOf,
+  nameField,
   timeoutMs,
 } from '../server/fields.ts';
 import { byNameParam } from '../server/name-tokens.ts';

@@ -14,7 +14,6 @@ import {
   type NameSettings,
 } from '../../catalog/names.ts';
 import { carType } from '../../content/formats/media-type.ts';
-import { nameField } from '../../content/formats/name-reference.ts';
 import type { Reading } from '../../pinset/api.ts';
 import type { Destination, Move, Moved } from '../../pinset/names/changes.ts';
 import { domainsMax, keepMax, noName } from '../../pinset/names/rules.ts';
@@ -36,6 +35,7 @@ import {
   expectedVersionOf,
   idempotencyKeyOf,
   limit,
+  nameField,
   timeoutMs,
   wholeNumber,
   withFreshness,

@@ -111,3 +111,9 @@ export const passwordHint = (value: unknown): string =>
   typeof value === 'string' && /:\/\/.*[/?#].*@/.test(value) && !URL.canParse(value)
     ? ` (${encodePassword})`
     : '';
+
+/**
+ * Kubernetes sets `NAME_PORT=tcp://IP:PORT` in a pod for every service. The variable of a service
+ * called bellwether-http is not this agent's port.
+ */
+export const isServiceLink = (text: string): boolean => /^(tcp|udp|sctp):\/\//.test(text);

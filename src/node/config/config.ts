@@ -22,6 +22,7 @@ import {
   asTyped,
   type Given,
   isSection,
+  isServiceLink,
   leavesOf,
   listOf,
   passwordHint,
@@ -58,12 +59,6 @@ const writtenSchema = (): z.core.JSONSchema.BaseSchema =>
 
 const variableOf = (field: string): string =>
   `BELLWETHER_${field.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
-
-/**
- * Kubernetes sets `NAME_PORT=tcp://IP:PORT` in a pod for every service. The variable of a service
- * called bellwether-http is not this agent's port.
- */
-export const isServiceLink = (text: string): boolean => /^(tcp|udp|sctp):\/\//.test(text);
 
 /** Converts a host name to a valid node name. */
 function nodeNameOf(host: string): string {

@@ -6,7 +6,8 @@ import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { z } from 'zod';
 import { AgentError, errorText } from '../../base/error.ts';
-import { briefly, firstIssues } from '../../wire/decode-checked.ts';
+import { firstIssues } from '../../base/first-issues.ts';
+import { briefly } from '../../wire/decode-checked.ts';
 import type { PackedRow } from '../plan/packs.ts';
 
 const format = 1;

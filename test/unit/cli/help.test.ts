@@ -5,8 +5,8 @@ import { processIo } from '../../../src/cli/io.ts';
 import { createProgram } from '../../../src/cli/program.ts';
 import { scratchHome } from './command-line.ts';
 
-const names = createProgram(processIo, () => undefined)
-  .commands.map((command) => command.name())
+const names = (await createProgram(processIo, () => undefined)).commands
+  .map((command) => command.name())
   .filter((name) => name !== 'complete');
 
 test('--help fits 30 lines of 80 columns, and names real commands', async () => {

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, expect, test } from 'vitest';
 import { treeOf } from '../../../src/cli/local-tree.ts';
-import { stampOf } from '../../../src/cli/sync/file-cache.ts';
+import { stampOf } from '../../../src/cli/sync/file-table.ts';
 import { writeTar } from '../../../src/content/formats/tar-folder.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
 import { token } from '../http/test-agent.ts';

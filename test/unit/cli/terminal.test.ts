@@ -21,7 +21,7 @@ afterEach(() => useTerminalOf({ env: {} }));
 test('every help text fits 80 columns, and the list of commands fits 60', async () => {
   const helpOf = (command: Command): string =>
     command.helpInformation() + command.commands.map(helpOf).join('');
-  expect(tooWide(helpOf(createProgram(processIo, () => undefined)), 80)).toEqual([]);
+  expect(tooWide(helpOf(await createProgram(processIo, () => undefined)), 80)).toEqual([]);
   const { out } = await scratchHome().run(['--help'], { COLUMNS: '60' });
   expect(tooWide(out, 60)).toEqual([]);
 });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { treeOf } from '../../../../src/cli/local-tree.ts';
 import { unreadable } from '../../../../src/cli/stable-file.ts';
+import { emptyCache } from '../../../../src/cli/sync/file-cache.ts';
 import { type LocalDag, localDagOf } from '../../../../src/cli/sync/local-dag.ts';
 import { type Outline, outlineOf } from '../../../../src/cli/sync/stored-version.ts';
 import { type WatchDeps, watchFolder } from '../../../../src/cli/sync/watch-folder.ts';
@@ -123,7 +124,7 @@ test('a busy file keeps its stored version', async () => {
   const dags: LocalDag[] = [];
   const sync: WatchDeps['sync'] = async (listing) =>
     void dags.push(
-      await localDagOf({ ...listing, listedMs: Infinity }, new Map(), () => undefined),
+      await localDagOf({ ...listing, listedMs: Infinity }, emptyCache, () => undefined),
     );
   const firstLog = () => [...(dags[0]?.cache ?? [])].filter(([stamp]) => stamp.endsWith('.log'));
   const filesAt = async (paths: readonly string[]) =>
