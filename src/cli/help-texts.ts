@@ -120,14 +120,19 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   add: ['add report.pdf photos/ --min 3 --wait', 'add --car site.car --name site'],
   sync: ['sync dist site --public --wait', 'sync ~/notes notes --watch'],
   put: ['put beach.jpg @family/photos/', 'put ~/scans @family/papers'],
-  cp: ['cp @family/photos/beach.jpg @site/images/', 'cp OLD_CID/notes.txt @family/'],
+  cp: ['cp @family/photos/beach.jpg @site/images/', 'cp @family:41/notes.txt @family/'],
   get: ['get CID/notes/todo.txt -o -'],
   ls: ['ls --sort size', 'ls photos/2019'],
-  cat: ['cat notes/todo.txt'],
+  cat: ['cat notes/todo.txt', 'cat @family:41/notes.txt'],
   share: ['share @family/2019 --for 7d', 'share rm ID'],
   search: ['search how to restore a backup', 'search invoice --media-type application/pdf'],
   pin: ['pin add CID --name site --wait', 'pin ls --state under-replicated --watch'],
-  name: ['name set site CID', 'name rollback site', 'get @site/index.html'],
+  name: [
+    'name set site CID',
+    'name history @site/index.html',
+    'name rollback site',
+    'get @site/index.html',
+  ],
   index: ['index status', 'index import embeddings vectors.jsonl'],
   graph: ['graph neighbors CID/readme.md --direction both'],
   events: ['events -f --type member'],
@@ -150,3 +155,9 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'completion fish > ~/.config/fish/completions/bellwether.fish',
   ],
 };
+
+/** For those who look for a file's versions under another command. */
+export const versionsAdvice =
+  "'bellwether name history @NAME/path' lists the versions of a file, " +
+  "'bellwether cp @NAME:VERSION/path @NAME/path' puts one back, and " +
+  "'bellwether name rollback NAME' does so for a whole name";

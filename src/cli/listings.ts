@@ -20,7 +20,7 @@ export const pageSize = 1000;
 export type TreeOrder = Pick<InputOf<'listFiles'>, 'sort' | 'descending'>;
 type EntryOrder = Pick<InputOf<'getFile'>, 'sort' | 'descending'>;
 
-const ifRefused =
+export const ifRefused =
   <T>(instead: () => Promise<T>) =>
   (thrown: unknown): Promise<T> => {
     const code = thrown instanceof ClientError ? thrown.code : null;

@@ -2,6 +2,7 @@
 
 import { type Client, ClientError, type Download, type FilePage } from '../client/index.ts';
 import { cidReferenceOf } from '../content/formats/cid-reference.ts';
+import type { VersionReference } from '../content/formats/name-reference.ts';
 import { isName, isNameReference } from '../content/formats/name-reference.ts';
 import { nullIfMissing } from './client/failure.ts';
 import type { Context } from './command.ts';
@@ -25,6 +26,12 @@ export function readAt<T>({ cid, name }: Place, read: (root: string) => Promise<
     if (!isRefused || name === undefined) throw thrown;
     return read(`@${name}`);
   });
+}
+
+/** The CID of the version that a reference means. Throws `not-found`. */
+export async function rootOf(client: Client, { name, version }: VersionReference): Promise<string> {
+  if (version === undefined) return (await client.getName({ name })).cid;
+  return (await client.getFile({ cid: `@${name}:${version}`, limit: 1 })).cid;
 }
 
 /** null if the text is no CID. */

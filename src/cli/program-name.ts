@@ -1,4 +1,4 @@
-/** The program's name as it appears in suggested commands. */
+/** The program's name and its arguments as they appear in suggested commands. */
 import { relative } from 'node:path';
 
 /** `node PATH` if it is not on the user's PATH, as in a checkout or under npx; else its name. */
@@ -7,3 +7,6 @@ export function programText(script = process.argv[1] ?? '', folder = process.cwd
   const path = near.length <= script.length ? near : script;
   return /\.(mjs|ts)$|\/node_modules\/\.bin\//.test(script) ? `node ${path}` : 'bellwether';
 }
+
+export const shellArgument = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

@@ -7,9 +7,10 @@ import type { Run } from './command.ts';
 import { addCommands, hasModule } from './command-modules.ts';
 import { exitCodes } from './exit-code.ts';
 import { addHelpCommand, configureHelp, helpColumns } from './help.ts';
+import { versionsAdvice } from './help-texts.ts';
 import type { Io } from './io.ts';
 import { repeated } from './option-values.ts';
-import { useTerminalOf } from './terminal.ts';
+import { useTerminalOf, wrapped } from './terminal.ts';
 
 /** Expands `~` in every option and argument whose placeholder says that it is a path. */
 function expandPaths(command: Command, { env }: Io): void {
@@ -64,6 +65,8 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<numbe
   };
   const program = await createProgram(io, setExit, argv[0]);
   try {
+    if (/^(history|versions|rollback|undo|revert)$/.test(argv[0] ?? ''))
+      program.error(wrapped(`error: unknown command '${argv[0]}'. ${versionsAdvice}`));
     await program.parseAsync(argv, { from: 'user' });
   } catch (thrown) {
     if (!(thrown instanceof CommanderError))

@@ -6,7 +6,7 @@ import { buffer, json } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { listOf } from '../base/words.ts';
 import { ClientError, type ContentListing } from '../client/index.ts';
-import { isNameReference, nameReferenceOf } from '../content/formats/name-reference.ts';
+import { isNameReference, versionReferenceOf } from '../content/formats/name-reference.ts';
 import { createSemaphore } from '../system/semaphore.ts';
 import { asMissing } from './client/failure.ts';
 import type { Context } from './command.ts';
@@ -192,7 +192,7 @@ async function entriesOf(context: Context, target: string): Promise<Examined[] |
 
 /** The path that the target gives below its name or CID. It may lead through a secret folder. */
 const pathIn = (target: string): string =>
-  nameReferenceOf(target)?.path.slice(1) ?? cidPlaceOf(target)?.path ?? '';
+  versionReferenceOf(target)?.path.slice(1) ?? cidPlaceOf(target)?.path ?? '';
 
 /** For content that is in the cluster already. It can leave nothing out. */
 export async function guardStored(

@@ -19,7 +19,7 @@ import { daemonTypes } from '../wire/enums.ts';
 import { ExitError, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { packagedNode } from './node-version.ts';
-import { programText } from './program-name.ts';
+import { programText, shellArgument } from './program-name.ts';
 import { checkUser, type ServiceUser } from './service-user.ts';
 
 export interface Service {
@@ -86,9 +86,6 @@ export function unitArgument(word: string): string {
 /** In a command line systemd also expands variables. */
 export const commandArgument = (word: string): string =>
   unitArgument(word.replaceAll('$', () => '$$'));
-
-export const shellArgument = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
 /** systemd follows no links, and the disk to wait for may be behind one. */
 const realPathOf = (path: string): string => (existsSync(path) ? realpathSync(path) : path);

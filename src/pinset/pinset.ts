@@ -18,7 +18,7 @@ import { endForgottenUploads, uploadsEveryMs } from './buckets/upload-ends.ts';
 import { writeEntries } from './index-entries.ts';
 import { addVersion, moveName, type NameChange, removeName, unfollow } from './names/changes.ts';
 import type { Edits } from './names/edits.ts';
-import { diffOf, historyOf, ruleConflictOf } from './names/history.ts';
+import { diffOf, historyAt, historyOf, ruleConflictOf } from './names/history.ts';
 import type { Publication } from './names/ipns-publish.ts';
 import { createSources } from './names/ipns-sources.ts';
 import { createTicketExpiry } from './names/ticket-expiry.ts';
@@ -143,6 +143,7 @@ export function createPinset(deps: PinsetDeps, { gateways, network, onBug }: Pin
     names: {
       ...bound(deps, {
         history: historyOf,
+        historyAt,
         diff: diffOf,
         ruleConflict: ruleConflictOf,
       }),

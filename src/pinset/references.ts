@@ -7,11 +7,16 @@ import type { NameRecord } from '../catalog/names.ts';
 import { derivedPut } from '../catalog/pin-sizes.ts';
 import { cidOf, cidReferenceOf, exactReferenceOf } from '../content/formats/cid-reference.ts';
 import { cidText, inlineBytes, parseCid, pinnableCid } from '../content/formats/cid-text.ts';
-import { isName, isNameReference, nameReferenceOf } from '../content/formats/name-reference.ts';
+import {
+  asVersionReference,
+  isNameReference,
+  type VersionReference,
+  versionReferenceOf,
+} from '../content/formats/name-reference.ts';
 import type { PutCondition } from '../content/formats/tree-edit/changes.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { latestRead, localRead, type PinsetDeps, type Reading } from './api.ts';
-import { noName } from './names/rules.ts';
+import { noName, versionOf } from './names/rules.ts';
 import type { Target } from './pins/rules.ts';
 
 type Deps = Pick<PinsetDeps, 'query' | 'block'>;
@@ -27,21 +32,26 @@ export async function existingName(
   return value;
 }
 
-/** Replaces `@NAME` with its current CID, and keeps the path. Other text passes unchanged. */
+/** Throws `not-found` if the name does not keep the version. */
+const placeIn = (record: NameRecord, { version, path }: VersionReference): string =>
+  (version === undefined ? record.versions[0] : versionOf(record, version)).cid + path;
+
+/** Replaces `@NAME[:VERSION]` with its CID, and keeps the path. Other text passes unchanged. */
 export async function resolveName(
   deps: Pick<Deps, 'query'>,
   text: string,
   how: Reading = localRead,
 ): Promise<string> {
-  const reference = nameReferenceOf(text);
+  const reference = versionReferenceOf(text);
   if (reference === null) return text;
-  return (await existingName(deps, reference.name, how)).versions[0].cid + reference.path;
+  return placeIn(await existingName(deps, reference.name, how), reference);
 }
 
 /** Like `resolveName`, but with the version that search has, which may be behind a run of edits. */
 export async function resolveSearched(deps: Deps, text: string, how: Reading): Promise<string> {
-  const reference = nameReferenceOf(text);
+  const reference = versionReferenceOf(text);
   if (reference === null) return text;
+  if (reference.version !== undefined) return resolveName(deps, text, how);
   const { value: cid } = await deps.query('names.searched', { name: reference.name }, how);
   if (cid === null) throw noName(reference.name);
   return cid + reference.path;
@@ -147,7 +157,8 @@ export async function markDerived(deps: Deps, cid: CidText): Promise<SimpleComma
 
 /** Users' own graph nodes may begin with `@` too, so only an existing name is replaced. */
 export async function resolveGraphNode(deps: Deps, node: string, how: Reading): Promise<string> {
-  const [, name = '', path = ''] = /^@([^/]+)(.*)$/s.exec(node) ?? [];
-  const record = isName(name) ? (await deps.query('names.get', { name }, how)).value : null;
-  return record === null ? node : record.versions[0].cid + path;
+  const reference = asVersionReference(node);
+  if (reference === null) return node;
+  const { value: record } = await deps.query('names.get', { name: reference.name }, how);
+  return record === null ? node : placeIn(record, reference);
 }

@@ -8,7 +8,8 @@ import { errorText } from '../../base/error.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
 import { type RunResult, tryRun } from '../../system/run.ts';
 import { ExitError } from '../exit-code.ts';
-import { commandArgument, shellArgument, systemFolders, unitArgument } from '../service-unit.ts';
+import { shellArgument } from '../program-name.ts';
+import { commandArgument, systemFolders, unitArgument } from '../service-unit.ts';
 
 const name = 'bellwether-nightly-backup';
 const timerName = `${name}.timer`;

@@ -2,12 +2,15 @@
  * The `backup` and `restore` commands. Each works on one file, or on a target, which is a folder or
  * a bucket. This file tells their forms apart; the code for targets is loaded on demand.
  */
+
+import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { present } from '../../base/assert.ts';
 import { makeBackup, type Options, restore, verify } from '../backup/file-backup.ts';
 import type { Run } from '../command.ts';
 import { type Outcome, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
+import { versionsAdvice } from '../help-texts.ts';
 import type { Io } from '../io.ts';
 import { bytesPerSecond, repeated } from '../option-values.ts';
 import { passphraseOf, withPassphraseOptions } from '../passphrase.ts';
@@ -82,6 +85,8 @@ async function runBackup(words: readonly string[], options: Options, io: Io): Pr
 async function runRestore(file: string | undefined, options: Options, io: Io): Promise<Outcome> {
   const takes = (form: string, ...taken: string[]): void =>
     takesOnly(`restore ${form}`, taken, restoreFlags, options);
+  if (file?.startsWith('@') && options.from === undefined && !existsSync(file))
+    throw new ExitError('usage', `restore reads a backup, and ${file} is none. ${versionsAdvice}`);
   if ((file === undefined) === (options.from === undefined))
     throw new ExitError('usage', 'restore takes either a backup FILE or --from TARGET');
   if (file === undefined && (options.only !== undefined || options.missing)) {

@@ -11,7 +11,7 @@ import type { AddedContent, Client, Download } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { importProfileDefault } from '../../content/formats/import-profile.ts';
 import { symlinkType } from '../../content/formats/media-type.ts';
-import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import { versionReferenceOf } from '../../content/formats/name-reference.ts';
 import { symlinkTarget } from '../../content/formats/tar-folder.ts';
 import { writeAtomically } from '../atomic-output.ts';
 import { askUntil } from '../client/poll.ts';
@@ -28,7 +28,7 @@ import {
   writeFolderWhole,
 } from '../local-tree.ts';
 import { keyValue, repeated, wholeNumber } from '../option-values.ts';
-import { contentAt, warnOfNewerPin, withNewestPin } from '../pin-name.ts';
+import { contentAt, rootOf, warnOfNewerPin, withNewestPin } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { createProgress } from '../progress.ts';
 import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
@@ -240,9 +240,9 @@ async function get({
   json,
   print,
 }: Context): Promise<void> {
-  const named = nameReferenceOf(what);
+  const named = versionReferenceOf(what);
   const source = named
-    ? (await client.getName({ name: named.name })).cid + named.path
+    ? (await rootOf(client, named)) + named.path
     : await withNewestPin({ client, io }, what);
   const { cid, spelling, names } = cidReferenceOf(source);
   const isCar = options.car === true;
@@ -348,7 +348,7 @@ export function addContentCommands(program: Command, act: Act): void {
     .description('download a file or folder')
     .argument(
       '<cid>',
-      "CID, @NAME, a pin's name, /ipfs/CID, ipfs://CID or gateway URL, optionally with a path",
+      "CID, @NAME[:VERSION], a pin's name, /ipfs/CID, ipfs://CID or gateway URL, optionally with a path",
     )
     .option(
       '-o, --output <path>',

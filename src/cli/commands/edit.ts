@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { ClientError, type NameWritten } from '../../client/index.ts';
 import { readNames } from '../../content/formats/entry-path.ts';
-import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import { nameReferenceOf, versionReferenceOf } from '../../content/formats/name-reference.ts';
 import type { AskedChange as Change } from '../../wire/edit-message.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -21,8 +21,10 @@ import {
   withSecretOption,
 } from '../publish-guard.ts';
 import { warnOfRules } from '../site-options.ts';
-import { clean } from '../table.ts';
+import { clean, firstOf } from '../table.ts';
 import { currentOf, movedText } from './name.ts';
+
+const pathsShownMax = 5;
 
 interface Options extends Pick<TreeFilter, 'hidden' | 'exclude'> {
   readonly ifVersion?: number;
@@ -52,10 +54,17 @@ function placeOf(text: string): Place {
 
 const optionsOf = ({ options }: Context): Options => options as Options;
 
-function report(context: Context, done: NameWritten): void {
+/** `did` is for a person. In a pipe, the line with the CID stays the first. */
+function report(context: Context, done: NameWritten, did: string): void {
   warnOfRules(context, done);
-  context.print(done, () => movedText(done));
+  const head = context.io.screen ? `${done.moved ? clean(did) : 'nothing has changed'}\n` : '';
+  context.print(done, () => head + movedText(context, done));
 }
+
+const listed = (paths: Context['args']): string => firstOf(paths.map(String), pathsShownMax);
+
+const transferText = ({ args }: Context): string =>
+  `${listed(args.slice(0, -1))} to ${args.at(-1)}`;
 
 /** The sources, and the target that follows them. */
 function withTarget({ args }: Context): [sources: string[], target: Place] {
@@ -76,7 +85,12 @@ async function isFolderAt({ client }: Context, { name, path }: Place): Promise<b
 }
 
 /** One edit. All places must be in one name. */
-async function edit(context: Context, places: readonly Place[], changes: Change[]): Promise<void> {
+async function edit(
+  context: Context,
+  places: readonly Place[],
+  changes: Change[],
+  did: string,
+): Promise<void> {
   const [name = '', other] = new Set(places.map((place) => place.name));
   if (other !== undefined)
     throw new ExitError('usage', `one command changes one name, not @${name} and @${other}`);
@@ -93,7 +107,7 @@ async function edit(context: Context, places: readonly Place[], changes: Change[
     if (await isConfirmed(context.io, problem)) return send(true);
     throw thrown;
   });
-  report(context, done);
+  report(context, done, did);
 }
 
 interface Upload {
@@ -162,7 +176,8 @@ async function put(context: Context): Promise<void> {
         if (tree === null) process.stdin.destroy();
       });
     if (expectedVersion !== undefined) expectedVersion = done.version;
-    if (at === uploads.length - 1) report(context, done);
+    if (at === uploads.length - 1)
+      report(context, done, `wrote ${listed(uploads.map((one) => `@${name}/${one.path}`))}`);
   }
 }
 
@@ -170,13 +185,13 @@ function remove(context: Context): Promise<void> {
   const places = context.args.map((text) => placeOf(String(text)));
   const recursive = optionsOf(context).recursive === true;
   const changes = places.map(({ path }): Change => ({ type: 'remove', path, recursive }));
-  return edit(context, places, changes);
+  return edit(context, places, changes, `removed ${listed(context.args)}`);
 }
 
 function mkdir(context: Context): Promise<void> {
   const places = context.args.map((text) => placeOf(String(text)));
   const changes = places.map(({ path }): Change => ({ type: 'mkdir', path }));
-  return edit(context, places, changes);
+  return edit(context, places, changes, `made ${listed(context.args)}`);
 }
 
 /** A target that was written as a folder is one afterwards. */
@@ -192,16 +207,26 @@ function move(context: Context): Promise<void> {
     target,
   );
   const moves = places.map(({ path }): Change => ({ type: 'move', from: path, to: target.path }));
-  return edit(context, [target], [...folderFor(target), ...moves]);
+  return edit(
+    context,
+    [target],
+    [...folderFor(target), ...moves],
+    `moved ${transferText(context)}`,
+  );
 }
 
 async function copyOf(context: Context, text: string, target: Place): Promise<Change> {
-  const place = nameReferenceOf(text) === null ? null : placeOf(text);
-  if (place?.name === target.name) return { type: 'copy', from: place.path, to: target.path };
+  const reference = versionReferenceOf(text);
+  const place = reference && placeOf(`@${reference.name}${reference.path}`);
+  const isOwn = place?.name === target.name;
+  if (isOwn && reference?.version === undefined)
+    return { type: 'copy', from: place.path, to: target.path };
   const source = place === null ? await withNewestPin(context, text) : text;
   const isInto = target.isInto || (await isFolderAt(context, target));
   const last = posix.basename(place === null ? text : `${place.name}/${place.path}`);
-  const path = isInto ? posix.join(target.path, last) : target.path;
+  // An earlier version of a folder returns to its place, and not into itself.
+  const isReturn = isOwn && place.path === target.path;
+  const path = isInto && !isReturn ? posix.join(target.path, last) : target.path;
   if ((await currentOf(context, target.name))?.public) {
     await guardStored(context, source);
     guardDestination(context, path, text);
@@ -217,7 +242,7 @@ async function copy(context: Context): Promise<void> {
   );
   const changes = folderFor(target);
   for (const source of sources) changes.push(await copyOf(context, source, target));
-  return edit(context, [target], changes);
+  return edit(context, [target], changes, `copied ${transferText(context)}`);
 }
 
 export function addEditCommands(program: Command, act: Act): void {
@@ -240,7 +265,10 @@ export function addEditCommands(program: Command, act: Act): void {
     .argument('<path...>', 'sources and then the target, each as @NAME/path')
     .action(act(move));
   withSecretOption(command('cp', 'copy stored files or folders into a name, without an upload'))
-    .argument('<path...>', "sources (@NAME, a CID or a pin's name, with a path), then @NAME/path")
+    .argument(
+      '<path...>',
+      "sources (@NAME[:VERSION], a CID or a pin's name, with a path), then @NAME/path",
+    )
     .option('-r, --recursive', 'has no effect: folders are always copied whole')
     .option('--yes', 'confirm that a copy into a public name becomes public')
     .action(act(copy));

@@ -5,7 +5,11 @@ import { type Command, Option } from 'commander';
 import { AgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import { type Client, ClientError, type FilePage } from '../../client/index.ts';
-import { isName, isNameReference } from '../../content/formats/name-reference.ts';
+import {
+  asVersionReference,
+  isNameReference,
+  versionReferenceOf,
+} from '../../content/formats/name-reference.ts';
 import { asMissing } from '../client/failure.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -19,18 +23,21 @@ import {
   usageOf,
 } from '../listings.ts';
 import { wholeNumber } from '../option-values.ts';
-import { cidPlaceOf, contentAt, newestPlaceOf, type Place } from '../pin-name.ts';
+import { cidPlaceOf, contentAt, newestPlaceOf, type Place, rootOf } from '../pin-name.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
 const largestShown = 20;
-const targetHelp = "a CID, @NAME or a pin's name, optionally with a path: photos/2019";
+const targetHelp = "a CID, @NAME[:VERSION] or a pin's name, optionally with a path: photos/2019";
 
 /** A pin's own name may begin with `@` too, so only an existing name is replaced. */
 async function placeInName(client: Client, text: string): Promise<Place | null> {
-  const [, name = '', path = ''] = /^@([^/]+)(.*)$/s.exec(text) ?? [];
-  if (!isName(name)) return null;
+  const reference = asVersionReference(text);
+  if (reference === null) return null;
+  const { name, version, path } = reference;
   const found = await client.getName({ name }).catch(asMissing);
-  const place = 'cid' in found ? cidPlaceOf(found.cid + path) : null;
+  if (!('cid' in found)) return null;
+  if (version !== undefined) return cidPlaceOf((await rootOf(client, reference)) + path);
+  const place = cidPlaceOf(found.cid + path);
   return place && { ...place, name };
 }
 
@@ -45,10 +52,12 @@ async function placeOf(context: Context, text: string): Promise<Place> {
       return null;
     }));
   if (place !== null) return place;
+  // This says what is wrong with a version that is no number.
+  if (/^@[^/]*:/.test(text)) versionReferenceOf(text);
   if (isNameReference(text))
     throw new AgentError(
       'not-found',
-      `no name ${text.slice(1).split('/')[0]}, and no pin has that name`,
+      `no name ${text.slice(1).split(/[/:]/)[0]}, and no pin has that name`,
     );
   throw new AgentError('not-found', `${text.split('/')[0]} is no CID, and no pin has that name`);
 }
@@ -69,8 +78,10 @@ async function listTop({ client, io, options, print }: Context): Promise<void> {
     const name = `${shownName(pin) || '(no name)'}${isOlder ? ' (older)' : ''}`;
     return [name, sizeOf(bytes), createdAt.slice(0, 10), given, ...mark];
   });
+  // Only its CID reaches a pin that has no name of its own.
+  const needsCid = newest.has('') || newest.size < rows.length;
   const titles = ['NAME', 'SIZE', 'ADDED', 'CID', ...(hasPublic ? ['PUBLIC'] : [])];
-  print(page, () => tableOf(titles, rows));
+  print(page, () => tableOf(titles, rows, needsCid ? [] : ['CID']));
   if (rows.length < page.total)
     io.err(`bellwether: ${plural(rows.length, 'row')} shown; --limit ${page.total} shows all\n`);
 }

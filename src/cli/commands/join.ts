@@ -21,7 +21,7 @@ import type { Run } from '../command.ts';
 import { runAndExit } from '../connection.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import { programText } from '../program-name.ts';
+import { programText, shellArgument } from '../program-name.ts';
 import {
   checkServiceFlags,
   foldersOf,
@@ -41,7 +41,7 @@ interface FolderOptions {
 }
 
 function howToStart(data: string): string {
-  const command = `${programText()} agent --data ${data}`;
+  const command = `${programText()} agent --data ${shellArgument(data)}`;
   return `start it: ${command}\nor as a systemd service: ${command} --service\n`;
 }
 

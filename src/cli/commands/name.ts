@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { byName } from '../../base/name-order.ts';
 import { systemReason } from '../../base/system-reason.ts';
-import type { Client, InputOf, Name, NameHistory, NameWritten } from '../../client/index.ts';
+import type { Client, InputOf, Name, NameWritten } from '../../client/index.ts';
 import { asMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
@@ -20,7 +20,8 @@ import { guardStored, withSecretOption } from '../publish-guard.ts';
 import { siteSettingsOf, warnOfRules, withSiteOptions } from '../site-options.ts';
 import { warnIfStale } from '../staleness.ts';
 import { clean, tableOf } from '../table.ts';
-import { filesUntil, publicText } from './public.ts';
+import { history } from './name-history.ts';
+import { publicText } from './public.ts';
 
 /** Longer than any key, so the agent refuses a file that was truncated to this size. */
 const keyBytesMax = 8 * 1024;
@@ -48,9 +49,10 @@ const keyMissingText = ({ name, ipns }: Pick<Name, 'name' | 'ipns'>): string =>
   `/ipns/${ipns} is NOT updated, because a restore left its key out; ` +
   `'bellwether name import ${name} FILE' gives it back\n`;
 
-export function movedText(done: NameWritten): string {
+/** Scripts read the CID from a pipe. A person at a terminal needs only the version. */
+export function movedText({ io }: Context, done: NameWritten): string {
   const { name, cid, version, moved } = done;
-  const head = `@${name} is ${moved ? 'now' : 'still'} ${cid}, version ${version}\n`;
+  const head = `@${name} is ${moved ? 'now' : 'still'} ${io.screen ? 'at' : `${cid},`} version ${version}\n`;
   if (!done.public) return head + (done.cidPublic ? stillPublicText(cid) : '');
   return head + publicText(done.url) + (done.ipnsKeyMissing ? keyMissingText(done) : '');
 }
@@ -76,7 +78,7 @@ async function set(context: Context): Promise<void> {
     await guardStored(context, body.cid);
   const done = await client.putName({ name: nameIn(context), expectedVersion, body });
   warnOfRules(context, done);
-  print(done, () => movedText(done) + limitsText(done));
+  print(done, () => movedText(context, done) + limitsText(done));
 }
 
 async function rollback(context: Context): Promise<void> {
@@ -89,7 +91,7 @@ async function rollback(context: Context): Promise<void> {
   }
   const done = await context.client.rollbackName({ name, expectedVersion, body: { to } });
   warnOfRules(context, done);
-  context.print(done, () => movedText(done));
+  context.print(done, () => movedText(context, done));
 }
 
 /** All names, and how stale each page of them was. */
@@ -118,31 +120,11 @@ async function list(context: Context): Promise<void> {
     ...[publicCell(one), one.follows === null ? one.ipns : `follows ${one.follows}`],
   ]);
   const titles = ['NAME', 'CID', 'VERSION', 'UPDATED', 'KEEP', 'PUBLIC', 'IPNS'];
-  context.print(names, () => tableOf(titles, rows));
+  context.print(names, () => tableOf(titles, rows, ['CID']));
   for (const { name, followError } of names)
     if (followError) context.io.err(`bellwether: @${name} may be behind: ${clean(followError)}\n`);
   for (const one of names)
     if (one.ipnsKeyMissing) context.io.err(`bellwether: ${keyMissingText(one)}`);
-}
-
-const pinTexts = { name: 'goes with the name', user: 'stays until pin rm', missing: 'missing' };
-
-const historyText = ({ versions, previous }: NameHistory): string =>
-  tableOf(
-    ['VERSION', 'CID', 'CREATED', 'PIN', 'PUBLIC'],
-    versions.map(({ version, cid, createdAt, pin, public: isPublic }, at) => [
-      version,
-      cid,
-      createdAt,
-      pinTexts[pin],
-      isPublic ? 'yes' : previous && at === 1 ? filesUntil(previous) : 'no',
-    ]),
-  );
-
-async function history(context: Context): Promise<void> {
-  const answer = await context.client.getNameHistory({ name: nameIn(context) });
-  warnIfStale(context, [answer.staleMs]);
-  context.print(answer, () => historyText(answer));
 }
 
 async function diff(context: Context): Promise<void> {
@@ -218,7 +200,7 @@ export function addNameCommands(program: Command, act: Act): void {
   const setting = withSecretOption(change('set', 'point a name to a CID, and pin that'))
     .argument(
       '[cid]',
-      'CID, @NAME[/path], /ipfs/CID, ipfs://CID or gateway URL (default: its current one)',
+      'CID, @NAME or gateway URL, optionally with a path (default: its current one)',
     )
     .addOption(keepOption())
     .option('--public', 'let the public gateway serve its current version')
@@ -229,8 +211,8 @@ export function addNameCommands(program: Command, act: Act): void {
   name.command('ls').description('list names and their current versions').action(act(list));
   name
     .command('history')
-    .description('list the versions that a name keeps, newest first')
-    .argument('<name>')
+    .description('list the kept versions and what changed in each, newest first')
+    .argument('<name>', 'NAME, or @NAME/path for one file or folder')
     .action(act(history));
   name
     .command('diff')

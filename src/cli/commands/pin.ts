@@ -309,7 +309,7 @@ export function addPinCommands(program: Command, act: Act): void {
   pin
     .command('status')
     .description('show the copies of one pin, node by node')
-    .argument('<cid>', cidHelp)
+    .argument('<cid>', `${cidHelp}, or a pin's name`)
     .action(
       act(async (context) => {
         const { client, args, print } = context;

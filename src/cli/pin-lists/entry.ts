@@ -9,7 +9,7 @@ import { AgentError } from '../../base/error.ts';
 import { firstIssues } from '../../base/first-issues.ts';
 import type { Pin } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import { versionReferenceOf } from '../../content/formats/name-reference.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { briefly } from '../../wire/decode-checked.ts';
 import { ruleSchema } from '../../wire/pin-rule.ts';
@@ -74,7 +74,7 @@ function refuse(why: string): AgentError {
 
 /** The same text for each spelling of a CID with its path. Throws `bad-request`. */
 export function canonicalOf(text: string): string {
-  if (nameReferenceOf(text) !== null) return text;
+  if (versionReferenceOf(text) !== null) return text;
   const { cid, names } = cidReferenceOf(text.trim());
   return [cid, ...names].join('/');
 }

@@ -197,7 +197,7 @@ async function report(
     return (
       changesText(sent) +
       `${plural(files, 'file')}, ${sizeOf(bytes)}; ${sizeOf(sent.bytesSent)} sent${copies}\n` +
-      movedText(sent)
+      movedText(context, sent)
     );
   });
 }

@@ -196,16 +196,26 @@ export function createNameRoutes(
       summary: 'The versions that a name keeps pinned',
       access: 'read',
       params,
-      query: readQuery,
+      query: readQuery.extend({
+        path: z
+          .string()
+          .max(4096)
+          .optional()
+          .describe('Lists only the versions that changed it, each with `atPath`; `/` lists all'),
+      }),
       answers: { 200: { description: 'Newest first', schema: 'NameHistory' }, 404: absent },
       handle: async ({ params: { name }, query }, exchange) => {
         const { record, fresh } = await read(name, query, exchange);
-        const kept = (await names.history(record)).map((one) => ({
+        const history = await (query.path === undefined
+          ? names.history(record)
+          : names.historyAt(record, query.path, readersOf(agent)(exchange).signal));
+        const kept = history.map((one) => ({
           version: one.version,
           cid: one.cid,
           createdAt: timeText(one.atMs),
           edited: hasEdits(one),
           pin: one.pin,
+          ...(one.atPath && { atPath: one.atPath }),
         }));
         const versions = await published.mark(kept);
         const previous = shownLending(lendingOf(record));

@@ -35,7 +35,7 @@ import { placementBeforeUpload } from '../pins/adds.ts';
 import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
 import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
-import { isDerived, markDerived, resolveToText, targetOf } from '../references.ts';
+import { isDerived, markDerived, resolveTarget, targetOf } from '../references.ts';
 import { checkQuotaOfVersion } from './quota.ts';
 import * as rules from './rules.ts';
 
@@ -182,7 +182,7 @@ async function destinationOf(
   to: Destination,
   old: NameRecord | null,
 ): Promise<Target> {
-  if ('cid' in to) return targetOf(await resolveToText(deps, to.cid, localRead));
+  if ('cid' in to) return resolveTarget(deps, to.cid, localRead);
   if (old === null) throw rules.noName(name);
   return targetOf(rules.versionOf(old, to.version).cid);
 }

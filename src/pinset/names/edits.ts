@@ -11,7 +11,7 @@ import { ProblemError } from '../../base/problem-error.ts';
 import type { Made } from '../../catalog/edit-rows.ts';
 import { settingsDefault } from '../../catalog/names.ts';
 import { readNames } from '../../content/formats/entry-path.ts';
-import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import { versionReferenceOf } from '../../content/formats/name-reference.ts';
 import type { ObjectFacts } from '../../content/formats/objects/object-node.ts';
 import { logMsMax } from '../../edits/api.ts';
 import { checkEdit } from '../../edits/rules.ts';
@@ -86,11 +86,12 @@ function checkChanges(changes: readonly FileChange[]): void {
     for (const path of 'path' in change ? [change.path] : [change.from, change.to]) readNames(path);
 }
 
-const linksOutside = (name: string, change: FileChange): boolean =>
-  change.type === 'put' &&
-  'source' in change.content &&
-  change.content.isOwn !== true &&
-  nameReferenceOf(change.content.source)?.name !== name;
+/** An earlier version counts as outside, because it may be from before the name was public. */
+function linksOutside(name: string, change: FileChange): boolean {
+  if (change.type !== 'put' || !('source' in change.content) || change.content.isOwn) return false;
+  const source = versionReferenceOf(change.content.source);
+  return source?.name !== name || source.version !== undefined;
+}
 
 function signed(
   caller: Rights,

@@ -1,5 +1,6 @@
 /** Reads the versions that a name keeps, and what differs between two of them. */
 import type { CidText, LogIndex } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
 import { belongsToHolders, type Holds } from '../../catalog/holds.ts';
 import {
   type NameRecord,
@@ -13,11 +14,13 @@ import type { Difference, Tree } from '../../content/formats/tree-diff.ts';
 import { isSameRule } from '../../wire/pin-rule.ts';
 import { localRead, type PinsetDeps } from '../api.ts';
 import { blockLoader } from '../references.ts';
+import type { PathState } from './path-history.ts';
 import { versionOf } from './rules.ts';
 
 export interface KeptVersion extends NameVersion {
   /** Who the pin belongs to. */
   readonly pin: 'name' | 'user' | 'missing';
+  readonly atPath?: PathState;
 }
 
 function ownerOf(holds: Holds | undefined): KeptVersion['pin'] {
@@ -30,6 +33,19 @@ export async function historyOf(deps: PinsetDeps, record: NameRecord): Promise<K
   const cids = versions.map(({ cid }) => cid);
   const { value: holds } = await deps.query('holds.get', { cids }, localRead);
   return versions.map((version, at) => ({ ...version, pin: ownerOf(holds[at]) }));
+}
+
+/** The kept versions in which a path changed. Throws `not-found` if none has it. */
+export async function historyAt(
+  deps: PinsetDeps,
+  record: NameRecord,
+  path: string,
+  signal: AbortSignal,
+): Promise<KeptVersion[]> {
+  const { pathHistoryOf } = await import('./path-history.ts');
+  const versions = await pathHistoryOf(deps, await historyOf(deps, record), path, signal);
+  if (versions.length > 0) return versions;
+  throw new AgentError('not-found', `no version that @${record.name} keeps has ${path}`);
 }
 
 export interface DiffRange {

@@ -7,7 +7,7 @@ import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Holds } from '../../catalog/holds.ts';
 import { usersPinsIn } from '../../catalog/query-records.ts';
-import { isNameReference, nameReferenceOf } from '../../content/formats/name-reference.ts';
+import { isNameReference, versionReferenceOf } from '../../content/formats/name-reference.ts';
 import { commit, idempotencyOf, type Propose } from '../../node/replica/commit.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
@@ -176,8 +176,9 @@ async function changesOf(
       return { action: 'unpin', cid: await resolveCid(deps, asked.cid, how), expectedVersion };
     const target = await resolveTarget(deps, asked.cid, how);
     const wanted = wantedPinOf(asked.fields, 'body', deps.clusterWallMs);
-    const reference = nameReferenceOf(asked.cid);
-    const ofName = reference?.path === '' ? reference.name : undefined;
+    const reference = versionReferenceOf(asked.cid);
+    const ofName =
+      reference?.path === '' && reference.version === undefined ? reference.name : undefined;
     const origin = { ofName, isDerived: isDerived(asked.cid) };
     return { action: 'pin', ...target, wanted, expectedVersion, ...origin };
   }

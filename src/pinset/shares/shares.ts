@@ -4,7 +4,7 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { exactReferenceOf } from '../../content/formats/cid-reference.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
-import { nameReferenceOf } from '../../content/formats/name-reference.ts';
+import { versionReferenceOf } from '../../content/formats/name-reference.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
 import type { Rights } from '../../node/access/api.ts';
 import { commit } from '../../node/replica/commit.ts';
@@ -57,7 +57,7 @@ async function locate(deps: PinsetDeps, path: string, how: Reading) {
     throw readError(thrown, path);
   });
   const cid: CidText = targetOf(`${target}`).cid;
-  const name = names.at(-1) ?? nameReferenceOf(path)?.name ?? pin.name.split('/').at(-1) ?? '';
+  const name = names.at(-1) ?? versionReferenceOf(path)?.name ?? pin.name.split('/').at(-1) ?? '';
   return { root, cid, name, isFolder: type === 'directory' || type === 'object' };
 }
 

@@ -67,6 +67,16 @@ export const NameWritten = z.object({
   moved: flag.describe('False if the name pointed to this CID already'),
   warnings,
 });
+const changes = z.array(z.object({ path: text, change: z.enum(['added', 'changed', 'removed']) }));
+const atPath = z.object({
+  cid: text.nullable().describe('null if nothing is at the path'),
+  bytes: int.nullable().describe('The size of a file'),
+  changes: changes
+    .nullable()
+    .describe('The first three since the version before, from the path on; null if not compared'),
+  truncated: z.boolean(),
+  error: text.nullable().describe("Why the version can't be read or compared"),
+});
 export const NameHistory = z.object({
   name: text,
   keep: int,
@@ -80,6 +90,7 @@ export const NameHistory = z.object({
         .enum(['name', 'user', 'missing'])
         .describe('name: it goes when no name or pinning request needs it; user: it stays'),
       public: cidPublic,
+      atPath: atPath.optional(),
     }),
   ),
   previous,
@@ -89,7 +100,7 @@ export const NameDiff = z.object({
   name: text,
   from: int,
   to: int,
-  changes: z.array(z.object({ path: text, change: z.enum(['added', 'changed', 'removed']) })),
+  changes,
   truncated: flag,
 });
 export const NameRemoved = z.object({
