@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { present } from '../base/assert.ts';
 import type { CidText, Ms } from '../base/brand.ts';
 import { nameKeyOf } from '../base/name-order.ts';
+import { defineAddedName, otherNamesSql } from './added-names.ts';
 import { givenLabel } from './given-cid.ts';
 import { allNames } from './names.ts';
 import { isPackPinSql } from './packs.ts';
@@ -34,27 +35,32 @@ export const cursorSchema = z
 const isMatchSql = `(:contains = '' OR instr(lower(name), lower(:contains)) > 0)
   AND (:name IS NULL OR name = :name)`;
 
-/** A row's `id` is the CID of a pin, or `@NAME`. */
+/** A row's `id` is the CID of a pin, `@NAME`, or the id of a pin's other name. */
 const pinRowsSql = `SELECT cid AS id, cid, name, ${pinSizeSql} AS size, ${createdAtMsSql} AS at_ms
   FROM pins WHERE ${isMatchSql} AND NOT (${isPackPinSql})`;
 const looseRowsSql = `${pinRowsSql} AND ${isLooseSql}`;
 const nameRowsSql = `SELECT '@' || name AS id, cid, name, size, at_ms FROM (
   SELECT value ->> 'cid' AS cid, value ->> 'name' AS name, value ->> 'size' AS size,
     value ->> 'atMs' AS at_ms FROM json_each(:names)) WHERE ${isMatchSql}`;
-const treeRowsSql = `${looseRowsSql} UNION ALL ${nameRowsSql}`;
+const otherRowsSql = (condition: string): string => `SELECT * FROM (
+  SELECT id, cid, added_name(value) AS name, ${pinSizeSql} AS size, ${createdAtMsSql} AS at_ms
+  FROM ${otherNamesSql()} WHERE ${condition}) WHERE ${isMatchSql}`;
+const treeRowsSql = `${looseRowsSql} UNION ALL ${nameRowsSql}
+  UNION ALL ${otherRowsSql(isLooseSql)}`;
 
 const columns = { name: 'name_key(name)', size: 'coalesce(size, -1)', date: 'at_ms' } as const;
 
 const keyedDatabases = new WeakSet<DatabaseSync>();
 
 /** Gives SQL the order of names that folders have. A query asks for each row's key repeatedly. */
-function defineNameKey(db: DatabaseSync): void {
+function defineFunctions(db: DatabaseSync): void {
   if (keyedDatabases.has(db)) return;
   let last = { name: '', key: '' };
   db.function('name_key', { deterministic: true }, (name) => {
     if (name !== last.name) last = { name: String(name), key: nameKeyOf(String(name)) };
     return last.key;
   });
+  defineAddedName(db);
   keyedDatabases.add(db);
 }
 
@@ -73,12 +79,43 @@ const pinAt = (db: DatabaseSync, cid: CidText) =>
     cid,
   )[0];
 
-function describe(db: DatabaseSync, id: string, ofName?: NameRow) {
-  const cid = ofName?.cid ?? id;
-  const pin = pinAt(db, cid);
-  const { name, size, atMs } = ofName ?? present(pin, 'a listed pin');
-  const given = String(JSON.parse(pin?.labels ?? '{}')[givenLabel] ?? cid);
-  return { cid, given, name, bytes: size, createdAtMs: atMs, ...(ofName && { isName: true }) };
+/** The number of other names whose id begins so, and one of them. */
+function otherNamesAt(db: DatabaseSync, start: string): { count: number; name: string } {
+  const sql = `SELECT count(*) AS count, min(added_name(value)) AS name
+    FROM ${otherNamesSql(':start')}`;
+  const { count, name } = statement(db, sql).get({ start }) ?? {};
+  return { count: Number(count), name: String(name) };
+}
+
+export interface ListedPin {
+  readonly cid: CidText;
+  readonly given: string;
+  readonly name: string;
+  readonly bytes: number | null;
+  readonly createdAtMs: Ms;
+  readonly isName?: boolean;
+  readonly otherNames?: number;
+}
+
+function describe(
+  db: DatabaseSync,
+  ids: readonly string[],
+  names?: ReadonlyMap<string, NameRow>,
+): ListedPin[] {
+  const counts = new Map<CidText, number>();
+  return ids.map((id) => {
+    const ofName = names?.get(id);
+    const cid = ofName?.cid ?? id.replace(/-.*/, '');
+    const pin = pinAt(db, cid);
+    const { name, size, atMs } = ofName ?? present(pin, 'a listed pin');
+    const given = String(JSON.parse(pin?.labels ?? '{}')[givenLabel] ?? cid);
+    const row = { cid, given, name, bytes: size, createdAtMs: atMs };
+    if (ofName) return { ...row, isName: true };
+    const otherNames = counts.get(cid) ?? otherNamesAt(db, `${cid}-`).count;
+    counts.set(cid, otherNames);
+    if (otherNames === 0) return row;
+    return { ...row, name: id === cid ? name : otherNamesAt(db, id).name, otherNames };
+  });
 }
 
 const argsSchema = z.object({
@@ -101,7 +138,6 @@ function pageIn(
   parameters: Bindings,
   { sort, descending, after, offset, limit }: z.output<typeof argsSchema>,
 ) {
-  defineNameKey(db);
   const column = columns[sort];
   // A cursor holds the name, because its key can be much longer.
   const value = sort === 'name' ? 'name' : column;
@@ -128,13 +164,18 @@ function totalsOf(db: DatabaseSync, rowsSql: string, parameters: Bindings) {
 }
 
 export const pinsSorted = defineQuery(argsSchema, (db, args) => {
+  defineFunctions(db);
   const filter = { contains: args.contains, name: args.name };
-  const { ids, next } = pageIn(db, pinRowsSql, filter, args);
-  return { pins: ids.map((id) => describe(db, id)), next, ...totalsOf(db, pinRowsSql, filter) };
+  // This list has each pin once, so its other names count only if one is asked for.
+  const rowsSql =
+    args.name === null ? pinRowsSql : `${pinRowsSql} UNION ALL ${otherRowsSql('TRUE')}`;
+  const { ids, next } = pageIn(db, rowsSql, filter, args);
+  return { pins: describe(db, ids), next, ...totalsOf(db, rowsSql, filter) };
 });
 
 /** `bytes` is the plain sum of the rows, and `largest` has those that are worth comparing. */
 export const treeSorted = defineQuery(argsSchema, (db, args) => {
+  defineFunctions(db);
   const names = Array.from(allNames(db), ({ name, versions: [{ cid, atMs }] }) => {
     return { name, cid, atMs, size: pinAt(db, cid)?.size ?? null };
   });
@@ -152,7 +193,7 @@ export const treeSorted = defineQuery(argsSchema, (db, args) => {
   const { ids, next } = pageIn(db, treeRowsSql, parameters, args);
   const byId = new Map(names.map((row) => [`@${row.name}`, row]));
   return {
-    pins: ids.map((id) => describe(db, id, byId.get(id))),
+    pins: describe(db, ids, byId),
     next,
     ...totalsOf(db, treeRowsSql, parameters),
     largest: largest.map(({ cid, size }) => ({ cid: String(cid), bytes: Number(size) })),

@@ -1,5 +1,6 @@
 /** Lets a pin's name, optionally with a path, stand where a command takes a CID. */
 
+import { plural } from '../base/words.ts';
 import { type Client, ClientError, type Download, type FilePage } from '../client/index.ts';
 import { cidReferenceOf } from '../content/formats/cid-reference.ts';
 import type { VersionReference } from '../content/formats/name-reference.ts';
@@ -68,12 +69,17 @@ async function pinsNamed(client: Client, text: string): Promise<Named | null> {
   return null;
 }
 
-/** Throws `conflict` if several pins have the name. */
-async function onlyPlaceOf(client: Client, text: string): Promise<Place | null> {
+/** Throws `conflict` if several pins have the name, or if other names would end with the pin. */
+async function onlyPlaceOf(client: Client, text: string, isEnding: boolean): Promise<Place | null> {
   const named = await pinsNamed(client, text);
   if (named === null) return null;
   const { name, path, pins, total } = named;
-  if (total === 1) return { cid: pins[0].cid, path };
+  const [{ cid, otherNames }] = pins;
+  if (total === 1 && isEnding && otherNames && path === '') {
+    const others = `${name} shares its pin with ${plural(otherNames, 'other name')}`;
+    throw new ExitError('conflict', `${others}; to remove all of them, give its CID: ${cid}`);
+  }
+  if (total === 1) return { cid, path };
   const rows = pins.map(
     ({ given, createdAt }, at) =>
       `\n  ${given}  ${createdAt.slice(0, 10)}${at === 0 ? ' (newest)' : ''}`,
@@ -123,8 +129,11 @@ async function resolved(text: string, placeOf: () => Promise<Place | null>): Pro
 }
 
 /** For a command that changes or removes the pin. It never guesses which one is meant. */
-export const withPinResolved = (client: Client, text: string): Promise<string> =>
-  resolved(text, () => onlyPlaceOf(client, text));
+export const withPinResolved = (
+  client: Client,
+  text: string,
+  { isEnding = false } = {},
+): Promise<string> => resolved(text, () => onlyPlaceOf(client, text, isEnding));
 
 /** For a command that only reads the pin. */
 export const withNewestPin = (asker: Asker, text: string): Promise<string> =>

@@ -23,6 +23,7 @@ import type { Publication } from './names/ipns-publish.ts';
 import { createSources } from './names/ipns-sources.ts';
 import { createTicketExpiry } from './names/ticket-expiry.ts';
 import { createNameUpkeep } from './names/upkeep.ts';
+import { removeOrphanedNames } from './pins/added-names.ts';
 import { addContent } from './pins/adds.ts';
 import { changePins, unpinReplaced } from './pins/changes.ts';
 import { reindex } from './pins/indexing.ts';
@@ -111,6 +112,7 @@ export function createPinset(deps: PinsetDeps, { gateways, network, onBug }: Pin
     loopOf(() => releaseReplacedPins(deps), releaseEveryMs),
     loopOf(() => releaseOldVersions(deps), releaseEveryMs),
     loopOf(() => releaseShares(deps), releaseEveryMs),
+    loopOf(() => removeOrphanedNames(deps), uploadsEveryMs),
     loopOf(() => endExpiredHolds(deps), exchangeEveryMs),
     loopOf(() => endForgottenUploads(deps), uploadsEveryMs),
     loopOf(createTicketExpiry(deps), exchangeEveryMs),

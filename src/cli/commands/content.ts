@@ -141,10 +141,8 @@ async function store(
   // Agents of release 0.1.0 send neither `given` nor `roots`.
   const { cid, given = cid, roots = [cid] } = added;
   if (added.renamedFrom !== undefined) {
-    const names = clean(`'${added.renamedFrom}' to '${added.name}'`);
-    io.err(
-      wrapped(`bellwether: this content was pinned already; its pin is renamed from ${names}\n`),
-    );
+    const names = clean(`'${added.renamedFrom}' and '${added.name}'`);
+    io.err(`bellwether: ${names} have the same content, and share one pin\n`);
   }
   if (!context.json && added.name && roots.length === 1) await warnOfNewerPin(context, added);
   if (options.label !== undefined)

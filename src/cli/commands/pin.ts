@@ -258,7 +258,9 @@ export function addPinCommands(program: Command, act: Act): void {
           ...end,
           ...ruleFieldsOf(options),
         } as InputOf<'putPin'>['body'];
-        const given = asGiven(await withPinResolved(client, cid));
+        const given = asGiven(
+          await withPinResolved(client, cid, { isEnding: 'expiresInMs' in end }),
+        );
         if (options.public === true) await guardStored(context, given);
         const done = await client.putPin({ cid: given, confirmMany, index, body });
         const marked = await markAsAsked(context, done.cid);
@@ -283,7 +285,8 @@ export function addPinCommands(program: Command, act: Act): void {
         const { confirmMany } = options as Flags;
         // A word that names no pin stops the command before anything is removed.
         const cids = new Set<string>();
-        for (const text of args) cids.add(cidOrName(await withPinResolved(client, text ?? '')));
+        for (const text of args)
+          cids.add(cidOrName(await withPinResolved(client, text ?? '', { isEnding: true })));
         for (const cid of cids) {
           const done = await client.deletePin({ cid, confirmMany });
           print(done, () => unpinnedText(done));

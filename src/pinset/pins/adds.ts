@@ -11,6 +11,7 @@ import type { SimpleCommand } from '../../wire/command.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
 import { temporaryName } from '../../wire/reserved-keys.ts';
 import { type PinsetDeps, plainWrite } from '../api.ts';
+import { keepNames } from './added-names.ts';
 import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
 import { catchUp } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
@@ -91,6 +92,13 @@ async function planAsNew(deps: PinsetDeps, changes: readonly PinChange[]): Promi
   });
 }
 
+/** A pin that appears after the plan refuses it, since its name would be lost. */
+function pinCommands({ holds, command }: Planned, name: string | undefined): SimpleCommand[] {
+  const put = orThrow(command);
+  if (name === undefined || put.type !== 'pin.put') return [put];
+  return holds.pin === null ? [{ ...put, expectedVersion: 0 }] : [put, ...keepNames(holds, name)];
+}
+
 export async function addContent(
   deps: PinsetDeps,
   content: Content,
@@ -99,6 +107,7 @@ export async function addContent(
   const { bytesTotal = null, profile, replaces, idempotencyKey = null } = upload;
   const wanted = wantedOf(deps, upload);
   const { name, keepsExisting } = wanted;
+  const givenName = keepsExisting ? undefined : name;
   const placement = await placementBeforeUpload(deps, wanted, null);
   const isIndexed = upload.index && !keepsExisting && deps.search().isEnabled;
 
@@ -107,6 +116,8 @@ export async function addContent(
       return { action: 'pin', cid, spelling: given, wanted, size: { bytes, blocks } };
     });
     const isNew = attempt === 1 && roots.every((root) => root.isNew);
+    // The pin that refused the last two plans has not reached this node's catalog.
+    if (attempt > 2) await catchUp(deps);
     const planned = await (isNew
       ? planAsNew(deps, changes)
       : planChanges(deps, changes, plainWrite));
@@ -114,7 +125,7 @@ export async function addContent(
     const asked = { key: idempotencyKey, attempt };
     const repeat = isRefused ? await repeatCommand(deps, asked, roots[0].cid) : null;
     const commandsOf = ({ cid, commands }: StoredRoot, at: number): SimpleCommand[] => [
-      orThrow(present(planned[at], 'the plan of a root').command),
+      ...pinCommands(present(planned[at], 'the plan of a root'), at === 0 ? givenName : undefined),
       ...commands,
       ...(isIndexed ? [requestIndexing(cid)] : []),
     ];

@@ -49,6 +49,9 @@ export const FilePage = z.object({
       bytes: int.nullable(),
       createdAt: time,
       public: isPublic,
+      otherNames: int
+        .optional()
+        .describe('How many other names this content was added under; with `tree` each has a row'),
       isName: flag
         .optional()
         .describe('With `tree`: the row is the name `name`, and describes its current version'),

@@ -127,12 +127,12 @@ test('a refused path is named as it was sent', async () => {
   });
 });
 
-test('adding pinned content under another name says that its pin is renamed', async () => {
+test('adding pinned content under another name renames its pin, and says so', async () => {
   const { run, write, names } = await setUp();
   expect((await run(['add', write('first.txt', 'leaf')])).err).toBe('');
   expect((await run(['add', write('first.txt', 'leaf')])).err).toBe('');
   const again = await run(['add', write('second.txt', 'leaf'), '--json']);
-  expect(again.err).toContain("renamed from 'first.txt' to 'second.txt'");
+  expect(again.err).toContain("'first.txt' and 'second.txt' have the same content");
   expect(JSON.parse(again.out)).toMatchObject({ name: 'second.txt', renamedFrom: 'first.txt' });
   expect(await names()).toEqual({ [`${leaf.cid}`]: 'second.txt' });
 });

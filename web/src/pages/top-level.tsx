@@ -47,14 +47,22 @@ const pinCid = (): Promise<void> =>
       send('POST', 'v1/pins', { cid, name: name || undefined }).then(() => 'It is pinned.'),
   );
 
+/** Content that was added under several names has a row for each, and one pin. */
+const distinct = (rows: readonly Pin[]): Pin[] => [
+  ...new Map(rows.map((row) => [row.cid, row])).values(),
+];
+
+const withOtherNames = (pin: Pin): string =>
+  titleOf(pin) + (pin.otherNames ? ` (with its ${plural(pin.otherNames, 'other name')})` : '');
+
 const remove = (pins: readonly Pin[]): Promise<void> =>
   act(
     {
       title: `Remove ${plural(pins.length, 'pin')}?`,
       body: (
         <p>
-          Every node deletes its copies of {listOf(pins.map(titleOf))}, except for what a name or a
-          share keeps. This cannot be undone.
+          Every node deletes its copies of {listOf(pins.map(withOtherNames))}, except for what a
+          name or a share keeps. This cannot be undone.
         </p>
       ),
       confirm: 'Remove',
@@ -96,7 +104,7 @@ export function TopLevel({ status, params }: Pick<PageProps, 'status' | 'params'
         </button>
       )}
       {chosen.length > 0 && (
-        <button type="button" disabled={blocked !== null} onClick={() => remove(chosen)}>
+        <button type="button" disabled={blocked !== null} onClick={() => remove(distinct(chosen))}>
           Remove {chosen.length}
         </button>
       )}
@@ -162,7 +170,7 @@ export function TopLevel({ status, params }: Pick<PageProps, 'status' | 'params'
             <Table
               isCompact
               rows={pins}
-              keyOf={rootOf}
+              keyOf={(pin) => `${rootOf(pin)} ${pin.name}`}
               empty={contains ? 'No name matches.' : 'No files yet.'}
               columns={{
                 Name: nameOf,

@@ -48,7 +48,7 @@ async function urlOfNewName(name: string, ...below: string[]): Promise<string> {
 async function addPin(name: string, entry: LocalEntry, upload: SendUpload): Promise<string> {
   const url = urlOf(['v1', 'content'], { name });
   const { renamedFrom } = await upload<AddedContent>({ method: 'POST', url, entry, title: name });
-  return renamedFrom ? ` ${renamedFrom} has the same content, and is now named ${name}.` : '';
+  return renamedFrom ? ` ${renamedFrom} and ${name} have the same content, and share one pin.` : '';
 }
 
 const addFiles = (files: readonly File[], upload: SendUpload): Promise<void> =>

@@ -1,0 +1,48 @@
+/**
+ * A CID has one pin, and the pin has the name of the latest add. Content that was added under
+ * several names has a reserved row for each, so that every one of them still finds it.
+ */
+import type { DatabaseSync } from 'node:sqlite';
+import { z } from 'zod';
+import { decode } from '../wire/cbor.ts';
+import { above, reservedPrefix } from '../wire/reserved-keys.ts';
+import { defineRow } from '../wire/row.ts';
+import { defineQuery, rowsOf } from './query.ts';
+
+const orphansMax = 500;
+
+/**
+ * The id is `CID-CREATED-HASH`: the pin, the index of the entry that created it, and a hash of the
+ * name. A later pin of the same CID has another index, so it inherits no names.
+ */
+export const addedNameRows = defineRow(
+  `${reservedPrefix}added-name/`,
+  z.object({ name: z.string() }),
+);
+
+const { index, prefix } = addedNameRows.range;
+
+/** The rows whose id begins with the value of an SQL expression. */
+const rowsSql = (start: string): string => `(SELECT substr(key, ${prefix.length + 1}) AS id, value
+  FROM index_rows WHERE type = '${index}' AND key >= '${prefix}' || ${start}
+    AND key < '${prefix}' || ${start} || '${above('')}')`;
+
+const isOfPinSql = `pins.cid = substr(id, 1, instr(id, '-') - 1)
+  AND created_index = CAST(substr(id, instr(id, '-') + 1) AS INTEGER)`;
+
+/** A table of the pins, once for each name besides their own. It needs `defineAddedName`. */
+export const otherNamesSql = (start = "''"): string => `${rowsSql(start)}
+  CROSS JOIN pins ON ${isOfPinSql} AND added_name(value) <> pins.name`;
+
+export function defineAddedName(db: DatabaseSync): void {
+  db.function('added_name', { deterministic: true }, (value) =>
+    String((decode(value as Uint8Array) as { name: unknown }).name),
+  );
+}
+
+/** The ids of some rows whose pin is gone. */
+export const addedNamesOrphaned = defineQuery(z.object({}), (db): string[] => {
+  const sql = `SELECT id FROM ${rowsSql("''")}
+    WHERE NOT EXISTS (SELECT 1 FROM pins WHERE ${isOfPinSql}) LIMIT ${orphansMax}`;
+  return rowsOf<{ id: string }>(db, sql).map(({ id }) => id);
+});

@@ -1,0 +1,25 @@
+/** The recording of content with two names is read. */
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { queries } from '../../src/catalog/queries.ts';
+import type { Command } from '../../src/wire/command.ts';
+import { createBench } from '../unit/catalog/log-writer.ts';
+import { readJson } from './readers.ts';
+
+test('added-names-1 opens from its log and from its snapshot', () => {
+  const file = join(import.meta.dirname, '../fixtures/formats/added-names-1/added-names.json');
+  const { cid, commands, chunks } = readJson(file) as {
+    cid: string;
+    commands: Command[];
+    chunks: string[];
+  };
+  const replayed = createBench();
+  const restored = createBench();
+  for (const command of commands) replayed.run(command);
+  restored.catalog.restore(chunks.map((chunk) => Buffer.from(chunk, 'base64')));
+  for (const { db } of [replayed, restored])
+    expect(queries['tree.sorted'](db, {}).pins).toMatchObject([
+      { cid, name: 'feb.txt' },
+      { cid, name: 'jan.txt' },
+    ]);
+});
