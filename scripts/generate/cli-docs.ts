@@ -71,7 +71,25 @@ function notedName(command: Command): string {
     : nameOf(command);
 }
 
-function entry(command: Command): string {
+/** By its line, the first command that has each argument and option. */
+type Explained = Map<string, string>;
+
+/** Explains each row once. Later commands name it, and say where it is explained. */
+function rowsText(command: Command, explained: Explained): string {
+  const name = nameOf(command);
+  const rows = rowsOf(command);
+  for (const line of rows.map(item)) if (!explained.has(line)) explained.set(line, name);
+  const groups = Map.groupBy(rows, (row) => explained.get(item(row)));
+  const own = groups.get(name) ?? [];
+  groups.delete(name);
+  const shared = [...groups].map(([first, some]) => {
+    const terms = some.map(([term]) => term.replace(/ [<[].*/, '`'));
+    return `${terms.join(', ')}: see \`${first}\`.`;
+  });
+  return [own.map(item).join('\n'), shared.join(' ')].filter(Boolean).join('\n\n');
+}
+
+function entry(command: Command, explained: Explained): string {
   const name = nameOf(command);
   const usage = `${name} ${command.usage().replace('[options]', '').trim()}`.trim();
   const text = command.description().replace(/^./, (first) => first.toUpperCase());
@@ -79,23 +97,25 @@ function entry(command: Command): string {
   const shown = (examples[name.split(' ')[0] ?? ''] ?? [])
     .filter((example) => example.startsWith(`${name} `))
     .map((example) => `bellwether ${example}`);
-  const others = lookAlikesOf(notedName(command)).map(([other, does]) => `\`${other}\` ${does}.`);
+  const others = lookAlikesOf(notedName(command)).map(([other]) => `\`${other}\``);
   return [
     `### \`${usage}\``,
     `${text}.${alias}`,
     shown.length > 0 && ['```sh', ...shown, '```'].join('\n'),
-    rowsOf(command).map(item).join('\n'),
-    others.length > 0 && `See also: ${others.join(' ')}`,
+    rowsText(command, explained),
+    others.length > 0 && `Compare ${others.join(', ')}.`,
   ]
     .filter(Boolean)
     .join('\n\n');
 }
 
 /** The commands under the headings of `help --all`. */
-const groupsOf = (program: Command): string[] =>
+const groupsOf = (program: Command, explained: Explained = new Map()): string[] =>
   topics.flatMap((topic) => [
     `## ${topic.heading}`,
-    ...commandsIn(program, topic).flatMap(leavesOf).map(entry),
+    ...commandsIn(program, topic)
+      .flatMap(leavesOf)
+      .map((command) => entry(command, explained)),
   ]);
 
 const topicRows = topics.map(({ name, heading, summary }) => [

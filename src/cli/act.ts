@@ -8,7 +8,7 @@ import { degradedText } from './incident-text.ts';
 import type { Io } from './io.ts';
 import { durationMs } from './option-values.ts';
 import { clean } from './table.ts';
-import { wrapped } from './terminal.ts';
+import { fitted, wrapped } from './terminal.ts';
 import { watch, watchMsDefault } from './watch.ts';
 
 /** The commands that only read, and so can be repeated. */
@@ -33,7 +33,7 @@ export function actFor(io: Io, exit: Run): Act {
             options,
             json,
             exit,
-            print: (value, text) => to.out(json ? `${JSON.stringify(value)}\n` : text()),
+            print: (value, text) => to.out(json ? `${JSON.stringify(value)}\n` : fitted(text())),
           });
         const everyMs = options.watch === true ? watchMsDefault : options.watch;
         const repeats = listings.test(command.name()) && typeof everyMs === 'number';

@@ -9,7 +9,7 @@ export interface Context {
   readonly args: readonly (string | undefined)[];
   readonly options: Readonly<Record<string, unknown>>;
   readonly json: boolean;
-  /** Prints the result, as one line of JSON or as text. */
+  /** Prints the result, as one line of JSON or as text that fits the terminal. */
   print(value: unknown, text: () => string): void;
   /** Sets the exit code of a command that has printed its result. */
   readonly exit: Run;

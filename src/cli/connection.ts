@@ -24,7 +24,7 @@ import { isOwnUrl } from './client/is-loopback.ts';
 import { ExitError, exitCodeOf, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { clean } from './table.ts';
-import { wrapped } from './terminal.ts';
+import { fitted, wrapped } from './terminal.ts';
 
 export const urlDefault = 'http://127.0.0.1:9099';
 export const tokenFileName = 'http.token';
@@ -245,6 +245,8 @@ export function reportError(error: unknown, io: Io, json: boolean): number {
 export interface Outcome {
   readonly value: object;
   readonly text: string;
+  /** Whether the text has a format, whose lines must not be broken. */
+  readonly isData?: boolean;
   /** What is missing from a partial result; the command then exits with `not now`. */
   readonly lacks?: string | null;
   /** Gives a partial result another exit code. */
@@ -259,11 +261,12 @@ export async function runAndReport(
   work: () => Promise<Outcome>,
 ): Promise<void> {
   try {
-    const { value, text, lacks = null, code = 'unavailable' } = await work();
+    const { value, text, isData, lacks = null, code = 'unavailable' } = await work();
+    const shown = isData ? text : fitted(text);
     const ending = lacks === null ? exitCodes.ok : exitCodeOf(code);
     const failure = { ok: false, code, detail: lacks, exit: ending };
     const head = lacks === null ? { ok: true } : failure;
-    io.out(json ? `${JSON.stringify({ ...head, ...value })}\n` : text);
+    io.out(json ? `${JSON.stringify({ ...head, ...value })}\n` : shown);
     if (lacks !== null) io.err(`bellwether: ${lacks}\n`);
     exit(ending);
   } catch (thrown) {

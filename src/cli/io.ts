@@ -3,20 +3,21 @@
  * progress, notices and errors to `err`, so that a pipe sees only results.
  */
 import { once } from 'node:events';
+import { type Terminal, wrapped } from './terminal.ts';
 
-export interface Io {
+export interface Io extends Terminal {
   out(text: string): void;
   err(text: string): void;
   /** Whether `err` is a terminal; only then are progress bars drawn. */
   readonly watched: boolean;
-  /** Set if `out` is a terminal. */
-  readonly screen?: { readonly columns: number } | undefined;
-  readonly env: Readonly<Record<string, string | undefined>>;
 }
 
 export const processIo: Io = {
   out: (text) => void process.stdout.write(text),
-  err: (text) => void process.stderr.write(text),
+  err: (text) => {
+    const isNotice = process.stderr.isTTY && text.startsWith('bellwether: ');
+    process.stderr.write(isNotice ? wrapped(text) : text);
+  },
   watched: process.stderr.isTTY === true,
   screen: process.stdout.isTTY ? process.stdout : undefined,
   env: process.env,

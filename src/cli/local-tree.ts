@@ -6,6 +6,7 @@ import { isUtf8 } from 'node:buffer';
 import {
   chmodSync,
   closeSync,
+  constants,
   lstatSync,
   mkdirSync,
   openSync,
@@ -46,6 +47,10 @@ export interface Tree {
   readonly attributes?: Attributes | undefined;
   /** Devices, which are not added, and links unless they are preserved. */
   readonly skipped: readonly string[];
+  /** Those of `skipped` that are symbolic links. */
+  readonly links: ReadonlySet<string>;
+  /** The files that lose their executable bit, because modes are not preserved. */
+  readonly executables: readonly string[];
   /** The included entries whose name starts with a dot, without what is inside them. */
   readonly hidden: readonly string[];
   /** The entries that are left out because their name starts with a dot. */
@@ -77,6 +82,8 @@ interface Walk {
   readonly filter: TreeFilter;
   readonly items: TreeItem[];
   readonly skipped: string[];
+  readonly links: Set<string>;
+  readonly executables: string[];
   readonly hidden: string[];
   readonly hiddenLeftOut: string[];
   readonly globs: readonly Glob[];
@@ -104,16 +111,20 @@ export async function treeOf(path: string, filter: TreeFilter = {}): Promise<Tre
     filter,
     items: [],
     skipped: [],
+    links: new Set(),
+    executables: [],
     hidden: [],
     hiddenLeftOut: [],
     globs,
     pace: createPace(),
   };
-  const { items, skipped, hidden, hiddenLeftOut } = found;
+  const { items, skipped, links, executables, hidden, hiddenLeftOut } = found;
   if (top.isFile()) items.push({ path: '', type: 'file', bytes: Number(top.size) });
   else if (top.isDirectory()) await walk(found, '');
   else
     throw new ExitError('usage', `${path} is neither a file nor a folder; - reads standard input`);
+  if (top.isFile() && !filter.preserve && Number(top.mode) & constants.S_IXUSR)
+    executables.push(basename(path));
   const files = items.filter(({ type, symlink }) => type === 'file' && !symlink);
   return {
     attributes: filter.preserve ? attributesOfStats(top) : undefined,
@@ -122,6 +133,8 @@ export async function treeOf(path: string, filter: TreeFilter = {}): Promise<Tre
     files: files.length,
     bytes: files.reduce((sum, { bytes }) => sum + bytes, 0),
     skipped,
+    links,
+    executables,
     hidden,
     hiddenLeftOut,
     unmatched: globs.filter(({ hasMatched }) => !hasMatched).map(({ text }) => text),
@@ -201,6 +214,7 @@ async function walk(found: Walk, below: string): Promise<void> {
     if (info.isDirectory() && excludes(found, path, true)) continue;
     if (!info.isDirectory() && !info.isFile() && !(preserve && info.isSymbolicLink())) {
       found.skipped.push(path);
+      if (info.isSymbolicLink()) found.links.add(path);
       continue;
     }
     if (typeof raw !== 'string')
@@ -212,6 +226,7 @@ async function walk(found: Walk, below: string): Promise<void> {
       items.push({ path, type: 'directory', bytes: 0, ...preserved });
       await walk(found, path);
     } else {
+      if (!preserve && info.mode & constants.S_IXUSR) found.executables.push(path);
       const version = { inode: info.ino, mtimeMs: info.mtimeMs, ctimeMs: info.ctimeMs };
       const bytes = preserved.symlink ? 0 : info.size;
       items.push({ path, type: 'file', bytes, version, ...preserved });

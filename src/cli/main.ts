@@ -58,18 +58,16 @@ const launcherVariable = 'BELLWETHER_LAUNCHER';
 const launcherCheckMs = 500;
 
 /**
- * Stops this process when its launcher is gone, even by kill -9. A pipe would not survive a restart
- * in place, so the parent's pid is polled. Children inherit the variable, and ignore it.
+ * Passes on a kill -9 of the launcher, which forwards the other signals itself. A pipe would not
+ * survive a restart in place, so the parent's pid is polled. Children ignore the variable.
  */
 function endWithLauncher(): void {
   const own = String(process.pid);
   const [launcher, launched = own] = process.env[launcherVariable]?.split(' ') ?? [];
   if (!launcher || launched !== own) return;
   process.env[launcherVariable] = `${launcher} ${own}`;
-  const timer = setInterval(() => {
-    if (String(process.ppid) === launcher) return;
-    clearInterval(timer);
-    process.kill(process.pid, 'SIGTERM');
+  setInterval(() => {
+    if (String(process.ppid) !== launcher) process.kill(process.pid, 'SIGKILL');
   }, launcherCheckMs).unref();
 }
 

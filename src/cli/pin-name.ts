@@ -18,6 +18,8 @@ export interface Place {
   readonly path: string;
   /** The name whose version `cid` is, if the user gave one. */
   readonly name?: string | undefined;
+  /** The name by which the user found the pin. */
+  readonly pinName?: string;
 }
 
 /** Reads by the CID, which stays the same when the name moves. A token for one name can't. */
@@ -93,7 +95,7 @@ export async function newestPlaceOf({ client, io }: Asker, text: string): Promis
   if (named === null) return null;
   const { name, path, total } = named;
   const [newest] = named.pins;
-  if (total === 1) return { cid: newest.cid, path };
+  if (total === 1) return { cid: newest.cid, path, pinName: name };
   // The versions of a name are pins of that name. After a rollback, an older one is current.
   const own = isName(name) ? await client.getName({ name }).catch(nullIfMissing) : null;
   const isCurrent = own !== null && own.updatedAt >= newest.createdAt;

@@ -21,6 +21,7 @@ import type { Io } from './io.ts';
 import { packagedNode } from './node-version.ts';
 import { programText, shellArgument } from './program-name.ts';
 import { checkUser, type ServiceUser } from './service-user.ts';
+import { fitted } from './terminal.ts';
 
 export interface Service {
   readonly name: string;
@@ -258,9 +259,11 @@ export async function installService(
   // Also with unchanged options, since an earlier change may still await a restart.
   if (ranBefore)
     io.out(
-      `${unit} runs on with the options of its last start; changed ones count after: ` +
-        `systemctl restart ${unit}\n`,
+      fitted(
+        `${unit} runs on with the options of its last start; changed ones count after: ` +
+          `systemctl restart ${unit}\n`,
+      ),
     );
-  else if (await staysActive(isActive, systemd)) io.out(`${unit} runs; its log: ${log}\n`);
+  else if (await staysActive(isActive, systemd)) io.out(fitted(`${unit} runs; its log: ${log}\n`));
   else throw new ExitError('failure', `${unit} was started and ended at once; why: ${log}`);
 }

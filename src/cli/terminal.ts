@@ -2,17 +2,22 @@
  * Fits text to the terminal, and colours it. In a pipe there is no width unless COLUMNS gives one,
  * and no colour, so scripts see whole lines.
  */
-import { styleText } from 'node:util';
-import type { Io } from './io.ts';
+import { stripVTControlCharacters, styleText } from 'node:util';
+
+export interface Terminal {
+  /** Set if standard output is a terminal. */
+  readonly screen?: { readonly columns: number } | undefined;
+  readonly env: Readonly<Record<string, string | undefined>>;
+}
 
 const columnsMin = 20;
 /** A longer first column is not a label, so the following lines do not hang below the second. */
 const labelColumnsMax = 26;
 
 /** A process runs one command, so its output has one terminal. */
-let current: Pick<Io, 'env' | 'screen'> = { env: {} };
+let current: Terminal = { env: {} };
 
-export function useTerminalOf(io: Pick<Io, 'env' | 'screen'>): void {
+export function useTerminalOf(io: Terminal): void {
   current = io;
 }
 
@@ -53,10 +58,10 @@ export function shortened(text: string, width: number): string {
 
 /**
  * Breaks text at spaces. A word is never broken, so a CID can be copied, and neither is a command
- * in backquotes that fits a line.
+ * in quotes that fits a line.
  */
 export function linesWithin(text: string, width: number): string[] {
-  const words = (text.match(/ *(?:`[^`]*`|[^ ])+/g) ?? []).flatMap((word) =>
+  const words = (text.match(/ *(?:`[^`]*`|'bellwether [^']*'|[^ ])+/g) ?? []).flatMap((word) =>
     widthOf(word.trim()) > width ? (word.match(/ *[^ ]+/g) ?? []) : word,
   );
   const lines: string[] = [];
@@ -75,19 +80,43 @@ export function labelled(label: string, labelWidth: number, text: string): strin
   return `${label}${lines.join(`\n${' '.repeat(labelWidth)}`)}\n`;
 }
 
+/** A line that ends in a command to copy, which stands alone or after a colon. */
+const endsInCommand =
+  /^( *|.*?: )((?:bellwether|node \S+(?:\.mjs|\.ts|\/bellwether)|export(?= \w+=)|\w+ctl) .*)$/;
+
+/** Breaks a command between its words so that a shell still takes it. */
+function continued(command: string, width: number): string {
+  const lines: string[] = [];
+  for (const word of command.match(/(?:\\.|'[^']*'|"[^"]*"|[^ ])+/g) ?? []) {
+    const last = lines.at(-1);
+    if (last === undefined) lines.push(`  ${word}`);
+    else if (widthOf(`${last} ${word} \\`) <= width) lines[lines.length - 1] = `${last} ${word}`;
+    else lines.push(`    ${word}`);
+  }
+  return lines.join(' \\\n');
+}
+
 /** Breaks the lines that are too long. They hang below their indent, or beside a short label. */
 export function wrapped(text: string): string {
   const width = columns();
   if (width === null) return text;
-  const fit = (line: string): string => {
-    if (widthOf(line) <= width) return line;
+  const within = (line: string): string => {
+    if (widthOf(stripVTControlCharacters(line)) <= width || line.endsWith(' \\')) return line;
+    const [, before, command] = endsInCommand.exec(line) ?? [];
+    if (before !== undefined && command !== undefined)
+      return (
+        (before.trim() === '' ? '' : `${within(before.trimEnd())}\n`) + continued(command, width)
+      );
     const [label = ''] = /^ *\S.*? {2,}/.exec(line) ?? [];
     const [indent = ''] = /^ */.exec(line) ?? [];
     const head = label !== '' && widthOf(label) <= labelColumnsMax ? label : indent;
     return labelled(head, widthOf(head), line.slice(head.length)).trimEnd();
   };
-  return text.split('\n').map(fit).join('\n');
+  return text.split('\n').map(within).join('\n');
 }
+
+/** A result as it is printed: `wrapped` on a terminal, and unchanged for a script. */
+export const fitted = (text: string): string => (current.screen ? wrapped(text) : text);
 
 /** Names and values, one pair a line. */
 export function fieldsText(fields: readonly (readonly [string, string])[], width: number): string {

@@ -1,9 +1,15 @@
 /** Lists the files that were not read, or not wholly, and the pins that will be tried again. */
 import type { CidText } from '../base/brand.ts';
+import { pagesOf } from '../system/pages.ts';
 import type { IndexingProblems, Problem } from './api.ts';
 import { pinsShowing } from './jobs/layer-rows.ts';
 import type { RowReader } from './jobs/row-reader.ts';
 import { cidIn, type Values } from './plan/rows.ts';
+
+/** For each list, with the rows of earlier versions that it passes over. */
+const rowsReadMax = 10_000;
+
+type Place = Pick<Problem, 'cid' | 'inName'>;
 
 /** `refused` are the files that the engine has not taken. */
 export async function readProblems(
@@ -12,14 +18,27 @@ export async function readProblems(
   limit: number,
 ): Promise<IndexingProblems> {
   const hasLayers = (await reader.counts()).layer > 0;
+  const { names, folded } = await reader.query('tree.searched', {});
+  const earlier = new Set(folded);
+  const placeOf = (cid: CidText): Place => ({ cid, ...(names[cid] && { inName: names[cid] }) });
 
-  /** A file of a removed version is named by a version that still has it. */
+  /** A file of an earlier version is listed only if a current one still has it. */
+  async function shownIn(cid: CidText, path: string): Promise<CidText | undefined> {
+    if (hasLayers) return (await pinsShowing(reader, cid, path, earlier))[0]?.cid;
+    return earlier.has(cid) ? undefined : cid;
+  }
+
   async function filesOf<Kind extends 'failed' | 'textless' | 'partial'>(kind: Kind) {
-    const files: (Values[Kind] & { readonly cid: CidText })[] = [];
-    for (const { key, value } of (await reader.list(kind, { limit })).entries) {
-      const own = { cid: cidIn(key) };
-      const [pin] = hasLayers ? await pinsShowing(reader, own.cid, value.path) : [own];
-      if (pin !== undefined) files.push({ cid: pin.cid, ...value });
+    const files: (Values[Kind] & Place)[] = [];
+    let read = 0;
+    const pages = pagesOf((after: string | null) => reader.list(kind, { after, limit: 1000 }));
+    for await (const { entries } of pages) {
+      for (const { key, value } of entries) {
+        const cid = await shownIn(cidIn(key), value.path);
+        if (cid !== undefined) files.push({ ...placeOf(cid), ...value });
+        read += 1;
+        if (files.length === limit || read === rowsReadMax) return files;
+      }
     }
     return files;
   }
@@ -27,7 +46,7 @@ export async function readProblems(
   async function retriesOf(kind: 'queue' | 'embed'): Promise<Problem[]> {
     const { entries } = await reader.list(kind, { limit: 1000 });
     return entries.flatMap(({ key, value: { error } }) =>
-      error === undefined ? [] : [{ cid: cidIn(key), path: '', error }],
+      error === undefined ? [] : [{ ...placeOf(cidIn(key)), path: '', error }],
     );
   }
 

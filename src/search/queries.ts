@@ -122,7 +122,9 @@ export function createQueries(deps: QueriesDeps): Queries {
     const hasFailed = typeof others === 'string';
     const notice = [value.notice, missing, hasFailed && others].filter(Boolean).join('. ');
     const collections = [...(hasFailed ? [] : others), ...value.collections];
-    return { ...value, collections, ...(notice && { notice }) };
+    // An index that lacks results, or leaves them to OpenSearch, would count too few.
+    const files = remote || missing ? undefined : value.files;
+    return { ...value, files, collections, ...(notice && { notice }) };
   }
 
   return {

@@ -28,7 +28,7 @@ const changes: Readonly<Record<string, string>> = {
   'DELETE /v1/names/{name}': 'Remove @{name}',
   'POST /v1/names/{name}/content': 'Add a version to @{name}',
   'POST /v1/names/{name}/rollback': 'Roll back @{name}',
-  'POST /v1/names/{name}/files': 'Edit files in @{name}',
+  'POST /v1/names/{name}/files': 'Edit files in @{name}[: {edits}]',
   'PUT /v1/names/{name}/files/{*path}': 'Write @{name}/{path}',
   'DELETE /v1/names/{name}/files/{*path}': 'Delete @{name}/{path}',
   'GET /v1/names/{name}/key': 'Export the IPNS key of @{name}',
@@ -146,13 +146,18 @@ export function changeText(entry: Entry): string {
   const route = routes.find(({ pattern }) => pattern.test(request));
   if (route === undefined) return requestText(entry);
   const values = new Map<string, string>();
+  const args: string[] = [];
   for (const pair of query.split('&')) {
     const [key = '', value = ''] = pair.replaceAll('+', ' ').split(/=(.*)/s);
+    if (key === 'arg') args.push(decoded(value));
     if (!values.has(key)) values.set(key, decoded(value));
   }
   for (const [key, value] of Object.entries(route.pattern.exec(request)?.groups ?? {}))
     values.set(key, decoded(value));
   values.set('subjects', subjectsText(entry.subjects));
+  // The other subject of an edit is the name's new CID.
+  values.set('edits', subjectsText(entry.subjects.filter((one) => one.includes(' /'))));
+  values.set('arg', subjectsText(args));
   values.set('daemon', daemonTitle(values.get('daemon') ?? ''));
   values.set('command', values.get('command')?.replaceAll('/', ' ') ?? '');
   return route.text

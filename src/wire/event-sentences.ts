@@ -259,7 +259,10 @@ export const sentences: { readonly [Type in keyof EventData]: Sentence<EventData
   'plan-trim': plain(({ pin, holders }) => `Copies of ${pin} stay only on ${holders}`, planCause),
   'plan-release': plain(({ pin }) => `Spare copies of ${pin} may be freed`, planCause),
   'plan-expire': plain(({ pin }) => `The pin of ${pin} has expired`),
-  'copies-short': warn(({ pins }) => `Too few nodes can take the copies of ${plural(pins, 'pin')}`),
+  'copies-short': warn(({ pin, pins }) => {
+    const more = pins > 1 ? ` and ${pins - 1} more` : '';
+    return `Too few nodes can take the copies of ${pin ? pin + more : plural(pins, 'pin')}`;
+  }),
   'copy-forgotten': plain(droppedTitle),
   'possession-failed': bad(({ member, pin }) => `${member} failed a check of its copy of ${pin}`),
   'order-executed': plain(({ self, from }) => `${self} carried out an order of the leader ${from}`),

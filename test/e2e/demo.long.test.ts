@@ -172,12 +172,19 @@ test('for a person it prints one screen, finds what it says, and signs in on a m
   child.stdout?.on('data', (chunk) => {
     shown += chunk;
   });
+  await expect.poll(() => shown, { timeout: 280_000, interval: 20 }).toContain('Dashboard: ');
+  expect(shown).not.toContain('finds:');
   await expect.poll(() => shown, { timeout: 280_000, interval: 200 }).toContain('Ctrl-C');
   const [, url] = /^Dashboard: (http:[^#]+)\/#/m.exec(shown) ?? [];
-  const { node } = (await (await fetch(`${url}/status`)).json()) as Status;
-  expect(node.role).toBe('master');
-  expect(shown).not.toContain(`${node.name} leads`);
-  expect(shown).toMatch(new RegExp(`^ {2}export BELLWETHER_URL=${url} .* LEADER_PID=\\d+$`, 'm'));
+  const [, exported] = /^ {2}export BELLWETHER_URL=(\S+) .* LEADER_PID=\d+$/m.exec(shown) ?? [];
+  const nodeAt = async (at?: string) =>
+    ((await (await fetch(`${at}/status`)).json()) as Status).node;
+  const viewer = await nodeAt(url);
+  const asked = await nodeAt(exported);
+  expect([viewer.role, asked.role]).toEqual(['master', 'master']);
+  expect(shown).not.toContain(`${asked.name} leads`);
+  // On a busy machine, the lead may move while the files are indexed.
+  expect(exported === url).toBe(!shown.includes(`${viewer.name} leads`));
   expect(shown).toMatch(/finds:\n {2}recovery\.md: /);
   child.kill('SIGINT');
   const { code, out, err } = await result;

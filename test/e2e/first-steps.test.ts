@@ -88,6 +88,8 @@ test('one node says what it cannot hold, and its gateway outlives a restart and 
   await stop('SIGKILL');
   start('m1', ['agent']);
   await leads();
+  // The agent was killed with its launcher, and did not stop in order.
+  expect((await on('m1', 'events', '--json')).out).not.toContain('SIGTERM');
   const token = (await on('m1', 'token', 'create', '--role', 'worker')).out.trim();
   start('w1', ['join', token, '--name', 'w1', ...portFlags(2)]);
   const link = `http://127.0.0.1:${gatewayPort}/ipns/site/`;

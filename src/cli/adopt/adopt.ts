@@ -8,7 +8,7 @@ import type { Context } from '../command.ts';
 import { caOf } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import { clean, tableOf } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { fitted, wrapped } from '../terminal.ts';
 import {
   type DefaultCopies,
   defaultCopiesText,
@@ -167,7 +167,7 @@ export async function adopt(context: Context, url: string): Promise<void> {
   const defaults = await planDefaultCopies(client, theirs, io.env);
   const findings = { refused, unseen, defaults, full: await fullNodes(client) };
   const plan = { ...planned, removed: removals.removed, kept: removals.kept, ...findings };
-  if (!json) io.out(planText(plan));
+  if (!json) io.out(fitted(planText(plan)));
   if (dryRun) return print({ dryRun, ...plan }, () => 'This was a dry run: nothing is changed.\n');
 
   if (unseen.length > 0 && options.confirmUnseen !== true)

@@ -11,6 +11,7 @@ import { keyExamples, keyExports } from '../../wire/s3-key-text.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, wholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';
+import { fitted } from '../terminal.ts';
 
 const pageLimit = 1000;
 const lastDefault = 30;
@@ -48,7 +49,8 @@ async function create({ client, io, options, print, json }: Context): Promise<vo
   // Only the token goes to standard output, so that a script can capture it.
   print(made, () => (s3 ? keyExports(made) : `${made.token}\n`));
   const end = made.expiresAt === null ? 'never expires' : `expires at ${made.expiresAt}`;
-  if (!json) io.err(`API token ${made.id} has the scope ${scope} and ${end}. It is shown once.\n`);
+  if (!json)
+    io.err(fitted(`API token ${made.id} has the scope ${scope} and ${end}. It is shown once.\n`));
   if (!json && s3) io.err(keyExamples(made));
   else if (!json && only !== undefined) io.err(exampleOf(client.url, only, scope));
 }

@@ -109,7 +109,7 @@ export function addConfigCommands(program: Command, io: Io, exit: Run, act: Act)
       const checked = checkConfig({ file: file ?? named, env: io.env, flags });
       await loadTls(checked.http.tls);
       const shown = masked('', checked);
-      return { value: { config: shown }, text: stringify(shown) };
+      return { value: { config: shown }, text: stringify(shown), isData: true };
     });
   });
 }

@@ -36,6 +36,7 @@ import { attributesInHeaders, restoreMtime } from '../restore-attributes.ts';
 import { watchHead } from '../secrets.ts';
 import { clean, firstOf, sizeOf } from '../table.ts';
 import { columns, widthOf, wrapped } from '../terminal.ts';
+import { unpreservedText } from '../unpreserved.ts';
 import { type UploadOptions, upload, uploadCars, uploadStream } from '../upload.ts';
 import { wantedText } from './pin.ts';
 import { markAsAsked } from './public.ts';
@@ -53,8 +54,7 @@ const namesText = (paths: readonly string[]): string => clean(firstOf(paths, hid
 /** Names what the user may not expect to be left out, or to be stored. */
 function tellOf({ io, options }: Context, path: string, tree: Tree): void {
   const { skipped, hidden, hiddenLeftOut } = tree;
-  for (const each of skipped)
-    io.err(`bellwether: left out ${clean(each)}: neither a file nor a folder\n`);
+  if (!options.car) io.err(unpreservedText(tree));
   if (skipped.length > 0 && isLikeKubo(options) && !options.preserve)
     io.err(
       'bellwether: ipfs add stores symbolic links, so its CID differs; add --car keeps them\n',

@@ -95,7 +95,9 @@ async function ls(context: Context): Promise<void> {
     throw new ExitError('usage', '--sort date is for pins; the entries of a folder have no date');
   const place = await placeOf(context, args[0]);
   const limit = (options.limit as number | undefined) ?? Number.POSITIVE_INFINITY;
-  const found = await sortedEntriesOf(client, place, options.sort as 'name' | 'size', limit);
+  const entry = await sortedEntriesOf(client, place, options.sort as 'name' | 'size', limit);
+  // The agent knows a pin by the name of its latest add.
+  const found = place.path === '' && place.pinName ? { ...entry, name: place.pinName } : entry;
   const rows = (found.type === 'directory' ? found.entries : [found]).map(
     ({ name, type, bytes, cid }) => [`${name}${marks[type]}`, sizeOf(bytes), cid],
   );

@@ -30,7 +30,7 @@ import {
 } from '../service-unit.ts';
 import { giveFolder } from '../service-user.ts';
 import { clean } from '../table.ts';
-import { wrapped } from '../terminal.ts';
+import { fitted, wrapped } from '../terminal.ts';
 import { runAgent, withAgentOptions } from './agent.ts';
 
 interface FolderOptions {
@@ -59,8 +59,10 @@ async function init(options: FolderOptions, io: Io): Promise<number> {
       io.out(`${JSON.stringify({ ok: true, name, role: 'master', clusterId, peerId, data })}\n`);
     else
       io.out(
-        `${name} is the first master of cluster ${clusterId}; everything is in ${data}\n` +
-          howToStart(data),
+        fitted(
+          `${name} is the first master of cluster ${clusterId}; everything is in ${data}\n` +
+            howToStart(data),
+        ),
       );
     return exitCodes.ok;
   } finally {
@@ -178,7 +180,10 @@ async function joinBy(token: string, config: Config, json: boolean, io: Io): Pro
     });
     const { name, role, zone: certified, clusterId } = joined;
     if (json) io.out(`${JSON.stringify({ ok: true, ...joined, data })}\n`);
-    else io.out(`${name} is certified as ${role} of cluster ${clusterId}, zone ${certified}\n`);
+    else
+      io.out(
+        fitted(`${name} is certified as ${role} of cluster ${clusterId}, zone ${certified}\n`),
+      );
     return name;
   } catch (thrown) {
     if (!keepsKey) removeMade(made);
@@ -194,7 +199,7 @@ function reportJoined(name: string, token: string, config: Config, json: boolean
   const { role, zone, data } = config;
   const joined = { ok: true, name, role, zone, clusterId, data, joinedBefore: true };
   if (json) io.out(`${JSON.stringify(joined)}\n`);
-  else io.out(`${name} has joined cluster ${clusterId} already; the token was not used\n`);
+  else io.out(fitted(`${name} has joined cluster ${clusterId} already; the token was not used\n`));
 }
 
 type AgentOptions = Readonly<Record<string, unknown>>;
@@ -224,7 +229,7 @@ export async function joinAndStart(
   }
   if (start) return runAgent(agent, io);
   rememberFlags(data, flags);
-  if (!json) io.out(howToStart(data));
+  if (!json) io.out(fitted(howToStart(data)));
   return exitCodes.ok;
 }
 

@@ -188,7 +188,7 @@ async function watchCopies(context: Context, written: PinWritten): Promise<Pin> 
   const told = { text: '', atMs: -Infinity, obstacle: '' };
   const tell = (pin: Pin): void => {
     const obstacle = obstacleOf(pin) ?? told.obstacle;
-    if (obstacle !== told.obstacle) io.err(`${erase}bellwether: ${clean(obstacle)}\n`);
+    if (obstacle !== told.obstacle) io.err(erase + wrapped(`bellwether: ${clean(obstacle)}\n`));
     told.obstacle = obstacle;
     const text = progressText(pin);
     const atMs = performance.now();

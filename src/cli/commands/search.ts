@@ -86,10 +86,15 @@ async function search(context: Context): Promise<void> {
   if (answer.incomplete && waits) exit(exitCodes['not now']);
 }
 
+const namedPlaceOf = ({ cid, inName, path }: Omit<IndexingProblem, 'error'>): string =>
+  placeOf({ cid: inName === undefined ? cid : `@${inName}`, path });
+
 function statusText({ embedder, totals, ...report }: IndexingReport): string {
   const model = [embedder.name, embedder.state, embedder.detail].filter(Boolean).join(', ');
+  const files = totals?.files ?? report.indexed;
+  const all = files < report.indexed ? ` (${report.indexed} with earlier versions)` : '';
   const lines = [
-    `${plural(report.indexed, 'file')} indexed, ${report.failed} failed, ` +
+    `${plural(files, 'file')} indexed${all}, ${report.failed} failed, ` +
       `${plural(report.pending, 'pin')} pending`,
     ...(report.withoutText > 0 ? [`${report.withoutText} of the indexed files gave no text`] : []),
     ...(report.partlyRead > 0
@@ -106,7 +111,7 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
       ...(totals.notice ? [clean(totals.notice)] : []),
     );
   const problems = (list: readonly IndexingProblem[]) =>
-    list.map((one) => [placeOf(one), one.error]);
+    list.map((one) => [namedPlaceOf(one), one.error]);
   const filled = filledTables(
     [
       ['COLLECTION', 'DIMENSIONS', 'VECTORS'],
@@ -117,11 +122,11 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
     // An agent of an earlier release may lack these two lists.
     [
       ['WITHOUT TEXT', 'WHY'],
-      report.filesWithoutText?.map((one) => [placeOf(one), one.reason]) ?? [],
+      report.filesWithoutText?.map((one) => [namedPlaceOf(one), one.reason]) ?? [],
     ],
     [
       ['PARTLY READ', 'WHY'],
-      report.filesPartlyRead?.map((one) => [placeOf(one), one.reason]) ?? [],
+      report.filesPartlyRead?.map((one) => [namedPlaceOf(one), one.reason]) ?? [],
     ],
     [['UNUSABLE VECTOR', 'WHY'], totals?.unusable.rows.map(({ key, error }) => [key, error]) ?? []],
   );

@@ -101,7 +101,7 @@ async function otherThan(known: number, limitMs: number, read: Read): Promise<An
   throw new ExitError('not now', text);
 }
 
-async function get({ client, args, options, print }: Context): Promise<void> {
+async function get({ client, io, args, options, json, print }: Context): Promise<void> {
   const { unlessVersion, wait } = options as { unlessVersion?: number; wait?: true | number };
   const read: Read = (more) => {
     const query = { consistency: consistencyOf(options), ...more };
@@ -111,8 +111,8 @@ async function get({ client, args, options, print }: Context): Promise<void> {
   const waits = unlessVersion !== undefined || wait !== undefined;
   const entry = waits ? await otherThan(unlessVersion ?? 0, limitMs, read) : await read({});
   if ('detail' in entry) throw new AgentError('not-found', entry.detail);
-  const value = () => JSON.stringify(entry.value, null, 2);
-  print(entry, () => `${value()}\nversion ${entry.version} ${freshText(entry)}\n`);
+  if (!json) io.out(`${JSON.stringify(entry.value, null, 2)}\n`);
+  print(entry, () => `version ${entry.version} ${freshText(entry)}\n`);
 }
 
 async function list({ client, args: [type = ''], options, print }: Context): Promise<void> {

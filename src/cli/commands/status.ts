@@ -123,14 +123,6 @@ function statusText(page: Status): string {
     : 'nobody, no leader is known';
   const voters = election.voters.map(({ name }) => name).join(', ');
   const lines: [string, string][] = [
-    ['node', `${node.name}, ${node.role}, ${election.state}, version ${node.version}`],
-    ['can lead', canLeadText(node)],
-    ['cluster', `${cluster.name} ${cluster.id}`],
-    ['epoch', `${cluster.epoch}, id ${cluster.epochId}`],
-    ...cluster.strays.map(({ name, epoch, epochId }): [string, string] => [
-      'stray',
-      `${name} is in epoch ${epoch} (${epochId}), and neither side hears the other: see rejoin`,
-    ]),
     ['leader', `${leads}, term ${election.term}`],
     [
       'changes',
@@ -139,7 +131,10 @@ function statusText(page: Status): string {
         : `not accepted: ${degradedReasonText(page.degradedReason)}`,
     ],
     ['voters', `${voters}; ${quorumText(page)}`],
-    ['log', `committed ${log.commitIndex}, applied here ${log.appliedIndex}`],
+    ...cluster.strays.map(({ name, epoch, epochId }): [string, string] => [
+      'stray',
+      `${name} is in epoch ${epoch} (${epochId}), and neither side hears the other: see rejoin`,
+    ]),
   ];
   for (const { detail, remedy } of page.warnings ?? [])
     lines.push(['warning', `${detail}; ${remedy}`]);
@@ -160,7 +155,6 @@ function statusText(page: Status): string {
   }
   if (page.backup) lines.push(['backup', backupText(page.backup)]);
   const { engine = 'embedded' } = page.content ?? {};
-  lines.push(['engine', engine]);
   const { removalsHeld = 0, queued = 0 } = page.federation?.mirror ?? {};
   if (engine === 'ipfs-cluster' && queued > 0)
     lines.push(['pinset', `${plural(queued, 'pin')} not yet in ipfs-cluster`]);
@@ -177,9 +171,17 @@ function statusText(page: Status): string {
   const stored = engine === 'embedded' ? 'mirrored pins reach' : 'copies are stored in';
   if (page.publishesContent)
     lines.push(['public', `${stored} this node's kubo, which serves them to anybody`]);
+  const details: [string, string][] = [
+    ['node', `${node.name}, ${node.role}, ${election.state}, version ${node.version}`],
+    ['can lead', canLeadText(node)],
+    ['cluster', `${cluster.name} ${cluster.id}`],
+    ['epoch', `${cluster.epoch}, id ${cluster.epochId}`],
+    ['log', `committed ${log.commitIndex}, applied here ${log.appliedIndex}`],
+    ['engine', engine],
+  ];
   const told = fieldsText(lines, 9);
   const members = membersTable(page.members, page);
-  return `${incidentsText(page.incidents)}${told}\n${members}`;
+  return `${incidentsText(page.incidents)}${told}\n${fieldsText(details, 9)}\n${members}`;
 }
 
 /** A loopback address means the leader's own machine, which need not be this one. */

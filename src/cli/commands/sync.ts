@@ -16,6 +16,7 @@ import { withSiteOptions } from '../site-options.ts';
 import { gitFilterOf } from '../sync/git-files.ts';
 import type { Listing } from '../sync/local-dag.ts';
 import { clean, firstOf } from '../table.ts';
+import { unpreservedText } from '../unpreserved.ts';
 
 const leftOutShownMax = 20;
 const restMsDefault = 2000;
@@ -42,8 +43,8 @@ function listerOf({ io, options }: Context, folder: string): () => Promise<Listi
     if (!tree.isFolder)
       throw new ExitError('usage', `${folder} is a file; add it, then run 'bellwether name set'`);
     tell(tree.hiddenLeftOut, 'hidden; --hidden includes such entries');
-    tell(tree.skipped, 'neither a file nor a folder');
-    told = new Set([...tree.hiddenLeftOut, ...tree.skipped]);
+    io.err(unpreservedText(tree, told));
+    told = new Set([...tree.hiddenLeftOut, ...tree.skipped, ...tree.executables]);
     return { folder, tree, listedMs };
   };
 }

@@ -35,7 +35,7 @@ export interface PinnedPart extends Part {
 export async function partsOf(path: string, io: Pick<Io, 'err'>): Promise<Part[]> {
   const tree = await treeOf(path);
   if (tree.files === 0) throw new ExitError('not found', `${path}: there is no file in it`);
-  for (const each of tree.skipped) io.err(`left out ${clean(each)}: neither a file nor a folder\n`);
+  for (const each of tree.skipped) io.err(`left out ${clean(each)}: a link or a device\n`);
   const name = basename(resolve(path));
   const skipped = new Set(tree.skipped);
   const entries = tree.isFolder ? readdirSync(path).filter((each) => !skipped.has(each)) : [];

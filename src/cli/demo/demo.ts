@@ -13,6 +13,7 @@ import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
 import { createStatusLine } from '../progress.ts';
 import { sizeOf, tableOf } from '../table.ts';
+import { fitted } from '../terminal.ts';
 import { addParts, type Part, partsOf, settled } from './content.ts';
 import { workingDaemons } from './daemons-script.ts';
 import { type DemoOptions, nodeRows, onStage, type Stage } from './harness.ts';
@@ -22,6 +23,7 @@ import { type DemoSite, publishFiles } from './site.ts';
 import { actingLeader, allMastersVote, type Leader, pinOf, votersSettled } from './wait.ts';
 import { gatewayName, lockDemo } from './workspace.ts';
 
+const storing = 'storing the files';
 const copies = { min: 2, max: 3 };
 
 const daemonsText = ({ cluster }: Stage, seen: readonly (readonly Daemon[])[]): string =>
@@ -80,7 +82,7 @@ async function store(
   index: boolean,
 ): Promise<Pin[]> {
   const node = cluster.node(leader.name);
-  const name = 'storing the files';
+  const name = storing;
   const cids = new Set<string>();
   for (const part of parts) {
     const adding = { name, detail: () => part.name };
@@ -113,38 +115,41 @@ const steadyLeader = ({ cluster, waitFor }: Stage, name: string): Promise<Leader
 const viewerOf = ({ cluster }: Stage, leader: Leader): LocalNode =>
   cluster.node(leader.name === 'master-2' ? 'master-1' : 'master-2');
 
-interface Shown {
-  readonly parts: readonly Part[];
-  readonly areOwn: boolean;
-  readonly pins: readonly Pin[];
-  readonly site: DemoSite | null;
+/** What works as soon as the cluster runs. */
+async function linksText(stage: Stage): Promise<string> {
+  const name = 'choosing the voters';
+  const leader = await steadyLeader(stage, name);
+  const viewer = viewerOf(stage, leader);
+  const signingIn = { name, detail: () => 'signing in' };
+  const link = await stage.waitFor(signingIn, () => signInLink(viewer.client()));
+  return [
+    'Two masters, two workers and a leecher are running.\n',
+    `Dashboard: ${link}\n`,
+    `S3: ${viewer.s3Url} ('${programText()} api-token create --s3' makes a key)\n`,
+  ].join('');
 }
 
-/** Waits for the index, and returns what the demo prints for a person. */
-async function summaryText(stage: Stage, { parts, areOwn, pins, site }: Shown): Promise<string> {
+const filesIn = (parts: readonly Part[]): number =>
+  parts.reduce((sum, { tree }) => sum + tree.files, 0);
+
+function storedText(parts: readonly Part[], pins: readonly Pin[], site: DemoSite | null): string {
+  const size = sizeOf(parts.reduce((sum, { tree }) => sum + tree.bytes, 0));
+  const verified = Math.min(...pins.map((pin) => pin.verified ?? 0));
+  return (
+    `They store ${plural(filesIn(parts), 'file')} (${size}) in ${verified} verified copies.\n` +
+    (site === null ? '' : `The files as a site: ${site.url}\n`)
+  );
+}
+
+/** Waits for the index, and returns a search and the commands to try. */
+async function searchText(stage: Stage, parts: readonly Part[], areOwn: boolean): Promise<string> {
   const words = areOwn ? wordsOf(parts) : manualQuestion;
   // That node's model is then loaded when the walk-through searches.
   const node = viewerOf(stage, stage.leader).name;
-  const found = await searchWhenReady(stage, { words, node, areOwn });
+  const found = await searchWhenReady(stage, { words, node, areOwn, files: filesIn(parts) });
   const leader = await steadyLeader(stage, 'indexing');
-  const viewer = viewerOf(stage, leader);
-  const signingIn = { name: 'indexing', detail: () => 'signing in' };
-  const link = await stage.waitFor(signingIn, () => signInLink(viewer.client()));
-  const files = plural(
-    parts.reduce((sum, { tree }) => sum + tree.files, 0),
-    'file',
-  );
-  const size = sizeOf(parts.reduce((sum, { tree }) => sum + tree.bytes, 0));
-  const verified = Math.min(...pins.map((pin) => pin.verified ?? 0));
-  return [
-    `Two masters, two workers and a leecher are running, and ${leader.name} leads.\n`,
-    `They store ${files} (${size}) in ${verified} verified copies.\n`,
-    foundText(words, found),
-    `\nDashboard: ${link}\n`,
-    site === null ? '' : `The files as a site: ${site.url}\n`,
-    `S3: ${viewer.s3Url} ('${programText()} api-token create --s3' makes a key)\n`,
-    `\n${tryText({ viewer, leader: stage.cluster.node(leader.name) })}`,
-  ].join('');
+  const seen = { viewer: viewerOf(stage, leader), leader: stage.cluster.node(leader.name) };
+  return `${foundText(words, found)}\n${leader.name} leads. ${tryText(seen)}`;
 }
 
 export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
@@ -162,6 +167,7 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
     await onStage({ ...options, bytes, usualPorts: true, say, progress }, own, async (stage) => {
       const { cluster, waitFor } = stage;
       const inKubo = options.engine !== 'embedded';
+      if (!options.json) own.out(fitted(await linksText(stage)));
       if (options.daemons || inKubo) {
         const seen = await daemonsOfAll(stage);
         if (!options.json) own.out(`${daemonsText(stage, seen)}\n`);
@@ -171,7 +177,7 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
       const pins = await store(stage, parts, !isSplit);
       const areOwn = options.files !== shippedFile('docs');
       const files = { path: options.files, areOwn, cacheFolder: stage.folder, index: isSplit };
-      const publishing = { name: 'storing the files', detail: () => 'publishing them' };
+      const publishing = { name: storing, detail: () => 'publishing them' };
       const { site } = await waitFor(publishing, async () => ({
         site: await publishFiles(cluster.node(gatewayName).client(), files, own),
       }));
@@ -182,7 +188,8 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
         const nodes = nodeRows(cluster);
         own.out(`${JSON.stringify({ ok: true, nodes, leader, pins, site, s3Url })}\n`);
       } else {
-        const summary = await summaryText(stage, { parts, areOwn, pins, site });
+        own.out(fitted(storedText(parts, pins, site)));
+        const summary = fitted(await searchText(stage, parts, areOwn));
         const kubo = inKubo ? `\n${kuboText(stage, pins)}` : '';
         own.out(`${summary}${kubo}\nCtrl-C stops all five agents.\n`);
       }

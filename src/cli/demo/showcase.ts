@@ -24,7 +24,7 @@ export function wordsOf([first]: readonly Part[]): string {
  */
 export function searchWhenReady(
   { cluster, waitFor }: Stage,
-  { words, node, areOwn }: { words: string; node: string; areOwn: boolean },
+  { words, node, areOwn, files }: { words: string; node: string; areOwn: boolean; files: number },
 ): Promise<FileHits> {
   let detail = 'reading the files';
   const step = { name: 'indexing', detail: () => detail, everyMs: 500 };
@@ -37,7 +37,7 @@ export function searchWhenReady(
     const isLoading = vectors === 0 && states.includes('loading');
     detail = isLoading
       ? 'loading the embedding model, 23 MB on the first run'
-      : `${plural(indexed, 'file')} read, ${plural(vectors, 'passage')} embedded`;
+      : `${indexed} of ${plural(files, 'file')} read, ${plural(vectors, 'passage')} embedded`;
     // Without a model or room on the disk, pins stay pending.
     const isStuck = waiting !== null || (indexed > 0 && states.includes('unavailable'));
     if (pending > 0 && !isStuck && !areOwn) return null;

@@ -7,6 +7,8 @@ import type { Exchange, Route } from './route.ts';
 const pathCharactersMax = 1024;
 const subjectsMax = 1000;
 const subjectCharactersMax = 128;
+/** An entry has room for this many whole paths. */
+const fewSubjects = 50;
 
 /** These reads hand out the cluster's secrets. */
 const secretReads = new Set([
@@ -33,6 +35,19 @@ function subjectsOf(value: unknown, isItem = false): string[] {
     ...subjectFields.map((name) => fields[name]).filter((one) => typeof one === 'string'),
     ...items.flat().flatMap((item) => subjectsOf(item, true)),
   ];
+}
+
+/** The changes of an edit, such as `move /a to /b`. The body may be one that was refused. */
+function editsIn(body: unknown): string[] {
+  const { changes } = (body ?? {}) as { readonly changes?: unknown };
+  if (!Array.isArray(changes)) return [];
+  return changes.slice(0, subjectsMax).flatMap((change) => {
+    const { type, path, from, to, source }: Readonly<Record<string, unknown>> = change ?? {};
+    const paths = [path, from, to].filter((one) => typeof one === 'string');
+    if (typeof type !== 'string' || paths.length === 0) return [];
+    const origin = typeof source === 'string' ? ` from ${source}` : '';
+    return `${type} /${paths.join(' to /')}${origin}`;
+  });
 }
 
 /** A token or a share's link may be sent by mistake in any field. `ipfs` sends --api-auth along. */
@@ -68,6 +83,7 @@ export function auditChange(
   const address = request.socket.remoteAddress ?? null;
   const record = (): void => {
     const { path, subjects } = describe();
+    const charactersMax = subjects.length > fewSubjects ? subjectCharactersMax : pathCharactersMax;
     log.record({
       token,
       method: request.method,
@@ -76,7 +92,7 @@ export function auditChange(
       subjects: subjects
         .slice(0, subjectsMax)
         .map(withoutSecrets)
-        .map((one) => one.slice(0, subjectCharactersMax).replace(/[\p{Cc}\p{Cs}"\\]/gu, '?')),
+        .map((one) => one.slice(0, charactersMax).replace(/[\p{Cc}\p{Cs}"\\]/gu, '?')),
       status: raw.headersSent ? raw.statusCode : null,
       address,
     });
@@ -95,6 +111,10 @@ export function auditRequest(
     // A PUT names its subject in the path, and its body may be the user's own data.
     const named = request.method === 'POST' ? [request.body, answers.get(request)] : [];
     const subjects = [...new Set(named.flatMap((value) => subjectsOf(value)))];
-    return { path: request.url, subjects };
+    const isEdit = request.method === 'POST' && request.routeOptions.url?.endsWith('/files');
+    return {
+      path: request.url,
+      subjects: isEdit ? [...subjects, ...editsIn(request.body)] : subjects,
+    };
   });
 }

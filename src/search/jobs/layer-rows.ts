@@ -38,18 +38,19 @@ export async function sourceOf(reader: RowReader, cid: CidText, path: string): P
 
 /**
  * The pin of this CID, or else the nearest pins that show its rows. With `path`, only those that
- * show its rows of that path.
+ * show its rows of that path. The pins in `passed` count as removed.
  */
 export async function pinsShowing(
   reader: RowReader,
   cid: CidText,
   path?: string,
+  passed?: ReadonlySet<CidText>,
 ): Promise<PinRecord[]> {
   const found: PinRecord[] = [];
   const sources = new Set([cid]);
   // The loop also visits the sources that it adds.
   for (const source of sources) {
-    const [pin] = await reader.pins([source]);
+    const [pin] = passed?.has(source) ? [] : await reader.pins([source]);
     if (pin) found.push(pin);
     else
       for (const above of await layersOn(reader, source))

@@ -3,7 +3,10 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { statement } from '../../catalog/query.ts';
+import { treeSearched } from '../../catalog/tree.ts';
+import { above, prefixOf } from '../../wire/reserved-keys.ts';
 import type { IndexTotals } from '../api.ts';
+import { partsWithPins } from './layers.ts';
 import type { VectorSpaces } from './vector-spaces.ts';
 
 const rowsShown = 20;
@@ -22,20 +25,33 @@ function graphTotals(db: DatabaseSync): IndexTotals['graph'] {
   return { nodes: Number(row?.nodes), edges: Number(row?.edges) };
 }
 
+const filePrefix = prefixOf('file');
+
+/** The files that a search looks at. A file that failed has a row of that kind with the same id. */
+function currentFiles(db: DatabaseSync): number {
+  const sql = `SELECT count(*) AS n FROM sources CROSS JOIN ${partsWithPins}
+    WHERE sources.type = 'content_metadata' AND sources.key > ? AND sources.key < ?
+      AND parts.id = sources.id AND pins.cid NOT IN (SELECT value FROM json_each(?))
+      AND NOT EXISTS (SELECT 1 FROM index_rows AS failed WHERE failed.type = sources.type
+        AND failed.key = '${prefixOf('failed')}' || substr(sources.key, ${filePrefix.length + 1}))`;
+  const folded = JSON.stringify(treeSearched(db, {}).folded);
+  return Number(statement(db, sql).get(filePrefix, above(filePrefix), folded)?.n);
+}
+
 export function createTotals(
   db: DatabaseSync,
   spaces: VectorSpaces,
   dir: string,
 ): () => IndexTotals {
-  let graph = { totals: { nodes: 0, edges: 0 }, untilMs: 0 };
+  let counted = { totals: { graph: { nodes: 0, edges: 0 }, files: 0 }, untilMs: 0 };
 
-  /** Counting a large graph takes seconds, so it gets at most a twentieth of the time. */
-  function cachedGraphTotals(): IndexTotals['graph'] {
+  /** Counting a large index takes seconds, so it gets at most a twentieth of the time. */
+  function cachedCounts(): Pick<IndexTotals, 'graph' | 'files'> {
     const begunMs = performance.now();
-    if (begunMs < graph.untilMs) return graph.totals;
-    const totals = graphTotals(db);
+    if (begunMs < counted.untilMs) return counted.totals;
+    const totals = { graph: graphTotals(db), files: currentFiles(db) };
     const tookMs = performance.now() - begunMs;
-    graph = { totals, untilMs: tookMs < 100 ? 0 : begunMs + tookMs * 20 };
+    counted = { totals, untilMs: tookMs < 100 ? 0 : begunMs + tookMs * 20 };
     return totals;
   }
 
@@ -68,7 +84,7 @@ export function createTotals(
           .slice(0, rowsShown)
           .map(({ key, error }) => ({ key: String(key), error: String(error) })),
       },
-      graph: cachedGraphTotals(),
+      ...cachedCounts(),
       bytes: readdirSync(dir).reduce((sum, name) => sum + sizeOf(name), 0),
     };
   };

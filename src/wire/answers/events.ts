@@ -143,6 +143,7 @@ const dataOf = {
   'plan-release': plan,
   'plan-expire': plan,
   'copies-short': of({
+    cid: text.optional(),
     pins: int,
     first: z.array(
       of({ cid: text, wanted: int, found: int, excluded: z.array(of({ peer: text, code: text })) }),

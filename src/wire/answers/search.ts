@@ -83,19 +83,27 @@ export const IndexingProgress = z.object({
     detail: text.nullable(),
   }),
 });
-export const IndexingProblem = z.object({ cid: text, path: text, error: text });
+const place = {
+  cid: text,
+  inName: text.optional().describe('The name whose current version `cid` is'),
+  path: text,
+};
+export const IndexingProblem = z.object({ ...place, error: text });
 export const IndexingReport = IndexingProgress.extend({
   failures: z.array(IndexingProblem),
   /** Pins whose last attempt failed and that will be tried again. */
   retrying: z.array(IndexingProblem),
-  filesWithoutText: z.array(z.object({ cid: text, path: text, reason: text })),
-  filesPartlyRead: z.array(z.object({ cid: text, path: text, reason: text })),
+  filesWithoutText: z.array(z.object({ ...place, reason: text })),
+  filesPartlyRead: z.array(z.object({ ...place, reason: text })),
   totals: z
     .object({
       /** Queries are exact until the approximate index has taken the vectors of `backlog`. */
       collections: z.array(z.object({ name: text, dimensions: int, vectors: int, backlog: int })),
       /** Rows with a vector that cannot be searched, and the first of them. */
       unusable: z.object({ count: int, rows: z.array(z.object({ key: text, error: text })) }),
+      files: int
+        .optional()
+        .describe('`indexed` without the earlier versions of names; not with OpenSearch'),
       graph: z.object({ nodes: int, edges: int }),
       bytes: int,
       notice: text.optional().describe("What this node's index lacks"),

@@ -16,12 +16,13 @@ export function scratchHome() {
     writeFileSync(join(home, path), content);
     return join(home, path);
   };
-  async function run(argv: readonly string[], env: Io['env'] = {}) {
+  async function run(argv: readonly string[], env: Io['env'] = {}, screen?: Io['screen']) {
     const [out, err]: [string[], string[]] = [[], []];
     const code = await runProgram(argv, {
       out: (text) => void out.push(text),
       err: (text) => void err.push(text),
       watched: false,
+      screen,
       env: { HOME: home, ...env },
     });
     return { code, out: out.join(''), err: err.join('') };

@@ -142,3 +142,12 @@ test('undrain names a node that is not draining', async () => {
   const { code, err } = await run(['undrain', 'worker-1']);
   expect([code, err]).toEqual([3, 'bellwether: worker-1 is not draining\n']);
 });
+
+test('a command is broken so that a shell still takes it, and only once', () => {
+  narrow(40);
+  const text = wrapped("start it: bellwether agent --data '/srv/the first master' --service");
+  expect(text).toBe(
+    "start it:\n  bellwether agent --data \\\n    '/srv/the first master' --service",
+  );
+  expect(wrapped(text)).toBe(text);
+});

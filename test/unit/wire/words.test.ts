@@ -85,6 +85,7 @@ test.each([
   ['POST /v1/daemons/ipfs/stop?node=w1', [], 'Stop kubo on w1'],
   ['POST /v1/pins/batch', ['a', 'b', 'c', 'd', 'e'], 'Change the pins a, b, c and 2 more'],
   ['POST /v1/pins/batch?subjects=forged', [], 'Change the pins'],
+  ['POST /api/v0/files/mv?arg=/a&arg=/b', [], 'Run "ipfs files mv" on /a, /b'],
   ['POST /api/v0/pin/rm?arg=bafy', [], 'Run "ipfs pin rm" on bafy'],
   ['POST /v2/later', [], 'POST /v2/later'],
 ])('the audit log tells %s', (request, subjects, text) => {

@@ -62,7 +62,7 @@ function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale:
         note={replication ? `${size(replication.bytesFree)} free` : 'no leader reports'}
       />
       <Stat
-        label="Files indexed"
+        label="File versions indexed"
         value={count(indexing.indexed)}
         note={
           indexing.pending > 0

@@ -23,9 +23,11 @@ export async function useStoredName() {
       (...words: string[]) =>
         run(words, { BELLWETHER_URL: url, BELLWETHER_TOKEN: given });
     const cli = cliOf(token);
+    const onTerminal = (...words: string[]) =>
+      run(words, { BELLWETHER_URL: url, BELLWETHER_TOKEN: token, NO_COLOR: '1' }, { columns: 80 });
     write('app/docs/a.txt', 'first');
     write('app/keys/id_rsa', 'key');
     const { cid } = JSON.parse((await cli('sync', join(home, 'app'), 'app', '--json')).out);
-    return { home, write, cli, cliOf, agent, url, cid: String(cid) };
+    return { home, write, cli, cliOf, onTerminal, agent, url, cid: String(cid) };
   };
 }

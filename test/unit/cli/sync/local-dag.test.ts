@@ -1,11 +1,20 @@
 /** Which files a sync reads, and what it does when they change meanwhile. */
-import { statSync, utimesSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
 import { treeOf } from '../../../../src/cli/local-tree.ts';
 import { deltaCar } from '../../../../src/cli/sync/delta.ts';
-import { readCache, writeCache } from '../../../../src/cli/sync/file-cache.ts';
+import { emptyCache, readCache, writeCache } from '../../../../src/cli/sync/file-cache.ts';
 import { localDagOf } from '../../../../src/cli/sync/local-dag.ts';
 import { scratchHome } from '../command-line.ts';
 
@@ -20,7 +29,7 @@ function setUp() {
     return dag;
   }
   write('site/b.txt');
-  return { write, hash, file: write('site/a.txt', 'one') };
+  return { write, hash, cacheFile, file: write('site/a.txt', 'one') };
 }
 
 test('a file is read again only if it may have changed', async () => {
@@ -50,4 +59,41 @@ test('a file that changes between hashing and sending fails the upload', async (
   const dag = await hash();
   write('site/a.txt', 'other');
   await expect(buffer(deltaCar(dag, new Set(), () => undefined))).rejects.toThrow('a.txt changed');
+});
+
+test('a cache with one wrong bit is not used', async () => {
+  const { write, hash, cacheFile } = setUp();
+  await hash();
+  write(
+    'cache.json',
+    readFileSync(cacheFile).map((byte, at) => (at === 80 ? byte ^ 1 : byte)),
+  );
+  expect((await hash()).filesRead).toBe(2);
+});
+
+test.each([false, true])('with preserve=%s, no change gets a cached folder', async (preserve) => {
+  const { home: folder, write } = scratchHome();
+  const at = (path: string): string => join(folder, path);
+  let cache = emptyCache;
+  for (const change of [
+    () => ['d/e/a', 'd/b', 'rests/c'].map((path) => write(path)),
+    () => write('d/e/a', 'longer'),
+    () => renameSync(at('d/e/a'), at('d/e/z')),
+    () => renameSync(at('d/e'), at('d/f')),
+    () => mkdirSync(at('d/f/empty')),
+    () => chmodSync(at('d/b'), 0o700),
+    () => chmodSync(at('d/f'), 0o700),
+    () => utimesSync(at('d/f'), 1, 1),
+    () => symlinkSync('b', at('d/link')),
+    () => rmSync(at('d/b')),
+  ]) {
+    change();
+    const listing = { folder, tree: await treeOf(folder, { preserve }), listedMs: Infinity };
+    const cached = await localDagOf(listing, cache, () => undefined);
+    const fresh = await localDagOf(listing, emptyCache, () => undefined);
+    expect([cached.root, cached.folderBlocks]).toEqual([fresh.root, fresh.folderBlocks]);
+    // The first is the folder that rests.
+    if (cache !== emptyCache) expect(cached.cache.folders[0]?.[1]).toBe(cache.folders[0]?.[1]);
+    cache = cached.cache;
+  }
 });

@@ -61,6 +61,7 @@ test('only what changed is read and embedded, and both versions answer in full',
   await expectShown(name, cid, next);
   await expectShown(name, name.old, first);
   await expect(name.text(cid, 'd1/101')).rejects.toMatchObject({ code: 'not-found' });
+  expect(name.totals().files).toBe(Object.keys(next).length);
   const current = { without: [name.old] };
   expect((await name.files('first7 first101', current)).hits).toEqual([]);
   expect((await name.files('first8', current)).hits).toMatchObject([{ cid, path: 'big/8' }]);
@@ -89,8 +90,18 @@ test('a file of a removed base is found by meaning, by labels and by links as on
   expect(name.neighbors(`${cid}/big/3`).edges).toHaveLength(1);
   expect(name.neighbors(old).edges).toEqual([]);
   expect((await readProblems(name.reader, [], 10)).filesPartlyRead).toEqual([
-    { cid, path: 'big/1', reason: 'a part' },
+    { cid, inName: 'notes', path: 'big/1', reason: 'a part' },
   ]);
+});
+
+test('a partly read file is listed once, however many versions have it', async () => {
+  const name = openName();
+  await name.save({ ...first, a: 'one!', b: 'gone!' });
+  await name.settle();
+  const cid = await name.save({ ...first, a: 'two!' });
+  await name.settle();
+  const { filesPartlyRead } = await readProblems(name.reader, [], 10);
+  expect(filesPartlyRead).toMatchObject([{ cid, inName: 'notes', path: 'a' }]);
 });
 
 test.each(sampleOf([1, 2, 3], (seed) => seed === 1))(
