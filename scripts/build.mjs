@@ -23,6 +23,7 @@ import { copyNative, nativeManifests } from './bundle/copy-native.mjs';
 import { copyPdfium } from './bundle/copy-pdfium.mjs';
 import { writeNotices } from './bundle/notices.mjs';
 import { planting } from './bundle/planting.mjs';
+import { buildQuick } from './bundle/quick.mjs';
 import { agentRuns, sweep } from './bundle/sweep.ts';
 import { withoutUnusedParts } from './bundle/unused-parts.mjs';
 import { buildWeb } from './bundle/web.mjs';
@@ -87,7 +88,7 @@ const oneLanguage = {
     })),
 };
 
-const entryFiles = /src\/(cli\/main|cli\/node-version|system\/heap-flags)\.ts$/;
+const entryFiles = /src\/(cli\/main|cli\/node-version)\.ts$/;
 
 /**
  * Importing a module of Node's own reads each of its exports, and some are made when they are read
@@ -151,7 +152,7 @@ const planted = asked.bug === undefined ? null : planting(JSON.parse(asked.bug))
 const made = resolve(root, outdir);
 const there = existsSync(made) ? readdirSync(made) : [];
 const id = buildId();
-const { metafile, outputFiles } = await build({
+const options = {
   metafile: true,
   write: false,
   absWorkingDir: root,
@@ -199,7 +200,9 @@ const { metafile, outputFiles } = await build({
     oneLanguage,
     ...(planted === null ? [] : [planted.plugin]),
   ],
-});
+};
+const { metafile, outputFiles } = await build(options);
+outputFiles.push(...(await buildQuick(options, metafile, id)));
 planted?.check();
 if (outdir === 'dist') {
   const [ofWeb] = await Promise.all([buildWeb(root, made), buildClient(root, made)]);
@@ -223,13 +226,6 @@ try {
   throw thrown;
 }
 for (const { path } of files) renameSync(`${path}.tmp`, path);
-sweep(
-  made,
-  there,
-  Object.keys(metafile.outputs)
-    .map((path) => basename(path))
-    .sort(),
-  await agentRuns(),
-);
+sweep(made, there, files.map(({ path }) => basename(path)).sort(), await agentRuns());
 emptyCache(made);
 if (outdir === 'dist') await fillCache(made);

@@ -96,6 +96,7 @@ function entry(command: Command, explained: Explained): string {
   const alias = command.alias() ? ` Also \`${command.alias()}\`.` : '';
   const shown = (examples[name.split(' ')[0] ?? ''] ?? [])
     .filter((example) => example.startsWith(`${name} `))
+    .slice(0, 1)
     .map((example) => `bellwether ${example}`);
   const others = lookAlikesOf(notedName(command)).map(([other]) => `\`${other}\``);
   return [
@@ -118,10 +119,9 @@ const groupsOf = (program: Command, explained: Explained = new Map()): string[] 
       .map((command) => entry(command, explained)),
   ]);
 
-const topicRows = topics.map(({ name, heading, summary }) => [
-  `[${name}](#${heading.toLowerCase().replaceAll(' ', '-')})`,
-  summary,
-]);
+const topicLinks = topics.map(
+  ({ name, heading }) => `[${name}](#${heading.toLowerCase().replaceAll(' ', '-')})`,
+);
 
 export async function cliDocs(): Promise<string> {
   const program = await createProgram(processIo, () => undefined);
@@ -136,8 +136,8 @@ export async function cliDocs(): Promise<string> {
     '# Command line',
     'This page lists every command by topic. `npm run docs` generates it from the commands.',
     '`bellwether --help` shows the everyday commands. `bellwether help TOPIC` lists the commands of one topic, ' +
-      '`bellwether help --all` lists all of them, and `bellwether help pin add` explains one.',
-    table(['topic', 'what its commands are for'], topicRows),
+      '`bellwether help --all` lists all of them, and `bellwether help pin add` explains one, with more examples.',
+    `The topics are ${topicLinks.join(', ')}.`,
     'Results go to standard output; progress, notices and errors go to standard error. With `--json`, ' +
       'a failure prints `{"ok": false, "code", "detail", "exit"}`.',
     '## Terminals',

@@ -120,7 +120,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   add: ['add report.pdf photos/ --min 3 --wait', 'add --car site.car --name site'],
   sync: ['sync dist site --public --wait', 'sync ~/notes notes --watch'],
   put: ['put beach.jpg @family/photos/', 'put ~/scans @family/papers'],
-  cp: ['cp @family/photos/beach.jpg @site/images/', 'cp @family:41/notes.txt @family/'],
+  cp: ['cp @family:41/notes.txt @family/', 'cp @family/photos/beach.jpg @site/images/'],
   get: ['get CID/notes/todo.txt -o -'],
   ls: ['ls --sort size', 'ls photos/2019'],
   cat: ['cat notes/todo.txt', 'cat @family:41/notes.txt'],

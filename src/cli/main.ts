@@ -4,14 +4,11 @@
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { setFirstHeapFlags } from '../system/heap-flags.ts';
 import { nodesWanted, packagedNode, platformRefusal, runsOn } from './node-version.ts';
 
 // The log's fsync shares libuv's thread pool with all file operations of the content thread, which
 // could occupy the default four threads.
 process.env.UV_THREADPOOL_SIZE ??= '16';
-
-setFirstHeapFlags();
 
 /**
  * Re-executes an agent in place with four settings that are read only at process start:
@@ -93,22 +90,18 @@ async function runBy(node: string): Promise<void> {
   });
 }
 
-async function run(): Promise<void> {
-  // A failed write to stderr (a full disk, a closed pipe) must not stop an agent.
-  process.stderr.on('error', () => undefined);
-  const { launch } = await import('./update/launcher.ts');
-  const exitCode = await launch(process.argv.slice(2));
-  if (exitCode !== null) process.exit(exitCode);
-  const [{ processIo }, { runProgram }] = await Promise.all([
-    import('./io.ts'),
-    import('./program.ts'),
-  ]);
-  // A closed pipe (`bellwether members | head -1`) is not an error.
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE') throw error;
-    process.exit(0);
-  });
-  process.exitCode = await runProgram(process.argv.slice(2), processIo);
+declare const __BELLWETHER_BUILD__: string;
+
+/** These commands have a bundle of one file. See scripts/bundle/quick.mjs. */
+const quick = /^(version|--version|-V|status|members|nodes|leader|ls|cat|du)$/;
+
+async function load(): Promise<typeof import('./run.ts')> {
+  if (typeof __BELLWETHER_BUILD__ === 'string' && quick.test(process.argv[2] ?? ''))
+    return import(new URL(`quick-${__BELLWETHER_BUILD__}.mjs`, import.meta.url).href);
+  // After a change of V8's flags, Node compiles its own modules anew. The quick commands save that.
+  const { setFirstHeapFlags } = await import('../system/heap-flags.ts');
+  setFirstHeapFlags();
+  return import('./run.ts');
 }
 
 const refusal = platformRefusal(process.platform, process.arch);
@@ -125,6 +118,7 @@ if (refusal !== null) {
   endWithLauncher();
   startAnew();
   hideJoinToken();
+  const { run } = await load();
   await run();
 } else if (other !== null) {
   hideJoinToken();

@@ -1,6 +1,6 @@
 /**
  * Tunes V8's heaps while the process runs. Node warns that flags set after the start may crash it,
- * so `BELLWETHER_HEAP_TUNING=off` turns this off. cli/main.ts imports this file on Node 20.
+ * so `BELLWETHER_HEAP_TUNING=off` turns this off.
  */
 import { setFlagsFromString } from 'node:v8';
 

@@ -12,12 +12,12 @@ import { busyShare, createWorkClock } from './memory-saver.ts';
 const growsBelowBytes = 24 * 1024 * 1024;
 const checkMs = 1000;
 
-export function limitYoungGeneration(): void {
+export function limitYoungGeneration({ startsBusy = false } = {}): void {
   // By default the old generation may grow to four times its live size between collections.
   setHeapFlag('--heap-growing-percent=50');
   let factor = 0;
   const workMs = createWorkClock();
-  let lastMs = workMs();
+  let lastMs = startsBusy ? -Infinity : workMs();
   const check = (): void => {
     const nowMs = workMs();
     const isBusy = nowMs - lastMs >= busyShare * checkMs;

@@ -75,6 +75,9 @@ test('no line is wider than the terminal, and get leaves one line and a named fi
   const commands = [
     'add data/photos* --min 1 --wait',
     'add data --label team=a',
+    ...['init --data the-folder-of-another-master', 'sync data work --min 1', 'mkdir @work/a'],
+    ...['mkdir @work/a/b', 'name history work', 'name history @work/a', 'ls', 'audit'],
+    ...['history work', 'restore @work/a', 'index status', 'pin add data --min 3'],
     ...['--help', 'status', 'nodes', 'pin ls', 'health', `health ${name}`, 'events', 'alerts'],
     ...['why leader', 'daemon ls', 'config get alerts.rules.disk', 'doctor', 'switchover'],
   ];

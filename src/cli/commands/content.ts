@@ -346,7 +346,7 @@ export function addContentCommands(program: Command, act: Act): void {
     .description('download a file or folder')
     .argument(
       '<cid>',
-      "CID, @NAME[:VERSION], a pin's name, /ipfs/CID, ipfs://CID or gateway URL, optionally with a path",
+      "CID, @NAME[:VERSION], a pin's name, /ipfs/CID or a URL, optionally with a path",
     )
     .option(
       '-o, --output <path>',

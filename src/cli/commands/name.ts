@@ -52,7 +52,8 @@ const keyMissingText = ({ name, ipns }: Pick<Name, 'name' | 'ipns'>): string =>
 /** Scripts read the CID from a pipe. A person at a terminal needs only the version. */
 export function movedText({ io }: Context, done: NameWritten): string {
   const { name, cid, version, moved } = done;
-  const head = `@${name} is ${moved ? 'now' : 'still'} ${io.screen ? 'at' : `${cid},`} version ${version}\n`;
+  const at = io.screen ? 'at' : `${cid},`;
+  const head = `@${name} is ${moved ? 'now' : 'still'} ${at} version ${version}\n`;
   if (!done.public) return head + (done.cidPublic ? stillPublicText(cid) : '');
   return head + publicText(done.url) + (done.ipnsKeyMissing ? keyMissingText(done) : '');
 }

@@ -58,7 +58,7 @@ async function sync(context: Context): Promise<void> {
   if (rest !== undefined && watch !== true)
     throw new ExitError('usage', '--rest is the wait of a watch, so it needs --watch');
   // With the young generation of a short command, collections take a quarter of a sync's time.
-  if (ownsProcess(context.io)) limitYoungGeneration();
+  if (ownsProcess(context.io)) limitYoungGeneration({ startsBusy: true });
   const list = listerOf(context, folder);
   const first = await list();
   if (gitignore === true && allowEmpty !== true && first.tree.files === 0)

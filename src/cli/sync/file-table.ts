@@ -78,16 +78,21 @@ export function finderIn(table: FileTable): (item: TreeItem) => HashedFile | und
   const view = viewOf(table.rows);
   const rows = Buffer.from(view.buffer, view.byteOffset, view.byteLength);
   const secrets = new Map(table.secrets);
-  const rowByPath = new Map<string, number>();
-  table.paths
-    .split('\0')
-    .slice(1)
-    .forEach((path, row) => {
-      rowByPath.set(path, row);
-    });
+  const paths = table.paths.split('\0').slice(1);
+  let rowByPath: Map<string, number> | undefined;
+  let next = 0;
+
+  /** Files are listed in the same order each time, so the map is needed only if some differ. */
+  function rowOf(path: string): number | undefined {
+    if (paths[next] === path) return next;
+    rowByPath ??= new Map(paths.map((one, row) => [one, row]));
+    return rowByPath.get(path);
+  }
+
   return (item) => {
-    const row = rowByPath.get(item.path);
+    const row = rowOf(item.path);
     if (row === undefined) return undefined;
+    next = row + 1;
     const at = row * rowBytes;
     if (stampNumbersOf(item).some((value, i) => view.getFloat64(at + i * numberBytes) !== value))
       return undefined;

@@ -494,6 +494,7 @@ export type AgentEvent = {
   | {
       type: 'copies-short';
       data: {
+        cid?: string;
         pins: number;
         first: {
           cid: string;
@@ -1161,7 +1162,11 @@ export interface Operations {
   };
   /** A name's current version */
   getName: {
-    input: GetNameInput;
+    input: {
+      name: string;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+    };
     answer: FreshName;
   };
   /** Points a name to a CID, and pins that */
@@ -1195,7 +1200,13 @@ export interface Operations {
   };
   /** The versions that a name keeps pinned */
   getNameHistory: {
-    input: GetNameInput;
+    input: {
+      name: string;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+      /** Lists only the versions that changed it, each with `atPath`; `/` lists all */
+      path?: string;
+    };
     answer: NameHistory;
   };
   /** The paths that differ between two versions, by default the last two */
@@ -3074,6 +3085,8 @@ export interface FilePage {
     createdAt: string;
     /** Whether it is a public pin, or a public name's current version */
     public: boolean;
+    /** How many other names this content was added under; with `tree` each has a row */
+    otherNames?: number;
     /** With `tree`: the row is the name `name`, and describes its current version */
     isName?: boolean;
   }[];
@@ -3328,6 +3341,22 @@ export interface NameHistory {
     pin: 'name' | 'user' | 'missing';
     /** Whether its CID is public: by any name, or as a pin */
     public: boolean;
+    atPath?: {
+      /** null if nothing is at the path */
+      cid: string | null;
+      /** The size of a file */
+      bytes: number | null;
+      /** The first three since the version before, from the path on; null if not compared */
+      changes:
+        | {
+            path: string;
+            change: 'added' | 'changed' | 'removed';
+          }[]
+        | null;
+      truncated: boolean;
+      /** Why the version can't be read or compared */
+      error: string | null;
+    };
   }[];
   /** The previous version, while the public gateway serves the files that only it has */
   previous: {
@@ -3582,6 +3611,8 @@ export interface IndexingReport extends IndexingProgress {
         error: string;
       }[];
     };
+    /** `indexed` without the earlier versions of names; not with OpenSearch */
+    files?: number;
     graph: {
       nodes: number;
       edges: number;
@@ -3597,6 +3628,8 @@ export interface IndexingReport extends IndexingProgress {
 }
 export interface IndexingProblem {
   cid: string;
+  /** The name whose current version `cid` is */
+  inName?: string;
   path: string;
   error: string;
 }
@@ -4805,6 +4838,8 @@ type CompatBackendInfoPortStatus = {
 };
 type IndexingReportFilesWithoutText = {
   cid: string;
+  /** The name whose current version `cid` is */
+  inName?: string;
   path: string;
   reason: string;
 };
@@ -4828,11 +4863,6 @@ type AddPinBody = {
   };
   expiresAt?: string | null;
   expiresInMs?: number;
-};
-type GetNameInput = {
-  name: string;
-  consistency?: 'local' | 'linearizable';
-  timeoutMs?: number;
 };
 type ListApiTokensTokens = {
   id: string;

@@ -52,7 +52,7 @@ async function lookUp(agent: Deps, events: readonly AgentEvent[]): Promise<Event
   const { node, members, departed } = await agent.status();
   const mentioned = new Set(JSON.stringify(events).match(/\w{40,}/g));
   const peers = [...departed, ...members].filter(({ peerId }) => mentioned.has(peerId));
-  const cids = [...new Set(events.flatMap(({ data }) => ('cid' in data ? data.cid : [])))];
+  const cids = [...new Set(events.flatMap(({ data }) => ('cid' in data ? (data.cid ?? []) : [])))];
   const how = { consistency: 'local', timeoutMs: lookupMsMax } as const;
   const pins = cids.length > 0 ? (await agent.query('pins.getMany', { cids }, how)).value.pins : [];
   const names = Object.fromEntries([

@@ -2,10 +2,11 @@
 import { hash } from 'node:crypto';
 import { addedNameRows } from '../../catalog/added-names.ts';
 import { belongsToHolders, type Holds } from '../../catalog/holds.ts';
+import { commit } from '../../node/replica/commit.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { isPackPin, temporaryName } from '../../wire/reserved-keys.ts';
-import { localRead, type PinsetDeps } from '../api.ts';
-import { createTryCommit } from '../releases.ts';
+import { localRead, type PinsetDeps, plainWrite } from '../api.ts';
+import { proposerOf } from './changes.ts';
 
 /**
  * The rows for an add that renames its pin. The new name gets one too, because another add may be
@@ -26,5 +27,6 @@ export function keepNames(holds: Holds, added: string): SimpleCommand[] {
 export async function removeOrphanedNames(deps: PinsetDeps): Promise<void> {
   if (!deps.leader().acting) return;
   const { value: ids } = await deps.query('addedNames.orphaned', {}, localRead);
-  if (ids.length > 0) await createTryCommit(deps)(ids.map((id) => addedNameRows.remove(id)));
+  const commands = ids.map((id) => addedNameRows.remove(id));
+  await commit(proposerOf(deps, plainWrite), async () => ({ commands, result: () => undefined }));
 }

@@ -107,6 +107,7 @@ describe('commands that look', () => {
     const text = await run(['status']);
     expect(text.code).toBe(0);
     expect(text.out).toContain('master-2 (master), term 7');
+    expect(text.out).toMatch(/^leader .*^changes .*^pins .*^node .*^epoch /ms);
     expect(text.out).toContain('only as a last resort: it is draining');
     // What `rejoin --accept-epoch` takes, and who needs it.
     expect(text.out).toContain(`epoch     2, id ${'e'.repeat(32)}\n`);

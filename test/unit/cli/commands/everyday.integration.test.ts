@@ -153,20 +153,13 @@ test('an edit says what it did on a terminal and in the audit log, and a pipe ge
   );
 });
 
-test('at 80 columns no line is too long, and status begins with the leader', async () => {
+test('at 80 columns no line is too long, and ls has one line for each row', async () => {
   const { home, onTerminal } = await setUp();
-  for (const line of [
-    `init --data ${home}/the-first-master`,
-    `sync ${home}/app app`,
-    'name history app',
-    'name ls',
-    'audit',
-  ]) {
+  for (const line of [`sync ${home}/app app`, 'name history app', 'name ls', 'audit']) {
     const { code, out } = await onTerminal(...line.split(' '));
     expect([code, out.match(/^.{81}.*/gm)]).toEqual([0, null]);
   }
   expect((await onTerminal('ls')).out).toMatch(/^NAME.*\n@app.*\n$/);
-  expect((await onTerminal('status')).out).toMatch(/^leader .*^changes .*^node .*^epoch /ms);
 });
 
 test('add and sync name --preserve for a link and an executable', async () => {

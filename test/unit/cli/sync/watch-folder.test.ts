@@ -2,9 +2,12 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { present } from '../../../../src/base/assert.ts';
+import type { TreeItem } from '../../../../src/cli/local-tree.ts';
 import { treeOf } from '../../../../src/cli/local-tree.ts';
 import { unreadable } from '../../../../src/cli/stable-file.ts';
 import { emptyCache } from '../../../../src/cli/sync/file-cache.ts';
+import { finderIn } from '../../../../src/cli/sync/file-table.ts';
 import { type LocalDag, localDagOf } from '../../../../src/cli/sync/local-dag.ts';
 import { type Outline, outlineOf } from '../../../../src/cli/sync/stored-version.ts';
 import { type WatchDeps, watchFolder } from '../../../../src/cli/sync/watch-folder.ts';
@@ -122,13 +125,16 @@ test('a busy file is named, and the others are synced without it', async () => {
 test('a busy file keeps its stored version', async () => {
   const { watch, change } = setUp('app.log', 'note');
   const dags: LocalDag[] = [];
-  const sync: WatchDeps['sync'] = async (listing) =>
-    void dags.push(
-      await localDagOf({ ...listing, listedMs: Infinity }, emptyCache, () => undefined),
-    );
-  const firstLog = () => [...(dags[0]?.cache ?? [])].filter(([stamp]) => stamp.endsWith('.log'));
-  const filesAt = async (paths: readonly string[]) =>
-    new Map(paths.flatMap((path) => firstLog().map(([, file]) => [path, file] as const)));
+  let firstItems: readonly TreeItem[] | undefined;
+  const sync: WatchDeps['sync'] = async (listing) => {
+    firstItems ??= listing.tree.items;
+    dags.push(await localDagOf({ ...listing, listedMs: Infinity }, emptyCache, () => undefined));
+  };
+  const filesAt = async (paths: readonly string[]) => {
+    const find = finderIn((dags[0]?.cache ?? emptyCache).files);
+    const busy = firstItems?.filter(({ path }) => paths.includes(path)) ?? [];
+    return new Map(busy.map((item) => [item.path, present(find(item), 'its hash')]));
+  };
   const stored = { outline: async () => null, filesAt };
   await watch(20, (at) => at >= 3 && change('app.log'), { sync, stored });
   const [first, second] = dags.map(({ root, filesRead }) => [`${root}`, filesRead]);
