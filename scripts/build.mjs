@@ -99,12 +99,18 @@ const builtinsAsUsed = {
   name: 'builtins-as-used',
   setup(b) {
     b.onResolve({ filter: /^node:/ }, ({ path, kind, importer }) =>
-      // The entry runs on Nodes that can't do this yet.
-      kind === 'import-statement' && !entryFiles.test(importer)
-        ? { path, namespace: 'builtin', sideEffects: false }
+      kind === 'import-statement'
+        ? {
+            path,
+            namespace: 'builtin',
+            suffix: entryFiles.test(importer) ? '?entry' : '',
+            sideEffects: false,
+          }
         : null,
     );
-    b.onLoad({ filter: /.*/, namespace: 'builtin' }, ({ path }) => {
+    b.onLoad({ filter: /.*/, namespace: 'builtin' }, ({ path, suffix }) => {
+      // The entry also runs on Nodes that lack getBuiltinModule.
+      const load = suffix ? 'bundleRequire(import.meta.url)' : 'process.getBuiltinModule';
       const names = Object.keys(process.getBuiltinModule(path)).filter(
         (name) => name !== 'default',
       );
@@ -112,7 +118,7 @@ const builtinsAsUsed = {
         (name) => `export const ${name} = /* @__PURE__ */ (() => own.${name})();`,
       );
       return {
-        contents: `const own = /* @__PURE__ */ process.getBuiltinModule('${path}');
+        contents: `const own = /* @__PURE__ */ ${load}('${path}');
           export default own;
           ${lines.join('\n')}`,
       };

@@ -6,6 +6,31 @@ import { build } from 'esbuild';
 /** The modules of the commands that src/cli/main.ts sends here. */
 const included = /^src\/cli\/(io|program|act|connection|commands\/(files|status))\.ts$/;
 
+/**
+ * These commands need TLS and its like only for an https URL. Loading them at the first call saves
+ * a tenth of the time. Only their functions and constructors can be imported.
+ */
+const builtinsAtFirstCall = {
+  name: 'builtins-at-first-call',
+  setup(b) {
+    b.onResolve({ filter: /^node:(crypto|https|tls|zlib)$/ }, ({ path }) => ({
+      path,
+      namespace: 'late',
+    }));
+    b.onLoad({ filter: /.*/, namespace: 'late' }, ({ path }) => {
+      const own = process.getBuiltinModule(path);
+      const names = Object.keys(own).filter((name) => typeof own[name] === 'function');
+      const functions = names.map(
+        (name) => `export function ${name}(...args) {
+          const real = process.getBuiltinModule('${path}').${name};
+          return new.target ? new real(...args) : real(...args);
+        }`,
+      );
+      return { contents: functions.join('\n') };
+    });
+  },
+};
+
 /** `options` and `metafile` are those of the main bundle. Returns the output files. */
 export async function buildQuick(options, metafile, id) {
   const chunks = new Map(
@@ -26,7 +51,7 @@ export async function buildQuick(options, metafile, id) {
     ...options,
     entryPoints: { [`quick-${id}`]: 'src/cli/run.ts' },
     splitting: false,
-    plugins: [restFromMain, ...options.plugins],
+    plugins: [restFromMain, builtinsAtFirstCall, ...options.plugins],
   });
   return outputFiles;
 }

@@ -45,8 +45,22 @@ export async function compare(client: Client, old: string, dag: LocalDag): Promi
   const to = { root: dag.root, load: blockOf, isFile };
   const changes: Difference[] = [];
   for await (const change of differences(from, to)) changes.push(change);
-  addDescendants(stored, dag);
+  if (sendsRepeatedFile(stored, dag)) addDescendants(stored, dag);
   return { changes, stored };
+}
+
+/** Whether a file that seems new is at another path too, where it may be stored already. */
+function sendsRepeatedFile(stored: ReadonlySet<WalkKey>, dag: LocalDag): boolean {
+  const reached = new Set([walkKey(dag.root)]);
+  // The loop also visits the keys that it adds.
+  for (const key of reached) {
+    if (stored.has(key)) continue;
+    if (dag.repeated.has(key)) return true;
+    const block = dag.folderBlocks.get(key);
+    if (block === undefined) continue;
+    for (const link of linksOf(cidOfWalkKey(key), block)) reached.add(keyOfLink(link));
+  }
+  return false;
 }
 
 /** Adds what lies below the unchanged folders, so that a copy of any of it is not sent. */

@@ -49,6 +49,8 @@ export interface LocalDag {
   readonly folder: string;
   /** A path in the folder for the CID of each file. */
   readonly files: ReadonlyMap<WalkKey, string>;
+  /** The files that are at several paths. */
+  readonly repeated: ReadonlySet<WalkKey>;
   /** What the files hold whose content looks secret, by their paths in the folder. */
   readonly secrets: ReadonlyMap<string, string>;
   readonly filesRead: number;
@@ -140,6 +142,7 @@ export async function localDagOf(
   const settled: [TreeItem, HashedFile][] = [];
   const secrets = new Map<string, string>();
   const files = new Map<WalkKey, string>();
+  const repeated = new Set<WalkKey>();
   const folderBlocks = new Map<WalkKey, Uint8Array>();
   const top: Folder = { attributes: tree.attributes, names: [], nodes: [] };
   const folders = new Map<string, Folder>([['', top]]);
@@ -156,7 +159,9 @@ export async function localDagOf(
 
   function addFile(item: TreeItem, file: HashedFile): void {
     if (isSettled(item, listedMs) && !kept?.has(item.path)) settled.push([item, file]);
+    const count = files.size;
     files.set(file.key, item.path);
+    if (files.size === count) repeated.add(file.key);
     if (file.secret !== null) secrets.set(item.path, file.secret);
     link(item.path, file);
   }
@@ -181,5 +186,5 @@ export async function localDagOf(
   const root = cidOfWalkKey((await finish(top)).key);
   const cache: FileCache = { files: fileTableOf(settled), folders: [...built] };
   const preserves = tree.attributes !== undefined;
-  return { root, preserves, folderBlocks, folder, files, secrets, filesRead, cache };
+  return { root, preserves, folderBlocks, folder, files, repeated, secrets, filesRead, cache };
 }
