@@ -89,17 +89,24 @@ async function search(context: Context): Promise<void> {
 const namedPlaceOf = ({ cid, inName, path }: Omit<IndexingProblem, 'error'>): string =>
   placeOf({ cid: inName === undefined ? cid : `@${inName}`, path });
 
-function statusText({ embedder, totals, ...report }: IndexingReport): string {
+export function indexingText(
+  { embedder, totals, ...report }: IndexingReport,
+  limit: number,
+): string {
+  // The counts include earlier versions. The lists do not, so a whole list counts instead.
+  const countOf = (all: number, listed?: readonly unknown[]): number =>
+    listed !== undefined && listed.length < limit ? Math.min(all, listed.length) : all;
+  const failed = countOf(report.failed, report.failures);
+  const withoutText = countOf(report.withoutText, report.filesWithoutText);
+  const partlyRead = countOf(report.partlyRead, report.filesPartlyRead);
   const model = [embedder.name, embedder.state, embedder.detail].filter(Boolean).join(', ');
   const files = totals?.files ?? report.indexed;
   const all = files < report.indexed ? ` (${report.indexed} with earlier versions)` : '';
   const lines = [
-    `${plural(files, 'file')} indexed${all}, ${report.failed} failed, ` +
+    `${plural(files, 'file')} indexed${all}, ${failed} failed, ` +
       `${plural(report.pending, 'pin')} pending`,
-    ...(report.withoutText > 0 ? [`${report.withoutText} of the indexed files gave no text`] : []),
-    ...(report.partlyRead > 0
-      ? [`${report.partlyRead} of the indexed files were partly read`]
-      : []),
+    ...(withoutText > 0 ? [`${withoutText} of the indexed files gave no text`] : []),
+    ...(partlyRead > 0 ? [`${partlyRead} of the indexed files were partly read`] : []),
     ...(report.waiting ? [`waiting: ${clean(report.waiting)}`] : []),
     `embedder: ${clean(model)}`,
   ];
@@ -168,7 +175,7 @@ export function addIndexingCommands(index: Command, act: Act): void {
     .action(
       act(async ({ client, options, print }) => {
         const report = await client.getIndexing({ limit: options.limit as number });
-        print(report, () => statusText(report));
+        print(report, () => indexingText(report, options.limit as number));
       }),
     );
   index
