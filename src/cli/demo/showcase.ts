@@ -6,7 +6,7 @@ import { linesWithin, shortened, wrapped } from '../terminal.ts';
 import type { Part } from './content.ts';
 import type { Stage } from './harness.ts';
 
-export const manualQuestion = 'how to restore a backup';
+export const manualQuestion = 'recovery from a lost machine';
 const hitsShown = 2;
 const lineColumns = 79;
 const nameColumnsMax = 48;
