@@ -1,7 +1,7 @@
 /** Finds what a user's text stands for: a CID in any spelling, or `@NAME`, each with a path. */
 import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
-import { asAgentError, errorText } from '../base/error.ts';
+import { AgentError, asAgentError, errorText } from '../base/error.ts';
 import { wrongField } from '../base/problem-error.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { derivedPut } from '../catalog/pin-sizes.ts';
@@ -139,8 +139,15 @@ export function targetOf(text: string): Target {
 }
 
 /** What is to be pinned for a CID or `@NAME`, with or without a path. */
-export const resolveTarget = async (deps: Deps, text: string, how: Reading): Promise<Target> =>
-  targetOf(await followPasted(deps, await resolveToText(deps, text, how)));
+export async function resolveTarget(deps: Deps, text: string, how: Reading): Promise<Target> {
+  const given = await resolveToText(deps, text, how);
+  const found = await followPasted(deps, given).catch((cause: unknown) => {
+    if (asAgentError(cause).code !== 'unavailable') throw cause;
+    const advice = 'nothing is pinned. A path is not sought on the IPFS network, so pin its root';
+    throw new AgentError('unavailable', `${errorText(cause)}; ${advice}`, { cause });
+  });
+  return targetOf(found);
+}
 
 /** Whether the text leaves it to the cluster to find the CID. */
 export const isDerived = (text: string): boolean =>

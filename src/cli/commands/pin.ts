@@ -97,7 +97,8 @@ export function pinText(pin: Pin): string {
   ]);
   for (const { node, state, bytes } of pin.followerCopies ?? [])
     rows.push([`${node} (follower)`, state, 'not counted', sizeOf(bytes), null, '']);
-  const hint = pin.verified === 0 ? profileHint(pin) : '';
+  const isArriving = pin.copies.some(({ status }) => status?.source?.startsWith('from '));
+  const hint = pin.verified === 0 && !isArriving ? profileHint(pin) : '';
   return (
     wrapped(head + hint) +
     tableOf(['NODE', 'STATE', 'VERIFIED', 'DONE', 'REPORTED', 'LAST ERROR'], rows)
