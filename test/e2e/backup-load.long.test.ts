@@ -66,7 +66,7 @@ test('a snapshot has what is replaced or removed, and collected, before its bloc
         yield* source.readBlocks(wanted);
       };
       const how = { only: null, isNewGeneration: false, workspace, onBegin: () => () => undefined };
-      return makeSnapshot(repository, { ...source, readBlocks }, how);
+      return makeSnapshot(async () => repository, { ...source, readBlocks }, how);
     }),
   );
   expect(manifest).toMatchObject({ names: 1, pinsMissing: [] });
