@@ -60,7 +60,7 @@ export const withoutNetwork: Widen = (members) => ({
   lookup: (...given) =>
     members.lookup(...given).catch((thrown: unknown) => {
       if (!isMiss(thrown)) throw thrown;
-      const advice = 'with ipfsNetwork.fetch, a pin by CID also asks the IPFS network';
+      const advice = 'the IPFS network needs ipfsNetwork.fetch, content.gateways or a kubo';
       throw new AgentError('unavailable', `${errorText(thrown)}; ${advice}`);
     }),
 });
