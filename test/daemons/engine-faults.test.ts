@@ -44,6 +44,8 @@ test("a user's pins are neither replaced nor removed, and ours does not rely on 
   for (const line of [`${named} recursive mine`, `${direct} direct`, `${later} recursive`])
     expect(left).toContain(line);
   expect(left).not.toContain(pinName);
+  // A timer reports the verification, and would otherwise do so during a later test.
+  await poll(() => lab.events).toContainEqual({ type: 'content-rehashed' });
 });
 
 test('a pin that vanished is restored, with its blocks from another member', async () => {

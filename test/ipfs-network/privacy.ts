@@ -75,6 +75,10 @@ export async function privacy(dir: string): Promise<void> {
   });
   const { open, hidden } = await storeContent(agents);
   await eventually(agents, 'the site and the pin are announced', () => areAnnounced(agents, 2));
+  await eventually(agents, 'a round has seen the last name', async () => {
+    const { names } = await agents.client.listPublic();
+    return names.every(({ announcement }) => announcement?.why !== 'waiting');
+  });
   const listed = await agents.cli('public');
   assert.match(listed, /@site .*https:\/\/site\.localhost:\d+\/ +yes/);
   assert.match(listed, /@unlisted .* no: a name without listings/);
