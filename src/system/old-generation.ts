@@ -12,7 +12,7 @@ const busyShare = 0.05;
 /** The process saves memory after three quiet seconds (memory-saver.ts). */
 const quietChecksMin = 5;
 /** The heap may grow by a quarter between collections, and always by this much. */
-const growthBytesMin = { resting: 5 * 1024 * 1024, busy: 64 * 1024 * 1024 };
+const growthBytesMin = { resting: 5 * 1024 * 1024, busy: 40 * 1024 * 1024 };
 
 /** Not wall time: on a busy machine, the wait for a core would count as work. */
 function cpuMsOfThread(): Ms {
