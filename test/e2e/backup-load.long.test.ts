@@ -195,7 +195,9 @@ test('the job that `schedule` installs backs up, and the alert fires until it ha
   await expect
     .poll(firing, deadline)
     .toEqual([expect.stringContaining('the last complete backup')]);
-  expect((await cli('worker-1', 'status')).out).toMatch(/^backup +less than a minute old/m);
+  // Each node reads the record in its own next round.
+  const status = async (): Promise<string> => (await cli('worker-1', 'status')).out;
+  await expect.poll(status, deadline).toMatch(/^backup +less than a minute old/m);
   await removeSchedule({ data }, io, machine);
   await expect.poll(firing, deadline).toEqual([]);
 });

@@ -516,6 +516,12 @@ function memberAlarms({ members, strays, self, degradedReason }: Situation): Inc
 /** Incidents report these from the state itself, without waiting for the alert to fire. */
 const rulesCovered = ['no-leader', 'member-failed', 'under-replicated', 'daemon-down'];
 
+function adviceOn({ rule, node }: OpenAlert): string {
+  if (rule === 'backup-stale')
+    return `Check the nightly job, or run ${run('backup --to TARGET')} to see why it fails.`;
+  return `Run ${run(node === null ? 'members' : `health ${node}`)}.`;
+}
+
 function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[] {
   const down = namesOf(situation.members.filter(isDown));
   const isVoterLacking =
@@ -530,10 +536,7 @@ function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[
     .filter((alert) => alert.notifies && !isTold(alert))
     .map((alert) => {
       const { rule, severity, node, forMs } = alert;
-      const text = textOf([
-        `${alertText(alert)} (for ${spanOf(forMs)}).`,
-        `Run ${run(node === null ? 'members' : `health ${node}`)}.`,
-      ]);
+      const text = textOf([`${alertText(alert)} (for ${spanOf(forMs)}).`, adviceOn(alert)]);
       return { code: rule, severity, nodes: node === null ? [] : [node], forMs, text };
     });
 }

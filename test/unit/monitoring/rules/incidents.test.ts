@@ -230,6 +230,11 @@ test('other alerts name their machine, unless they are silenced or their machine
   expect(textsOf({ 'worker-2': down }, { alerts }).join()).not.toContain('disk');
 });
 
+test('a stale backup points to the backup', () => {
+  const alerts = [alert('backup-stale', null, 0)];
+  expect(textsOf({}, { alerts })).toEqual([expect.stringContaining('backup --to TARGET')]);
+});
+
 test('the most severe come first', () => {
   const pause = { by: 'ann', reason: 'move', forMs: minutes(200) };
   const changes = { 'master-2': { draining: true }, 'worker-1': { alarms: ['corrupt'] } };
