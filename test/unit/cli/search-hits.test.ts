@@ -16,7 +16,12 @@ test('a hit in a name says so', () => {
 
 test('index status counts the current versions, and names a file by its name', () => {
   const report = {
-    ...{ indexed: 66, failed: 3, withoutText: 0, partlyRead: 0, pending: 0, embedder: {} },
+    indexed: 66,
+    failed: 3,
+    withoutText: 0,
+    partlyRead: 0,
+    pending: 0,
+    embedder: {},
     failures: [{ cid: 'bafy', inName: 'work', path: 'a.pdf', error: 'damaged' }],
     retrying: [],
     totals: { files: 19, bytes: 0, graph: {}, collections: [], unusable: { rows: [] } },
