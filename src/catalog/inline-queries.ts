@@ -47,6 +47,7 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'names.withIpns',
   'names.withSurplus',
   'uploads.ended',
+  'addedNames.orphaned',
   'allocations.forPeer',
   'allocations.count',
   'placements.survey',
