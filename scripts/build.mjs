@@ -17,6 +17,7 @@ import { basename, dirname, join, parse, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
+import { buildAgent } from './bundle/agent.mjs';
 import { buildClient } from './bundle/client.mjs';
 import { fillCache } from './bundle/code-cache.mjs';
 import { copyNative, nativeManifests } from './bundle/copy-native.mjs';
@@ -167,8 +168,6 @@ const options = {
     // These two are for scripts/postinstall.mjs.
     'install-native': 'src/cli/install-native.ts',
     'node-version': 'src/cli/node-version.ts',
-    [`catalog-worker-${id}`]: 'src/store/catalog-worker.ts',
-    [`content-worker-${id}`]: 'src/content/thread/content-worker.ts',
     [`check-process-${id}`]: 'src/content/stores/check-process.ts',
     [`network-process-${id}`]: 'src/content/transfer/network/network-process.ts',
     [`extract-process-${id}`]: 'src/search/extract/extract-process.ts',
@@ -209,10 +208,13 @@ const options = {
 };
 const { metafile, outputFiles } = await build(options);
 outputFiles.push(...(await buildQuick(options, metafile, id)));
+const parts = await buildAgent(options, metafile, id);
+outputFiles.push(...parts.flatMap((part) => part.outputFiles));
 planted?.check();
 if (outdir === 'dist') {
   const [ofWeb] = await Promise.all([buildWeb(root, made), buildClient(root, made)]);
-  const ofAgent = Object.values(metafile.outputs)
+  const ofAgent = [metafile, ...parts.map((part) => part.metafile)]
+    .flatMap(({ outputs }) => Object.values(outputs))
     .flatMap(({ inputs }) => Object.entries(inputs))
     .filter(([, { bytesInOutput }]) => bytesInOutput > 0)
     .map(([path]) => resolve(root, path));

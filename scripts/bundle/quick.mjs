@@ -1,7 +1,7 @@
 // Bundles the commands that only look, such as `ls` and `status`, a second time as one file. From
 // the main bundle they would load dozens of small chunks, which takes longer than their work.
-import { basename, join, relative } from 'node:path';
 import { build } from 'esbuild';
+import { restFromMain } from './rest-from-main.mjs';
 
 /** The modules of the commands that src/cli/main.ts sends here. */
 const included = /^src\/cli\/(io|program|act|connection|commands\/(files|status))\.ts$/;
@@ -33,25 +33,13 @@ const builtinsAtFirstCall = {
 
 /** `options` and `metafile` are those of the main bundle. Returns the output files. */
 export async function buildQuick(options, metafile, id) {
-  const chunks = new Map(
-    Object.entries(metafile.outputs).map(([path, { entryPoint }]) => [entryPoint, basename(path)]),
-  );
   // Whatever else is imported on demand, such as the hand-over to an update, stays where it is.
-  const restFromMain = {
-    name: 'rest-from-main',
-    setup: (b) =>
-      b.onResolve({ filter: /\.ts$/ }, ({ path, kind, resolveDir }) => {
-        const source = relative(options.absWorkingDir, join(resolveDir, path));
-        if (kind !== 'dynamic-import' || included.test(source)) return null;
-        if (!chunks.has(source)) throw new Error(`the main bundle has no chunk for ${source}`);
-        return { path: `./${chunks.get(source)}`, external: true };
-      }),
-  };
+  const rest = restFromMain(options.absWorkingDir, metafile, (source) => !included.test(source));
   const { outputFiles } = await build({
     ...options,
     entryPoints: { [`quick-${id}`]: 'src/cli/run.ts' },
     splitting: false,
-    plugins: [restFromMain, builtinsAtFirstCall, ...options.plugins],
+    plugins: [rest, builtinsAtFirstCall, ...options.plugins],
   });
   return outputFiles;
 }

@@ -10,6 +10,8 @@ import { nodesWanted, packagedNode, platformRefusal, runsOn } from './node-versi
 // could occupy the default four threads.
 process.env.UV_THREADPOOL_SIZE ??= '16';
 
+const runsAgent = process.argv[2] === 'agent' || process.argv[2] === 'join';
+
 /**
  * Re-executes an agent in place with four settings that are read only at process start:
  * - A fixed mmap threshold. Otherwise glibc stops returning large buffers to the system, and an
@@ -22,7 +24,6 @@ process.env.UV_THREADPOOL_SIZE ??= '16';
 function startAnew(): void {
   const { env, execPath, argv, platform, arch } = process;
   const isSet = env.MALLOC_MMAP_THRESHOLD_ !== undefined;
-  const runsAgent = argv[2] === 'agent' || argv[2] === 'join';
   if (isSet || platform !== 'linux' || !runsAgent || !process.execve) return;
   const cache = fileURLToPath(new URL('cache', import.meta.url));
   const compiled = { NODE_COMPILE_CACHE: cache, NODE_COMPILE_CACHE_PORTABLE: '1' };
@@ -95,13 +96,17 @@ declare const __BELLWETHER_BUILD__: string;
 /** These commands have a bundle of one file. See scripts/bundle/quick.mjs. */
 const quick = /^(version|--version|-V|status|members|nodes|leader|ls|cat|du)$/;
 
+/** Loads the bundle with this name, or the sources. */
+async function loadBundle(name: string): Promise<typeof import('./run.ts')> {
+  if (typeof __BELLWETHER_BUILD__ !== 'string') return import('./run.ts');
+  return import(new URL(`${name}-${__BELLWETHER_BUILD__}.mjs`, import.meta.url).href);
+}
+
 async function load(): Promise<typeof import('./run.ts')> {
-  if (typeof __BELLWETHER_BUILD__ === 'string' && quick.test(process.argv[2] ?? ''))
-    return import(new URL(`quick-${__BELLWETHER_BUILD__}.mjs`, import.meta.url).href);
-  // After a change of V8's flags, Node compiles its own modules anew. The quick commands save that.
+  if (quick.test(process.argv[2] ?? '')) return loadBundle('quick');
   const { setFirstHeapFlags } = await import('../system/heap-flags.ts');
   setFirstHeapFlags();
-  return import('./run.ts');
+  return runsAgent ? loadBundle('agent') : import('./run.ts');
 }
 
 const refusal = platformRefusal(process.platform, process.arch);
