@@ -48,6 +48,11 @@ export function applyTakeover(
   return done(context, index);
 }
 
+const isSameMember = (a: MemberRow, b: MemberRow): boolean =>
+  a.voter === b.voter &&
+  a.outgoing === b.outgoing &&
+  Buffer.compare(a.certificate, b.certificate) === 0;
+
 /**
  * Copies the members of the committed configuration into the catalog, for queries and for the rule
  * that a leecher holds no copies. Consensus keeps its own configuration and does not use this copy,
@@ -78,7 +83,10 @@ export function applyConfiguration(tables: Tables, configuration: Configuration)
       tables.certificates.put({ ...certificate, certificate: '' }, certificate);
   }
   const known = new Map(before.map((row) => [row.peer, row]));
-  for (const row of wanted.values()) tables.members.put(row, known.get(row.peer) ?? null);
+  for (const row of wanted.values()) {
+    const old = known.get(row.peer) ?? null;
+    if (old === null || !isSameMember(old, row)) tables.members.put(row, old);
+  }
   tables.roles.reset();
   tables.counters.add('members', wanted.size - before.length);
 }

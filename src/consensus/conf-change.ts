@@ -43,7 +43,11 @@ export function queueChange(
 ): Refused | null {
   if (lead.changes.length >= changesMax)
     return { code: 'overloaded', detail: `${changesMax} configuration changes are already queued` };
-  lead.changes.push({ origin, data, queuedMs: core.now.monoMs });
+  try {
+    lead.changes.push({ origin, change: decodeChange(data), queuedMs: core.now.monoMs });
+  } catch (thrown) {
+    return { code: 'bad-request', detail: asAgentError(thrown).message };
+  }
   driveChanges(core, lead);
   return null;
 }
@@ -66,7 +70,7 @@ export function onOwnCommit(core: RaftState, lead: LeaderState): void {
   const { index, configuration } = core.log.configured;
   if (lead.committedOwn && configuration.outgoing !== null && index <= core.commit) {
     const leaving = configuration.leaving ?? [];
-    write(core, lead, lead.changeOrigin, {
+    write(core, lead, lead.changeOrigin ? [lead.changeOrigin] : [], {
       ...configuration,
       leaving: [],
       members: configuration.members.filter(({ peerId }) => !leaving.includes(peerId)),
@@ -80,12 +84,12 @@ export function onOwnCommit(core: RaftState, lead: LeaderState): void {
 function write(
   core: RaftState,
   lead: LeaderState,
-  origin: Origin | null,
+  origins: readonly Origin[],
   next: Configuration,
 ): void {
   const known = new Set(core.log.configuration.members.map(({ peerId }) => peerId));
   const index = appendAsLeader(core, lead, 'config', encodeConfiguration(next));
-  if (origin && next.outgoing === null) lead.waiting.set(index, origin);
+  if (origins.length > 0) lead.waiting.set(index, origins);
   onConfigurationChanged(core);
   for (const { peerId } of next.members) {
     if (known.has(peerId) || peerId === core.id) continue;
@@ -101,7 +105,7 @@ export function driveChanges(core: RaftState, lead: LeaderState): void {
   while (lead.changes.length > 0 && !busy(core, lead) && !lead.transfer && !lead.leaseDropped) {
     const next = lead.changes[0];
     if (!next) break;
-    const refused = start(core, lead, next.origin, next.data);
+    const refused = start(core, lead, next.origin, next.change);
     if (refused === 'wait' && core.now.monoMs - next.queuedMs < changeMsMax) break;
     lead.changes.shift();
     if (refused === 'wait') {
@@ -171,7 +175,7 @@ function enterJoint(
   const { configuration } = core.log;
   const { departure = null, members = configuration.members } = along;
   lead.changeOrigin = origin;
-  write(core, lead, origin, {
+  write(core, lead, [], {
     ...configuration,
     members,
     voters,
@@ -185,14 +189,8 @@ function start(
   core: RaftState,
   lead: LeaderState,
   origin: Origin,
-  data: Uint8Array,
+  change: ConfigurationChange,
 ): Refused | 'wait' | null {
-  let change: ConfigurationChange;
-  try {
-    change = decodeChange(data);
-  } catch (thrown) {
-    return { code: 'bad-request', detail: asAgentError(thrown).message };
-  }
   switch (change.type) {
     case 'admit':
       return admit(core, lead, origin, change);
@@ -217,19 +215,14 @@ function raiseState(
   if (version > known)
     return { code: 'bad-request', detail: `the leader knows state version ${known} at most` };
   const stateVersion = Math.max(version, stateVersionOf(configuration));
-  write(core, lead, origin, { ...configuration, stateVersion });
+  write(core, lead, [origin], { ...configuration, stateVersion });
   return null;
 }
 
 type Of<T extends ConfigurationChange['type']> = Extract<ConfigurationChange, { type: T }>;
 
-function admit(
-  core: RaftState,
-  lead: LeaderState,
-  origin: Origin,
-  change: Of<'admit'>,
-): Refused | null {
-  const { configuration } = core.log;
+/** The configuration with one more member, or why that member is refused. */
+function withMember(configuration: Configuration, change: Of<'admit'>): Configuration | Refused {
   const { members, voters } = configuration;
   const { member } = change;
   const gone = whyGone(configuration, member.peerId);
@@ -239,11 +232,35 @@ function admit(
   const others = members.filter(({ peerId }) => peerId !== member.peerId);
   if (others.length >= membersMax)
     return { code: 'conflict', detail: `a cluster has at most ${membersMax} members` };
-  write(core, lead, origin, {
+  return {
     ...configuration,
     members: [...others, member],
     ...(gone === null ? {} : returned(configuration, member.peerId)),
-  });
+  };
+}
+
+/**
+ * Admits the member of the first queued change, and those directly behind it with the same entry.
+ * Every node stores and applies each configuration whole. An admission changes no voter.
+ */
+function admit(
+  core: RaftState,
+  lead: LeaderState,
+  origin: Origin,
+  change: Of<'admit'>,
+): Refused | null {
+  const first = withMember(core.log.configuration, change);
+  if (!('members' in first)) return first;
+  let next = first;
+  const origins = [origin];
+  for (const queued of lead.changes.slice(1)) {
+    const more = queued.change.type === 'admit' ? withMember(next, queued.change) : null;
+    if (more === null || !('members' in more)) break;
+    next = more;
+    origins.push(queued.origin);
+  }
+  lead.changes.splice(1, origins.length - 1);
+  write(core, lead, origins, next);
   return null;
 }
 
@@ -268,7 +285,7 @@ function forget(
   const departure = { peerId: peer, name: member.name, role: member.role, how, atMs, by };
   if (left.length === voters.length) {
     const gone = departedAfter(configuration, departure);
-    write(core, lead, origin, { ...configuration, ...gone, members: rest });
+    write(core, lead, [origin], { ...configuration, ...gone, members: rest });
     return null;
   }
   if (!answered(core, lead, left)) return 'wait';
@@ -299,7 +316,7 @@ function setRole(
   const isVoter = voters.includes(peer);
   const witnesses = after.filter((one) => one.role === 'witness' && voters.includes(one.peerId));
   if (!isVoter || (votes && witnesses.length <= 1)) {
-    write(core, lead, origin, { ...configuration, members: after });
+    write(core, lead, [origin], { ...configuration, members: after });
     return null;
   }
   const left = votersWithout(voterInputOf(core, lead, after), peer);

@@ -4,7 +4,7 @@
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
-import type { Configuration } from './api.ts';
+import type { Configuration, ConfigurationChange } from './api.ts';
 import type { Progress } from './progress.ts';
 
 /** Heartbeat rounds whose send times are remembered; older acknowledgements renew nothing. */
@@ -54,7 +54,7 @@ export interface Origin {
 /** A queued configuration change. */
 export interface QueuedChange {
   readonly origin: Origin;
-  readonly data: Uint8Array;
+  readonly change: ConfigurationChange;
   readonly queuedMs: Ms;
 }
 
@@ -84,7 +84,7 @@ export interface LeaderState {
   dirty: boolean;
   /** The deadline for sending delayed appends and commit indexes. */
   flushAtMs: Ms;
-  readonly waiting: Map<LogIndex, Origin>;
+  readonly waiting: Map<LogIndex, readonly Origin[]>;
   /** Forwarded proposals that wait, so that a repeated one is not appended again. */
   readonly remote: Map<PeerId, Set<number>>;
   uncommittedBytes: number;

@@ -35,7 +35,7 @@ export function takeProposal(core: RaftState, origin: Origin, proposed: Proposed
   if (proposed.kind === 'reconfigure') return queueChange(core, lead, origin, proposed.data);
   const refused = refuse(core, lead, proposed.data);
   if (refused) return refused;
-  lead.waiting.set(appendAsLeader(core, lead, 'command', proposed.data), origin);
+  lead.waiting.set(appendAsLeader(core, lead, 'command', proposed.data), [origin]);
   return null;
 }
 
@@ -89,9 +89,10 @@ export function onApplied(core: RaftState, event: Extract<Event, { type: 'applie
   const { lead } = core;
   if (!lead || lead.waiting.size === 0) return;
   for (const { index, result } of event.results) {
-    const origin = lead.waiting.get(index);
-    if (!origin) continue;
+    const origins = lead.waiting.get(index);
+    if (!origins) continue;
     lead.waiting.delete(index);
-    settleOrigin(core, origin, { type: 'applied', index, term: core.hard.term, result });
+    for (const origin of origins)
+      settleOrigin(core, origin, { type: 'applied', index, term: core.hard.term, result });
   }
 }

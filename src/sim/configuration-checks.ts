@@ -4,9 +4,10 @@
  * only by rejoining. A joint configuration may be left only once its entry is durable on a majority
  * of both the new and the old voters; the check reads the simulated disks to verify that.
  */
+
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Configuration, PersistJob } from '../consensus/api.ts';
-import { readConfiguration } from './entry-contents.ts';
+import { decodeConfiguration } from '../wire/configuration.ts';
 import type { Fail } from './failure.ts';
 import type { SimNode } from './sim-node-api.ts';
 
@@ -97,7 +98,7 @@ export function createConfigurationChecks(deps: ConfigurationCheckDeps): Configu
         log.push({ index: configurationIndex, hash: '', configuration });
       }
       for (const { kind, index, hash, data } of entries)
-        if (kind === 'config') log.push({ index, hash, configuration: readConfiguration(data) });
+        if (kind === 'config') log.push({ index, hash, configuration: decodeConfiguration(data) });
       logs.set(node.id, log);
     },
     onPersist: (node, job) => {
@@ -111,7 +112,7 @@ export function createConfigurationChecks(deps: ConfigurationCheckDeps): Configu
       while (cutBackTo !== null && (log.at(-1)?.index ?? 0) > cutBackTo) log.pop();
       for (const { kind, index, hash, term, data } of job.append) {
         if (kind !== 'config') continue;
-        const configuration = readConfiguration(data);
+        const configuration = decodeConfiguration(data);
         checkRights(node, index, configuration);
         const before = log.at(-1);
         const own = node.leads() && node.term() === term;

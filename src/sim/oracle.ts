@@ -4,12 +4,14 @@
  * pause that blocks automatic commands. It takes each committed entry once, in order, and predicts
  * the result. A real catalog is needed only for the text of some refusals.
  */
+
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { CommandOf } from '../wire/command.ts';
 import { type Command, type CommandResult, decodeResult, encodeResult } from '../wire/command.ts';
+import { decodeConfiguration } from '../wire/configuration.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { Role } from '../wire/member.ts';
-import { readConfiguration, readEnvelope } from './entry-contents.ts';
+import { readEnvelope } from './entry-contents.ts';
 import { createLoggedCertificates, type LoggedCertificates } from './logged-certificates.ts';
 
 export interface Maintenance {
@@ -199,7 +201,7 @@ export function createOracle(): Oracle {
 
   function configure({ index, data }: Entry): void {
     maintaining.add(index);
-    members = new Map(readConfiguration(data).members.map(({ peerId, role }) => [peerId, role]));
+    members = new Map(decodeConfiguration(data).members.map(({ peerId, role }) => [peerId, role]));
     credentials.onMembers(index, (peer) => members.has(peer));
     const before = inForce();
     const drained = before.drained.filter((peer) => members.has(peer));

@@ -78,9 +78,16 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return encodeCbor({ ...configuration, leaving, departed });
 }
 
+/** A follower decodes an entry to check it, and again to append it. */
+const decoded = new WeakMap<Uint8Array, Configuration>();
+
 /** The configuration, checked; throws `bad-request` naming the field. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
-  return checked('configuration', configurationSchema, fromCbor('configuration', bytes));
+  const configuration =
+    decoded.get(bytes) ??
+    checked('configuration', configurationSchema, fromCbor('configuration', bytes));
+  decoded.set(bytes, configuration);
+  return configuration;
 }
 
 const changeSchema = z.discriminatedUnion('type', [

@@ -20,6 +20,18 @@ const membersUsual = 5;
  */
 export const pushedMembersMax = 16;
 
+const crowdFactorMax = 8;
+
 export function republishIntervalMs(usualMs: Ms, members: number): Ms {
   return Math.min(republishMsMax, usualMs * Math.max(1, members / membersUsual));
 }
+
+/** Stretches the pauses of work that grows with the members, so that its load stays constant. */
+export const crowdFactor = (members: number): number =>
+  Math.min(crowdFactorMax, Math.max(1, members / pushedMembersMax));
+
+/**
+ * How long a node that starts holds back its first records. Its start changes them several times,
+ * and every member would verify each version.
+ */
+export const firstRecordMs = (members: number): Ms => (members > pushedMembersMax ? 2000 : 0);

@@ -508,10 +508,14 @@ export function formed(roles: Record<string, Role>, options: ClusterOptions = {}
   cluster.start(first, true);
   for (const id of ids.slice(1)) cluster.start(id);
   cluster.run(2000, () => cluster.leader() !== null);
+  const endMs = cluster.nowMs + 8000;
   for (const id of ids.slice(1)) {
     const member = cluster.node(id).certificate;
     cluster.ask(first, { type: 'reconfigure', change: { type: 'admit', member } });
+    // Each member gets an entry of its own, so that the indexes of a story are easy to follow.
+    const count = ids.indexOf(id) + 1;
+    cluster.run(1000, () => cluster.status(first).configuration.members.length === count);
   }
-  cluster.run(8000);
+  cluster.run(endMs - cluster.nowMs);
   return cluster;
 }

@@ -4,6 +4,9 @@
  * leader turns the certificate into a member record, and other nodes forward the request by one
  * hop. A name that belongs to another key is refused.
  */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { LRUCache } from 'lru-cache';
 import type { ClusterId, EpochId, Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
@@ -12,10 +15,10 @@ import { isOlder } from '../../base/version-order.ts';
 import type { ConfigurationChange } from '../../consensus/api.ts';
 import type { Mesh } from '../../mesh/api.ts';
 import { pause } from '../../system/deadline.ts';
-import { createMutex } from '../../system/mutex.ts';
 import { version } from '../../system/version.ts';
-import { stateVersionOf } from '../../wire/configuration.ts';
+import { membersMax, stateVersionOf } from '../../wire/configuration.ts';
 import { releaseNeededBy } from '../../wire/features.ts';
+import { crowdFactor } from '../../wire/gossip-pace.ts';
 import type { Certificate } from '../../wire/member.ts';
 import {
   admitSchema,
@@ -38,6 +41,8 @@ const helloTimeoutMs = 3000;
 const refusalsMax = 5;
 /** The most peer failures that one message lists. */
 const whysMax = 8;
+/** Grows with a large cluster, to at most 1.75 s. */
+const gatherStepMs: Ms = 250;
 
 export interface Identified {
   readonly clusterId: ClusterId | null;
@@ -109,9 +114,11 @@ const encodesSame = (a: Certificate, b: Certificate): boolean =>
 export function createMembership(deps: MembershipDeps): Membership {
   const { config, mesh, directory, clock, trust } = deps;
   const joinBlocker = createJoinBlocker(deps);
-  const exclusive = createMutex();
   /** The decisions that wait or run, by the certificate's text. */
-  const deciding = new Map<string, Promise<Certificate>>();
+  const deciding = new Map<string, { member: Certificate; decided: Promise<Certificate> }>();
+  /** Peers that had found no cluster when they last greeted. */
+  const searching = new LRUCache<PeerId, true>({ max: membersMax });
+  let gathering: Promise<void> | null = null;
 
   function chainPart(): Pick<Hello, 'chain'> {
     const chain = trust.authorities.chain();
@@ -135,6 +142,8 @@ export function createMembership(deps: MembershipDeps): Membership {
     leader: deps.leader(),
     members: directory
       .meshPeers()
+      // Newcomers that heard of each other would link up, and ask each other for admission.
+      .filter(({ peerId }) => directory.isMember(peerId) || !searching.has(peerId))
       .slice(0, 256)
       .map(({ peerId, addresses }) => ({ peerId, addresses: [...addresses] })),
   });
@@ -166,6 +175,8 @@ export function createMembership(deps: MembershipDeps): Membership {
       deps.returned(peer);
       if (own.epochNumber === 0 && hello.epochNumber > 0) deps.learnEpoch(hello);
     }
+    if (hello.epoch === null) searching.set(peer, true);
+    else searching.delete(peer);
     directory.hello(peer, hello, certificate, clock.now().monoMs);
     for (const member of hello.members) directory.hint(member.peerId, member.addresses);
   }
@@ -193,7 +204,7 @@ export function createMembership(deps: MembershipDeps): Membership {
   const recordOf = (member: Certificate): Certificate | undefined =>
     directory.configuration().members.find((known) => encodesSame(known, member));
 
-  /** The leader's decision to admit a certified node. Calls are serialized. */
+  /** The leader's decision to admit a certified node. */
   async function decide(member: Certificate): Promise<Certificate> {
     const { members } = directory.configuration();
     const known = recordOf(member);
@@ -210,17 +221,34 @@ export function createMembership(deps: MembershipDeps): Membership {
     return member;
   }
 
+  /** Lets newcomers share a configuration entry, which every member stores and applies whole. */
+  async function gather(): Promise<void> {
+    const waitMs = gatherStepMs * (crowdFactor(directory.configuration().members.length) - 1);
+    if (waitMs === 0) return;
+    gathering ??= sleep(waitMs).then(() => {
+      gathering = null;
+    });
+    await gathering;
+  }
+
   /**
    * A newcomer that has waited too long asks again. It keeps its place in the queue, and needs none
    * if it was admitted meanwhile.
    */
   function admitInTurn(member: Certificate, text: string): Promise<Certificate> {
     const queued = deciding.get(text);
-    if (queued !== undefined) return queued;
+    if (queued !== undefined) return queued.decided;
     const known = recordOf(member);
     if (known !== undefined) return Promise.resolve(known);
-    const decided = exclusive(() => decide(member)).finally(() => deciding.delete(text));
-    deciding.set(text, decided);
+    // Newcomers are admitted together, unless they compete for a name or share a key.
+    const rivals = [...deciding.values()].filter(
+      (other) => other.member.name === member.name || other.member.peerId === member.peerId,
+    );
+    const decided = Promise.allSettled(rivals.map((rival) => rival.decided))
+      .then(gather)
+      .then(() => decide(member))
+      .finally(() => deciding.delete(text));
+    deciding.set(text, { member, decided });
     return decided;
   }
 

@@ -137,7 +137,7 @@ export const atomicityBugs: readonly PlantedBug[] = [
         replace:
           '  advanceCommit(core, index);\n' +
           '  lead.dirty = true;\n' +
-          '  for (const [at, origin] of [...lead.waiting]) {\n' +
+          '  for (const [at, [origin]] of [...lead.waiting]) {\n' +
           '    if (at > index) continue;\n' +
           '    lead.waiting.delete(at);\n' +
           '    const result = new Uint8Array([0xa0]);\n' +

@@ -231,3 +231,20 @@ describe('a change as another member wrote it', () => {
     expect(cluster.node('a').outcomes.get(write)?.type).toBe('applied');
   });
 });
+
+test('queued admissions share an entry, and a refused one affects no other', () => {
+  const cluster = formed({ ...three, gone: 'leecher' });
+  forget(cluster, 'a', 'gone');
+  cluster.run(500);
+  const refs = ['p', 'q', 'r', 's', 'gone', 't'].map((id) => {
+    const member = certificateOf(id, 'leecher');
+    return cluster.ask('a', { type: 'reconfigure', change: { type: 'admit', member } });
+  });
+  cluster.run(500);
+  const outcomes = refs.map((ref) => cluster.node('a').outcomes.get(ref));
+  const { index } = outcomes[0] as { index: number };
+  const at = (offset: number) => ({ type: 'applied', index: index + offset });
+  expect(outcomes).toMatchObject([at(0), at(1), at(1), at(1), { code: 'forbidden' }, at(2)]);
+  const { members } = cluster.status('b').configuration;
+  expect(members.map(({ peerId }) => peerId).sort()).toEqual([...'abcpqrst']);
+});

@@ -131,7 +131,29 @@ test('a member that asks again for admission does not wait behind a newcomer', a
   expect(changes).toHaveLength(2);
 });
 
+test('newcomers are proposed together, but only one of two with the same name', async () => {
+  const commit = Promise.withResolvers<void>();
+  const { membership, changes } = await setUp({ committed: () => commit.promise });
+  const asked = Object.entries({ a: 'twin', b: 'twin', c: 'single' }).map(async ([peer, name]) =>
+    membership.onAdmit(peer, await admitOf(peer, name)),
+  );
+  await expect.poll(() => changes).toHaveLength(2);
+  commit.resolve();
+  const refused = (await Promise.allSettled(asked)).filter(({ status }) => status === 'rejected');
+  expect(refused).toMatchObject([{ reason: { code: 'conflict' } }]);
+  expect(changes).toHaveLength(2);
+});
+
 describe('hello', () => {
+  test('a node without a configuration does not name one newcomer to another', async () => {
+    const { membership, directory } = await setUp();
+    directory.setConfiguration({ members: [], voters: [], outgoing: null });
+    await membership.onHello('one', await helloOf('one', { epoch: null }));
+    const body = await membership.onHello('two', await helloOf('two', { epoch: null }));
+    const { members } = decodeNodeMessage('hello', helloSchema, body);
+    expect(members.map(({ peerId }) => peerId)).toEqual(['self', 'third']);
+  });
+
   test('both sides learn who the other is and whom it knows', async () => {
     const { membership, directory } = await setUp();
     const body = await membership.onHello('new', await helloOf('new'));
