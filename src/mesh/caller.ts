@@ -14,7 +14,6 @@ import {
   frameBytesMax,
 } from '../wire/frame.ts';
 import type { Channel } from './channel.ts';
-import { updateWindowLazily } from './lazy-window.ts';
 import type { Pacer } from './pacer.ts';
 import { createStreamWriter } from './stream-writer.ts';
 
@@ -155,7 +154,6 @@ export function serveCalls(stream: Stream, served: Served): void {
 /** Reads frames as calls; a malformed one ends the stream. */
 function readCalls(stream: Stream, onCall: (call: Call) => void, limit?: FrameLimit): void {
   const decoder = createFrameDecoder(limit);
-  updateWindowLazily(stream);
   stream.addEventListener('message', ({ data }) => {
     try {
       for (const frame of decoder.push(data.subarray())) onCall(decodeCall(frame));

@@ -5,6 +5,7 @@
  * publisher's previous one.
  */
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub';
+import { LRUCache } from 'lru-cache';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
@@ -130,6 +131,14 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
   let timer: NodeJS.Timeout | null = null;
   let repeatedMs = deps.monoMs();
   const queue = createTickThrottle();
+  /** A newcomer's health record may overtake the member record that carries its certificate. */
+  const early = new LRUCache<PeerId, { bytes: Uint8Array; by: PeerId }>({ max: waitingMax });
+
+  async function takeEarly(from: PeerId): Promise<void> {
+    const kept = early.get(from);
+    early.delete(from);
+    if (kept !== undefined) await take(kept.bytes, kept.by);
+  }
 
   async function take(bytes: Uint8Array, by: PeerId): Promise<Verdict> {
     await queue.wait();
@@ -137,8 +146,11 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
     if (verdict === 'new' && record !== null) {
       counts.gossip_delivered_total += 1;
       deps.deliver(record);
+      if (record.topic === 'members') await takeEarly(record.from);
     } else if (verdict === 'known') counts.gossip_known_total += 1;
     else counts.gossip_refused_total += 1;
+    if (verdict === 'refused' && record?.topic === 'health')
+      early.set(record.from, { bytes: Uint8Array.from(bytes), by });
     return verdict;
   }
 

@@ -4,7 +4,6 @@
  * does.
  */
 import { hash } from 'node:crypto';
-import { yamux } from '@chainsafe/libp2p-yamux';
 import { type GossipSub, gossipsub, StrictNoSign } from '@libp2p/gossipsub';
 import { createTopicScoreParams } from '@libp2p/gossipsub/score';
 import { type Identify, identify } from '@libp2p/identify';
@@ -17,6 +16,7 @@ import { membersMax } from '../wire/configuration.ts';
 import { gossipRecordBytesMax, gossipTopicNames, topicPrefix } from '../wire/gossip.ts';
 import { createHandshakeWatch } from '../wire/handshake-watch.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
+import { lazyYamux } from './lazy-window.ts';
 import { addressSorter, dialOpts } from './pnet/dial-options.ts';
 import { createHandshakeLimiter } from './pnet/handshake-limiter.ts';
 import { quietNoise } from './pnet/noise.ts';
@@ -155,7 +155,7 @@ export function createHost(options: HostOptions): Promise<Host> {
     }),
     connectionEncrypters: [quietNoise()],
     streamMuxers: [
-      yamux({
+      lazyYamux({
         enableKeepAlive: false,
         streamOptions: {
           initialStreamWindowSize: streamWindowBytes,

@@ -1,32 +1,45 @@
 /**
- * Patches a yamux stream to send a window update only when half of its window is used. yamux 8
- * otherwise answers every data frame, so each heartbeat would cost an encrypted packet back. The
- * sender cannot stall, since it still has the other half.
+ * yamux, patched to send a window update only when half of a stream's window is used. yamux 8
+ * otherwise answers every data frame, so each heartbeat and each gossiped record would cost an
+ * encrypted packet back. The sender cannot stall, since it still has the other half.
  */
-import type { Stream } from '@libp2p/interface';
+import { type YamuxMuxerInit, yamux } from '@chainsafe/libp2p-yamux';
+import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface';
+import { assert } from '../base/assert.ts';
 
-/** The part of a yamux stream that this depends on; checked at run time. */
+/** The internals of yamux that this depends on. Without them every test of the mesh fails. */
 interface Windowed {
-  recvWindow: number;
-  recvWindowCapacity: number;
+  readonly state: number;
+  readonly recvWindow: number;
+  readonly recvWindowCapacity: number;
   sendWindowUpdate(): void;
 }
+type Muxer = StreamMuxer & { _newStream?: (...args: unknown[]) => Windowed };
 
-function isWindowed(stream: object): stream is Windowed {
-  const candidate = stream as Partial<Windowed>;
-  return (
-    typeof candidate.recvWindow === 'number' &&
-    typeof candidate.recvWindowCapacity === 'number' &&
-    typeof candidate.sendWindowUpdate === 'function'
-  );
-}
+/** In the other states an update opens, accepts or pauses the stream. */
+const states = { synSent: 1, established: 3 };
 
-/** Call it once the stream is negotiated; answers whether the stream could be treated. */
-export function updateWindowLazily(stream: Stream): boolean {
-  if (!isWindowed(stream)) return false;
+function updateLazily(stream: Windowed): Windowed {
+  assert(stream.recvWindowCapacity > 0, 'a new yamux stream has a window');
   const update = stream.sendWindowUpdate.bind(stream);
   stream.sendWindowUpdate = () => {
-    if (stream.recvWindowCapacity * 2 <= stream.recvWindow) update();
+    const mayWait = stream.state === states.established || stream.state === states.synSent;
+    if (!mayWait || stream.recvWindowCapacity * 2 <= stream.recvWindow) update();
   };
-  return true;
+  return stream;
+}
+
+export function lazyYamux(init: YamuxMuxerInit): () => StreamMuxerFactory {
+  return () => {
+    const factory: StreamMuxerFactory = yamux(init)();
+    const create = factory.createStreamMuxer.bind(factory);
+    factory.createStreamMuxer = (connection) => {
+      const muxer: Muxer = create(connection);
+      const open = muxer._newStream?.bind(muxer);
+      assert(open !== undefined, 'yamux makes its streams in _newStream');
+      muxer._newStream = (...args) => updateLazily(open(...args));
+      return muxer;
+    };
+    return factory;
+  };
 }

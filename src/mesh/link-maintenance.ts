@@ -17,6 +17,8 @@ const pingTimeoutMs: Ms = 4000;
 const lateMsMax: Ms = 250;
 /** With more links than this they are measured in rotation; a leader has links to most members. */
 const measuredMax = 16;
+/** On a minor link, the side with the larger id pings only once in this many rounds. */
+const minorRounds = 6;
 /** Unanswered pings in a row until silent connections are given up. */
 const silentRoundsMax = 2;
 /** The same where other bytes still arrive. On a slow link, a ping waits behind what was sent. */
@@ -51,6 +53,8 @@ export interface UpkeepDeps {
   readonly silence: SilenceWatch;
   readonly asker: (peer: PeerId) => Asker;
   readonly monoMs: () => Ms;
+  /** Whether the pings of one side are enough to keep the link to this peer under watch. */
+  readonly isMinor?: (peer: PeerId) => boolean;
   /** Other work that runs with every round. */
   readonly onRound?: (peers: readonly PeerId[]) => void;
 }
@@ -62,6 +66,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
   const counts = { pings_lost_total: 0, gossip_mended_total: 0, surplus_closed_total: 0 };
   let timer: NodeJS.Timeout | null = null;
   let nextToMeasure = 0;
+  let roundsRun = 0;
 
   const quietMsOf = (peer: PeerId): Ms => deps.silence.quietMsOf(peer) ?? Infinity;
 
@@ -77,6 +82,13 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
           .catch(() => undefined);
     };
     deps.silence.add({ ...watched, probe });
+  }
+
+  function isDue(peer: PeerId): boolean {
+    if (deps.self < peer || deps.isMinor?.(peer) !== true) return true;
+    const state = links.state(peer);
+    const isUsual = !silent.has(peer) && state?.rttMs !== null && state?.connections.length === 1;
+    return !isUsual || roundsRun % minorRounds === 0;
   }
 
   /** Picks the peers to measure in this round. */
@@ -166,7 +178,8 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
       for (const peer of seen.keys()) if (!peers.includes(peer)) seen.delete(peer);
     for (const peer of peers) closeSurplus(peer);
     deps.onRound?.(peers);
-    await Promise.all([...next(peers).map(measure), ...peers.map(reopenGossip)]);
+    roundsRun += 1;
+    await Promise.all([...next(peers.filter(isDue)).map(measure), ...peers.map(reopenGossip)]);
   }
 
   function schedule(): void {

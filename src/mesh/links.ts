@@ -143,6 +143,13 @@ export function createLinks(deps: LinksDeps): Links {
   };
 }
 
+function directionOf(connections: readonly Connection[]): MeshLink['direction'] {
+  const first = connections[0]?.direction;
+  if (first === undefined) return 'none';
+  if (connections.some(({ direction }) => direction !== first)) return 'both';
+  return first === 'inbound' ? 'in' : 'out';
+}
+
 export function listLinks(options: {
   readonly links: Links;
   readonly peers: ReadonlySet<PeerId>;
@@ -158,12 +165,10 @@ export function listLinks(options: {
     .map((peerId) => {
       const state = links.state(peerId);
       const connections = state?.connections ?? [];
-      const directions = new Set(connections.map((connection) => connection.direction));
-      const one = directions.has('inbound') ? 'in' : 'out';
       return {
         peerId,
         connected: connections.length > 0,
-        direction: directions.size === 2 ? 'both' : directions.size === 1 ? one : 'none',
+        direction: directionOf(connections),
         rttMs: connections.length > 0 ? (state?.rttMs ?? null) : null,
         remoteAddress: connections[0]?.remoteAddr.toString() ?? null,
         sinceMs: state?.sinceMs ?? 0,

@@ -2,12 +2,14 @@
  * Implements `Mesh` from the host, links, peer streams, reconnector, gossip and link maintenance.
  * Nothing listens or dials before `start`, and `stop` leaves no timer, stream or socket behind.
  */
+
 import type { Connection, Stream } from '@libp2p/interface';
 import type { ClusterId, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError, asAgentError, errorText } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
 import { atMost } from '../system/deadline.ts';
+import { pushedMembersMax } from '../wire/gossip-pace.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
 import type { Mesh, MeshHandlers, MeshPeer } from './api.ts';
 import { sendBytes } from './byte-stream.ts';
@@ -196,12 +198,16 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     monoMs,
     silence: createSilenceWatch(),
     asker: (peer) => linesTo(peer).asker,
+    isMinor: (peer) => peers.size > pushedMembersMax && !bothVote(peer),
     onRound: (linked) => {
       links.sendAway();
       instances.round(linked);
       void laterRuns.round(peers.size);
     },
   });
+
+  const bothVote = (peer: PeerId): boolean =>
+    peers.get(self)?.votes === true && peers.get(peer)?.votes === true;
 
   /** A member that nobody dials for us. */
   const isRemote = (peer: PeerId): boolean =>
@@ -224,7 +230,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
 
   /** A failover should not wait for a new stream. Other members open theirs when they need it. */
   function prepareForEntries(peer: PeerId): void {
-    if (peers.get(self)?.votes && peers.get(peer)?.votes) lines.get(peer)?.openBulk();
+    if (bothVote(peer)) lines.get(peer)?.openBulk();
   }
 
   function linkChanged(peer: PeerId, change: 'opened' | 'closed'): void {

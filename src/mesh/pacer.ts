@@ -7,7 +7,6 @@ import type { Connection, Stream } from '@libp2p/interface';
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import { createFrameDecoder, encodeCall, encodeFrames } from '../wire/frame.ts';
-import { updateWindowLazily } from './lazy-window.ts';
 import { callProtocol } from './protocols.ts';
 import { createSendWindow, type SendWindow } from './send-window.ts';
 
@@ -55,7 +54,6 @@ export function createPacer(connection: Pick<Connection, 'newStream'>): Pacer {
   function attach(stream: Stream): void {
     const decoder = createFrameDecoder(pongBytesMax);
     pings = stream;
-    updateWindowLazily(stream);
     stream.addEventListener('close', reset, { once: true });
     stream.addEventListener('remoteCloseWrite', () => stream.abort(new Error('half closed')));
     stream.addEventListener('message', ({ data }) => {

@@ -9,7 +9,6 @@ import { createFrameDecoder, type FrameLimit } from '../wire/frame.ts';
 import type { Lane } from './api.ts';
 import { type Asker, createAsker } from './caller.ts';
 import { type Channel, createChannel } from './channel.ts';
-import { updateWindowLazily } from './lazy-window.ts';
 import { callProtocol, frameProtocol } from './protocols.ts';
 
 /** Consensus frames that wait for a peer; more are dropped, consensus sends again. */
@@ -67,7 +66,6 @@ export function readFrames(
   limit: FrameLimit,
 ): void {
   const decoder = createFrameDecoder(limit);
-  updateWindowLazily(stream);
   stream.addEventListener('message', ({ data }) => {
     let frames: Uint8Array[];
     try {

@@ -8,10 +8,12 @@
  * relays offer it: each relays only what was renewed recently by its monotonic clock.
  */
 
+import { createPublicKey, type KeyObject, verify } from 'node:crypto';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { LRUCache } from 'lru-cache';
 import type { Ms, PeerId } from '../base/brand.ts';
+import { membersMax } from '../wire/configuration.ts';
 import {
   compareAge,
   decodeSignedRecord,
@@ -55,10 +57,19 @@ export interface RecordsDeps {
   readonly mayGossip: (from: PeerId, topic: string, body: Uint8Array) => Promise<boolean>;
 }
 
-async function verify(signed: SignedRecord): Promise<boolean> {
-  const { publicKey } = peerIdFromString(signed.record.from);
-  return (await publicKey?.verify(signed.statement, signed.signature)) ?? false;
-}
+/** libp2p would decode the id and import the key for each record, which doubles the cost. */
+const publicKeys = new LRUCache<PeerId, KeyObject>({
+  max: membersMax,
+  memoMethod: (peer) => {
+    const { publicKey } = peerIdFromString(peer);
+    if (publicKey?.type !== 'Ed25519') throw new Error(`${peer} contains no Ed25519 key`);
+    const x = Buffer.from(publicKey.raw).toString('base64url');
+    return createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } });
+  },
+});
+
+const isSigned = ({ record, statement, signature }: SignedRecord): boolean =>
+  verify(null, statement, publicKeys.memo(record.from), signature);
 
 /** Publishers whose record came from one relay and awaits a second. */
 const vouchersMax = 4096;
@@ -128,7 +139,7 @@ export function createRecords(deps: RecordsDeps): Records {
       const relay = verdict === 'stale' ? by : undefined;
       if (verdict !== 'new' && relay === undefined) return { verdict, record };
       try {
-        if (!(await verify(signed))) return { verdict: 'forged', record };
+        if (!isSigned(signed)) return { verdict: 'forged', record };
       } catch {
         // Not a peer id, or one without a key inside.
         return { verdict: 'forged', record };

@@ -6,7 +6,6 @@ import { generateKeyPair } from '@libp2p/crypto/keys';
 import { multiaddr } from '@multiformats/multiaddr';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createHost, type Host } from '../../../src/mesh/host.ts';
-import { updateWindowLazily } from '../../../src/mesh/lazy-window.ts';
 import { encodeGossip } from '../../../src/wire/gossip.ts';
 import { onlyNetworkKey } from '../../../src/wire/network-key.ts';
 import { type Cluster, createCluster, peerOf, testKey, until } from './cluster.ts';
@@ -149,13 +148,20 @@ test.each(['is stopped', 'is killed'])(
   },
 );
 
-test('streams of the installed yamux can be spared their window updates', async () => {
-  const node = await cluster.node();
-  const host = await stranger();
-  const connection = await host.dial(multiaddr(node.mesh.addresses()[0] ?? ''));
-  const stream = await connection.newStream('/bellwether/frame/1');
-  expect(updateWindowLazily(stream)).toBe(true);
-  stream.abort(new Error('enough'));
+test('small messages get no window update each, and a stream outlasts its window', async () => {
+  const [sender, receiver] = [await stranger(), await stranger('/ip4/127.0.0.1/tcp/0')];
+  let received = 0;
+  await receiver.handle('/sink', (stream) =>
+    stream.addEventListener('message', ({ data }) => {
+      received += data.byteLength;
+    }),
+  );
+  const stream = await sender.dialProtocol(receiver.getMultiaddrs(), '/sink');
+  const updates = vi.spyOn(stream as never as { handleWindowUpdate(): void }, 'handleWindowUpdate');
+  for (let sent = 0; sent < 1000; sent++)
+    if (!stream.send(new Uint8Array(1000))) await once(stream as never, 'drain');
+  await until(() => received === 1_000_000);
+  expect(updates.mock.calls.length).toBeLessThan(10);
 });
 
 test('a taken port is one clear error', async () => {

@@ -8,6 +8,7 @@ import { createPrng } from '../../../src/base/prng.ts';
 import { createGossiper, type Gossiper } from '../../../src/mesh/gossip.ts';
 import type { Host } from '../../../src/mesh/host.ts';
 import { createRecords, type Records } from '../../../src/mesh/records.ts';
+import { encode as encodeCbor } from '../../../src/wire/cbor.ts';
 import { encodeGossip } from '../../../src/wire/gossip.ts';
 
 const wallMs = 1_000_000_000;
@@ -17,6 +18,8 @@ const silentHost = {
 } as unknown as Host;
 /** Members of the cluster, as both see it. */
 let members = 2;
+/** Publishers whose member record has not arrived. */
+const uncertified = new Set<string>();
 
 interface Node {
   readonly id: string;
@@ -34,7 +37,10 @@ const recordsOf = (privateKey: Ed25519PrivateKey, aheadMs = 0): Records =>
     cluster: () => null,
     wallMs: () => wallMs + aheadMs,
     monoMs: () => 0,
-    mayGossip: async () => true,
+    mayGossip: async (from, topic) => {
+      if (topic === 'members') uncertified.delete(from);
+      return !uncertified.has(from);
+    },
   });
 
 /** `knows`: requests that it answers; an older node knows fewer. */
@@ -162,4 +168,22 @@ test('what is said again is pushed in a small cluster; in a large one it comes b
   } finally {
     members = 2;
   }
+});
+
+test('a health record that overtakes its certificate counts once that has arrived', async () => {
+  const [a, b] = await pair();
+  uncertified.add(b.id);
+  const give = (record: Uint8Array) =>
+    a.gossiper.answer(b.id, 'mesh.sync', encodeCbor({ records: [record], wants: [] }));
+  await give(await b.records.say('health', health(80)));
+  expect(a.records.size).toBe(0);
+  const member = { type: 'member', name: 'b', role: 'worker', zone: 'z' } as const;
+  const body = encodeGossip('members', {
+    ...member,
+    addresses: [],
+    statusUrl: null,
+    content: null,
+  });
+  await give(await b.records.say('members', body));
+  expect(a.records.size).toBe(2);
 });

@@ -18,6 +18,7 @@ interface Setup {
   readonly quietMs?: number;
   /** The peers that gossipsub knows. @default all */
   readonly known?: readonly string[];
+  readonly isMinor?: boolean;
 }
 
 const gossiping = { direction: 'outbound', protocol: '/meshsub/1.2.0' };
@@ -40,7 +41,7 @@ function build(setup: Setup) {
   })) as unknown as Connection[];
   const links = {
     peers: () => peers,
-    state: () => ({ connections: made, rttMs: null, sinceMs: 0 }),
+    state: () => ({ connections: made, rttMs: seen.rtts[0] ?? null, sinceMs: 0 }),
     connection: () => made[0] ?? null,
     setRtt: (_peer: string, rttMs: number) => seen.rtts.push(rttMs),
   } as unknown as Links;
@@ -64,7 +65,8 @@ function build(setup: Setup) {
     return asker;
   };
   const silence = { ...createSilenceWatch(), quietMsOf: () => quietMs };
-  const upkeep = createUpkeep({ host, links, self, silence, asker: askerOf, monoMs });
+  const isMinor = () => setup.isMinor ?? false;
+  const upkeep = createUpkeep({ host, links, self, silence, asker: askerOf, monoMs, isMinor });
   return { seen, pinged, upkeep };
 }
 
@@ -149,4 +151,14 @@ test('only the smaller id closes a surplus connection, and only an idle one', as
   const large = build({ self: 'z', connections, answers: true });
   await large.upkeep.round();
   expect(large.seen.closed).toEqual([]);
+});
+
+test.each([
+  ['smaller', 12, 'a'],
+  ['larger', 3, 'z'],
+])('on a minor link, the %s id pings in %i of 12 rounds', async (_, pings, self) => {
+  const connections = [{ streams: [gossiping] }];
+  const { pinged, upkeep } = build({ self, connections, answers: true, isMinor: true });
+  for (let i = 0; i < 12; i++) await upkeep.round();
+  expect(pinged).toHaveLength(pings);
 });
