@@ -20,8 +20,10 @@ export type Asked =
   | { readonly type: 'start'; readonly agents: readonly Planned[] }
   /** It takes the lead over, if the leader gives it. */
   | { readonly type: 'lead'; readonly name: string }
-  /** `about` names a member whose state is wanted. Without it, a look costs next to nothing. */
-  | { readonly type: 'look'; readonly about: string | null };
+  /** `about` names a member whose state is wanted. A brief look tells only of the leader. */
+  | { readonly type: 'look'; readonly about: string | null; readonly isBrief: boolean };
+
+type Look = Extract<Asked, { type: 'look' }>;
 
 export interface Sample {
   readonly name: string;
@@ -79,10 +81,10 @@ async function start({ name, role, data, port, seed }: Planned): Promise<void> {
   say({ type: 'started', name });
 }
 
-async function look(name: string, agent: Agent, about: string | null): Promise<Sample> {
+async function look(name: string, agent: Agent, { about, isBrief }: Look): Promise<Sample> {
   const { leader, acting } = agent.leader();
   // One that is still on its way in knows no members.
-  const mesh = agent.mesh();
+  const mesh = isBrief ? null : agent.mesh();
   const member = about === null || mesh === null ? null : await agent.member(about);
   return {
     name,
@@ -106,9 +108,7 @@ async function onAsked(asked: Asked): Promise<void> {
     await operations?.switchover({ to: asked.name, dryRun: false }).catch(() => undefined);
     return;
   }
-  const looks = await Promise.all(
-    [...agents].map(([name, agent]) => look(name, agent, asked.about)),
-  );
+  const looks = await Promise.all([...agents].map(([name, agent]) => look(name, agent, asked)));
   const { user, system } = process.cpuUsage();
   const gossipBytes = counters.gossipBytes ?? 0;
   const cpuMs = (user + system) / 1000;

@@ -112,12 +112,12 @@ function startProcess(program, out) {
     child,
     started,
     start: (agents) => child.send({ type: 'start', agents }),
-    async look(about) {
+    async look(about, isBrief = false) {
       const said = new Promise((resolve, reject) => {
         onLook = resolve;
         onEnd = reject;
       });
-      child.send({ type: 'look', about });
+      child.send({ type: 'look', about, isBrief });
       return said;
     },
     async kill() {
@@ -158,8 +158,10 @@ async function measure(processes, seconds) {
   };
 }
 
-const looksOf = async (processes, about) =>
-  (await Promise.all(processes.map((each) => each.look(about)))).flatMap((each) => each.looks);
+const looksOf = async (processes, about, isBrief) =>
+  (await Promise.all(processes.map((each) => each.look(about, isBrief)))).flatMap(
+    (each) => each.looks,
+  );
 
 /** The first leecher is alone in the second process, whose channel to this one is a socket too. */
 async function linksOf(processes) {
@@ -180,7 +182,7 @@ async function killLeader([leading, ...left], name) {
     'everybody to agree',
     agreeMsMax,
     async () => {
-      const leader = agreed(await looksOf(left, null));
+      const leader = agreed(await looksOf(left, null, true));
       return leader !== null && leader !== name ? true : null;
     },
     100,

@@ -2,6 +2,7 @@
  * Wires the agent's services to each other. Creating them starts nothing: agent.ts lists the order.
  * A service reads one that starts before it with `started`, and any other with `current`.
  */
+
 import { existsSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -33,6 +34,7 @@ import { type Search, startSearch } from '../search/search.ts';
 import { leaderlessReason } from '../status/mode.ts';
 import { createNodeView, type NodeView } from '../status/node-view.ts';
 import type { Command } from '../wire/command.ts';
+import { firstRecordMs } from '../wire/gossip-pace.ts';
 import type { Context } from './context.ts';
 import { createService, type Part, type Service, started } from './parts.ts';
 
@@ -153,13 +155,19 @@ function createStarter(context: Context, services: () => Services): NodeStarter 
 
 function createAnnouncer(context: Context, services: () => Services): Services['announcer'] {
   let timer: NodeJS.Timeout | undefined;
+  let firstAtMs: number | undefined;
   function now(): void {
     const node = services().node.current();
     if (node === null || context.stopping.aborted) return;
+    clearTimeout(timer);
+    firstAtMs ??= performance.now() + firstRecordMs(node.directory.meshPeers().length);
+    if (performance.now() < firstAtMs) {
+      timer = setTimeout(now, firstAtMs - performance.now());
+      return;
+    }
     const provider = services().replication.current()?.provider() ?? null;
     const fallback = services().fallback();
     announce(node, { provider, fallback, statusUrl: context.state.statusUrl }, context.onFailure);
-    clearTimeout(timer);
     timer = setTimeout(now, announceAgainMs(node.directory.configuration().members.length));
   }
   return { now, start: now, stop: () => clearTimeout(timer) };

@@ -13,6 +13,7 @@ import type { MeshHealing } from '../mesh/api.ts';
 import type { Node } from '../node/node.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { encodeGossip } from '../wire/gossip.ts';
+import { firstRecordMs } from '../wire/gossip-pace.ts';
 import {
   detailCharactersMax,
   type HealthGossip,
@@ -52,7 +53,15 @@ export interface DaemonHealth {
 export interface HealthWatchDeps {
   readonly node: Pick<
     Node,
-    'self' | 'directory' | 'mesh' | 'replica' | 'leadership' | 'clashes' | 'peers' | 'networkKeys'
+    | 'self'
+    | 'directory'
+    | 'mesh'
+    | 'replica'
+    | 'leadership'
+    | 'clashes'
+    | 'peers'
+    | 'networkKeys'
+    | 'isNewcomer'
   >;
   readonly clock: Clock;
   readonly resources: () => Promise<Resources>;
@@ -193,6 +202,8 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const publisher = createPublisher({
     nowMs,
     members: () => watched.length,
+    // It follows the member record, which carries the certificate.
+    firstMs: 1.5 * firstRecordMs(directory.meshPeers().length),
     doubt: detector.doubt,
     publish: async (again) => {
       beat += 1;
@@ -278,10 +289,11 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   function setMembers(): void {
     const { members } = directory.configuration();
     if (members === watched) return;
+    const areJoining = node.isNewcomer || watched.length > 0;
     watched = members;
     const peers = members.map(({ peerId }) => peerId);
     records.setMembers(peers);
-    detector.setMembers(peers, nowMs());
+    detector.setMembers(peers, nowMs(), areJoining);
     for (const { peerId, connected } of mesh.links())
       if (connected && !detector.knowsLink(peerId)) detector.link(peerId, true, nowMs());
     for (const peer of peers) if (records.of(peer) === null) node.peers.replayHealth(peer);
@@ -295,7 +307,10 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       lastSeenMs: 0,
       health: grading?.grade ?? 'unknown',
       score,
-      record: own === null ? null : record(),
+      // Most callers want only the state.
+      get record() {
+        return own === null ? null : record();
+      },
       recordAgeMs: own === null ? null : 0,
       flapsForMs: Math.max(0, flapsUntilMs - nowMs()),
     };

@@ -36,13 +36,15 @@ export interface Publisher {
 export function createPublisher(deps: {
   readonly nowMs: () => Ms;
   readonly members: () => number;
+  /** The wait before the first record. @default 0 */
+  readonly firstMs?: Ms;
   /** This node's local health multiplier, in steps. */
   readonly doubt: () => number;
   /** `again`: the record is a periodic repeat. */
   readonly publish: (again: boolean) => Promise<void>;
   readonly onFailure: (error: unknown) => void;
 }): Publisher {
-  let publishedMs = Number.NEGATIVE_INFINITY;
+  let earliestMs = deps.nowMs() + (deps.firstMs ?? 0);
   const tokens = { left: atOnceMax, countedMs: deps.nowMs() };
   let timer: NodeJS.Timeout | null = null;
   let hasNews = false;
@@ -53,13 +55,13 @@ export function createPublisher(deps: {
     const nowMs = deps.nowMs();
     const pause = pauseMs(deps.members(), deps.doubt());
     refill(tokens, atOnceMax, pause, nowMs);
-    return Math.ceil(Math.max(0, publishedMs + apartMs - nowMs, (1 - tokens.left) * pause));
+    return Math.ceil(Math.max(0, earliestMs - nowMs, (1 - tokens.left) * pause));
   }
 
   function publish(): Promise<void> {
     const again = !hasNews;
     hasNews = false;
-    publishedMs = deps.nowMs();
+    earliestMs = deps.nowMs() + apartMs;
     tokens.left -= 1;
     return deps.publish(again);
   }

@@ -20,6 +20,7 @@ import type { ReplicationSummary } from '../replication/api.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import { perRule } from '../wire/alert-rules.ts';
 import type { EmitEvent } from '../wire/event.ts';
+import { crowdFactor } from '../wire/gossip-pace.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import type { MonitoringRows } from '../wire/monitoring-rows.ts';
 import { createAlerting } from './alerts.ts';
@@ -192,6 +193,8 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
   const loop = createReconcileLoop({
     periodMs: 1000,
     apartMs: 10,
+    // The leader sends the notifications.
+    stretch: () => (replica.mayAct() ? 1 : crowdFactor(directory.configuration().members.length)),
     run: async () => {
       const begunMs = performance.now();
       if (!isReading) void read();

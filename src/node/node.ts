@@ -60,6 +60,8 @@ export interface NodeDeps {
 /** A node that has started. */
 export interface Node extends Omit<Identity, 'credentials' | 'membership'> {
   readonly self: PeerId;
+  /** It has joined the cluster since this process started. */
+  readonly isNewcomer: boolean;
   readonly stores: Stores;
   readonly replica: Replica;
   readonly peers: PeerService;
@@ -290,6 +292,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     const known = plan.type === 'bootstrap' ? member : await admit(member, who, signal);
     return {
       self: who.mesh.peerId,
+      isNewcomer: plan.type === 'join',
       mesh: who.mesh,
       trust: who.trust,
       stores,

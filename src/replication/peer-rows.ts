@@ -21,6 +21,8 @@ const pageLimit = 1000;
 /** The prefix of an Ed25519 peer id, which every member has. Users may keep other rows here. */
 const idPrefix = '12D3KooW';
 const proposeTimeoutMs = 5000;
+/** Rows that are proposed together cost each member one disk sync. */
+const proposalsMax = 32;
 
 export interface PeerRowsDeps {
   readonly node: Pick<Node, 'directory' | 'peers'>;
@@ -48,11 +50,16 @@ export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
   const details = members.flatMap((member) =>
     detailsOf(directory, member.peerId, deps.healthOf(member.peerId)),
   );
-  for (const command of planPeerLists({ rows, facts: details, members: ids })) {
-    if (deps.mayAct() === null) break;
-    // A member that keeps changing is rate-limited and gets its newest row in a later round.
-    if (command.type === 'index.put' && !peers.pace.take(command.key, 'peer_lists')) continue;
-    await deps.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs });
+  const commands = planPeerLists({ rows, facts: details, members: ids });
+  for (let at = 0; at < commands.length && deps.mayAct() !== null; at += proposalsMax) {
+    const proposals = commands
+      .slice(at, at + proposalsMax)
+      // A member that keeps changing is rate-limited and gets its newest row in a later round.
+      .filter(
+        (command) => command.type !== 'index.put' || peers.pace.take(command.key, 'peer_lists'),
+      )
+      .map((command) => deps.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs }));
+    await Promise.all(proposals);
   }
   return readMs;
 }

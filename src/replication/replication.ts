@@ -14,6 +14,7 @@ import { leaderKnown } from '../node/replica/leadership.ts';
 import { withFetchSpans } from '../node/telemetry/fetch-tracing.ts';
 import { within } from '../system/deadline.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
+import { crowdFactor } from '../wire/gossip-pace.ts';
 import type { Summary } from '../wire/node-message.ts';
 import { createAdding, metadataFrom } from './add.ts';
 import { createAddPlacer } from './add-placement.ts';
@@ -180,6 +181,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
     periodMs: 10_000,
     gatherMs: 500,
     apartMs: 1000,
+    // Every member applies each entry.
+    stretch: () => crowdFactor(directory.configuration().members.length),
     run: () =>
       updatePeerRows({
         node,

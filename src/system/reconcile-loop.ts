@@ -18,6 +18,8 @@ export interface ReconcileLoopOptions {
   readonly gatherMs?: Ms;
   /** The minimum time between the starts of two rounds. @default 0 */
   readonly apartMs?: Ms;
+  /** Multiplies `periodMs` and `apartMs`, and is asked after each round. */
+  readonly stretch?: () => number;
   /** May return how long it worked, without the time it spent waiting, to get a pause for it. */
   readonly run: () => Promise<Ms | undefined>;
   readonly onFailure: (error: unknown) => void;
@@ -55,9 +57,10 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
       .then((reported) => {
         const workedMs = reported ?? 0;
         const pauseMs = Math.max(Math.min(workedMs * shareMax, pauseMsMax), workedMs);
-        earliestMs = begunMs + Math.max(apartMs, workedMs + pauseMs);
+        const factor = options.stretch?.() ?? 1;
+        earliestMs = begunMs + Math.max(apartMs * factor, workedMs + pauseMs);
         running = null;
-        arm(triggered ? gatherMs : options.periodMs);
+        arm(triggered ? gatherMs : options.periodMs * factor);
       });
   }
 

@@ -35,6 +35,8 @@ export interface Accusations {
   replace(accuser: PeerId, accused: readonly Accusation[]): void;
   /** The accusers of `peer` whose accusation is credible and not older than `known`. */
   of(peer: PeerId, known: Beat): PeerId[];
+  /** Whether an accuser has seen a health record of `peer`. */
+  showThatRan(peer: PeerId): boolean;
   forget(accuser: PeerId): void;
 }
 
@@ -68,9 +70,14 @@ export function createAccusations(): Accusations {
   return {
     replace,
     forget,
-    of: (peer, known) =>
-      [...(byAccused.get(peer) ?? [])]
+    showThatRan: (peer) =>
+      [...(byAccused.get(peer)?.values() ?? [])].some(({ incarnation }) => incarnation > 0),
+    of: (peer, known) => {
+      const accusers = byAccused.get(peer);
+      if (accusers === undefined) return [];
+      return [...accusers]
         .filter(([, one]) => !isOlder(one, known) && isCredible(one, known))
-        .map(([accuser]) => accuser),
+        .map(([accuser]) => accuser);
+    },
   };
 }

@@ -57,7 +57,8 @@ export interface MemberView {
 }
 
 export interface FailureDetector {
-  setMembers(peers: readonly PeerId[], nowMs: Ms): void;
+  /** `areJoining`: those that the detector does not know yet may have been admitted just now. */
+  setMembers(peers: readonly PeerId[], nowMs: Ms, areJoining?: boolean): void;
   link(peer: PeerId, open: boolean, nowMs: Ms): void;
   /** Records any traffic from this peer over its own link. */
   heard(peer: PeerId, nowMs: Ms): void;
@@ -116,6 +117,14 @@ export const detectorRules: DetectorRules = {
 /** Up to this many members, every observer probes without delay. */
 const witnessesUsual = 10;
 const witnessMsMax: Ms = 2500;
+/** A new member has this long to finish its start and to publish its first health record. */
+const startMsMax: Ms = 60_000;
+/**
+ * While more members than this are that new, their handshakes and records keep all members busy,
+ * and a suspect has longer to answer.
+ */
+const joinsUsual = 10;
+const rushSuspectMs: Ms = 10_000;
 
 /**
  * How long an observer of a failure waits before it probes. The wait is usually long and rarely
@@ -138,6 +147,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   let actions: DetectorAction[] = [];
   /** The number of `alive` members, kept incrementally to avoid a count per suspect. */
   let living = 0;
+  let rushUntilMs = options.nowMs;
   let wakeMs = options.nowMs + rules.probeEveryMs;
 
   const sinceHeardMs = (member: Member, nowMs: Ms): Ms =>
@@ -188,6 +198,13 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   }
 
   function failsAtMs(peer: PeerId, member: Member): Ms {
+    const hasRun = member.incarnation > 0 || accusations.showThatRan(peer);
+    const rushEndMs = Math.min(rushUntilMs, member.sinceMs + rushSuspectMs);
+    const endMs = Math.max(suspicionEndMs(peer, member), rushEndMs);
+    return hasRun ? endMs : Math.max(endMs, member.startsUntilMs);
+  }
+
+  function suspicionEndMs(peer: PeerId, member: Member): Ms {
     const accusers = accusations.of(peer, member).length;
     if (member.heardMs === null && !member.accused && accusers === 0)
       return member.sinceMs + doubt.stretch(rules.unheardMs);
@@ -306,7 +323,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     heard,
     record,
     step,
-    setMembers: (peers, nowMs) => {
+    setMembers: (peers, nowMs, areJoining = false) => {
       const wanted = new Set(peers.filter((peer) => peer !== self));
       for (const [peer, { state }] of members)
         if (!wanted.has(peer)) {
@@ -314,7 +331,11 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
           members.delete(peer);
           accusations.forget(peer);
         }
-      for (const peer of wanted) if (!members.has(peer)) members.set(peer, newcomer(nowMs));
+      const startsUntilMs = areJoining ? nowMs + startMsMax : nowMs;
+      for (const peer of wanted)
+        if (!members.has(peer)) members.set(peer, newcomer(nowMs, startsUntilMs));
+      const ends = [...members.values()].map((member) => member.startsUntilMs);
+      rushUntilMs = ends.sort((a, b) => b - a)[joinsUsual] ?? nowMs;
     },
     link: (peer, open, nowMs) => {
       const member = members.get(peer);

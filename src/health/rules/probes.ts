@@ -162,7 +162,8 @@ export function createProbes(options: {
       const actions: ProbeAction[] = [];
       if (nowMs >= nextMs) {
         nextMs = nowMs + rules.probeEveryMs;
-        const peer = nextOfRound(quiet());
+        // A hurried probe keeps its time, so that only a few witnesses of a failure report it.
+        const peer = nextOfRound(quiet().filter((one) => !hurried.has(one)));
         if (peer !== null) hurried.set(peer, nowMs);
       }
       for (const [peer, atMs] of hurried) {

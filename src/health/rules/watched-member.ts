@@ -7,6 +7,8 @@ export type MemberState = 'alive' | 'suspect' | 'failed' | 'left';
 export interface Member {
   state: MemberState;
   sinceMs: Ms;
+  /** Until then it may still be starting, unless a health record of it is known. */
+  startsUntilMs: Ms;
   linked: boolean;
   wasLinked: boolean;
   heardMs: Ms | null;
@@ -28,9 +30,10 @@ export interface Member {
 }
 
 /** The state of a member that has not been heard yet. */
-export const newcomer = (nowMs: Ms): Member => ({
+export const newcomer = (nowMs: Ms, startsUntilMs: Ms): Member => ({
   state: 'suspect',
   sinceMs: nowMs,
+  startsUntilMs,
   linked: false,
   wasLinked: false,
   heardMs: null,

@@ -18,9 +18,12 @@ export const reportPeriodMs = (members: number): Ms =>
  */
 export const reportLastsMs = (members: number): Ms => failedReports * reportPeriodMs(members);
 
+/** No node reports in this part of the period, in which the members learn of the new leader. */
+const settlingShare = 0.125;
+
 /**
  * The delay of the first report to a new leader, with `chance` from 0 to 1. Most nodes have no link
  * to it, and all their handshakes at once would overload it while it settles.
  */
 export const firstReportMs = (members: number, chance: number): Ms =>
-  (chance * (reportPeriodMs(members) - reportMsUsual)) / 2;
+  (reportPeriodMs(members) - reportMsUsual) * (settlingShare + chance * (0.5 - settlingShare));

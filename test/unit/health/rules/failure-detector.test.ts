@@ -350,3 +350,32 @@ test('a node was heard when it spoke, not when others passed that on', () => {
   detector.record('a', { ...word, beat: 11 }, 7000, 4000);
   expect(detector.view('a')?.heardMs).toBe(6000);
 });
+
+describe('a member without a health record', () => {
+  function secondsUntilFailed(areJoining: boolean, accusedRun: number | null, more = 0): number {
+    const own = () => ({ incarnation: 1, beat: 1 });
+    const detector = createFailureDetector({ self: 'me', own, prng: createPrng(4), nowMs: 0 });
+    detector.setMembers(['me', 'x', 'other', ...namesOf(more)], 0, areJoining);
+    const accused = accusedRun === null ? [] : [{ peer: 'x', incarnation: accusedRun, beat: 1 }];
+    detector.record('other', { ...own(), leaving: false, accused }, 0);
+    for (let nowMs = 0; nowMs < 100_000; nowMs += 100) {
+      detector.step(nowMs);
+      if (detector.view('x')?.state === 'failed') return nowMs / 1000;
+    }
+    return Infinity;
+  }
+
+  test.each([
+    ['is an old member', 10, false, null],
+    ['is joining', 60, true, null],
+    ['is joining, and too busy to answer a probe', 60, true, 0],
+    ['is new to this node, but another has seen it run', 1.5, true, 7],
+  ])('that %s fails after %d s', (_, seconds, areJoining, accusedRun) => {
+    expect(secondsUntilFailed(areJoining, accusedRun)).toBe(seconds);
+  });
+
+  test('has longer to refute an accusation only while many members join', () => {
+    expect(secondsUntilFailed(true, 7, 20)).toBe(10);
+    expect(secondsUntilFailed(false, 7, 20)).toBe(1.5);
+  });
+});

@@ -6,7 +6,7 @@ import { startHolder } from './test-holder.ts';
 
 test('a small cluster reports to a new leader at once, a large one within half a period', () => {
   expect([0, 0.5, 1].map((chance) => firstReportMs(10, chance))).toEqual([0, 0, 0]);
-  expect([0, 0.5, 1].map((chance) => firstReportMs(100, chance))).toEqual([0, 4500, 9000]);
+  expect([0, 0.5, 1].map((chance) => firstReportMs(100, chance))).toEqual([2250, 5625, 9000]);
 });
 
 /** How many of 20 nodes have reported to a new leader after this time. */
