@@ -7,10 +7,6 @@ type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
 const root = import.meta.dirname;
 
-// Without this flag V8 occasionally crashes a process with many threads; see src/cli/main.ts.
-const needsFlag = process.arch === 'x64' && process.versions.node.startsWith('24.');
-const execArgv = needsFlag ? ['--no-memory-protection-keys'] : [];
-
 // Only the search tests load the embedding model. Agents inherit this.
 process.env.BELLWETHER_INDEX_EMBEDDER = 'none';
 
@@ -171,7 +167,6 @@ export default defineConfig({
     projects: projects.map(([name, , options]) => ({
       test: {
         name,
-        execArgv,
         include: filesByProject.get(name) ?? [],
         // Families run one after another, from the last to the first: nothing runs beside agents.
         sequence: { groupOrder: families.length - families.indexOf(familyOf(name)) },

@@ -13,16 +13,16 @@ process.env.UV_THREADPOOL_SIZE ??= '16';
 const runsAgent = process.argv[2] === 'agent' || process.argv[2] === 'join';
 
 /**
- * Re-executes an agent in place with four settings that are read only at process start:
+ * Re-executes an agent in place with three settings that are read only at process start:
  * - A fixed mmap threshold. Otherwise glibc stops returning large buffers to the system, and an
  *   agent that served a 1 GB file keeps 1 GB.
  * - Two malloc arenas. With one for each thread, memory that one has freed is lost to the others.
  * - The compile cache beside the bundle, which saves a quarter of the start-up work.
- * - No memory protection keys, with which V8 sometimes aborts a multi-threaded process ("Check
- *   failed: jit_page.has_value()", github.com/nodejs/node/issues/64500).
+ *
+ * It adds no flag for V8: with most of them, every thread compiles Node's own modules anew.
  */
 function startAnew(): void {
-  const { env, execPath, argv, platform, arch } = process;
+  const { env, execPath, execArgv, argv, platform } = process;
   const isSet = env.MALLOC_MMAP_THRESHOLD_ !== undefined;
   if (isSet || platform !== 'linux' || !runsAgent || !process.execve) return;
   const cache = fileURLToPath(new URL('cache', import.meta.url));
@@ -33,11 +33,7 @@ function startAnew(): void {
     ...env,
     MALLOC_MMAP_THRESHOLD_: '131072',
   };
-  // Only x64 has such keys, and another Node might not know the flag and refuse to start.
-  const isKnown = arch === 'x64' && process.version.startsWith('v24.');
-  const unguarded = isKnown ? ['--no-memory-protection-keys'] : [];
-  const flags = [...process.execArgv, ...unguarded];
-  process.execve(execPath, [execPath, ...flags, ...argv.slice(1)], settings);
+  process.execve(execPath, [execPath, ...execArgv, ...argv.slice(1)], settings);
 }
 
 /**

@@ -13,10 +13,6 @@ export function setHeapFlag(flag: string): void {
 
 /** Call it before any thread starts. */
 export function setFirstHeapFlags(): void {
-  // V8 has started without a protection key, and takes none later. While this flag differs from its
-  // default, V8 refuses the compiled code of Node's own modules, so each thread compiles them anew.
-  if (process.execArgv.includes('--no-memory-protection-keys'))
-    setHeapFlag('--memory-protection-keys');
   // Keeps module loading from growing each thread's young generation, which saves 20 MB. A running
   // agent lets it grow again.
   if (isTuned()) setFlagsFromString('--semi-space-growth-factor=1');

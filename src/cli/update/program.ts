@@ -27,9 +27,6 @@ export function passedEnv(): NodeJS.ProcessEnv {
   };
 }
 
-export const passedFlags = (): string[] =>
-  process.execArgv.filter((flag) => flag !== '--no-memory-protection-keys');
-
 /** Keeps the pid, so that a supervisor or a terminal sees one process throughout. */
 export function become(
   [node, entry]: Program,
@@ -37,5 +34,5 @@ export function become(
   more: Readonly<Record<string, string>> = {},
 ): void {
   const env = Object.entries({ ...passedEnv(), ...more }).filter(([, set]) => set !== undefined);
-  process.execve?.(node, [node, ...passedFlags(), entry, ...words], Object.fromEntries(env));
+  process.execve?.(node, [node, ...process.execArgv, entry, ...words], Object.fromEntries(env));
 }

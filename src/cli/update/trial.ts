@@ -23,7 +23,7 @@ import { watchForEnd } from '../commands/agent.ts';
 import { exitCodes } from '../exit-code.ts';
 import { processIo } from '../io.ts';
 import { type Probe, probeAgent } from './local-agent.ts';
-import { become, passedEnv, passedFlags, releaseProgram, thisProgram } from './program.ts';
+import { become, passedEnv, releaseProgram, thisProgram } from './program.ts';
 
 const probeEveryMs = 250;
 /** How long the release gets to stop. When the operator stops it, its daemons stop too. */
@@ -90,7 +90,7 @@ export async function runTrial(
   const [node, entry] = program;
   say(`trying ${releaseText(attempt.release)}`);
   // Its own process group keeps Ctrl-C from it, and the pipe ends it if this process is killed.
-  const child = spawn(node, [...passedFlags(), entry, ...words, '--parent-pipe'], {
+  const child = spawn(node, [...process.execArgv, entry, ...words, '--parent-pipe'], {
     stdio: ['pipe', 'inherit', 'inherit'],
     detached: true,
     env: { ...passedEnv(), [trialVariable]: 'tried' },
