@@ -10,6 +10,7 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { createPrng } from '../base/prng.ts';
 import type { MeshHealing } from '../mesh/api.ts';
+import { handfulSize } from '../mesh/neighbours.ts';
 import type { Node } from '../node/node.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { encodeGossip } from '../wire/gossip.ts';
@@ -110,6 +111,10 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const detector = createFailureDetector({
     self,
     own: () => ({ incarnation: mesh.incarnation, beat }),
+    // A small cluster is a full mesh, so one of the two sides always dials.
+    keepsLink: (peer) =>
+      watched.length <= handfulSize + 1 ||
+      mesh.links().some(({ peerId, wanted }) => wanted && peerId === peer),
     prng: createPrng(randomInt(2 ** 48 - 1)),
     nowMs: startedMs,
   });

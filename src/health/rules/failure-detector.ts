@@ -80,6 +80,8 @@ export interface DetectorOptions {
   readonly self: PeerId;
   /** This node's own newest record. */
   readonly own: () => Beat;
+  /** Whether the mesh opens this link again after it has closed. @default true */
+  readonly keepsLink?: (peer: PeerId) => boolean;
   readonly prng: Prng;
   readonly rules?: DetectorRules;
   readonly nowMs: Ms;
@@ -125,6 +127,8 @@ const startMsMax: Ms = 60_000;
  */
 const joinsUsual = 10;
 const rushSuspectMs: Ms = 10_000;
+/** Longer than the mesh's longest pause between two dials, with a handshake. */
+const relinkMs: Ms = 8000;
 
 /**
  * How long an observer of a failure waits before it probes. The wait is usually long and rarely
@@ -178,7 +182,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     fromMs + doubt.stretch(witnessWaitMs(rules, members.size, prng));
 
   function accuse(member: Member, why: string, nowMs: Ms): void {
-    if (member.state === 'left' || member.accused) return;
+    if (member.state === 'left' || member.accused || nowMs < member.relinksUntilMs) return;
     member.accused = true;
     member.clearedAbove = member.beat + 1;
     member.why = why;
@@ -252,6 +256,12 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     acquit(member);
   }
 
+  /** The member runs. If nobody opens its link again, the lack of that says nothing any more. */
+  function noteRunning(peer: PeerId, member: Member): void {
+    if (member.wasLinked && !member.linked) member.wasLinked = options.keepsLink?.(peer) ?? true;
+    acquit(member);
+  }
+
   function defend(accused: readonly Accusation[], nowMs: Ms): void {
     const own = options.own();
     const against = accused.filter(
@@ -267,11 +277,14 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     if (member === undefined || !isOlder(member, message)) return;
     const restarted = message.incarnation > member.incarnation;
     const wasDoubted = member.accused || member.state !== 'alive';
-    if (restarted && member.incarnation > 0) noteReturn(member, nowMs);
+    const isBack = restarted && member.incarnation > 0;
+    if (isBack) noteReturn(member, nowMs);
+    if (isBack && !member.linked) member.relinksUntilMs = nowMs + relinkMs;
     member.incarnation = message.incarnation;
     member.beat = message.beat;
     member.heardMs = Math.max(member.heardMs ?? publishedMs, publishedMs);
-    if (restarted || message.beat > member.clearedAbove) acquit(member);
+    if (isBack || (member.accused && message.beat > member.clearedAbove)) noteRunning(peer, member);
+    else if (restarted) acquit(member);
     accusations.replace(peer, message.accused);
     defend(message.accused, nowMs);
     if (message.leaving) {
@@ -343,6 +356,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
       member.linked = open;
       if (open) {
         member.wasLinked = true;
+        member.relinksUntilMs = nowMs;
         heard(peer, nowMs);
       } else probes.hurry(peer, witnessAtMs(nowMs + rules.linkLostMs));
     },
@@ -351,7 +365,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
       if (result.type === 'answered') heard(result.peer, nowMs);
       const member = verdict === null ? undefined : members.get(verdict.peer);
       if (verdict === null || member === undefined) return;
-      if (verdict.reached) acquit(member);
+      if (verdict.reached) noteRunning(verdict.peer, member);
       else accuse(member, verdict.why, nowMs);
     },
     nextWakeMs: () => wakeMs,

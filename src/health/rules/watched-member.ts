@@ -10,7 +10,10 @@ export interface Member {
   /** Until then it may still be starting, unless a health record of it is known. */
   startsUntilMs: Ms;
   linked: boolean;
+  /** It has had a link, so the lack of one is a sign of its failure. */
   wasLinked: boolean;
+  /** It has restarted, and the mesh has until then to dial it again. */
+  relinksUntilMs: Ms;
   heardMs: Ms | null;
   incarnation: number;
   beat: number;
@@ -36,6 +39,7 @@ export const newcomer = (nowMs: Ms, startsUntilMs: Ms): Member => ({
   startsUntilMs,
   linked: false,
   wasLinked: false,
+  relinksUntilMs: nowMs,
   heardMs: null,
   incarnation: 0,
   beat: 0,

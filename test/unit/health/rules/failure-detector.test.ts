@@ -379,3 +379,38 @@ describe('a member without a health record', () => {
     expect(secondsUntilFailed(false, 7, 20)).toBe(1.5);
   });
 });
+
+describe('a member whose link has closed', () => {
+  /** The seconds at which it is suspected. A record arrives at 5 s, and no helper is linked to it. */
+  function suspicions(keepsLink: boolean, later: { incarnation: number; beat: number }): number[] {
+    const own = () => ({ incarnation: 1, beat: 1 });
+    const options = { self: 'me', own, prng: createPrng(4), nowMs: 0 };
+    const detector = createFailureDetector({ ...options, keepsLink: () => keepsLink });
+    const plain = { leaving: false, accused: [] };
+    detector.setMembers(['me', 'x'], 0);
+    detector.record('x', { ...plain, ...own() }, 0);
+    detector.link('x', true, 0);
+    detector.link('x', false, 0);
+    const seconds: number[] = [];
+    for (let nowMs = 0; nowMs < 60_000; nowMs += 50) {
+      if (nowMs === 5000) detector.record('x', { ...plain, ...later }, nowMs);
+      for (const action of detector.step(nowMs)) {
+        if (action.type === 'probe') detector.result({ ...action, type: 'no-link' }, nowMs);
+        if (action.type === 'changed' && action.to === 'suspect')
+          seconds.push(Math.floor(nowMs / 1000));
+      }
+    }
+    return seconds;
+  }
+
+  test.each([
+    ['restarted', { incarnation: 2, beat: 1 }],
+    ['refuted the accusation', { incarnation: 1, beat: 5 }],
+  ])('is not suspected again once it has %s, if nobody dials it', (_, later) => {
+    expect(suspicions(false, later)).toEqual([0]);
+  });
+
+  test('is suspected again if the mesh has dialled it in vain since its restart', () => {
+    expect(suspicions(true, { incarnation: 2, beat: 1 })).toEqual([0, 13]);
+  });
+});
