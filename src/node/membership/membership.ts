@@ -18,7 +18,7 @@ import { pause } from '../../system/deadline.ts';
 import { version } from '../../system/version.ts';
 import { membersMax, stateVersionOf } from '../../wire/configuration.ts';
 import { releaseNeededBy } from '../../wire/features.ts';
-import { crowdFactor } from '../../wire/gossip-pace.ts';
+import { crowdFactor, pushedMembersMax } from '../../wire/gossip-pace.ts';
 import type { Certificate } from '../../wire/member.ts';
 import {
   admitSchema,
@@ -130,7 +130,18 @@ export function createMembership(deps: MembershipDeps): Membership {
     return fallback === null ? {} : { fallback };
   }
 
-  const ownHello = (): Hello => ({
+  /** In a large cluster, only a peer that asks without knowing a leader gets all addresses. */
+  function hintsFor(asker: Hello | null): Hello['members'] {
+    const peers = directory.meshPeers();
+    if (peers.length > pushedMembersMax && asker?.leader !== null) return [];
+    // Newcomers that heard of each other would link up, and ask each other for admission.
+    return peers
+      .filter(({ peerId }) => directory.isMember(peerId) || !searching.has(peerId))
+      .slice(0, 256)
+      .map(({ peerId, addresses }) => ({ peerId, addresses: [...addresses] }));
+  }
+
+  const ownHello = (asker: Hello | null): Hello => ({
     ...chainPart(),
     ...fallbackPart(),
     protocol: nodeProtocol,
@@ -140,12 +151,7 @@ export function createMembership(deps: MembershipDeps): Membership {
     statusUrl: deps.statusUrl(),
     addresses: mesh.addresses().slice(0, 16),
     leader: deps.leader(),
-    members: directory
-      .meshPeers()
-      // Newcomers that heard of each other would link up, and ask each other for admission.
-      .filter(({ peerId }) => directory.isMember(peerId) || !searching.has(peerId))
-      .slice(0, 256)
-      .map(({ peerId, addresses }) => ({ peerId, addresses: [...addresses] })),
+    members: hintsFor(asker),
   });
 
   /**
@@ -182,7 +188,7 @@ export function createMembership(deps: MembershipDeps): Membership {
   }
 
   async function greet(peer: PeerId): Promise<Hello> {
-    const body = encodeNodeMessage(ownHello());
+    const body = encodeNodeMessage(ownHello(null));
     const answer = await mesh.request(peer, 'hello', body, { timeoutMs: helloTimeoutMs });
     const hello = decodeNodeMessage('hello', helloSchema, answer);
     await meet(peer, hello);
@@ -190,15 +196,16 @@ export function createMembership(deps: MembershipDeps): Membership {
   }
 
   async function onHello(from: PeerId, body: Uint8Array): Promise<Uint8Array> {
+    const hello = decodeNodeMessage('hello', helloSchema, body);
     try {
-      await meet(from, decodeNodeMessage('hello', helloSchema, body));
+      await meet(from, hello);
     } catch (thrown) {
       const { code, message } = asAgentError(thrown);
       if (code !== 'authority-retired' || !directory.isMember(from)) throw thrown;
       // The member missed a CA rotation. It learns the new CA from the answer.
       trust.refused(from, 'hello', { code, detail: message });
     }
-    return encodeNodeMessage(ownHello());
+    return encodeNodeMessage(ownHello(hello));
   }
 
   const recordOf = (member: Certificate): Certificate | undefined =>

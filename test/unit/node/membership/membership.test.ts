@@ -145,6 +145,17 @@ test('newcomers are proposed together, but only one of two with the same name', 
 });
 
 describe('hello', () => {
+  test.each([
+    [null, 20],
+    ['self', 0],
+  ])('among 20 members, a peer whose leader is %s gets %i addresses', async (leader, count) => {
+    const { membership, directory } = await setUp();
+    const members = Array.from({ length: 20 }, (_, i) => certificate(`m${i}`, `m${i}`));
+    directory.setConfiguration({ members, voters: ['m0'], outgoing: null });
+    const body = await membership.onHello('new', await helloOf('new', { leader }));
+    expect(decodeNodeMessage('hello', helloSchema, body).members).toHaveLength(count);
+  });
+
   test('a node without a configuration does not name one newcomer to another', async () => {
     const { membership, directory } = await setUp();
     directory.setConfiguration({ members: [], voters: [], outgoing: null });
