@@ -52,6 +52,8 @@ export type AgentMessage =
 const counters = globalThis as unknown as { gossipBytes?: number };
 const agents = new Map<string, Agent>();
 const failures = new Map<string, number>();
+/** By `AGENT MEMBER`. Asking the agent would build its whole status. */
+const states = new Map<string, string>();
 let lagMs = 0;
 
 const say = (said: AgentMessage): void => void process.send?.(said);
@@ -74,18 +76,20 @@ async function start({ name, role, data, port, seed }: Planned): Promise<void> {
     },
   });
   agents.set(name, agent);
-  agent.onEvent(({ type }) => {
+  states.set(`${name} ${name}`, 'alive');
+  agent.onEvent(({ type, data }) => {
+    const [, state] = /^member-(alive|suspect|failed|left)$/.exec(type) ?? [];
+    if (state !== undefined) states.set(`${name} ${(data as { name: string }).name}`, state);
     if (type === 'member-failed') failures.set(name, (failures.get(name) ?? 0) + 1);
   });
   await agent.start();
   say({ type: 'started', name });
 }
 
-async function look(name: string, agent: Agent, { about, isBrief }: Look): Promise<Sample> {
+function look(name: string, agent: Agent, { about, isBrief }: Look): Sample {
   const { leader, acting } = agent.leader();
   // One that is still on its way in knows no members.
   const mesh = isBrief ? null : agent.mesh();
-  const member = about === null || mesh === null ? null : await agent.member(about);
   return {
     name,
     leader: leader?.name ?? null,
@@ -93,7 +97,7 @@ async function look(name: string, agent: Agent, { about, isBrief }: Look): Promi
     members: mesh === null ? 0 : mesh.members + 1,
     links: mesh?.links ?? 0,
     failures: failures.get(name) ?? 0,
-    state: member?.state ?? null,
+    state: states.get(`${name} ${about}`) ?? null,
   };
 }
 
@@ -108,7 +112,7 @@ async function onAsked(asked: Asked): Promise<void> {
     await operations?.switchover({ to: asked.name, dryRun: false }).catch(() => undefined);
     return;
   }
-  const looks = await Promise.all([...agents].map(([name, agent]) => look(name, agent, asked)));
+  const looks = [...agents].map(([name, agent]) => look(name, agent, asked));
   const { user, system } = process.cpuUsage();
   const gossipBytes = counters.gossipBytes ?? 0;
   const cpuMs = (user + system) / 1000;

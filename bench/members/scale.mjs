@@ -191,7 +191,7 @@ async function killLeader([leading, ...left], name) {
   await until(
     'everybody to call it failed',
     agreeMsMax,
-    async () => (await looksOf(left, name)).every(({ state }) => state === 'failed') || null,
+    async () => (await looksOf(left, name, true)).every(({ state }) => state === 'failed') || null,
     250,
   );
   return { followMs, failedMs: performance.now() - killedMs };
@@ -263,9 +263,12 @@ async function size(program, count, { seconds, rounds, say }) {
       say(`${count}: ${JSON.stringify(kills.at(-1))}`);
     }
     const worst = (pick) => Math.max(...kills.map(pick));
+    const looks = await looksOf(processes.slice(1), null, true);
+    const failures = looks.reduce((sum, look) => sum + look.failures, 0);
+    const laterFailures = failures - figures.falseFailures - rounds * (count - 1);
     const followMs = worst((kill) => kill.followMs);
     const failedMs = worst((kill) => kill.failedMs);
-    return { count, startMs, kills, followMs, failedMs, ...figures };
+    return { count, startMs, kills, followMs, failedMs, laterFailures, ...figures };
   } finally {
     clearInterval(waited);
     for (const each of processes) await each.kill();
@@ -317,6 +320,7 @@ async function measureSizes(sizes, options) {
       line('the killed one failed for all', 'ms', one.failedMs),
       line('all have joined after', 'ms', one.startMs),
       line('false failures before the first kill', 'events', one.falseFailures),
+      line('false failures during the kills and restarts', 'events', one.laterFailures),
       line('sockets of the first leecher at rest', 'sockets', one.leecherSockets),
       line('most mesh links of a leecher at rest', 'links', one.leecherLinks),
     ];
