@@ -7,12 +7,11 @@
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub';
 import { LRUCache } from 'lru-cache';
 import type { Ms, PeerId } from '../base/brand.ts';
-import { AgentError, asAgentError } from '../base/error.ts';
+import { AgentError } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
 import { encode as encodeCbor } from '../wire/cbor.ts';
 import {
   decodeDifference,
-  decodeDigest,
   decodeExchange,
   decodeGossip,
   decodeSummary,
@@ -46,10 +45,7 @@ const recordsPerExchangeMax = 128;
 /** The exchange: hashes of buckets first, then what differs, both ways at once. */
 const summaryRequest = 'mesh.summary';
 const syncRequest = 'mesh.sync';
-/** The exchange with whole digests, which versions before 0.1.0 use. */
-const digestRequest = 'mesh.digest';
-const recordsRequest = 'mesh.records';
-const requests = new Set([summaryRequest, syncRequest, digestRequest, recordsRequest]);
+const requests = new Set([summaryRequest, syncRequest]);
 
 /** Whether a request belongs to the exchange of records. */
 export const isExchange = (name: string): boolean => requests.has(name);
@@ -214,22 +210,10 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
     await takeAll(decodeExchange(await ask(peer, syncRequest, body)).records, peer);
   }
 
-  async function exchangeDigests(peer: PeerId): Promise<void> {
-    const answer = await ask(peer, digestRequest, encodeCbor(records.digest()));
-    const { records: newer, wants } = decodeExchange(answer);
-    await takeAll(newer, peer);
-    const asked = records.pick(wants);
-    if (asked.length > 0)
-      await ask(peer, recordsRequest, encodeCbor({ records: asked, wants: [] }));
-  }
-
   async function exchange(peer: PeerId): Promise<void> {
     counts.exchanges_total += 1;
     try {
-      await exchangeSummaries(peer).catch((thrown: unknown) => {
-        if (asAgentError(thrown).code !== 'not-built') throw thrown;
-        return exchangeDigests(peer);
-      });
+      await exchangeSummaries(peer);
     } catch {
       // The peer left or is busy; the next one is asked in a few seconds.
       counts.exchanges_failed_total += 1;
@@ -290,20 +274,9 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
         const differs = differing(decodeSummary(body), records.summary());
         return encodeCbor({ differs, digest: records.digest(differs) });
       }
-      if (name === syncRequest) {
-        const { records: offered, wants } = decodeExchange(body);
-        await takeAll(offered, from);
-        return encodeCbor({ records: records.pick(wants), wants: [] });
-      }
-      if (name === digestRequest) {
-        const digest = decodeDigest(body);
-        return encodeCbor({
-          records: records.newerThan(digest, recordsPerExchangeMax),
-          wants: records.missing(digest, recordsPerExchangeMax),
-        });
-      }
-      await takeAll(decodeExchange(body).records, from);
-      return new Uint8Array(0);
+      const { records: offered, wants } = decodeExchange(body);
+      await takeAll(offered, from);
+      return encodeCbor({ records: records.pick(wants), wants: [] });
     },
     stats: () => ({ ...counts, gossip_records: records.size }),
   };

@@ -156,10 +156,6 @@ export const digestSchema = z
   .max(4096);
 export type Digest = z.infer<typeof digestSchema>;
 
-export function decodeDigest(bytes: Uint8Array): Digest {
-  return checked('gossip digest', digestSchema, fromPeer('gossip digest', bytes));
-}
-
 /** A summary has one hash for each of so many buckets of records. */
 export const summaryBuckets = 64;
 export const bucketHashBytes = 8;

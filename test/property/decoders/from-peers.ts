@@ -42,7 +42,6 @@ import * as federationMessages from '../../../src/wire/federation-message.ts';
 import { createFrameDecoder, decodeCall } from '../../../src/wire/frame.ts';
 import {
   decodeDifference,
-  decodeDigest,
   decodeExchange,
   decodeGossip,
   decodeSignedRecord,
@@ -157,7 +156,6 @@ export const fromPeers: Decoders = {
   readIndexWrites,
   readPackText: (bytes) => rowsInPackText(Buffer.from(bytes).toString()),
   decodeSignedRecord,
-  decodeDigest,
   decodeSummary,
   decodeDifference,
   decodeExchange,

@@ -1,9 +1,8 @@
-/** The exchange of records: by hashes, with an older peer by digests, and what each of it costs. */
+/** The exchange of records: by hashes, and what it costs. */
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/error.ts';
 import { createPrng } from '../../../src/base/prng.ts';
 import { createGossiper, type Gossiper } from '../../../src/mesh/gossip.ts';
 import type { Host } from '../../../src/mesh/host.ts';
@@ -43,8 +42,7 @@ const recordsOf = (privateKey: Ed25519PrivateKey, aheadMs = 0): Records =>
     },
   });
 
-/** `knows`: requests that it answers; an older node knows fewer. */
-async function makeNode(knows: (name: string) => boolean = () => true, aheadMs = 0): Promise<Node> {
+async function makeNode(aheadMs = 0): Promise<Node> {
   const privateKey = await generateKeyPair('Ed25519');
   const records = recordsOf(privateKey, aheadMs);
   const id = peerIdFromPrivateKey(privateKey).toString();
@@ -65,14 +63,7 @@ async function makeNode(knows: (name: string) => boolean = () => true, aheadMs =
     },
     deliver: () => undefined,
   });
-  const guarded: Gossiper = {
-    ...gossiper,
-    answer: async (from, name, body) => {
-      if (!knows(name)) throw new AgentError('not-built', `no request ${name}`);
-      return gossiper.answer(from, name, body);
-    },
-  };
-  const node: Node = { id, records, gossiper: guarded, other: null, asked };
+  const node: Node = { id, records, gossiper, other: null, asked };
   return node;
 }
 
@@ -91,9 +82,9 @@ async function tellBoth(a: Node, b: Node, count: number): Promise<Records[]> {
   return publishers;
 }
 
-async function pair(knows?: (name: string) => boolean, aheadMs = 0): Promise<[Node, Node]> {
+async function pair(aheadMs = 0): Promise<[Node, Node]> {
   const a = await makeNode();
-  const b = await makeNode(knows, aheadMs);
+  const b = await makeNode(aheadMs);
   a.other = b;
   b.other = a;
   return [a, b];
@@ -110,15 +101,6 @@ test('both sides get what the other has newer, in two requests', async () => {
   expect(a.records.newerThan(b.records.digest(), 100)).toEqual([]);
   expect(b.records.newerThan(a.records.digest(), 100)).toEqual([]);
   expect(b.records.size).toBe(21);
-});
-
-test('with an older peer whole digests are exchanged', async () => {
-  const [a, b] = await pair((name) => ['mesh.digest', 'mesh.records'].includes(name));
-  await a.records.say('health', health(90));
-  await b.records.say('health', health(50));
-  await a.gossiper.catchUp();
-  expect(a.asked.map(({ name }) => name)).toEqual(['mesh.digest', 'mesh.records']);
-  expect([a.records.size, b.records.size]).toEqual([2, 2]);
 });
 
 test('where nothing differs an exchange costs the same for five members and for a hundred', async () => {
@@ -138,7 +120,7 @@ test.each([
   ['ahead', 3 * 3_600_000],
   ['behind', -3 * 3_600_000],
 ])('two that start with clocks three hours %s of each other hear each other', async (_, ms) => {
-  const [a, b] = await pair(undefined, ms);
+  const [a, b] = await pair(ms);
   await a.records.say('health', health(90));
   await b.records.say('health', health(50));
   await a.gossiper.catchUp();

@@ -4,7 +4,7 @@ import { encode } from '../../../src/wire/cbor.ts';
 import { holdsMoreThan, messageItemsMax } from '../../../src/wire/cbor-items.ts';
 import { decodeMessage } from '../../../src/wire/consensus-message.ts';
 import { frameBytesMax } from '../../../src/wire/frame.ts';
-import { decodeDigest } from '../../../src/wire/gossip.ts';
+import { decodeDifference } from '../../../src/wire/gossip.ts';
 import { decodeNodeMessage, helloSchema } from '../../../src/wire/node-message.ts';
 
 /** An array of `items` empty maps. */
@@ -36,6 +36,6 @@ test('no peer holds up a node by one message of empty values', () => {
   const refused = expect.objectContaining({ code: 'too-large' });
   expect(() => decodeMessage(bytes)).toThrow(refused);
   expect(() => decodeNodeMessage('hello', helloSchema, bytes)).toThrow(refused);
-  expect(() => decodeDigest(bytes)).toThrow(refused);
-  expect(() => decodeDigest(crowded(messageItemsMax - 1))).toThrow('Too big');
+  expect(() => decodeDifference(bytes)).toThrow(refused);
+  expect(() => decodeDifference(crowded(messageItemsMax - 1))).toThrow('expected object');
 });

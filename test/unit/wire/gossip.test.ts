@@ -4,7 +4,6 @@ import { AgentError } from '../../../src/base/error.ts';
 import { createPrng } from '../../../src/base/prng.ts';
 import {
   compareAge,
-  decodeDigest,
   decodeExchange,
   decodeGossip,
   decodeSignedRecord,
@@ -154,7 +153,6 @@ test('malformed records, digests and exchanges: AgentError or a value, nothing e
   ];
   const decoders = [
     decodeSignedRecord,
-    decodeDigest,
     decodeExchange,
     (bytes: Uint8Array) => decodeGossip('members', bytes),
   ];
