@@ -1,4 +1,6 @@
 /** Finds and lists the S3 objects of a tree in the content thread. It fetches as all reads do. */
+import { LRUCache } from 'lru-cache';
+import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
 import { withDeadline } from '../system/deadline.ts';
 import type { ObjectReads } from './api.ts';
@@ -21,9 +23,13 @@ export function createObjectReads(
   deps: ReadDeps & { readonly local: LocalBlocks | null; readonly signal: AbortSignal },
 ): ObjectReads {
   const order = createKeyOrder();
+  const roots = new LRUCache<CidText, CID>({
+    max: 16,
+    memoMethod: (text) => parseCid(text, 'cid'),
+  });
 
   function open(text: CidText, timeoutMs: Ms, signal: AbortSignal) {
-    const root = parseCid(text, 'cid');
+    const root = roots.memo(text);
     const loadAny = createLoader(deps, root, { timeoutMs, signal });
     const load: BlockLoader = (cid) => loadAny(cid.toV1());
     const fail = (thrown: unknown): never => {

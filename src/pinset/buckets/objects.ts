@@ -60,8 +60,7 @@ export const listObjects = (
   caller: Rights,
   bucket: string,
   query: ObjectQuery,
-): Promise<ObjectPage> =>
-  readState(context, caller, bucket, (root) => context.deps.listObjects(root, query));
+): Promise<ObjectPage> => readState(context, caller, bucket, (root) => context.pageOf(root, query));
 
 export interface WriteConditions {
   /** The ETags of which the object must have one; `*` stands for any. */

@@ -2,10 +2,12 @@
  * Lets concurrent reads of buckets share their work. Every read still waits for a confirmation by
  * the leader that began after it, so it sees every acknowledged write.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import type { FoundObject } from '../../content/api.ts';
+import type { ObjectPage } from '../../content/formats/objects/list-objects.ts';
 import { createBatcher } from '../../system/batcher.ts';
 import { atMost } from '../../system/deadline.ts';
 import { localRead, type PinsetDeps, timeoutMsDefault } from '../api.ts';
@@ -16,13 +18,18 @@ const gatherMsMax: Ms = 5;
 const keptBytesMax = 4 * 1024 * 1024;
 const objectBytesMax = 32 * 1024;
 const keptMs: Ms = 10_000;
+const pagesAheadMax = 4;
 
-type ReadDeps = Pick<PinsetDeps, 'query' | 'freshness' | 'readIndex' | 'findObject'>;
+type ReadDeps = Pick<
+  PinsetDeps,
+  'query' | 'freshness' | 'readIndex' | 'findObject' | 'listObjects'
+>;
 
 export interface SharedReads {
   /** Sees every write that was acknowledged before the call. */
   readonly latest: (name: string) => Promise<NameRecord | null>;
   readonly objectAt: PinsetDeps['findObject'];
+  readonly pageOf: PinsetDeps['listObjects'];
 }
 
 function createLatest(deps: ReadDeps): SharedReads['latest'] {
@@ -69,7 +76,30 @@ function createObjectCache(deps: ReadDeps): SharedReads['objectAt'] {
   };
 }
 
+/** Reads a listing's next page while this one is sent. That page serves only the same state. */
+function createPages(deps: ReadDeps): SharedReads['pageOf'] {
+  const ahead = new LRUCache<string, Promise<ObjectPage | null>>({
+    max: pagesAheadMax,
+    ttl: keptMs,
+    ttlAutopurge: true,
+  });
+  return async (root, query) => {
+    const idOf = (after: string): string => JSON.stringify([root, { ...query, after }]);
+    const early = ahead.get(idOf(query.after));
+    ahead.delete(idOf(query.after));
+    const page = (await early) ?? (await deps.listObjects(root, query));
+    // Many clients want only the first page. Unused pages stay, and so limit the wasted reads.
+    if (page.next === null || query.after === '' || ahead.size === pagesAheadMax) return page;
+    const next = deps.listObjects(root, { ...query, after: page.next }).catch(() => null);
+    ahead.set(idOf(page.next), next);
+    // The call must leave for the content thread before this page is encoded.
+    await nextTurn();
+    return page;
+  };
+}
+
 export const createSharedReads = (deps: ReadDeps): SharedReads => ({
   latest: createLatest(deps),
   objectAt: createObjectCache(deps),
+  pageOf: createPages(deps),
 });

@@ -3,6 +3,7 @@
  * empty object under its path with a slash, if it has an mtime or no entries.
  */
 import { hash } from 'node:crypto';
+import { LRUCache } from 'lru-cache';
 import { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../../../base/brand.ts';
 import type { ObjectInfo } from '../../../wire/object-info.ts';
@@ -77,13 +78,26 @@ export async function linkAt(
   return link;
 }
 
+/** The folders of recent reads, by the root's CID and their path. */
+const folders = new LRUCache<string, CID>({ max: 256 });
+
+async function linkOfKey(root: CID, key: string, load: BlockLoader): Promise<Linked | null> {
+  const names = key.split('/');
+  const last = names.splice(-1);
+  const id = [root, ...names].join('/');
+  const folder = folders.get(id) ?? (await linkAt(root, names, load))?.cid;
+  if (folder === undefined) return null;
+  folders.set(id, folder);
+  return linkAt(folder, last, load);
+}
+
 export async function objectAt(
   root: CID,
   key: string,
   load: BlockLoader,
 ): Promise<StoredObject | null> {
   const wantsFolder = key.endsWith('/');
-  const link = await linkAt(root, (wantsFolder ? key.slice(0, -1) : key).split('/'), load);
+  const link = await linkOfKey(root, wantsFolder ? key.slice(0, -1) : key, load);
   const node = link && (await entryNodeOf(link.cid, load));
   if (link === null || node === null) return null;
   if (wantsFolder ? !isMarker(node) : node.type === 'folder') return null;

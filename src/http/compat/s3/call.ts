@@ -11,7 +11,7 @@ export interface Call extends S3Request {
   readonly caller: Caller;
   readonly buckets: Buckets;
   readonly payload: Payload;
-  /** Aborted when the client has left. */
+  /** Aborted when the client of a write has left. */
   readonly signal: AbortSignal;
   /** The keys that the audit log names besides the path. */
   readonly subjects: string[];

@@ -3,6 +3,7 @@
  * answer. S3 tells its operations apart by query and headers, so one hook takes the place of
  * routes.
  */
+import type { OutgoingHttpHeaders } from 'node:http';
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import Fastify, { type FastifyReply } from 'fastify';
@@ -44,6 +45,7 @@ const requestsPerIteration = 8;
 const modeKeptMs: Ms = 100;
 const roomEveryMs: Ms = 50;
 const roomMsMax: Ms = 20_000;
+const neverAborted = new AbortController().signal;
 
 export interface S3Options {
   readonly host: string;
@@ -86,6 +88,12 @@ async function reserveSoon(reader: Reader, bytes: number): Promise<void> {
 }
 
 async function send(reply: FastifyReply, { status = 200, headers = {}, body }: Answer) {
+  // Fastify's own sending is a large part of a small object's cost.
+  if (body instanceof Uint8Array && 'content-length' in headers) {
+    const all = Object.assign(reply.getHeaders() as OutgoingHttpHeaders, headers);
+    reply.raw.writeHead(status, all).end(body);
+    return;
+  }
   const isWhole = body === undefined || body instanceof Uint8Array;
   const payload = isWhole ? body : await started(body);
   reply.code(status).headers(headers).send(payload);
@@ -133,7 +141,7 @@ function createResponder(agent: Agent, buckets: Buckets, { host, names, onBug }:
       caller,
       buckets,
       subjects,
-      signal: whenGone(reply),
+      signal: isChange ? whenGone(reply) : neverAborted,
       payload: payloadOf(request, signed, bodyOf(exchange, body), (thrown) => {
         refusal = thrown;
       }),

@@ -71,3 +71,37 @@ test('a small object is kept for one state and key, and a large one is not', asy
     expect((await objectAt(place))?.object).toEqual(place);
   expect(state.finds).toBe(places.length + 1);
 });
+
+function createLister(failing = '') {
+  const asked: string[] = [];
+  const { pageOf } = createSharedReads({
+    listObjects: async (root: string, { after }: { after: string }) => {
+      const id = `${root}:${after}`;
+      asked.push(id);
+      if (id === failing && asked.indexOf(id) === asked.length - 1) throw new Error('no holder');
+      return { objects: [], prefixes: [id], next: `${after}x` };
+    },
+  } as never);
+  const list = async (root: string, after: string) =>
+    (await pageOf(root, { prefix: '', delimiter: '', after, limit: 1 })).prefixes[0];
+  return { list, asked };
+}
+
+test('a listing reads ahead from its second page on, and never serves another state', async () => {
+  const { list, asked } = createLister();
+  for (const after of ['', 'x', 'xx']) expect(await list('old', after)).toBe(`old:${after}`);
+  expect(asked).toEqual(['old:', 'old:x', 'old:xx', 'old:xxx']);
+  expect(await list('new', 'xxx')).toBe('new:xxx');
+});
+
+test('a page that could not be read ahead is read again', async () => {
+  const { list } = createLister('one:xx');
+  await list('one', 'x');
+  expect(await list('one', 'xx')).toBe('one:xx');
+});
+
+test('a bucket that changes between all pages wastes only a few reads', async () => {
+  const { list, asked } = createLister();
+  for (let state = 0; state < 20; state++) await list(`${state}`, 'x');
+  expect(asked).toHaveLength(24);
+});
