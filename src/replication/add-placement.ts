@@ -3,7 +3,7 @@
  * at once, and again when its size is known. All adds of a node share the leader's list of takers.
  */
 
-import type { PeerId, Term } from '../base/brand.ts';
+import type { CidText, PeerId, Term } from '../base/brand.ts';
 import type { Copies } from '../catalog/pin-request.ts';
 import type { Predecessor } from '../catalog/query-fleet.ts';
 import type { AddedItem } from '../content/api.ts';
@@ -21,7 +21,7 @@ export interface AddPlacementDeps extends TakerListDeps {
   readonly self: PeerId;
   readonly members: () => Promise<readonly (Tagged & { readonly peerId: PeerId })[]>;
   /** The pin that a new one of this name replaces, or null. */
-  readonly predecessorOf: (name: string) => Promise<Predecessor | null>;
+  readonly predecessorOf: (name: string, replaces?: CidText) => Promise<Predecessor | null>;
 }
 
 export interface AddPlacement {
@@ -40,6 +40,9 @@ export interface AddRequest extends Copies {
   readonly name: string;
   /** This node keeps a copy if it can, although it has had its share. */
   readonly staysHere?: boolean | undefined;
+  readonly replaces?: CidText | undefined;
+  /** The earlier version probably has none of its blocks. */
+  readonly isFresh?: boolean | undefined;
   /** null if the size is unknown. */
   readonly bytesTotal: number | null;
 }
@@ -60,10 +63,10 @@ export function createAddPlacer(deps: AddPlacementDeps): PlaceAdd {
     };
   }
 
-  return async ({ name, bytesTotal, staysHere = false, ...policy }) => {
+  return async ({ name, replaces, isFresh, bytesTotal, staysHere = false, ...policy }) => {
     const tagged = await taggedOf(policy.on);
     const isSmall = bytesTotal !== null && bytesTotal <= smallBytesMax;
-    let predecessor = isSmall ? null : await deps.predecessorOf(name);
+    let predecessor = isSmall ? null : await deps.predecessorOf(name, replaces);
     let takeBack: (() => void)[] = [];
 
     function end(): void {
@@ -92,11 +95,12 @@ export function createAddPlacer(deps: AddPlacementDeps): PlaceAdd {
     const chosen = choose(first, bytesTotal ?? 0, []);
     // Only blocks that are new here are sent. Without the earlier version that would be all of
     // them, so its holders then fetch what they lack.
-    const fetching = predecessor?.peers.includes(self) === false ? predecessor.peers : [];
+    const fetching =
+      !isFresh && predecessor?.peers.includes(self) === false ? predecessor.peers : [];
     return {
       others: chosen.filter((peer) => peer !== self && !fetching.includes(peer)),
       settle: async ({ bytes, blocks }) => {
-        if (isSmall && blocks > 1) predecessor = await deps.predecessorOf(name);
+        if (isSmall && blocks > 1) predecessor = await deps.predecessorOf(name, replaces);
         const { term, takers } = await currentList();
         // The blocks that they have received meanwhile have reduced their free space.
         const hasRoom = ({ peer, bytesFree }: Taker): boolean =>

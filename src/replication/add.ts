@@ -61,6 +61,8 @@ export interface AddOptions {
   readonly profile?: ImportProfile | undefined;
   /** The pin that this one succeeds. A CAR may leave out its blocks. */
   readonly replaces?: CidText | undefined;
+  /** That pin probably has none of the blocks, so its holders are sent all of them. */
+  readonly isFresh?: boolean | undefined;
   /** This node keeps a copy if it can, so that the next version costs only what has changed. */
   readonly staysHere?: boolean | undefined;
 }
@@ -279,11 +281,12 @@ export function createAdding(deps: AddingDeps): Adding {
     source: Source,
     onProgress: (bytes: number) => void,
   ): Promise<Omit<AddResult<T>, 'task'>> {
-    const { name = '', on, bytesTotal, staysHere, profile, replaces } = options;
+    const { name = '', on, bytesTotal, staysHere, profile, replaces, isFresh } = options;
     const seen: Seen = { directory: false, head: [], headBytes: 0, paths: [], tops: new Set() };
     const begunMs = performance.now();
     const copies = copiesOf(options, deps.copiesDefault ?? copiesDefault);
-    const placement = await deps.place({ ...copies, on, name, bytesTotal, staysHere });
+    const hints = { name, bytesTotal, staysHere, replaces, isFresh };
+    const placement = await deps.place({ ...copies, on, ...hints });
     try {
       const holders = placement.others;
       const relay = await deps.openRelay({

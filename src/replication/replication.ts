@@ -167,8 +167,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
       ...takerSource,
       self,
       members: rules.members,
-      predecessorOf: async (name) =>
-        (await query('pins.predecessors', { pins: [{ name }] }))[0] ?? null,
+      predecessorOf: async (name, replaces) =>
+        (await query('pins.predecessors', { pins: [{ name, replaces }] }))[0] ?? null,
     }),
     hostsOf,
     openRelay: relay.open,

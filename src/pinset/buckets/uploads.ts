@@ -166,7 +166,7 @@ export async function putPart(
   const body = open(upload);
   const path = `part/${name.id}-${randomBytes(8).toString('hex')}`;
   const entries = Readable.from([{ path, content: body.content }]);
-  const options = { ...addOptionsOf(home), bytesTotal: bytes };
+  const options = { ...addOptionsOf(home), bytesTotal: bytes, isFresh: true };
   const { result: part } = await deps.add(entries, options, async ([root]) => {
     await checkRoom(deps, (await existingUpload(context, caller, name)).record, growth);
     const old = await readOld();

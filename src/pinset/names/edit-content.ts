@@ -49,10 +49,12 @@ export async function homeOf(
   return { name, policy: { ...policy, on: ruleOf(policy) }, current };
 }
 
-/** The name places the content on the holders of the current version. */
-export const addOptionsOf = ({ name, policy }: Home): AddOptions => ({
+/** Places the content on the holders of the current version. */
+export const addOptionsOf = ({ name, policy, current }: Home): AddOptions => ({
   ...policy,
   name,
+  // Equal versions, such as those of empty buckets, share a pin that has only one of their names.
+  replaces: current ?? undefined,
   keepsMetadata: true,
   bytesTotal: null,
   idempotencyKey: null,

@@ -10,7 +10,7 @@ import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Level } from '../../catalog/query-movable.ts';
 import type { CidPage } from '../../catalog/query-placements.ts';
 import type { CopySize, Rebalance } from '../../wire/node-message.ts';
-import { isPackPin } from '../../wire/reserved-keys.ts';
+import { isPackPin, temporaryName } from '../../wire/reserved-keys.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type Aim, type Balance, createBalance, fewMoves } from '../plan/balance.ts';
 import { isStoring, type NodeView } from '../plan/observed.ts';
@@ -162,7 +162,10 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   /** Begins the moves of these pins. Returns the pins that the budget has left for later. */
   function* move(current: Pass, cids: readonly CidText[], aim: Aim): Procedure<CidText[]> {
     const { balance } = current;
-    const pins = (yield* query('pins.getMany', { cids })).pins.filter((pin) => pin !== null);
+    const pins = (yield* query('pins.getMany', { cids })).pins
+      .filter((pin) => pin !== null)
+      // The parts of an upload lie with their bucket, whose holders would have to fetch them back.
+      .filter(({ name, expiresAtMs }) => name !== temporaryName || expiresAtMs === null);
     const before = context.cluster();
     let levels: readonly Level[] = balance.levels(aim);
     const candidates = pins.map((pin) => pinCopiesOf(pin, before));

@@ -16,8 +16,8 @@ const catalog = {
   isAlive: () => true,
   roundTripMs: () => 0,
   members: async () => [{ peerId: 'b', name: 'b', tags: { disk: 'ssd' } }],
-  predecessorOf: async (name: string) =>
-    name === 'site' ? { cid: 'old', peers: ['a', 'b'], bytes: 5000 } : null,
+  predecessorOf: async (name: string, replaces?: string) =>
+    name === 'site' || replaces === 'old' ? { cid: 'old', peers: ['a', 'b'], bytes: 5000 } : null,
 };
 
 function placerOf(takers: Taker[], draining: string[] = [], self = 'me') {
@@ -156,4 +156,10 @@ test('an add that fails counts for no node', async () => {
   for (let i = 0; i < 5; i++) (await place(request)).end();
   const placement = await place({ ...request, bytesTotal: 1 });
   expect((await placement.settle({ bytes: 1, blocks: 1 })).peers).toContain('me');
+});
+
+test('fresh content is sent to the holders of the pin that it replaces, whatever its name', async () => {
+  const { place } = placerOf(['me', 'a', 'b', 'c'].map((peer) => taker(peer)));
+  const request = { min: 2, max: 2, name: 'other', replaces: 'old', bytesTotal: null };
+  expect((await place({ ...request, isFresh: true })).others.toSorted()).toEqual(['a', 'b']);
 });

@@ -217,3 +217,10 @@ test('an adoption that begins during a pass ends it', () => {
   fleet.run(120);
   expect(fleet.progress()).toMatchObject({ state: 'waiting', waitsFor: 'adoption' });
 });
+
+test('the parts of an upload stay where they are', () => {
+  const parts = pinsOn(['a', 'b', 'c'], 300, { name: 'unpinned upload', expiresAtMs: 2 ** 48 });
+  const fleet = startFleet(four, parts);
+  fleet.run(300);
+  expect(fleet.tally.bytes).toBe(0);
+});
