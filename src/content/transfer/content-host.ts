@@ -35,7 +35,7 @@ export interface ContentHost
   start(serving: Pick<TransportDeps, 'handlers' | 'onRequest' | 'onPush'>): Promise<void>;
   addresses(): string[];
   /** Sets the content hosts of certified members and disconnects all other peers. */
-  setMembers(members: readonly Pick<Provider, 'peerId' | 'tls' | 'onDemand'>[]): void;
+  setMembers(members: readonly (Pick<Provider, 'peerId'> & Partial<Provider>)[]): void;
 }
 
 interface SilentPeersDeps {
@@ -87,6 +87,7 @@ export function createContentHost(
   } | null = null;
   let bitswap: Promise<Transport> | null = null;
   let olderPeers = new Set<string>();
+  let addresses = new Map<string, readonly string[] | undefined>();
   /** An on-demand host does not dial again after a silence, so it would be listed for ever. */
   let watched: readonly string[] = [];
   const watch = watchSilentPeers({
@@ -139,13 +140,14 @@ export function createContentHost(
     },
     start: async (serving) => {
       const shared = { ...deps, ...options, ...serving, admission, watch, limit };
-      const transport = createTlsTransport(shared);
+      const transport = createTlsTransport(shared, (peer) => addresses.get(peer) ?? []);
       transports.push(transport);
       started = { shared, tls: transport, port: await openContentPort(options, onConnection) };
     },
     setMembers: (members) => {
       olderPeers = new Set(members.flatMap((one) => (one.tls === true ? [] : one.peerId)));
       watched = members.flatMap((one) => (one.onDemand === true ? [] : one.peerId));
+      addresses = new Map(members.map((one) => [one.peerId, one.addresses]));
       admission.set(members.map((one) => one.peerId));
       for (const transport of transports) transport.dropStrangers();
     },

@@ -14,6 +14,8 @@ const legsMax = 32;
 export interface CircuitCallerDeps {
   /** The links that this host has dialled, to releases that know circuits. */
   readonly hubs: () => Link[];
+  /** The links of other members, which have dialled this host. Each try ends with one of them. */
+  readonly untriedHubs: () => Link[];
   readonly admits: (peer: string) => boolean;
   readonly dialLeg: (
     hub: string,
@@ -68,13 +70,16 @@ export function createCircuitCaller(deps: CircuitCallerDeps): CircuitCaller {
     }
   }
 
+  function inTurn(hubs: readonly Link[], count: number): Link[] {
+    const first = turn % Math.max(1, hubs.length);
+    return [...hubs.slice(first), ...hubs.slice(0, first)].slice(0, count);
+  }
+
   return {
     reach: async (peer) => {
-      const hubs = deps.hubs();
       // Each try begins with another hub, which spreads the load and reaches all of them in time.
       turn += 1;
-      const first = turn % Math.max(1, hubs.length);
-      for (const hub of [...hubs.slice(first), ...hubs.slice(0, first)].slice(0, hubsMax))
+      for (const hub of [...inTurn(deps.hubs(), hubsMax), ...inTurn(deps.untriedHubs(), 1)])
         if (!isStopped && (await meet(hub, peer))) return true;
       return false;
     },

@@ -1,6 +1,6 @@
 /**
  * Joins two members that can't dial each other, such as two behind NAT, through a third that both
- * have dialled. The third is the hub.
+ * can dial. The third is the hub.
  *
  * One member sends `meet` on its link to the hub. The hub sends both a `call` with a secret token.
  * Each dials the hub again and presents the token, and the hub then passes the bytes between these
@@ -32,7 +32,7 @@ export async function enterCircuit(socket: TLSSocket, { token }: HubCall): Promi
 
 export interface HubDeps {
   readonly limit: SendLimit;
-  /** A link that this peer has dialled, if its release knows circuits. */
+  /** A direct link to this peer, if its release knows circuits. */
   readonly linkFrom: (peer: string) => Link | null;
 }
 

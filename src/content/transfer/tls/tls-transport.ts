@@ -34,6 +34,12 @@ type Origin =
   | { readonly type: 'dialled'; readonly address: Multiaddr }
   | { readonly type: 'circuit'; readonly hub: string };
 
+interface DialTerms {
+  readonly peer: string;
+  readonly timeoutMs: Ms;
+  readonly isLeg: boolean;
+}
+
 type KnownLink = Link & { readonly origin: Origin };
 
 const isCircuit = ({ origin }: KnownLink): boolean => origin.type === 'circuit';
@@ -47,7 +53,10 @@ export interface TlsTransport extends Transport {
   push(peer: string, ...block: Parameters<Link['push']>): Promise<void>;
 }
 
-export function createTlsTransport(deps: TransportDeps): TlsTransport {
+export function createTlsTransport(
+  deps: TransportDeps,
+  addressesOf: (peer: string) => readonly string[],
+): TlsTransport {
   const { admission, handlers, onRefused } = deps;
   /** Oldest first. Wants go to the newest, because an older one may lead to a dead process. */
   const links = new Map<string, KnownLink[]>();
@@ -56,14 +65,27 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
   const linkOf = (peer: string, type: Origin['type']): KnownLink | null =>
     links.get(peer)?.findLast((one) => one.origin.type === type && hasFlag(one, 'knowsCircuits')) ??
     null;
-  const hub = createHub({ limit: deps.limit, linkFrom: (peer) => linkOf(peer, 'accepted') });
+  const hub = createHub({
+    limit: deps.limit,
+    linkFrom: (peer) => linkOf(peer, 'accepted') ?? linkOf(peer, 'dialled'),
+  });
+
+  /** One that has only dialled this host may be behind NAT. */
+  function hubsOf(type: Origin['type']): Link[] {
+    const mayServe = (peer: string): boolean =>
+      type === 'dialled' || (linkOf(peer, 'dialled') === null && addressesOf(peer).length > 0);
+    return [...links.keys()].filter(mayServe).flatMap((peer) => linkOf(peer, type) ?? []);
+  }
+
   const circuits = createCircuitCaller({
-    hubs: () => [...links.keys()].flatMap((peer) => linkOf(peer, 'dialled') ?? []),
+    hubs: () => hubsOf('dialled'),
+    untriedHubs: () => hubsOf('accepted'),
     admits: admission.has,
     dialLeg: (peer, timeoutMs, use) => {
       const origin = linkOf(peer, 'dialled')?.origin;
-      if (origin?.type !== 'dialled') throw new AgentError('unavailable', 'the hub has gone');
-      return dialAt(origin.address, { peer, timeoutMs, isLeg: true }, use);
+      const how = { peer, timeoutMs, isLeg: true };
+      if (origin?.type === 'dialled') return dialAt(origin.address, how, use);
+      return dialAny(addressesOf(peer), how, use);
     },
     onJoined: (secured, via) => add(secured, { type: 'circuit', hub: via }),
   });
@@ -118,7 +140,7 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
   /** `use` takes the connection over. The time limit includes it. */
   async function dialAt(
     address: Multiaddr,
-    { peer, timeoutMs, isLeg }: { peer: string; timeoutMs: Ms; isLeg: boolean },
+    { peer, timeoutMs, isLeg }: DialTerms,
     use: (secured: Secured) => unknown,
   ): Promise<void> {
     const { socket, connected } = connectTo(address);
@@ -138,25 +160,37 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
     }
   }
 
-  async function dial(peerId: string, addresses: readonly string[], timeoutMs: Ms): Promise<void> {
-    const endMs = performance.now() + timeoutMs;
+  /** Fails with the error of the best address. The later ones include the peer's loopback. */
+  async function dialAny(
+    addresses: readonly string[],
+    how: DialTerms,
+    use: (secured: Secured, address: Multiaddr) => unknown,
+  ): Promise<void> {
+    const endMs = performance.now() + how.timeoutMs;
     const targets = addresses
-      .flatMap((address) => dialTargets(address, peerId))
+      .flatMap((address) => dialTargets(address, how.peer))
       .map((multiaddr) => ({ multiaddr, isCertified: false }));
-    let why = 'it has no valid address';
+    let why: string | undefined;
     for (const { multiaddr } of targets.sort(addressSorter)) {
-      const leftMs = endMs - performance.now();
-      if (leftMs <= 0 || !admission.has(peerId)) break;
+      const timeoutMs = endMs - performance.now();
+      if (timeoutMs <= 0 || !admission.has(how.peer)) break;
       try {
-        const how = { peer: peerId, timeoutMs: leftMs, isLeg: false };
-        const origin = { type: 'dialled', address: multiaddr } as const;
-        return await dialAt(multiaddr, how, (secured) => add(secured, origin));
+        return await dialAt(multiaddr, { ...how, timeoutMs }, (secured) => use(secured, multiaddr));
       } catch (thrown) {
-        why = `${`${multiaddr}`.replace(/\/p2p\/.*/, '')}: ${errorText(thrown)}`;
+        why ??= `${`${multiaddr}`.replace(/\/p2p\/.*/, '')}: ${errorText(thrown)}`;
       }
     }
-    if (!links.has(peerId) && admission.has(peerId) && (await circuits.reach(peerId))) return;
-    throw new AgentError('unavailable', why);
+    throw new AgentError('unavailable', why ?? 'it has no valid address');
+  }
+
+  async function dial(peer: string, addresses: readonly string[], timeoutMs: Ms): Promise<void> {
+    try {
+      await dialAny(addresses, { peer, timeoutMs, isLeg: false }, (secured, address) =>
+        add(secured, { type: 'dialled', address }),
+      );
+    } catch (thrown) {
+      if (links.has(peer) || !admission.has(peer) || !(await circuits.reach(peer))) throw thrown;
+    }
   }
 
   function newest(peer: string): Link {

@@ -37,7 +37,9 @@ async function openHost() {
 type Host = Awaited<ReturnType<typeof openHost>>;
 
 const admit = (host: Host, members: readonly Host[]) =>
-  host.setMembers(members.map(({ peerId }) => ({ peerId, tls: true })));
+  host.setMembers(
+    members.map((one) => ({ peerId: one.peerId, addresses: one.addresses(), tls: true })),
+  );
 
 async function threeHosts() {
   const [hub, a, b] = [await openHost(), await openHost(), await openHost()];
@@ -109,6 +111,16 @@ test('the hub closes a leg whose token it has not given out', async () => {
 test('two members that ask at once are joined', async () => {
   const { a, b } = await threeHosts();
   await Promise.all([a.dial(b.peerId, nowhere, 10_000), b.dial(a.peerId, nowhere, 10_000)]);
+  await a.send(b.peerId, [{ cid, kind: 'block' }]);
+  await expect.poll(() => a.senders).toEqual([b.peerId]);
+});
+
+test('a hub joins two members whose links it has dialled itself', async () => {
+  const [hub, a, b] = [await openHost(), await openHost(), await openHost()];
+  for (const host of [hub, a, b]) admit(host, [hub, a, b]);
+  for (const host of [a, b]) await hub.dial(host.peerId, host.addresses(), 10_000);
+  await expect.poll(() => a.connected(hub.peerId) && b.connected(hub.peerId)).toBe(true);
+  await a.dial(b.peerId, nowhere, 10_000);
   await a.send(b.peerId, [{ cid, kind: 'block' }]);
   await expect.poll(() => a.senders).toEqual([b.peerId]);
 });
