@@ -1,4 +1,4 @@
-/** A real kubo whose repository is away or damaged at a start. */
+/** A real kubo whose repository is away or damaged. */
 
 import { existsSync, globSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -60,6 +60,16 @@ test('no new repository replaces one that is away, until the operator says so', 
   await daemon('start', 'ipfs', '--force');
   expect([first, undefined]).not.toContain(await peerId());
   await expect.poll(incidents, patiently).toEqual([]);
+});
+
+test('a repository that vanishes under a running kubo ends its readiness', async () => {
+  renameSync(home, `${home}.away`);
+  const readiness = async () => (await fetch(`${cluster.node(name).url}/readyz/ipfs`)).status;
+  await expect.poll(readiness, patiently).toBe(503);
+  await expect.poll(() => textOf('repository-lost'), { timeout: 120_000 }).toContain(home);
+  renameSync(`${home}.away`, home);
+  await daemon('start', 'ipfs', '--force');
+  await expect.poll(readiness, patiently).toBe(200);
 });
 
 test('an empty configuration is restored', async () => {

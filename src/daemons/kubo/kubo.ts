@@ -6,12 +6,14 @@
 
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import { access } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { asAgentError, errorText } from '../../base/error.ts';
+import { asAgentError, errorText, systemCode } from '../../base/error.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { sqliteCode } from '../../system/sqlite.ts';
+import { repositoryLost } from '../../wire/daemon-text.ts';
 import type { Role } from '../../wire/member.ts';
 import {
   type DaemonAdapter,
@@ -237,6 +239,13 @@ export interface KuboDeps {
   readonly networkKey: () => Promise<string | null>;
 }
 
+/** kubo goes on answering when its folder is gone, although it can store nothing. */
+async function checkRepository(folder: string): Promise<void> {
+  await access(join(folder, 'config')).catch((thrown: unknown) => {
+    if (systemCode(thrown) === 'ENOENT') throw new Error(`${repositoryLost} from ${folder}`);
+  });
+}
+
 export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps): DaemonAdapter {
   const stock = createStock();
   /** Read from the configuration once per context. It does not change while the daemon runs. */
@@ -282,6 +291,7 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
     signal: AbortSignal,
     context: DaemonContext | null,
   ): Promise<Finding> {
+    if (context !== null) await checkRepository(context.folder);
     const probe = await probeKubo(client, signal);
     const own = knownOf(context);
     if (own !== null && own.peerId !== probe.peerId)

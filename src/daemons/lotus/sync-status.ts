@@ -67,7 +67,9 @@ export function syncViewOf(probe: SyncProbe): SyncView {
   const loads =
     download !== null ||
     (!there && (far.length > 0 || forestStatus === 'Initializing' || forestStatus === 'Syncing'));
-  const status = there && far.length === 0 ? 'synced' : failed ? 'error' : 'syncing';
+  // With a clock that is far behind, the head's age says nothing.
+  const isDated = head.timestampS - probe.nowS <= epochsMax * probe.blockDelayS;
+  const status = there && isDated && far.length === 0 ? 'synced' : failed ? 'error' : 'syncing';
   const steps = download ?? far.map(({ stage, height }) => `${stage}:${height}`).join(' ');
   return {
     status,

@@ -1,0 +1,13 @@
+import { expect, test } from 'vitest';
+import { syncViewOf } from '../../../../src/daemons/lotus/sync-status.ts';
+
+test.each([
+  [30, 'synced'],
+  [-30, 'synced'],
+  [3600, 'syncing'],
+  [-3600, 'syncing'],
+])('a head that is %i s old by this clock counts as %s', (ageS, status) => {
+  const unknown = { activeSyncs: null, forestStatus: null, download: null, behind: null };
+  const head = { height: 10, timestampS: 100_000 - ageS };
+  expect(syncViewOf({ ...unknown, head, blockDelayS: 30, nowS: 100_000 }).status).toBe(status);
+});
