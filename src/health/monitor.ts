@@ -259,7 +259,11 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     const isRunning = (peer: PeerId): boolean =>
       alive(peer) || detector.view(peer)?.state === 'suspect';
     const missing = voters.filter((peer) => isRunning(peer) && !isLinked(peer));
-    unlinked = longUnlinked(missing, nowMs());
+    unlinked = longUnlinked(
+      missing,
+      nowMs(),
+      (peer) => links?.some(({ peerId, silent }) => peerId === peer && silent) ?? false,
+    );
     if (unlinked.join() !== before.join()) publisher.soon();
   }
 

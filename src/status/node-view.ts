@@ -274,6 +274,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     monoMs: () => deps.clock.now().monoMs,
     wallMs: () => deps.clock.wallMs(),
     repairGraceMs: () => deps.config.timing.repairGraceMs,
+    shortRule: () => deps.config.alerts.rules['under-replicated'],
     alerts: deps.alerts,
   });
 

@@ -21,6 +21,7 @@ export interface SituationDeps {
   readonly monoMs: () => Ms;
   readonly wallMs: () => Ms;
   readonly repairGraceMs: () => Ms;
+  readonly shortRule: () => NonNullable<Situation['shortRule']>;
   readonly alerts: () => readonly Alert[];
 }
 
@@ -98,6 +99,7 @@ export function createSituationReader(
       strays: page.cluster.strays.map(({ name }) => name),
       pause: paused && { by: paused.owner, reason: paused.reason, forMs: ageOf(paused.sinceMs) },
       repairGraceMs: deps.repairGraceMs(),
+      shortRule: deps.shortRule(),
       replication: page.replication,
       alerts: deps
         .alerts()

@@ -62,7 +62,7 @@ export const degradedReasonText = phrasesOf({
   version: "this node's release is too old for the log",
   'not-joined': 'this node is not a member',
   'no-quorum': 'there is no quorum',
-  'no-leader': 'an election is running',
+  'no-leader': 'an election is running, or this node cannot reach the leader',
   'leader-unheard': 'this node does not hear the leader',
   unknown: 'this node cannot tell its state',
 });

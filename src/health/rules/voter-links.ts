@@ -8,6 +8,8 @@ import type { MemberState } from './watched-member.ts';
 
 /** A link that is being replaced is gone for a moment. */
 const cutAfterMs: Ms = 10_000;
+/** A link that counts as silent has carried nothing for eight seconds already. */
+const silentCutAfterMs: Ms = 2000;
 
 /** Two running voters without a link. */
 export type Cut = readonly [PeerId, PeerId];
@@ -15,11 +17,16 @@ export type Cut = readonly [PeerId, PeerId];
 /**
  * Returns a function that takes the voters without a link now, and gives those that long had none.
  */
-export function createUnlinkedWatch(): (missing: readonly PeerId[], nowMs: Ms) => PeerId[] {
-  let sinceMs = new Map<PeerId, Ms>();
-  return (missing, nowMs) => {
-    sinceMs = new Map(missing.map((peer) => [peer, sinceMs.get(peer) ?? nowMs]));
-    return [...sinceMs].filter(([, since]) => nowMs - since >= cutAfterMs).map(([peer]) => peer);
+export function createUnlinkedWatch(): (
+  missing: readonly PeerId[],
+  nowMs: Ms,
+  isSilent?: (peer: PeerId) => boolean,
+) => PeerId[] {
+  let dueMs = new Map<PeerId, Ms>();
+  return (missing, nowMs, isSilent) => {
+    const waitMs = (peer: PeerId): Ms => (isSilent?.(peer) ? silentCutAfterMs : cutAfterMs);
+    dueMs = new Map(missing.map((peer) => [peer, dueMs.get(peer) ?? nowMs + waitMs(peer)]));
+    return [...dueMs].filter(([, due]) => nowMs >= due).map(([peer]) => peer);
   };
 }
 

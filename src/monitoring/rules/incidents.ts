@@ -69,6 +69,11 @@ export interface Situation {
   readonly members: readonly MemberSituation[];
   /** The names of each two running voters without a link. */
   readonly cuts?: readonly (readonly string[])[];
+  /** The alert rule that times a lack of copies. */
+  readonly shortRule?: {
+    readonly enabled: boolean;
+    readonly threshold?: number | null | undefined;
+  };
   readonly clocks?: Clocks;
   /** The members whose stores count as full; see full-stores.ts. */
   readonly fullStores: readonly string[];
@@ -240,6 +245,15 @@ function degraded(situation: Situation): Incident[] {
   const text =
     degradedTexts.get(code)?.(self) ?? `${self} cannot tell its state. Its log says why.`;
   const forMs = alertOf(situation, 'no-leader', self)?.forMs ?? null;
+  const unreached = situation.cuts?.flatMap((cut) =>
+    cut.includes(self) ? cut.filter((name) => name !== self) : [],
+  );
+  if (code === 'no-leader' && unreached?.length) {
+    const cutOff =
+      `${self} knows no leader, and has no link to ${listOf(unreached)}. ` +
+      'The others may have a leader: send changes to another node.';
+    return [{ code, severity: 'critical', nodes: [self], forMs, text: cutOff }];
+  }
   if (code === 'no-leader') return [{ code, severity: 'warning', nodes: [], forMs, text }];
   return [{ code, severity: 'critical', nodes: [self], forMs, text }];
 }
@@ -469,7 +483,9 @@ function pinsShort(situation: Situation): Incident[] {
   const total = replication.underReplicated;
   const count = total - lackingOf(outlook);
   const forMs = alertOf(situation, 'under-replicated', null)?.forMs ?? null;
-  const isNew = forMs !== null && forMs < shortMsMin;
+  const { enabled = false, threshold } = situation.shortRule ?? {};
+  // An alert that is due but missing opens in the next round.
+  const isNew = forMs === null ? enabled && total > (threshold ?? 0) : forMs < shortMsMin;
   if (count <= 0 || (isNew && tooFewNodes === 0)) return [];
   const isCopying = replication.fetching > 0 && tooFewNodes === 0;
   const which = tooFewNodes >= count ? '' : ` for ${tooFewNodes} of them`;

@@ -17,3 +17,9 @@ test('the word of either side makes one cut, while both run', () => {
   }));
   expect(cuts.map((cut) => cut.join(''))).toEqual(['ab', 'bc']);
 });
+
+test('a silent link counts as cut sooner, and still once it is closed', () => {
+  const watch = createUnlinkedWatch();
+  expect(watch(['a'], 0, () => true)).toEqual([]);
+  expect(watch(['a'], 2000, () => false)).toEqual(['a']);
+});

@@ -192,6 +192,8 @@ test('pins that lack copies are told unless they are new, and at once if nodes a
   const replication = { underReplicated: 1, fetching: 0 };
   const since = (forMs: number) => [alert('under-replicated', null, forMs, false)];
   expect(textsOf({}, { replication, alerts: since(2000) })).toEqual([]);
+  expect(textsOf({}, { replication, shortRule: { enabled: true } })).toEqual([]);
+  expect(textsOf({}, { replication, shortRule: { enabled: false } })).toHaveLength(1);
   expect(textsOf({}, { replication, alerts: since(20_000) })[0]).toMatch(/^1 pin has fewer/);
   const cramped = { replication, alerts: since(0), outlook: outlook({ tooFewNodes: 1 }) };
   expect(textsOf({}, cramped)[0]).toContain('add a machine, or lower the minimum');
@@ -353,4 +355,11 @@ test('a certificate that has not begun is named, unless the clock is known to be
   expect(textsOf({}, { clocks: { ...clocks, majorityAheadMs: minutes(730 * 1440) } })).toEqual([
     expect.stringMatching(/^The clock of master-1/),
   ]);
+});
+
+test('a voter that is cut from another does not claim that an election is running', () => {
+  const cut = { self: 'worker-1', degradedReason: 'no-leader', cuts: [['master-1', 'worker-1']] };
+  expect(textsOf({}, cut)).toContainEqual(
+    expect.stringMatching(/^worker-1 knows no leader, and has no link to master-1\./),
+  );
 });
