@@ -3,6 +3,7 @@
  * renew. The IPNS libraries are loaded by the first operation that needs them.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import type { NetworkService } from '../content/transfer/network/network-service.ts';
@@ -79,7 +80,9 @@ export function createPinset(deps: PinsetDeps, { gateways, network, onBug }: Pin
   const stopped = new AbortController();
   const dht = network?.fetch ? network.service : null;
   const sources = createSources(deps, gateways, stopped.signal, dht);
-  const announcer = network?.announce ? createAnnouncer(deps, network, Date.now) : null;
+  const announcer = network?.announce
+    ? createAnnouncer(deps, { ...network, url: present(network.url, 'gateway.url') }, Date.now)
+    : null;
   const hints = createProviderHints(deps);
   const keys = () => import('./names/ipns-keys.ts');
   const outside = AsyncLocalStorage.snapshot();

@@ -309,6 +309,11 @@ export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[]
     issues.push(`gateway.port ${gatewayPort} is also httpPort or meshPort; it needs its own`);
   if (config.s3.port && [config.httpPort, config.meshPort, gatewayPort].includes(config.s3.port))
     issues.push(`s3.port ${config.s3.port} is also another port of this node; it needs its own`);
+  if (config.ipfsNetwork.announce && !config.gateway.url?.startsWith('https:'))
+    issues.push(
+      'ipfsNetwork.announce: gateway.url must be the https URL from which IPFS nodes can fetch; ' +
+        `it is ${config.gateway.url ?? 'not set'}`,
+    );
   const { min, max } = config.replication;
   if (min > max) issues.push(`replication.min ${min} is above replication.max ${max}`);
   issues.push(...indexIssues(config.index), ...alertsIssues(config.alerts));

@@ -42,7 +42,7 @@ export interface Announcer {
 interface Network {
   readonly service: Pick<NetworkService, 'call' | 'callWith'>;
   /** `gateway.url` */
-  readonly url: string | null;
+  readonly url: string;
 }
 
 /** A root, or the IPNS record of a name that points to it. */
@@ -64,19 +64,12 @@ interface Entry extends Subject {
   readonly dropped: AbortController;
 }
 
-function addressProblem(url: string | null): string | null {
-  if (url === null) return 'the address is missing: gateway.url is not set';
-  return url.startsWith('https:') ? null : `HTTPS is missing: gateway.url is ${url}`;
-}
-
 export function createAnnouncer(
   deps: CatalogReader,
   network: Network,
   wallMs: () => Ms,
 ): Announcer {
-  const { service } = network;
-  const url = network.url ?? '';
-  const unusable = addressProblem(network.url);
+  const { service, url } = network;
   /** By CID, and by `@NAME`. */
   let entries = new Map<string, Entry>();
   let unlisted = new Set<string>();
@@ -87,7 +80,7 @@ export function createAnnouncer(
   let isChecking = false;
   /** What the last check has found. `undefined` before the first one. */
   let ofDht: string | null | undefined;
-  let ofGateway = unusable;
+  let ofGateway: string | null = null;
   let ofRound: string | null = null;
 
   const isStale = (): boolean => (deps.freshness().staleMs ?? Infinity) > staleMsMax;
@@ -124,7 +117,7 @@ export function createAnnouncer(
     isChecking = true;
     [ofDht, ofGateway] = await Promise.all([
       problemOf(service.call('reach')),
-      unusable ?? problemOf(service.call('checkGateway', url, probeCid)),
+      problemOf(service.call('checkGateway', url, probeCid)),
     ]);
     isChecking = false;
     const isFailing = (ofDht ?? ofGateway) !== null;
@@ -175,7 +168,7 @@ export function createAnnouncer(
   }
 
   function startDue(): void {
-    while (running < atOnce && ofDht === null && unusable === null && !isStale()) {
+    while (running < atOnce && ofDht === null && !isStale()) {
       const entry = queue.pop();
       if (entry === undefined) return;
       running += 1;

@@ -292,3 +292,11 @@ test('the public gateway is off unless it gets a port of its own', () => {
   }))
     expect(issuesOf(() => load(flags, {}, `gateway:\n  ${yaml}\n`))).toContain(issue);
 });
+
+test('announcing to the IPFS network needs an https URL of the gateway', () => {
+  const loadWith = (url: string | null) => () =>
+    load({ role: 'worker' }, {}, `ipfsNetwork: { announce: true }\ngateway:\n  url: ${url}`);
+  expect(issuesOf(loadWith(null))).toMatch(/ipfsNetwork.announce: gateway.url .* not set/);
+  expect(issuesOf(loadWith('http://example.org'))).toContain('it is http://example.org');
+  expect(loadWith('HTTPS://example.org')().ipfsNetwork.announce).toBe(true);
+});

@@ -8,7 +8,8 @@ import { useNodes } from '../names/cluster.ts';
 const nodeOf = useNodes();
 const hourMs = 3_600_000;
 
-function setUp(url: string | null = 'https://example.org') {
+function setUp() {
+  const url = 'https://example.org';
   const node = nodeOf();
   const provided: string[] = [];
   /** The reason why each function of the network fails. */
@@ -158,15 +159,4 @@ test('failures make a round overdue, and a record lapses after a day', async () 
   await roundAfter(10 * hourMs);
   expect(announcer.stateOf({ cid })).toEqual({ announced: false, why: 'no peer' });
   expect(codes()).toEqual(['dht-unreachable']);
-});
-
-test.each([
-  [null, 'the address is missing'],
-  ['http://example.org', 'HTTPS is missing'],
-])('with gateway.url %s nothing is announced', async (url, missing) => {
-  const { announcer, provided, roundAfter, publish } = setUp(url);
-  await publish('one');
-  await roundAfter();
-  const detail = expect.stringContaining(missing);
-  expect([provided, announcer.findings()]).toEqual([[], [{ code: 'gateway-unusable', detail }]]);
 });
