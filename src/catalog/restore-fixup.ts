@@ -25,7 +25,7 @@ export interface RestoreFixup {
   readonly endsAtMsMin: Ms;
   /** Whether to clear the cluster-wide pause too. */
   readonly endsPause: boolean;
-  /** The rows whose secrets were encrypted for the old cluster. */
+  /** The rows that held only for the old cluster, such as secrets that were encrypted for it. */
   readonly rewrites?: readonly RowRewrite[];
 }
 

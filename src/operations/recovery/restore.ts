@@ -26,6 +26,7 @@ import { freeBytesOf } from '../../system/disk-space.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { makeFolder } from '../../system/make-folder.ts';
 import { withTempFiles } from '../../system/temp-files.ts';
+import { backupRowRewrites } from './backup-row.ts';
 import {
   entryFor,
   type KeyReport,
@@ -346,8 +347,9 @@ async function finish(
       throw new AgentError('internal', `${dir} reads back as ${index} ${digest}`);
     if (stores.log.lastIndex() !== index + 1)
       throw new AgentError('internal', `the log in ${dir} ends at ${stores.log.lastIndex()}`);
+    const rewrites = [...how.rewrites, ...(await backupRowRewrites(stores.catalog, how.wallMs))];
     // A pause was meant for the old cluster. Here it would keep every new node from voting.
-    const pinsKept = await fixUpCatalog(stores.catalog, { ...how, endsPause: true });
+    const pinsKept = await fixUpCatalog(stores.catalog, { ...how, rewrites, endsPause: true });
     const absent = await stores.catalog.query('placements.absent', { members: [member.name] });
     return { pinsKept, absentInRules: absent.value };
   } finally {

@@ -24,6 +24,7 @@ import { openStores } from '../../../../src/node/datadir/stores.ts';
 import { openBackup } from '../../../../src/operations/recovery/backup.ts';
 import { restoreBackup, verifyBackup } from '../../../../src/operations/recovery/restore.ts';
 import type { CatalogQuery } from '../../../../src/store/api.ts';
+import { monitoringRowOf } from '../../../../src/wire/monitoring-rows.ts';
 import { needs } from '../../../machine.ts';
 import { lackingBackup, missingCid, sample } from './lacking-backup.ts';
 import { backupAfter } from './later-state.ts';
