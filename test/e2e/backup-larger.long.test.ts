@@ -57,7 +57,7 @@ test('restore --missing sends each pin to a node with room, and names what is lo
   const partial = await run('master-9', 'restore', '--from', target);
   expect(partial).toMatchObject({
     exit: 9,
-    out: expect.stringContaining(`NOT in it: the blocks of 1 pin: ${lost}`),
+    out: expect.stringContaining(`NOT in it: the blocks of 1 pin:\n  ${lost}`),
     err: expect.stringContaining(`${pack} is missing`),
   });
   rmSync(cluster.node('master-9').data, { recursive: true });
@@ -75,7 +75,7 @@ test('restore --missing sends each pin to a node with room, and names what is lo
   const sent = await run('master-9', 'restore', '--from', target, '--missing');
   expect(sent.exit, sent.out + sent.err).toBe(9);
   expect(sent.out).toMatch(
-    new RegExp(`^NOT restored: ${lost}: .*${pack} is missing\\nsent 2 pins`),
+    new RegExp(`^NOT restored: ${lost} \\(.+\\): .*${pack} is missing\\nsent 2 pins`),
   );
   await expectContent('master-9', '@large', large);
   const holdersOf = async (pin: string) =>

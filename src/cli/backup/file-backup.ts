@@ -25,16 +25,21 @@ import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf } from '../passphrase.ts';
 import { programText } from '../program-name.ts';
+import { clean } from '../table.ts';
 
 const publicShownMax = 100;
 
 const loadRestore = () => import('../../operations/recovery/restore.ts');
 
+export const namedPinText = (cid: string, name?: string): string =>
+  name ? `${cid} (${clean(name)})` : cid;
+
 function missingText({ pinsMissing }: BackupInfo): string {
   if (pinsMissing === null || pinsMissing.count === 0) return '';
-  const { count, first } = pinsMissing;
-  const more = count > first.length ? ', ...' : '';
-  return `NOT in it: the blocks of ${plural(count, 'pin')}: ${first.join(', ')}${more}\n`;
+  const { count, first, names } = pinsMissing;
+  const lines = first.map((cid, at) => `  ${namedPinText(cid, names[at])}\n`);
+  const more = count > first.length ? `  and ${count - first.length} more\n` : '';
+  return `NOT in it: the blocks of ${plural(count, 'pin')}:\n${lines.join('')}${more}`;
 }
 
 /** Empty if there are none. */

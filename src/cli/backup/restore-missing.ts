@@ -11,7 +11,7 @@ import { withStoredDags } from '../../operations/backups/stored-dags.ts';
 import { type Outcome, withClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
-import type { Options } from './file-backup.ts';
+import { namedPinText, type Options } from './file-backup.ts';
 import { snapshotOfCluster, snapshotText, withRepository } from './target-options.ts';
 import { uploadDags } from './upload-dags.ts';
 
@@ -82,7 +82,7 @@ export function restoreMissing(options: Options, io: Io): Promise<Outcome> {
 
       const lines = failed
         .slice(0, failuresShownMax)
-        .map(({ cid, error }) => `NOT restored: ${cid}: ${clean(error)}\n`);
+        .map(({ cid, name, error }) => `NOT restored: ${namedPinText(cid, name)}: ${clean(error)}\n`);
       const summary =
         sent.pins + failed.length === 0
           ? `every pin of ${snapshotText(snapshot)} has a copy, or is no longer pinned\n`

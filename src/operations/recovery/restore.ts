@@ -47,6 +47,14 @@ import {
   seedLog,
 } from './seed-log.ts';
 
+interface MissingPins {
+  readonly count: number;
+  /** The first CIDs. */
+  readonly first: readonly string[];
+  /** The pin's name for each CID of `first`; empty if the pin has none. */
+  readonly names: readonly string[];
+}
+
 export interface BackupInfo {
   readonly createdAt: string;
   readonly clusterId: string;
@@ -62,8 +70,8 @@ export interface BackupInfo {
   readonly blocks: number | null;
   readonly blockBytes: number;
   readonly pinsWithBlocks: number;
-  /** Pins with missing blocks: their number and first CIDs. Null if made without blocks. */
-  readonly pinsMissing: { readonly count: number; readonly first: readonly string[] } | null;
+  /** Pins with missing blocks. Null if made without blocks. */
+  readonly pinsMissing: MissingPins | null;
   readonly ipnsKeys: KeyReport;
   readonly s3Keys: SeedReport;
 }
@@ -82,6 +90,7 @@ function backupInfoOf(
 ): BackupInfo {
   const { createdAt, clusterId, epoch, epochNumber, meta, linearizable, node } = header;
   const missing = car && missingIn(catalog, car);
+  const first = missing?.slice(0, missingShownMax) ?? [];
   const sealed = Object.keys(keys?.sealed ?? {});
   return {
     createdAt,
@@ -98,7 +107,7 @@ function backupInfoOf(
     blockBytes: car?.bytes ?? 0,
     // The CAR's roots also include the packs of search results, which are no user's pins.
     pinsWithBlocks: missing === null ? 0 : catalog.pins.length - missing.length,
-    pinsMissing: missing && { count: missing.length, first: missing.slice(0, missingShownMax) },
+    pinsMissing: missing && { count: missing.length, first, names: first.map(catalog.nameOfPin) },
     ipnsKeys: keyReportOf(catalog.names, sealed),
     s3Keys: seedReportOf(catalog.neededSeed, sealed),
   };

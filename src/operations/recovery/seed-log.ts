@@ -77,6 +77,7 @@ export interface CatalogInfo {
   readonly index: LogIndex;
   readonly digest: string;
   readonly pins: readonly string[];
+  readonly nameOfPin: (cid: string) => string;
   readonly names: readonly NameRecord[];
   readonly publicRoots: PublicRoots;
   /** The id of the seed of its S3 keys, if it has any. */
@@ -101,13 +102,22 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
     at = index;
     await catalog.checkpoint();
     await catalog.verify();
-    const pins = (await pinsOf(catalog)).filter((pin) => !isPackPin(pin)).map(({ cid }) => cid);
+    const pins = (await pinsOf(catalog)).filter((pin) => !isPackPin(pin));
+    const pinNames = new Map(pins.map(({ cid, name }) => [cid, name]));
     const names = await namesIn(catalog);
     const { value: publicRoots } = await catalog.query('public.list', {});
     const neededSeed = await neededSeedOf(
       async (page) => (await catalog.query('index.list', page)).value,
     );
-    return { index, digest: await catalog.digest(), pins, names, publicRoots, neededSeed };
+    return {
+      index,
+      digest: await catalog.digest(),
+      pins: [...pinNames.keys()],
+      nameOfPin: (cid) => pinNames.get(cid) ?? '',
+      names,
+      publicRoots,
+      neededSeed,
+    };
   } finally {
     await catalog.close();
   }

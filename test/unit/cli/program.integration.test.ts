@@ -618,7 +618,7 @@ test('a backup without the blocks of some pins is kept, and ends as one to be re
   const file = join(folder, 'cluster.backup');
   const { code, out, err } = await run(['backup', file, '--with-blocks']);
   expect([code, err]).toEqual([9, expect.stringContaining('all blocks of 1 pin')]);
-  expect(out).toContain(`NOT in it: the blocks of 1 pin: ${missingCid}`);
+  expect(out).toContain(`NOT in it: the blocks of 1 pin:\n  ${missingCid}`);
   const verified = await run(['backup', 'verify', file, '--json']);
   expect(verified.code).toBe(0);
   expect(JSON.parse(verified.out)).toMatchObject({

@@ -1,4 +1,4 @@
-/** A whole restore whose newest snapshot was made in an outage, without the seed of the S3 keys. */
+/** A whole restore whose newest snapshot was made in an outage, and lacks keys or blocks. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { vaultRow } from '../../../../src/node/trust/ca/vault.ts';
@@ -55,4 +55,13 @@ test('an older snapshot gives the seed, and is named as the last complete one', 
   expect(out).toContain(`from snapshot ${newest.manifest.id}`);
   expect(out).toContain('\nrestored: the seed of the S3 keys');
   expect(err).toContain(`--snapshot ${complete.manifest.id}`);
+});
+
+test('a pin that is lost is listed with its name', async () => {
+  const { fake, restore } = await clusterWithS3Key();
+  const lost = fake.leaf(1);
+  fake.pin(lost, fake.leaf(2));
+  fake.blocks.delete(`${lost}`);
+  await fake.backUp();
+  expect((await restore()).out).toContain(`the blocks of 1 pin:\n  ${lost} (pin ${lost})\n`);
 });
