@@ -4,18 +4,13 @@
  * cached, so memory is bounded however large the catalog is.
  */
 
-import { LRUCache } from 'lru-cache';
 import type { LogIndex } from '../../base/brand.ts';
 import type { QueryResult } from '../../catalog/queries.ts';
 import type { CatalogQuery, CatalogStore } from '../../store/api.ts';
+import { createAnswerCache } from './answer-cache.ts';
 
 const answersMax = 16;
 const rowsMax = 256;
-
-interface Kept {
-  readonly value: unknown;
-  readonly appliedIndex: LogIndex;
-}
 
 function isShort(value: unknown): boolean {
   const parts = Object.values(value ?? {});
@@ -26,15 +21,10 @@ function isShort(value: unknown): boolean {
 export function createCachedQuery(
   catalog: Pick<CatalogStore, 'appliedIndex' | 'query'>,
 ): CatalogQuery {
-  const kept = new LRUCache<string, Kept>({ max: answersMax });
-  return async (name, args) => {
-    const key = `${name} ${JSON.stringify(args)}`;
-    const known = kept.get(key);
-    if (known?.appliedIndex === catalog.appliedIndex())
-      return known.value as QueryResult<typeof name>;
-    kept.delete(key);
-    const answer = await catalog.query(name, args);
-    if (isShort(answer.value)) kept.set(key, answer);
-    return answer.value;
+  const isCurrent = (readIndex: LogIndex): boolean => readIndex === catalog.appliedIndex();
+  const cached = createAnswerCache({ answersMax, isCurrent, keeps: isShort });
+  return (name, args) => {
+    const answer = cached(`${name} ${JSON.stringify(args)}`, () => catalog.query(name, args));
+    return answer as Promise<QueryResult<typeof name>>;
   };
 }
