@@ -16,7 +16,7 @@ function holdsCopy(db: DatabaseSync, { snapshot }: BackupHold, cid: CidText): bo
   return (tombstonesGet(db, { cid })?.removedIndex ?? 0) > snapshot.index;
 }
 
-/** Those of the CIDs that have no pin, and whose copies a backup holds. */
+/** The CIDs that have no pin, and whose copies a backup holds. */
 export const backupsHeld = defineQuery(
   z.object({ cids: z.array(z.string()).max(pageLimitMax) }),
   (db, { cids }): CidText[] => {

@@ -21,7 +21,7 @@ interface Entry {
   /** As they spell it. */
   readonly cid: string;
   readonly direct: boolean;
-  /** Their peers that pin it in kubo; null for all. */
+  /** The ipfs-cluster peers that pin the CID in kubo; null for all. */
   readonly peers: readonly string[] | null;
 }
 
@@ -33,7 +33,7 @@ export interface ClusterPinRow {
   readonly writtenAtMs: Ms;
   /** Our pin was not made from theirs. */
   readonly isOwn: boolean;
-  /** Its id in their Pinning Service API, if that may have made the pin. */
+  /** The pin's id in ipfs-cluster's Pinning Service API, if that may have made the pin. */
   readonly requestId?: string;
 }
 

@@ -45,7 +45,7 @@ export const publicByCid = defineQuery(z.object({ cid: z.string() }), (db, { cid
   isPublicRoot(db, cid, true),
 );
 
-/** Those of the CIDs that are the root of something public. */
+/** The CIDs that are the root of something public. */
 export const publicAmong = defineQuery(
   z.object({ cids: z.array(z.string()).max(pageLimitMax) }),
   (db, { cids }): CidText[] => cids.filter((cid) => isPublicRoot(db, cid)),
@@ -80,5 +80,5 @@ export const publicList = defineQuery(z.object({}), (db): PublicRoots => {
 export const markPublic = ({ cid, createdIndex }: PinRecord): SimpleCommand =>
   markRows.put(cid, { createdIndex });
 
-/** It is refused with `not-found` if there is no row. */
+/** The command is refused with `not-found` if there is no row. */
 export const unmarkPublic = (cid: CidText): SimpleCommand => markRows.remove(cid);

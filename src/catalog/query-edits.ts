@@ -45,10 +45,10 @@ function isRevoked(db: DatabaseSync, id: string): boolean {
 
 export interface EditBase {
   readonly record: NameRecord | null;
-  /** That of the current version. */
+  /** The pin of the current version. */
   readonly pin: PinRecord | null;
   readonly fence: Fence;
-  /** These two lists have the order of the question. */
+  /** This list and the next have the order of the question. */
   readonly tickets: readonly TicketRecord[];
   readonly keys: readonly (UsedKey | null)[];
   readonly revoked: readonly string[];
@@ -81,7 +81,7 @@ export interface EditRows {
   readonly record: NameRecord | null;
   /** Counted only if the name is new. */
   readonly names: number;
-  /** Those of the new state, and then those of the versions that edits have made. */
+  /** The holds of the new state, and then those of the versions that edits have made. */
   readonly holds: readonly [Holds, ...Holds[]];
   readonly hasTombstone: boolean;
   /** For each version of the name. */
@@ -126,7 +126,9 @@ export interface LeasedName {
 export interface LeaseFacts {
   /** No entry can rely on a lease with a lower index. */
   readonly fence: LogIndex;
-  /** These two lists have the order of the question. A name stands for its current version. */
+  /**
+   * This list and the next have the order of the question. A name stands for its current version.
+   */
   readonly pins: readonly (LeasedPin | null)[];
   readonly names: readonly (LeasedName | null)[];
 }

@@ -43,11 +43,13 @@ export interface Tree {
   readonly items: readonly TreeItem[];
   readonly files: number;
   readonly bytes: number;
-  /** Those of the top file or folder. Only a tree that is listed with `preserve` has them. */
+  /**
+   * The attributes of the top file or folder. Only a tree that is listed with `preserve` has them.
+   */
   readonly attributes?: Attributes | undefined;
   /** Devices, which are not added, and links unless they are preserved. */
   readonly skipped: readonly string[];
-  /** Those of `skipped` that are symbolic links. */
+  /** The entries of `skipped` that are symbolic links. */
   readonly links: ReadonlySet<string>;
   /** The files that lose their executable bit, because modes are not preserved. */
   readonly executables: readonly string[];
@@ -146,7 +148,7 @@ const escaped = (name: Buffer): string =>
     .toString('latin1')
     .replace(/[\x80-\xff]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`);
 
-/** It blocks, because a trip to the thread pool takes longer than the call. */
+/** Blocks, because a trip to the thread pool takes longer than the call. */
 function infoOf(folder: string, name: string | Buffer): Stats {
   const path =
     typeof name === 'string'
@@ -313,7 +315,7 @@ export const writeFileWhole = (
     await rename(draft, path);
   });
 
-/** It blocks, because a small file takes less time than its three trips to the thread pool. */
+/** Blocks, because a small file takes less time than its three trips to the thread pool. */
 async function unpackFile(
   path: string,
   content: AsyncIterable<Uint8Array>,

@@ -51,7 +51,7 @@ function refuseSecrets(entries: Examined[], allowed: readonly string[], remedy: 
   );
 }
 
-/** It blocks, because a trip to the thread pool takes longer than the calls. */
+/** Blocks, because a trip to the thread pool takes longer than the calls. */
 function secretInFile(path: string): string | null {
   let file: number | null = null;
   try {

@@ -20,7 +20,7 @@ export function attributesInHeaders(headers: Readonly<Record<string, unknown>>):
 export const draftMode = (attributes: Attributes | undefined, usual: number): number =>
   attributes?.mode === undefined ? usual : usual & 0o700;
 
-/** It does not follow a symbolic link. */
+/** Does not follow a symbolic link. */
 export function restoreMtime(path: string, { mtime }: Attributes = {}): void {
   // Node reads a negative number as the present, but not a negative text.
   if (mtime !== undefined) lutimesSync(path, new Date(), mtime);

@@ -5,7 +5,7 @@ import { ClientError } from './error.ts';
 
 /** The agent has done nothing, and the same request may succeed in a moment. */
 const notNow: readonly ErrorCode[] = ['not-leader', 'no-quorum', 'overloaded'];
-/** These may pass too, but the agent does not promise that it has done nothing. */
+/** These failures may pass too, but the agent does not promise that it has done nothing. */
 const interrupted: readonly ErrorCode[] = [
   'outcome-unknown',
   'unavailable',

@@ -15,7 +15,7 @@ export interface Operation {
   readonly effect: 'none' | 'cluster' | 'node';
   /** Every node honours `Idempotency-Key` for it. */
   readonly keyed?: true;
-  /** It takes bytes, by default of this type. */
+  /** The operation takes bytes, by default of this type. */
   readonly upload?: string;
   /** JSON, unless this says otherwise. */
   readonly answer?: 'text' | 'download' | 'nothing';

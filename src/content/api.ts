@@ -145,7 +145,7 @@ export interface WantedBlock {
   readonly cid: CidText;
   /** The pin that it belongs to, whose holders are asked for it. */
   readonly root: CidText;
-  /** Its size at most, as far as that is known. */
+  /** The block's size at most, as far as that is known. */
   readonly bytes: number;
 }
 
@@ -155,7 +155,10 @@ export interface Provider {
   readonly addresses: readonly string[];
   /** Releases up to 0.2.0 do not say this, and speak only bitswap. */
   readonly tls?: boolean | undefined;
-  /** It holds no blocks, and is linked only while it reads. It has addresses only for `callers`. */
+  /**
+   * The provider holds no blocks, and is linked only while it reads. It has addresses only for
+   * `callers`.
+   */
   readonly onDemand?: boolean | undefined;
   /** The hosts that it can't dial, and asks to dial it, by `callerIdOf`. Absent before 0.5. */
   readonly callers?: readonly string[] | undefined;
@@ -438,7 +441,7 @@ export interface ContentEngine extends Remote<PlainOperations> {
    * has another size than the given one is refused with `bad-request`.
    */
   catEach(files: readonly ListedFile[], options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
-  /** These blocks as a CAR without roots, in order. It leaves out those that no node has. */
+  /** The wanted blocks as a CAR without roots, in order. It leaves out those that no node has. */
   blockBatch(wanted: readonly WantedBlock[], options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
   /** The whole DAG as a CAR stream, for another engine; fetches what is missing, as `cat` does. */
   car(cid: CidText, options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;

@@ -210,7 +210,8 @@ export async function openContentService(
   const onPush = local === null ? null : pushed.take;
   await host.start({ handlers: exchange.handlers, onRequest: backend.onRequest, onPush });
   runner.kick();
-  // It fails while the store is down. A collection reports that, and the timer tries again.
+  // The conversion fails while the store is down. A collection reports that, and the timer tries
+  // again.
   const convertLists = (): void => void conversion.run().catch(() => undefined);
   convertLists();
 

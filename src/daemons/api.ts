@@ -153,7 +153,7 @@ export interface Daemon {
   setAutoHeal(on: boolean): Promise<DaemonView>;
   /** Suspends healing while the node is paused or draining. `null` resumes it. */
   suspend(reason: string | null): void;
-  /** Its output; `null` where there is none to read. */
+  /** The daemon's output; `null` where there is none to read. */
   readonly output: OutputLog | null;
   /** Where it answers now; null while it has no ports. */
   endpoint(): Endpoint | null;

@@ -41,7 +41,7 @@ const daemonSchema = z.strictObject({
   mode: z.enum(['managed', 'external', 'off', 'by-role']).optional(),
   /** Path of its binary. @default looked for in the install folder, then on PATH */
   binary: z.string().min(1).optional(),
-  /** Its folder. @default <data>/daemons/<type>/home */
+  /** The daemon's folder. @default <data>/daemons/<type>/home */
   folder: z.string().min(1).optional(),
   /** ipfs-cluster: lets the agent reconfigure a folder that it did not create. @default false */
   takeOver: z.boolean().optional(),

@@ -28,7 +28,7 @@ function argvOf(pid: number): string[] {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0').filter(Boolean);
   } catch (thrown) {
-    // It ended meanwhile.
+    // The process ended meanwhile.
     if (thrown instanceof Error && 'code' in thrown) return [];
     throw thrown;
   }

@@ -114,7 +114,7 @@ function signalTo(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch (thrown) {
-    // It went by itself meanwhile.
+    // The process ended by itself meanwhile.
     if (systemCode(thrown) !== 'ESRCH') throw thrown;
   }
 }

@@ -62,11 +62,11 @@ export interface Upload {
   readonly id: string;
   readonly name: string;
   readonly cid: CidText;
-  /** It gets this time again and again, for as long as a holder's copy advances. */
+  /** The upload gets this time again and again, for as long as a holder's copy advances. */
   readonly withinMs: Ms;
   /** This node keeps it on a lease, although it may be no holder. */
   readonly isLeasedHere?: boolean;
-  /** Those of its blocks that no node has yet. */
+  /** The upload's blocks that no node has yet. */
   readonly blocks?: Edit['blocks'];
 }
 

@@ -58,7 +58,7 @@ const noQuorum = notMade('no leader with a majority has answered', 'no-quorum');
 
 /** What the editor remembers of a name between its batches. */
 interface Memory {
-  /** Its last entry, unless something may have changed the name since. */
+  /** The editor's last entry, unless something may have changed the name since. */
   committed: { readonly index: LogIndex; readonly atMs: Ms } | null;
   /** Halved after a failure that one edit may have caused, so that the others get through. */
   batchMax: number;

@@ -8,7 +8,7 @@ import { chooseHolders, type Holders } from './placement.ts';
 export interface Placed {
   readonly policy: NamePolicy;
   readonly holders: Holders;
-  /** That of the leader which named the takers. */
+  /** The term of the leader which named the takers. */
   readonly term: number;
 }
 

@@ -28,7 +28,7 @@ export interface Holders {
 export interface Situation {
   readonly name: string;
   readonly policy: NamePolicy;
-  /** That of the name's current version. */
+  /** The pin of the name's current version. */
   readonly pin: Pick<PinRecord, 'allocation' | 'bytes'> | null;
   readonly takers: readonly Taker[];
   readonly tags: Readonly<Record<PeerId, Tags>>;

@@ -23,7 +23,7 @@ export interface Waiting {
   /** Set if another door has passed it. */
   readonly ticket: (Ticket & { readonly place: number }) | null;
   readonly deadlineMs: Ms;
-  /** It is in a proposal or with another editor, and may take effect. */
+  /** The edit is in a proposal or with another editor, and may take effect. */
   isSent: boolean;
   /** null: it has not been made and never will be, but may be tried anew. */
   outcome?: EditOutcome | null;

@@ -60,7 +60,7 @@ export interface NodeDeps {
 /** A node that has started. */
 export interface Node extends Omit<Identity, 'credentials' | 'membership'> {
   readonly self: PeerId;
-  /** It has joined the cluster since this process started. */
+  /** The node has joined the cluster since this process started. */
   readonly isNewcomer: boolean;
   readonly stores: Stores;
   readonly replica: Replica;

@@ -19,9 +19,9 @@ import type { Tags } from '../wire/pin-rule.ts';
 
 export interface AssumedMember extends Certificate {
   readonly tags: Tags;
-  /** It is assumed lost, or it is down already. */
+  /** The member is assumed lost, or it is down already. */
   readonly isGone: boolean;
-  /** It takes part in decisions if it is a voter. */
+  /** The member takes part in decisions if it is a voter. */
   readonly canVote: boolean;
   /** The leader knows nothing about its copies, so they do not count. */
   readonly isUnknown?: boolean;

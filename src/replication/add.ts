@@ -52,7 +52,7 @@ export interface AddOptions {
   /** A metadata row of an earlier add stays, whatever the name. */
   readonly keepsMetadata?: boolean | undefined;
   readonly bytesTotal: number | null;
-  /** These three choose the nodes that get the blocks while they are cut. */
+  /** The next three options choose the nodes that get the blocks while they are cut. */
   readonly min?: number | undefined;
   readonly max?: number | undefined;
   readonly on?: Rule | undefined;
@@ -70,7 +70,7 @@ export interface StoredRoot extends AddedItem {
   readonly isNew: boolean;
   /** False if another member has stored it, and keeps it on a lease. */
   readonly isHere: boolean;
-  /** Its metadata and its first allocation. They follow the command that pins it. */
+  /** The root's metadata and its first allocation. They follow the command that pins it. */
   readonly commands: readonly SimpleCommand[];
 }
 

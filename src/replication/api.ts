@@ -58,7 +58,7 @@ export interface Replication {
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
   /** The blocks of these pins as a CAR, as far as they can be had; for a backup. */
   blocks(cids: readonly CidText[]): Promise<AsyncIterable<Uint8Array>>;
-  /** Those of the CIDs that are stored here completely. */
+  /** The CIDs that are stored here completely. */
   held(cids: readonly CidText[]): Promise<CidText[]>;
   tasks(): Task[];
   /** Waits a moment for the adds that are running now. Returns how many of them still run. */

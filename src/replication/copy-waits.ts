@@ -118,7 +118,7 @@ export function createCopyWaits(
     isRunning = false;
   }
 
-  /** Those that it does not end are polled afterwards. */
+  /** The waits that this first question does not end are polled afterwards. */
   const askFirst = createBatcher<Wait, void>({
     choose: (waiting) => [waiting.slice(0, askedMax), waiting.slice(askedMax)],
     run: async (batch) => {

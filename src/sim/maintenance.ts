@@ -85,7 +85,7 @@ export function createMaintenance(world: World, prng: Prng): Maintenance {
     allocate: () => {
       const [leader] = acting();
       if (leader === undefined) return;
-      // Its loops stop at a pause that it knows of, mostly: the guard is elsewhere.
+      // The leader's loops stop at a pause that it knows of, mostly: the guard is elsewhere.
       if (leader.maintenance().paused && prng.chance(0.5)) return;
       const cid = `bafysimulated${prng.int(4)}`;
       const version = leader.catalog.allocationOf(cid);

@@ -43,7 +43,7 @@ export function firstAnswer(queue: EventQueue, done: OnAnswer, limitMs: Ms = req
   return end;
 }
 
-/** It stays with the epoch that is the newest now. `nodes` are those that it may ask. */
+/** The proposer stays with the epoch that is the newest now. `nodes` are those that it may ask. */
 export function createProposer(
   { queue, clients: checks, log }: World,
   prng: Prng,

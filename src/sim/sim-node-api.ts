@@ -93,9 +93,9 @@ export interface SimNode {
   applyStuck: boolean;
   /** When its disk or catalog last came free again; it may resign for a stall that just ended. */
   freedMs: Ms;
-  /** It has a reason of its own not to lead: draining, or a store that can't be written. */
+  /** The node has a reason of its own not to lead: draining, or a store that can't be written. */
   troubled: boolean;
-  /** It was made a member and not forgotten since. */
+  /** The node was made a member and not forgotten since. */
   admitted: boolean;
   readonly state: () => ProcessState;
   /** What it knows of drains and of a pause. */
@@ -111,7 +111,7 @@ export interface SimNode {
   readonly awakeSinceMs: () => Ms;
   /** True time without that for which its process stood still. */
   readonly ranMs: () => Ms;
-  /** It believes that it is the leader. */
+  /** The node believes that it is the leader. */
   readonly leads: () => boolean;
   /** The term that it last reported. */
   readonly term: () => Term;

@@ -42,7 +42,7 @@ const headerSchema = z.looseObject({
   /** Where in the log the catalog was when it was taken. */
   meta: storedMetaSchema,
   node: z.looseObject({ name: z.string().max(128), peerId: z.string().max(128) }),
-  /** It holds every write that was acknowledged before it was begun. */
+  /** The backup holds every write that was acknowledged before it was begun. */
   linearizable: z.boolean(),
   withBlocks: z.boolean(),
 });

@@ -6,7 +6,7 @@ function targetOf(path: string): string | null {
   try {
     return readlinkSync(path);
   } catch {
-    // It is missing too, or no link.
+    // The path is missing too, or no link.
     return null;
   }
 }

@@ -27,8 +27,8 @@ export function createSystemClock(bootSeconds: () => number = uptime): Clock {
       if (monoMs - bootSampledMs >= bootSampleMs) {
         bootSampledMs = monoMs;
         const seconds = bootSeconds();
-        // Its resolution is 10 ms, and a second on some systems; rounding it down can only hide
-        // what wall time shows.
+        // The uptime's resolution is 10 ms, and a second on some systems; rounding it down can only
+        // hide what wall time shows.
         const resolutionMs = Number.isInteger(seconds) ? 1000 : 10;
         const skippedMs = seconds * 1000 - bootStartMs - resolutionMs - elapsedMs;
         // A whole number may be a coincidence, so the largest value seen is kept.

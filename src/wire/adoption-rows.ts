@@ -24,7 +24,7 @@ export interface AdoptionState {
 export interface Progress {
   /** The version of the adoption's state that the node acted on. */
   readonly stateVersion: number;
-  /** Their kubo pins that became ours, that were removed, and that a user had made. */
+  /** ipfs-cluster's kubo pins that became ours, that were removed, and that a user had made. */
   readonly taken: number;
   readonly removed: number;
   readonly left: number;

@@ -36,7 +36,7 @@ export const apiTokenRows = {
 const wallMs = z.number().min(0).max(8.64e15);
 
 export const apiTokenRow = z.looseObject({
-  /** Of `hashedText`. The secret has 256 random bits, so a fast hash is enough. */
+  /** The hash of `hashedText`. The secret has 256 random bits, so a fast hash is enough. */
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   scope: z.enum(scopes),
   name: z.string().nullable(),

@@ -94,7 +94,7 @@ const changeSchema = z.discriminatedUnion('type', [
   z.looseObject({
     type: z.literal('admit'),
     member: certificateSchema,
-    /** It joins anew: that it left or was forgotten before does not count. */
+    /** The node joins anew: that it left or was forgotten before does not count. */
     anew: z.boolean().optional(),
   }),
   z.looseObject({

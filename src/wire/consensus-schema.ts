@@ -113,7 +113,7 @@ const replication = [
     applied: index,
     /** Why the sender can't lead, or null. */
     cannotLead: text.nullable(),
-    /** Its fsync or apply completes nothing while work waits. */
+    /** The node's fsync or apply completes nothing while work waits. */
     stalled: z.boolean(),
     /** The sender's clock, by which the leader dates its commit index. Older versions omit it. */
     clockMs: anyMs.optional(),

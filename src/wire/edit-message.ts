@@ -30,7 +30,7 @@ const changeFields = {
 const treeChange = z.discriminatedUnion('type', [
   /** `size` is that of all blocks of the content. `isObject`: it follows the rules of S3. */
   z.object({ ...changeFields.put, cid, size: z.int().min(0), mustExist, isObject: flag }),
-  /** These two are S3's put of a key that ends with a slash, and its delete. */
+  /** The next two changes are S3's put of a key that ends with a slash, and its delete. */
   z.object({ type: z.literal('mark-folder'), path, mtime: z.string().max(32), mustBeNew: flag }),
   z.object({ type: z.literal('delete'), path, isFolder: flag, expectedCid }),
   z.object(changeFields.remove),
@@ -65,7 +65,7 @@ export const editSchema = z.object({
   /** The blocks of its small files. Larger content is stored on the holders already. */
   blocks: blocksSchema,
   expectedVersion: z.int().min(0).nullable(),
-  /** It links content from outside the name, and nobody has agreed to make that public. */
+  /** The edit links content from outside the name, and nobody has agreed to make that public. */
   mustStayPrivate: z.boolean(),
   /** An `existing` bucket must have its name already. The name of a `new` one is not indexed. */
   bucket: z.enum(['new', 'existing']).optional(),

@@ -105,7 +105,7 @@ export const healthGossipSchema = z.looseObject({
     .optional(),
   /** Numbers for the alert rules and the history, by name. Release 0.1.0 leaves them out. */
   figures: z.record(short, z.number()).optional(),
-  /** Its public gateway, if it runs one. Releases before 0.4.0 leave it out. */
+  /** The node's public gateway, if it runs one. Releases before 0.4.0 leave it out. */
   gateway: z
     .object({
       url: z.url({ protocol: /^https?$/ }).max(300),

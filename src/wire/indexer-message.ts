@@ -8,7 +8,7 @@ export const indexerAnswerSchema = z.looseObject({
   model: z.string().max(200).nullable(),
   /** The version of its extraction. Release 0.2.0, which has version 1, leaves it out. */
   indexer: z.int().optional(),
-  /** It stores results in packs, since no member can go back to a release without them. */
+  /** The node stores results in packs, since no member can go back to a release without them. */
   packs: z.boolean().optional(),
 });
 export type IndexerAnswer = z.infer<typeof indexerAnswerSchema>;

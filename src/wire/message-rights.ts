@@ -21,7 +21,7 @@ export function lacksRight(certificate: Certificate, message: Message): string |
   const { name, role, leads, votes } = certificate;
   if (leaderSpeech.has(message.type) && !leads)
     return `${name} is certified as ${role} and may not lead: ${message.type}`;
-  // Its HTTP API refuses writes too. A proposal could be any command, or remove members.
+  // Such a node's HTTP API refuses writes too. A proposal could be any command, or remove members.
   if (message.type === 'propose' && !votes)
     return `${name} is certified as ${role} and may only read: ${message.type}`;
   // A non-voter may refuse a vote; only a grant needs the right.

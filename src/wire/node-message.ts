@@ -106,7 +106,9 @@ export type CopyStatus = Readonly<z.infer<typeof pinStatusSchema>>;
  * for none of them.
  */
 const holderStateSchema = z.discriminatedUnion('type', [
-  /** It holds every copy that was allocated to it up to `through`, apart from the listed ones. */
+  /**
+   * The node holds every copy that was allocated to it up to `through`, apart from the listed ones.
+   */
   z.object({
     type: z.literal('vouching'),
     through: z.int().min(0),
@@ -260,7 +262,7 @@ export const copiesAnswerSchema = z.looseObject({
               peerId,
               state: z.string().max(64),
               cause: z.string().max(64).nullable(),
-              /** It does not count yet, but probably will. */
+              /** The copy does not count yet, but probably will. */
               checking: z.boolean(),
             }),
           )

@@ -40,7 +40,7 @@ export const safetyAnswerSchema = z.looseObject({
   reasons: z.array(reasonSchema).max(64),
   /** Pins that fall below their minimum without this member. */
   pinsAtRisk: z.int().min(0),
-  /** Its pins whose rules match too few other nodes. Absent if there are none. */
+  /** The node's pins whose rules match too few other nodes. Absent if there are none. */
   pinsBound: z.int().min(0).optional(),
   /** Pins whose allocation names it. */
   allocated: z.int().min(0),

@@ -12,7 +12,7 @@ interface S3Key {
 export const keyExports = ({ accessKeyId, secretAccessKey }: S3Key): string =>
   `export AWS_ACCESS_KEY_ID=${accessKeyId}\nexport AWS_SECRET_ACCESS_KEY=${secretAccessKey}\n`;
 
-/** They have no secret, because standard error often ends up in a log. */
+/** The examples have no secret, because standard error often ends up in a log. */
 export function keyExamples({ s3Url, scope, only }: S3Key): string {
   const url = s3Url ?? 'http://HOST:PORT';
   const bucket = only ?? 'photos';

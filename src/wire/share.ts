@@ -21,7 +21,7 @@ export const withoutShareSecrets = (text: string): string =>
 const wallMs = z.number().min(0).max(8.64e15);
 
 const shareRow = z.looseObject({
-  /** Of the secret. That has 160 random bits, so a fast hash is enough. */
+  /** The hash of the secret. The secret has 160 random bits, so a fast hash is enough. */
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   cid: z.string(),
   /** The pin that `cid` was taken from. It is held too, until `cid` has copies of its own. */

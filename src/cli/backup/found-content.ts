@@ -31,7 +31,7 @@ export interface Found extends Unlocked {
 
 export interface Restored {
   readonly cid: string;
-  /** Of the name. */
+  /** The name's version. */
   readonly version?: number;
   readonly notes: readonly string[];
   readonly lacks?: string;

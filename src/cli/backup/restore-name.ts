@@ -33,7 +33,7 @@ async function makeName(found: Found, listed: ListedName): Promise<NameWritten> 
     client.putName({ name, expectedVersion, body: { cid, keep, keepForMs, quotaBytes: quota } });
   const made = await put(0, quotaBytes).catch(async (thrown: unknown) => {
     if (!(thrown instanceof ClientError) || thrown.code !== 'too-large') throw thrown;
-    // It was over its quota, and only a name that has its content already can be that.
+    // The name was over its quota, and only a name that has its content already can be that.
     return put((await put(0, null)).version, quotaBytes);
   });
   // This leaves the pin to the name.

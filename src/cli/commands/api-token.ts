@@ -22,7 +22,9 @@ function oneName(text: string): string {
   throw new InvalidArgumentError('It takes a name without a path, such as @photos.');
 }
 
-/** It has a variable in place of the token, because standard error often ends up in a log. */
+/**
+ * The example has a variable in place of the token, because standard error often ends up in a log.
+ */
 function exampleOf(url: string, name: string, scope: Scope): string {
   const curl = 'curl -fsS -H "Authorization: Bearer $BELLWETHER_TOKEN"';
   const writes = [

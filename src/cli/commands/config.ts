@@ -99,7 +99,7 @@ export function addConfigCommands(program: Command, io: Io, exit: Run, act: Act)
     .option('--node-id <name>', 'name of this node (default: the one in its certificate)')
     .option('--json', 'print the result as JSON');
   withAgentOptions(check);
-  // They are accepted, so that an agent's whole command line can be checked, and do nothing.
+  // The options are accepted, so that an agent's whole command line can be checked, and do nothing.
   for (const option of check.options)
     if (['--service', '--user', '--parent-pipe'].includes(option.long ?? ''))
       option.description = 'ignored';

@@ -13,7 +13,7 @@ import { wrapped } from '../terminal.ts';
 import { eventLine } from './events.ts';
 import { healthCells, quorumText, stateText } from './status.ts';
 
-/** Those with the lowest scores are shown. */
+/** The members with the lowest scores are shown. */
 const membersMax = 30;
 const eventsShown = 8;
 /** Most events are routine, and left out of the screen. */

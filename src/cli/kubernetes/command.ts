@@ -15,7 +15,7 @@ interface PrepareOptions {
   readonly config?: string;
 }
 
-/** Its code is loaded on demand. */
+/** The command's code is loaded on demand. */
 async function prepare({ role, config: file }: PrepareOptions, io: Io): Promise<number> {
   const { createApiServer, ownPod } = await import('./api-server.ts');
   const { preparePod } = await import('./prepare.ts');

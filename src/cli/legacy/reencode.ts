@@ -92,7 +92,7 @@ async function* pagesToScan({ client, args: [given] }: Context): AsyncGenerator<
 /** null if there was nothing left to do. */
 async function reencodeOne(client: Client, pin: MalformedPin): Promise<Reencoded | null> {
   const { cid, given, name, dag } = pin;
-  // They are read for each pin, because two pins may be versions of one name.
+  // The histories are read for each pin, because two pins may be versions of one name.
   const { names, isUsers } = usesOf(pin, await ownHistories(client));
   const mended = await client.getPin({ cid: cidText(dag.root) }).catch(nullIfMissing);
   const needsPin = isUsers && (mended === null || !name.endsWith(oldSuffix));

@@ -36,7 +36,7 @@ export async function cacheFileOf(folder: string, env: Io['env']): Promise<strin
   return join(cacheFolder(env, ''), 'sync', hash('sha256', await realpath(folder)));
 }
 
-/** It starts from the format's number, so that a cache of another format fails it too. */
+/** The checksum starts from the format's number, so that a cache of another format fails it too. */
 function checksumOf(body: Uint8Array): Buffer {
   const checksum = Buffer.alloc(checksumBytes);
   checksum.writeUInt32LE(crc32(body, format));

@@ -21,7 +21,7 @@ export interface Outline {
 export interface StoredVersion {
   /** null if there is no version, or none that can be listed. */
   outline(): Promise<Outline | null>;
-  /** Those of the files that the next version may take over as they are. */
+  /** The files that the next version may take over as they are. */
   filesAt(paths: readonly string[]): Promise<Map<string, HashedFile>>;
 }
 

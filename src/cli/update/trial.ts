@@ -89,7 +89,8 @@ export async function runTrial(
   const program = releaseProgram(data, attempt.release.id);
   const [node, entry] = program;
   say(`trying ${releaseText(attempt.release)}`);
-  // Its own process group keeps Ctrl-C from it, and the pipe ends it if this process is killed.
+  // The child's own process group keeps Ctrl-C from it, and the pipe ends it if this process is
+  // killed.
   const child = spawn(node, [...process.execArgv, entry, ...words, '--parent-pipe'], {
     stdio: ['pipe', 'inherit', 'inherit'],
     detached: true,

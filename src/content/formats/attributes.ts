@@ -74,7 +74,7 @@ function mtimeField(mtime: string): number[] {
   return [tags.mtime, time.length, ...time];
 }
 
-/** They are the last fields of UnixFS data. Like kubo, this writes a default mode too. */
+/** The attributes are the last fields of UnixFS data. Like kubo, this writes a default mode too. */
 export const attributeFields = ({ mode, mtime }: Attributes): Uint8Array =>
   Uint8Array.from([
     ...(mode ? [tags.mode, ...varintOf(BigInt(mode))] : []),

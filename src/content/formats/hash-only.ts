@@ -23,7 +23,7 @@ export interface Tree {
   readonly cid: CID;
   /** The bytes of its blocks, counted as a link counts them. */
   readonly size: number;
-  /** It has at least the blocks of the folders. */
+  /** The loader has at least the blocks of the folders. */
   readonly load: BlockLoader;
 }
 

@@ -7,7 +7,7 @@ export interface ReadAhead<Item, Result> {
   readonly bytesOf: (item: Item) => number;
   readonly itemsMax: number;
   readonly bytesMax: number;
-  /** It is closed at the end. Without room in it, the items are read one by one. */
+  /** The share is closed at the end. Without room in it, the items are read one by one. */
   readonly share: ReadShare;
 }
 

@@ -55,7 +55,7 @@ interface Stored {
   readonly file: FileNode | null;
   /** For a hard link: the path of its file, which may still be on its way. */
   readonly sameAs?: string;
-  /** Those of a folder. */
+  /** The attributes of a folder. */
   readonly attributes?: Attributes | undefined;
 }
 

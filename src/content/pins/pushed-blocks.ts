@@ -102,7 +102,7 @@ export function createPushedBlocks(deps: PushedBlocksDeps): PushedBlocks {
   }
 
   async function keepInStore(from: string, { add, key, bytes }: PushedBlock): Promise<void> {
-    // They take at most half of the room, so that committed pins still fit.
+    // Pushed blocks take at most half of the room, so that committed pins still fit.
     const fits = storedBytes + 2 * bytes.length <= store.bytesFree();
     if (!fits || streamOf.size >= storedBlocksMax || streamOf.has(key) || store.has(key)) return;
     const stream = streamNamed(`${from} ${add}`);

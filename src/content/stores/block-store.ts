@@ -34,7 +34,7 @@ export interface BlockStore {
   hold(gcLease: number, key: BlockKey): void;
   /** Like `hold`, but in memory only. It is for nodes that a pin needs now. */
   holdNodes(gcLease: number, nodes: Iterable<{ readonly id: NodeId }>): void;
-  /** Those of the keys that the table does not list as stored, found in one query. */
+  /** The keys that the table does not list as stored, found in one query. */
   unlisted(keys: readonly BlockKey[]): BlockKey[];
   /** Indexes, with the next flush, a stored block that the table lacks. Returns false otherwise. */
   adopt(gcLease: number, key: BlockKey): boolean;

@@ -35,7 +35,7 @@ export type Statement = Pick<StatementSync, 'run' | 'get' | 'all'>;
 
 export interface ContentDb {
   readonly path: string;
-  /** Its errors name the file. */
+  /** The errors of these calls name the file. */
   readonly sql: { prepare(text: string): Statement; exec(text: string): void };
   readonly check: Omit<DatabaseCheck, 'close'>;
   /** Describes the damage for which the file was made anew at this start, or is null. */

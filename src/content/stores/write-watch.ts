@@ -14,7 +14,7 @@ const failuresMin = 3;
 const lastsMs: Ms = 360_000;
 /** With less, a full disk is an incident of its own. With more, it lacks inodes or quota. */
 const roomBytesMin = 64 * 1024 * 1024;
-/** These come from load or from a stop. */
+/** These errors come from load or from a stop. */
 const passing: readonly ErrorCode[] = ['timeout', 'overloaded', 'stopped'];
 
 type Kind = 'small' | 'large' | 'sync';

@@ -175,7 +175,7 @@ async function ownBlock(read: (allocate: Allocate) => Promise<Uint8Array>): Prom
     return buffer;
   });
   if (block.length < lentBytesMin || taken.has(block.buffer)) return block;
-  // It was fetched, or a pending disk write still needs it.
+  // The block was fetched, or a pending disk write still needs it.
   const copy = new Uint8Array(spares.take(block.length));
   copy.set(block);
   return copy;

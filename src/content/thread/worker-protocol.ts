@@ -66,7 +66,7 @@ export type ThreadEvent =
   | { readonly type: 'content-damage'; readonly damage: Damage }
   /** The block table was lost or outdated, and this many block files were re-indexed. */
   | { readonly type: 'content-found'; readonly blocks: number }
-  /** Its record changed. */
+  /** The provider's record changed. */
   | { readonly type: 'content-moved'; readonly provider: Provider };
 
 export type FromWorker =

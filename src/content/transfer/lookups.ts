@@ -80,7 +80,7 @@ export function createLookups(deps: LookupDeps): Lookups {
       lookup.open.add(peer);
       const owedMs = monoMs() - (owesSinceMs.get(peer) ?? Number.NEGATIVE_INFINITY);
       if (owedMs > ignoredMsMax) owesSinceMs.set(peer, monoMs());
-      // It would replace the want for the block, whose answer settles the lookup too.
+      // A `have` would replace the want for the block, whose answer settles the lookup too.
       if (!isFetching(peer, blockKey(lookup.cid))) outbox.want(peer, lookup.cid, 'have');
     }
   }

@@ -245,7 +245,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     ports: { api: 9097, cluster: 9196 },
     api: 'api',
     checkMsMax: 5000,
-    // Its answers depend on kubo, so a hung kubo must be detected first.
+    // The follower's answers depend on kubo, so a hung kubo must be detected first.
     timeouts: { silentMs: 15_000 },
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-follow' && args.at(-1) === 'run',

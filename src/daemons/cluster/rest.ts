@@ -18,7 +18,7 @@ const idSchema = z.looseObject({
   cluster_peers: z.array(peerId).max(peersMax),
   version: z.string().max(64),
   error: text,
-  /** Its kubo; the id is left out while that doesn't answer. */
+  /** The peer's kubo; the id is left out while that doesn't answer. */
   ipfs: z.looseObject({ id: z.string().max(128).default(''), error: text }),
   peername: z.string().max(256),
 });

@@ -122,7 +122,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 },
     api: 'api',
     checkMsMax: 5000,
-    // Its answers depend on kubo, so a hung kubo must be detected first.
+    // The service's answers depend on kubo, so a hung kubo must be detected first.
     timeouts: { silentMs: 15_000 },
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-service' && args.includes('daemon'),

@@ -22,9 +22,9 @@ const coldCauses = {
   killed: false,
   /** Ended by itself; the detail has the exit code and the last line of its log. */
   exited: false,
-  /** It runs, but did not get ready in time and made no progress. */
+  /** The daemon runs, but did not get ready in time and made no progress. */
   'not-ready': false,
-  /** It runs, but its API has been silent for too long. */
+  /** The daemon runs, but its API has been silent for too long. */
   unresponsive: false,
   /** What it needs does not run (a cluster daemon without kubo). */
   'dependency-down': false,
@@ -138,7 +138,7 @@ export type SupervisorReport =
       readonly retryInMs: Ms | null;
       readonly held: string | null;
     }
-  /** It does not run and starts once what it needs does; it has not failed. */
+  /** The daemon does not run and starts once what it needs does; it has not failed. */
   | { readonly type: 'daemon-waits'; readonly what: string }
   /** Healing failed or is delayed, so an operator should investigate. */
   | { readonly type: 'daemon-alert'; readonly cause: Cause; readonly detail: string };
@@ -156,7 +156,7 @@ export interface Supervision extends SuperviseRecord {
     readonly detail: string;
     readonly atMs: Ms;
   } | null;
-  /** It has been healthy for `successMs` in one go. */
+  /** The daemon has been healthy for `successMs` in one go. */
   readonly steady: boolean;
   /** When the current alert was raised, or null. */
   readonly alertSinceMs: Ms | null;

@@ -26,7 +26,7 @@ export const startingAt = (nowMs: Ms, readyMsMax: Ms): Starting => ({
 export type Phase =
   | { readonly type: 'new' }
   | { readonly type: 'stopped' }
-  /** It starts once what it needs runs. */
+  /** The daemon starts once what it needs runs. */
   | { readonly type: 'needing'; readonly reason: StartReason }
   /** Asked to start; the process is not there yet. */
   | { readonly type: 'preparing' }
@@ -41,7 +41,9 @@ export type Phase =
       next: 'rest' | 'start' | 'failed';
       readonly cause: Cause;
       readonly detail: string;
-      /** It is being stopped for an automatic restart whose cool-down has already passed. */
+      /**
+       * The daemon is being stopped for an automatic restart whose cool-down has already passed.
+       */
       readonly healing: boolean;
     };
 

@@ -150,7 +150,7 @@ export function createAccess(rules: AccessRules): Access {
   const { owner, tokens, certificate } = rules.access;
   const wanted = Buffer.from(rules.token);
 
-  /** It compares as many bytes for a token of any length. */
+  /** Compares as many bytes for a token of any length. */
   function isOwnToken(text: string): boolean {
     const given = Buffer.from(text);
     const hasLength = given.length === wanted.length;

@@ -210,7 +210,9 @@ export function sendProblem(reply: FastifyReply, problem: Problem): FastifyReply
   return sendDetail(reply.headers(others), problem);
 }
 
-/** These say that a node failed. Other refusals, such as those about keys, mean the id itself. */
+/**
+ * These codes say that a node failed. Other refusals, such as those about keys, mean the id itself.
+ */
 const nodeFailures: ReadonlySet<string> = new Set([
   'unavailable',
   'timeout',

@@ -158,7 +158,8 @@ export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>)
         ask(node, { type: 'logs', daemon: typeOf(params), lines, after }),
     }),
     ...actRoutes,
-    // It holds the cluster secret, so it needs the token, which may be the password of the URL.
+    // The answer holds the cluster secret, so it needs the token, which may be the password of the
+    // URL.
     route({
       operationId: 'getFollowerConfig',
       method: 'GET',

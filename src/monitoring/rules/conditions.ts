@@ -17,7 +17,7 @@ export interface MemberFacts {
   /** null until it is known. */
   readonly state: 'alive' | 'suspect' | 'failed' | 'left' | null;
   readonly draining: boolean;
-  /** Its health record; null if that is missing or stale. */
+  /** The member's health record; null if that is missing or stale. */
   readonly record: Pick<HealthGossip, 'resources' | 'daemons' | 'reasons' | 'figures'> | null;
 }
 

@@ -33,7 +33,7 @@ export interface MemberSituation
     'name' | 'role' | 'version' | 'state' | 'lastSeenMs' | 'draining' | 'alarms'
   > {
   readonly isVoter: boolean;
-  /** It takes part in decisions now, if it is a voter. */
+  /** The member takes part in decisions now, if it is a voter. */
   readonly canVote: boolean;
   /** null unless the record is current. */
   readonly record: Pick<HealthGossip, 'daemons' | 'figures' | 'grade' | 'reasons'> | null;
@@ -55,7 +55,7 @@ export interface CopyOutlook {
   readonly copies: { readonly left: number; readonly min: number } | null;
   /** Pins that are not affected, and ask for more copies than there are members to take them. */
   readonly tooFewNodes: number;
-  /** Those of `stuck` and `tooFewNodes` that have a rule. */
+  /** The pins of `stuck` and `tooFewNodes` that have a rule. */
   readonly bound: number;
   /** The nodes that rules name although they are no members, as after a restore. */
   readonly absentNodes: readonly string[];
@@ -98,7 +98,7 @@ interface UnknownCopies {
 
 interface OpenAlert extends Pick<Answer<'Alert'>, 'rule' | 'node' | 'severity' | 'detail'> {
   readonly forMs: Ms;
-  /** It fires and is not silenced. */
+  /** The alert fires and is not silenced. */
   readonly notifies: boolean;
 }
 

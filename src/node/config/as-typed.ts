@@ -73,7 +73,8 @@ function sectionOf(schema: Schema, given: Given, expand: ExpandPath): unknown {
     const inner = Object.hasOwn(properties, key) ? properties[key] : other;
     const child = below(given, key);
     if (typeof inner !== 'object') return [[key, child.value]];
-    // Its lines are all comments. An empty scalar may be a failed template, so it is reported.
+    // The section's lines are all comments. An empty scalar may be a failed template, so it is
+    // reported.
     if (child.value === null && (inner.type === 'object' || inner.type === 'array')) return [];
     return [[key, asTyped(inner, key, child, expand)]];
   });

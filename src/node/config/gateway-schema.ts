@@ -23,7 +23,7 @@ export const gatewaySchema = z.strictObject({
   host: listenHost.default('0.0.0.0'),
   /** With it the port speaks only TLS, with HTTP/2. The files are reloaded when they change. */
   tls: z.strictObject({ certFile: pemFile, keyFile: pemFile }).nullable().default(null),
-  /** Its subdomains are the origins of names and CIDs. */
+  /** The subdomains of this domain are the origins of names and CIDs. */
   domain: z
     .string()
     .overwrite(asciiDomain)
@@ -38,7 +38,7 @@ export const gatewaySchema = z.strictObject({
     .overwrite((text) => URL.parse(text)?.origin ?? text)
     .nullable()
     .default(null),
-  /** Their `X-Forwarded-*` headers name the visitor, the host and the scheme. */
+  /** These proxies' `X-Forwarded-*` headers name the visitor, the host and the scheme. */
   proxies: z
     .array(z.string().refine(isNetwork, 'must be an IP address, or a network such as 10.0.0.0/8'))
     .max(64)

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { announcedAddress } from './addresses.ts';
 
-/** Those of kubo 0.43. */
+/** The bootstrap peers of kubo 0.43. */
 const publicBootstrap = [
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmNnooDu7bfjPFoTZYxMNLWUQJyrVwtbZg5gBMjTezGAJN',
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmQCU2EcMqAqQPR2i9bChDtGNJchTbq5TbXJJ16u19uLTa',

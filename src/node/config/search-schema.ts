@@ -33,7 +33,7 @@ const opensearchSchema = z.strictObject({
       'must be up to 100 of a-z, 0-9, _ and -, not starting with _ or -',
     )
     .default('bellwether'),
-  /** These two apply when the index is created. */
+  /** This setting and the next apply when the index is created. */
   shards: z.int().min(1).max(1024).default(2),
   replicas: z.int().min(0).max(16).default(1),
 });

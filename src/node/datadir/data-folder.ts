@@ -35,7 +35,7 @@ export const pastEpochsMax = 64;
 const metAt = z.array(z.string().max(512)).max(256);
 
 const nodeFileSchema = z.discriminatedUnion('state', [
-  /** It has a key but no certificate yet. Name and zone are those last requested. */
+  /** The node has a key but no certificate yet. Name and zone are those last requested. */
   z.object({
     version: z.literal(1),
     state: z.literal('joining'),

@@ -12,7 +12,7 @@ import type { ProposeOptions } from './proposer.ts';
 const attemptsMax = 20;
 
 export interface Plan<T> {
-  /** They are applied together or not at all. Without any, nothing is proposed. */
+  /** The commands are applied together or not at all. Without any, nothing is proposed. */
   readonly commands: readonly SimpleCommand[];
   /** The caller chose an expected version, so a conflict is the answer and is not retried. */
   readonly isConditional?: boolean;

@@ -71,7 +71,7 @@ interface Mutable {
   content: Provider | null;
   incarnation: number | null;
   heardMs: Ms | null;
-  /** Its wall time minus this node's monotonic one. */
+  /** The peer's wall time minus this node's monotonic one. */
   wallAheadMs: Ms | null;
 }
 

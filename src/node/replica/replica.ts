@@ -54,7 +54,7 @@ export interface ReplicaDeps {
   readonly config: Config;
   readonly clock: Clock;
   readonly pinWallMs: () => Ms;
-  /** That of the cluster's configuration. */
+  /** The state version of the cluster's configuration. */
   readonly stateVersion: () => number;
   readonly metrics: AgentMetrics;
   readonly mesh: Mesh;

@@ -13,7 +13,7 @@ export interface Waiters<T> {
   /** Allocates a ref, passes it to `start`, and returns the promise of its answer. */
   open(start: (ref: number) => void): Promise<T>;
   settle(ref: number, value: T): void;
-  /** These two end all waiters, so that none is left when the agent stops. */
+  /** This method and the next end all waiters, so that none is left when the agent stops. */
   settleAll(value: T): void;
   rejectAll(error: AgentError): void;
 }

@@ -101,7 +101,7 @@ export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
       readings.set(peer, provenAheadMs({ theirMs, receivedMs: clock.wallMs(), roundTripMs }));
       explained.set(peer, gossipedAheadMs(peer));
     } catch {
-      // It is slow, or runs a release before 0.5. An earlier reading stays.
+      // The peer is slow, or runs a release before 0.5. An earlier reading stays.
     }
   }
 

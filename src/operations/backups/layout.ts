@@ -42,7 +42,7 @@ export interface Generation {
   readonly files: Map<string, number>;
   /** The packs that have an index. */
   readonly indexed: PackId[];
-  /** Those that have a manifest, oldest first. */
+  /** The snapshots that have a manifest, oldest first. */
   readonly snapshots: SnapshotId[];
 }
 

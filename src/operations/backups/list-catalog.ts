@@ -103,7 +103,7 @@ async function writeList(
   return facts;
 }
 
-/** It reads the catalog in the calling thread, so it is for a command and not for an agent. */
+/** Reads the catalog in the calling thread, so it is for a command and not for an agent. */
 export async function listCatalog(options: ListOptions): Promise<ListFacts> {
   const { header, keys, catalogPath } = await extractBackup(options.backupFile, options.folder);
   const path = join(options.folder, 'catalog.sqlite');

@@ -190,7 +190,7 @@ async function sendSnapshot(
   });
 }
 
-/** It takes the catalog while `open` waits for scrypt. */
+/** Takes the catalog while `open` waits for scrypt. */
 export async function makeSnapshot(
   open: () => Promise<Repository>,
   source: BackupSource,

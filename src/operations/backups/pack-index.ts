@@ -14,7 +14,7 @@ export type BlockKind = (typeof blockKinds)[keyof typeof blockKinds];
 
 export interface IndexEntry {
   readonly key: WalkKey;
-  /** Of the block's bytes in the decrypted pack. */
+  /** The position of the block's bytes in the decrypted pack. */
   readonly offset: number;
   readonly length: number;
   readonly kind: BlockKind;
@@ -75,7 +75,7 @@ export async function readIndex(
   return { bytes, leavesIn, nodesIn, entries };
 }
 
-/** Those of the intact packs whose whole nodes still stand for their subtrees. */
+/** The intact packs whose whole nodes still stand for their subtrees. */
 export function soundAmong(intact: ReadonlyMap<PackId, PackFacts>): Set<PackId> {
   const sound = new Set(intact.keys());
   const relying = new Map<PackId, PackId[]>();

@@ -51,7 +51,7 @@ interface OpenPack {
   readonly entries: IndexEntry[];
   readonly leavesIn: Set<PackId>;
   readonly nodesIn: Set<PackId>;
-  /** They wait for the end of the pack. */
+  /** The nodes wait for the end of the pack. */
   readonly nodes: Block[];
   writtenBytes: number;
   /** With the nodes. */

@@ -130,7 +130,7 @@ export async function openRepository(target: Target, passphrase: Uint8Array): Pr
 export interface Owner {
   readonly passphrase: Uint8Array;
   readonly clusterId: string;
-  /** Of scrypt, for a new target. */
+  /** The work factor of scrypt, for a new target. */
   readonly workFactor?: number | undefined;
 }
 

@@ -44,9 +44,9 @@ export interface VerifyOptions {
 export interface CheckedSnapshot {
   readonly id: SnapshotId;
   readonly generation: number;
-  /** It was complete when it was made, and is limited to no names. */
+  /** The snapshot was complete when it was made, and is limited to no names. */
   readonly isFull: boolean;
-  /** Its own files can be read, and no pin is affected. */
+  /** The snapshot's own files can be read, and no pin is affected. */
   readonly isIntact: boolean;
   /** The pins that were whole when it was made, and are not now: their number and the first. */
   readonly affected: { count: number; readonly first: { cid: string; name: string }[] };

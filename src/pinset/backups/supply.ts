@@ -19,7 +19,7 @@ export interface Supply {
   readonly on: Rule | undefined;
 }
 
-/** Those of the CIDs that are pinned, and of which no node is known to have a whole copy. */
+/** The CIDs that are pinned, and of which no node is known to have a whole copy. */
 export async function pinsWithoutCopy(
   deps: PinsetDeps,
   cids: readonly CidText[],

@@ -48,7 +48,10 @@ export interface NameChange {
 
 export interface Move extends NameChange {
   readonly settings?: rules.WantedSettings;
-  /** That of this node's public gateway. A change of `public` or `domain` is checked against it. */
+  /**
+   * The domain of this node's public gateway. A change of `public` or `domain` is checked against
+   * it.
+   */
   readonly gatewayDomain?: string | null;
   /** Set if the request has an idempotency key. */
   readonly keyed?: rules.KeyedRequest | null;
@@ -214,7 +217,7 @@ export function moveName(deps: PinsetDeps, move: Move, to: Destination): Promise
 }
 
 export interface VersionUpload {
-  /** It may leave out the blocks of the current version. */
+  /** The CAR may leave out the blocks of the current version. */
   readonly car: AsyncIterable<Uint8Array>;
   /** Without them, a version gets the name's copies. With them, the name gets these. */
   readonly min: number | undefined;
@@ -302,7 +305,7 @@ export interface Removed {
   readonly name: string;
   readonly index: LogIndex;
   readonly unpinned: CidText[];
-  /** Its last version. */
+  /** The name's last version. */
   readonly cid: CidText;
   /** The IPNS name whose key went with it, or null. */
   readonly ipns: string | null;

@@ -72,7 +72,7 @@ export interface NameEdit
 export interface Edits {
   /** Makes all of the changes or none. Resolves once this node has applied the new version. */
   edit(caller: Rights, change: NameEdit, changes: readonly FileChange[]): Promise<Moved>;
-  /** These two make the edits that another node has passed. */
+  /** This method and the next make the edits that another node has passed. */
   take(request: Take): Promise<Taken>;
   takeLegacy(request: EditRequest): Promise<EditOutcome[]>;
   /** Refuses further edits, and waits a moment for those that are under way. */

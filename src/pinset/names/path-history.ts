@@ -23,7 +23,7 @@ const readMsMax: Ms = 15_000;
 export interface PathState {
   /** null if nothing is at the path, or the version can't be read. */
   readonly cid: CidText | null;
-  /** That of a file. */
+  /** The size of a file. */
   readonly bytes: number | null;
   /** null if there is no earlier version to compare with, or the comparison failed. */
   readonly changes: Difference[] | null;

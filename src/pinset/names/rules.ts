@@ -41,7 +41,7 @@ type PlainSetting =
 export type WantedSettings = {
   readonly [K in PlainSetting]?: NameSettings[K] | undefined;
 } & {
-  /** They replace all that the name has. The others redirect to the first. */
+  /** These domains replace all that the name has. The others redirect to the first. */
   readonly domain?: string | readonly string[] | null | undefined;
 };
 
@@ -68,7 +68,7 @@ export function settingsOf(
   };
   if (wanted.previousFilesMs && settings.keep < 2)
     throw new AgentError('conflict', `name ${name} keeps no previous version; set keep to 2`);
-  // Its owner could link to any block of this cluster, and so make that public.
+  // The source's owner could link to any block of this cluster, and so make that public.
   if (settings.public && settings.follow !== null)
     throw new AgentError('conflict', `name ${name} cannot both be public and follow another`);
   return settings;

@@ -43,7 +43,7 @@ export interface Added {
   readonly item: AddedItem;
   /** Every root that was pinned. An existing pin keeps the copies that the request left out. */
   readonly roots: readonly (Copies & { readonly cid: CidText })[];
-  /** That of the entry, which is also the version of the pins. */
+  /** The log index of the entry, which is also the version of the pins. */
   readonly index: LogIndex;
   /** The name that the first root's pin had before, if that was another one. */
   readonly renamedFrom: string | undefined;

@@ -64,7 +64,9 @@ interface Outcome extends Kept {
 }
 
 export interface Changed {
-  /** That of the entry, which is the new version of each pin in it; null if there is none. */
+  /**
+   * The log index of the entry, which is the new version of each pin in it; null if there is none.
+   */
   readonly index: LogIndex | null;
   /** `cid` is as it was given, if that could not be read. */
   readonly results: readonly (Pick<Asked, 'action' | 'cid'> & Outcome)[];

@@ -140,10 +140,10 @@ export function parseHeaders(text: string): RuleFile<HeaderRule> {
         bytes: sentBytesOf(...header),
         sample,
       });
-    // It may be a path without its slash, whose headers must not go to the path before it.
+    // The line may be a path without its slash, whose headers must not go to the path before it.
     if (typeof header === 'string' && !/[\s:]/.test(line.text)) headers = null;
   }
-  // It comes first, because only the first problems are shown.
+  // The excess comes first, because only the first problems are shown.
   return { rules, problems: [...excessOf(headerLines), ...problems, ...lossesOf(headerLines)] };
 }
 

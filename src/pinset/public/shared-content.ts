@@ -21,7 +21,7 @@ const unknownSecrets = { burst: 20, pauseMs: 100 };
 
 export interface OpenShare {
   readonly share: ShareRow;
-  /** Its loads fail once the share has ended, and so do the downloads that still run. */
+  /** Loads fail once the share has ended, and so do the downloads that still run. */
   readonly open: OpenBlocks;
 }
 

@@ -31,7 +31,7 @@ const requestSchema = z.object({
 export type PinningRequest = z.infer<typeof requestSchema>;
 
 const replacedSchema = z.object({
-  /** Of the request that replaced them. */
+  /** The creation time of the request that replaced them. */
   createdMs: z.number(),
   /** Oldest first, each once, and without the request's own. */
   cids: z.array(z.string()),

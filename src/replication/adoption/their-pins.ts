@@ -66,7 +66,7 @@ export function adoptableCidOf(pin: TheirPin): CidText | null {
   }
 }
 
-/** They store whole seconds. */
+/** ipfs-cluster stores whole seconds. */
 const msOf = (time: string | null | undefined): Ms =>
   Math.max(0, Math.floor((Date.parse(time ?? '') || 0) / 1000) * 1000);
 
@@ -128,7 +128,7 @@ function metadataFor(labels: PinPolicy['labels'], theirs: TheirPin): Record<stri
   return Object.fromEntries(own);
 }
 
-/** Their pin with our name, labels and expiry, and these factors. */
+/** ipfs-cluster's pin with our name, labels and expiry, and these factors. */
 export const withPolicy = (theirs: TheirPin, ours: PinPolicy, { min, max }: Copies): TheirPin => ({
   ...theirs,
   name: ours.name === nameOf(theirs) ? theirs.name : ours.name,

@@ -120,7 +120,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
 
   /** Adds a pin that ipfs-cluster lacks, after importing its blocks into the local kubo. */
   async function add(to: Target, cid: CidText): Promise<void> {
-    // It may have been added after the list was read.
+    // The pin may have been added after the list was read.
     if ((await readPin(to, cid)) !== null) return;
     const kubo = kuboNow();
     if (kubo !== null && !deps.kuboIsStore) await bring(kubo, cid);

@@ -11,7 +11,7 @@ import { adoptableCidOf } from '../adoption/their-pins.ts';
 export interface ServicePinset {
   size(): number;
   get(cid: string): ClusterAllocation | undefined;
-  /** Its entries for our pin of this CID, under either version. */
+  /** The service's entries for our pin of this CID, under either version. */
   entries(ours: string): ClusterAllocation[];
   /** The CIDs of our pins for its entries, in order. */
   ourCids(after: string | null, limit: number): string[];

@@ -48,7 +48,7 @@ export interface SharedPinsetDeps {
   readonly copiesDefault: Copies;
   readonly nowMs: () => Ms;
   readonly wallMs: () => Ms;
-  /** Those of the CIDs that the other peers lack too. None if too few of them answer. */
+  /** The CIDs that the other peers lack too. None if too few of them answer. */
   readonly goneElsewhere: (cids: readonly string[]) => Promise<ReadonlySet<string>>;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -64,10 +64,13 @@ export interface Round {
   readonly mayChange: (cid: CidText) => boolean;
 }
 
-/** Their pin as it is to be, and the allocation to give it; null to leave the one that it has. */
+/**
+ * ipfs-cluster's pin as it is to be, and the allocation to give it; null to leave the one that it
+ * has.
+ */
 function goalOf(pin: PinRecord, wanted: Wanted, theirs: TheirPin, record: FederationRecord) {
   const have = [...(theirs.allocations ?? [])].sort();
-  // Their factor -1 would put a pin with a rule on peers outside it.
+  // ipfs-cluster's factor -1 would put a pin with a rule on peers outside it.
   const isEverywhere = (pin.max === copiesMax && pin.on === undefined) || wanted.peers.length === 0;
   if (isEverywhere)
     return { shown: withPolicy(theirs, pin, { min: everywhere, max: everywhere }), move: null };

@@ -47,7 +47,7 @@ interface Lease {
   isStored: boolean;
   /** False for one from before a restore or a forced epoch, whose entry may have been lost. */
   isOfEpoch: boolean;
-  /** It is closed and its copy has no pin. */
+  /** The lease is closed and its copy has no pin. */
   isSpent: boolean;
 }
 

@@ -26,7 +26,7 @@ interface Adds {
   running: number;
   /** The newest log entry that decided one of them. */
   index: LogIndex;
-  /** They made the copy, and none of them may have been committed. */
+  /** The adds made the copy, and none of them may have been committed. */
   isRefused: boolean;
 }
 

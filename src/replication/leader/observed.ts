@@ -19,7 +19,7 @@ interface Failure {
 }
 
 interface KeptCopy extends ListedCopy {
-  /** Its first failure of this kind since it last made progress, and its progress then. */
+  /** The copy's first failure of this kind since it last made progress, and its progress then. */
   readonly failure: Failure | null;
 }
 
@@ -47,7 +47,7 @@ interface KeptNode {
   /** When it dropped the oldest copy whose blocks `usage` still counts, or null. */
   garbageSinceMs: Ms | null;
   claim: Claim;
-  /** Its list reflects no log entry above this one. */
+  /** The node's list reflects no log entry above this one. */
   listedAtIndex: LogIndex;
   /** Since when it has let challenges time out, as a hung disk does; null if it answers. */
   muteSinceMs: Ms | null;

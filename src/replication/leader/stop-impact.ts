@@ -39,7 +39,7 @@ interface Assessment extends StopImpact {
 interface JudgedPin {
   readonly pin: PinRecord;
   readonly min: number;
-  /** Its copies on the nodes that would stay. */
+  /** The pin's copies on the nodes that would stay. */
   readonly others: readonly { readonly peer: PeerId; readonly state: CopyState }[];
 }
 
@@ -54,7 +54,7 @@ function othersOf(own: NodeView, { nodes }: Cluster): NodeView[] {
   );
 }
 
-/** Those of the others whose link is not closed. A death shows there before a report is missed. */
+/** The other nodes whose link is not closed. A death shows there before a report is missed. */
 function reachable(context: LeaderContext, own: NodeView, cluster: Cluster): NodeView[] {
   const disconnected = context.disconnected();
   return othersOf(own, cluster).filter(({ peer }) => !disconnected.includes(peer));

@@ -15,9 +15,11 @@ export type UnknownCause =
 export type CopyState =
   /** The leader had every block re-hashed a moment ago. Only this permits deleting another copy. */
   | { readonly type: 'proved' }
-  /** Its node has hashed every block, has no cause to doubt it, and says that it is complete. */
+  /**
+   * The copy's node has hashed every block, has no cause to doubt it, and says that it is complete.
+   */
   | { readonly type: 'vouched' }
-  /** It is never shown as a copy, but is not replaced before the grace time has passed. */
+  /** The copy is never shown as a copy, but is not replaced before the grace time has passed. */
   | { readonly type: 'unknown'; readonly cause: UnknownCause; readonly sinceMs: Ms }
   | { readonly type: 'incomplete'; readonly status: CopyStatus; readonly sinceMs: Ms }
   /** With a cause, it has been unknown for the whole grace time. */

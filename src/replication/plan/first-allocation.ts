@@ -16,7 +16,7 @@ export interface FirstCopies extends Copies, Pick<PlacementRequest, 'on' | 'pred
   readonly bytes: number;
   /** Nodes that have the content or have made room for it. */
   readonly holders: readonly PeerId[];
-  /** These are taken before others. */
+  /** These nodes are taken before others. */
   readonly preferred: readonly PeerId[];
   readonly scoreOf: (taker: Taker) => number;
 }

@@ -20,13 +20,13 @@ export type NodeCause =
 /** What a node says about the copies that it does not list. */
 export type Claim =
   | {
-      /** It holds those that were allocated to it up to `through`. */
+      /** The node holds those that were allocated to it up to `through`. */
       readonly type: 'vouching';
       readonly through: LogIndex;
       /** Since when `through` has stood still behind the leader's catalog, or null. */
       readonly behindSinceMs: Ms | null;
     }
-  /** It lists every copy that it has. */
+  /** The node lists every copy that it has. */
   | { readonly type: 'listing' }
   | {
       readonly type: 'none';
@@ -34,7 +34,9 @@ export type Claim =
       readonly sinceMs: Ms;
       /** When its re-hash last advanced. Work that advances has no deadline. */
       readonly advancedMs?: Ms | undefined;
-      /** It vouches for the copies up to this CID that were allocated to it up to `through`. */
+      /**
+       * The node vouches for the copies up to this CID that were allocated to it up to `through`.
+       */
       readonly rehashed?: { readonly upTo: CidText; readonly through: LogIndex } | undefined;
     };
 
@@ -50,14 +52,14 @@ export interface ListedCopy {
 /** The result of the leader's last check of a copy. */
 export type Check =
   | {
-      /** Its node re-hashed every block. */
+      /** The copy's node re-hashed every block. */
       readonly type: 'passed';
       /** When the proof expires. */
       readonly untilMs: Ms;
       /** The version of the pin's allocation when the re-hash was ordered. */
       readonly version: LogIndex;
     }
-  /** It failed a challenge or a re-hash, and has passed no re-hash since. */
+  /** The copy failed a challenge or a re-hash, and has passed no re-hash since. */
   | { readonly type: 'doubted'; readonly sinceMs: Ms };
 
 /** All that decides the state of a node's copies. */
@@ -79,7 +81,7 @@ export interface NodeView extends NodeEvidence, Tagged {
   /** The leader's applied index when that began; 0 if rebalancing is off. */
   readonly returnedAtIndex: LogIndex;
   readonly draining: boolean;
-  /** It repeatedly fails and returns. */
+  /** The node repeatedly fails and returns. */
   readonly flapping: boolean;
   /** As the node reports it; `unknown` before its first report. */
   readonly health: 'healthy' | 'degraded' | 'unhealthy' | 'unknown';

@@ -18,7 +18,7 @@ export interface PeerDetails {
   readonly contentAddresses: readonly string[];
   readonly statusUrl: string | null;
   readonly version: string;
-  /** Its last health record, or null. */
+  /** The peer's last health record, or null. */
   readonly health: Pick<HealthGossip, 'resources' | 'daemons'> | null;
 }
 

@@ -46,7 +46,7 @@ function keepRank(copy: Copy, move: Move | null): number {
   return copy.worth === 'promised' ? 5 : 6;
 }
 
-/** Those of `copies` that exceed `max` and may go now. */
+/** The copies that exceed `max` and may go now. */
 function excessOf({ pin }: PinCopies, copies: readonly Copy[]): Copy[] {
   const move = moveOf(pin);
   const awaited = move === null ? copies.filter((copy) => isAwaited(copy, copies)) : [];

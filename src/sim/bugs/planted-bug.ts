@@ -14,6 +14,6 @@ export interface PlantedBug {
   readonly edits: readonly Edit[];
   /** Scenario that catches it where chance is too rare. */
   readonly directed?: string;
-  /** Its scenario and seeds are those of replication. */
+  /** The bug's scenario and seeds are those of replication. */
   readonly isReplication?: boolean;
 }

@@ -18,7 +18,7 @@ import type { ModelFolders } from './model-folders.ts';
 
 /** Every put into this name has a file of its own, and nothing is removed from it. */
 export const journal = 'journal';
-/** These have few files, which come and go. */
+/** These names have few files, which come and go. */
 export const scratchNames = ['left', 'right'] as const;
 
 export interface EditChecksDeps {
@@ -56,7 +56,10 @@ export function createEditChecks({ world, catalog, folders, disks }: EditChecksD
   const records = new Map<string, NameRecord | null>();
   let checkedIndex: LogIndex = 0;
   let storingMin = Infinity;
-  /** That happens after the faults, if they have destroyed a state. A waiting edit begins anew. */
+  /**
+   * The journal is removed after the faults, if they have destroyed a state. A waiting edit begins
+   * anew.
+   */
   let isJournalRemoved = false;
 
   function checkJournal(

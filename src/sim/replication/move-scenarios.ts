@@ -71,7 +71,7 @@ function targetDies(stage: Stage): void {
   const { cids } = midMove(stage);
   world.end(b.number, 'kill');
   const isUndone = (cid: CidText): boolean => !stage.allocation(cid)?.peers.includes(b.id);
-  // That is before the grace time has passed.
+  // The wait ends before the grace time has passed.
   stage.waitFor('the moves are undone', () => cids.every(isUndone), 2500);
 }
 

@@ -52,7 +52,7 @@ export interface ReplicaProcessDeps {
   readonly edits: EditChecks;
   readonly folders: ModelFolders;
   readonly copiesDefault: () => Copies;
-  /** Its reports have the form of this release. */
+  /** The node's reports have the form of this release. */
   readonly release: '0.1.0' | '0.2.0' | 'current';
   readonly processOf: (peer: PeerId) => ReplicaProcess | null;
   /** Begins a call of the holder or the editor, now or later. */
@@ -319,7 +319,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     }
     if (seenIndex === node.catalog.appliedIndex()) return;
     seenIndex = node.catalog.appliedIndex();
-    // It only delays a round, so it is tried on every kind of entry.
+    // The flag only delays a round, so it is tried on every kind of entry.
     const isOfEdits = seenIndex % 3 === 0;
     holder.post({ type: 'applied', isOfEdits });
     leading?.driver.post({ type: 'applied', isOfEdits });

@@ -8,7 +8,7 @@ import type { World } from '../world.ts';
 
 const disks = ['ssd', 'hdd'];
 
-/** It is a batch, which the oracle of the index leaves to the checks of replication. */
+/** The command is a batch, which the oracle of the index leaves to the checks of replication. */
 export function tagCommand(peer: PeerId, tags: Tags): Command {
   return { type: 'batch', commands: [tagsPut(peer, tags)] };
 }

@@ -36,7 +36,7 @@ function grantAfterNewVoters(seed: number): boolean {
     let asked = false;
     let granted = false;
     observer.tap((node, to, message) => {
-      // Its votes reach n1 alone; later it can ask nobody but n3 for what it missed.
+      // The asking node's votes reach n1 alone; later it can ask nobody but n3 for what it missed.
       if (node === asking && message.type === 'vote' && !asked) {
         asked = true;
         for (const { number } of nodes) if (number > 1) cutBothWays(world, 0, number, true);

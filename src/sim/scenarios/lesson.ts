@@ -87,7 +87,7 @@ function hastyRestarts(seed: number): boolean {
   );
 }
 
-/** Its own timers are late, so it is the one that might take the others for dead. */
+/** A stalled node's own timers are late, so it is the one that might take the others for dead. */
 function standstills(seed: number): boolean {
   const others: Cast[] = Array.from({ length: 17 }, (_, i) => ({
     certificate: certificate(`n${i + 3}`, 'leecher', 0),
@@ -98,7 +98,7 @@ function standstills(seed: number): boolean {
     const slow = otherThan(leader, world.nodes);
     const blames = createDetectors(world);
     run(world, 1500);
-    // It wakes only briefly, and stalls again while its probes are in flight.
+    // The node wakes only briefly, and stalls again while its probes are in flight.
     const rounds = [
       [700, 2],
       [700, 2],

@@ -23,7 +23,7 @@ export const Daemon = z.object({
   cooldownMsRemaining: number,
   /** Why nothing is healed now, or null. */
   held: text.nullable(),
-  /** It has been healthy long enough for its last start to count as a success. */
+  /** The daemon has been healthy long enough for its last start to count as a success. */
   steady: flag,
   lastFailure: z.object({ cause: text, detail: text, at: time }).nullable(),
   lastHealAt: time.nullable(),

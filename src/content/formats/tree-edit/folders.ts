@@ -29,7 +29,7 @@ export type Replacements = ReadonlyMap<string, Linked | null>;
 interface Replacement {
   readonly name: string;
   readonly hash: Uint8Array;
-  /** Its name has no bucket. */
+  /** The link's name has no bucket. */
   readonly entry: Link | null;
 }
 

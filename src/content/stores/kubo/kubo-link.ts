@@ -11,7 +11,7 @@ export type KuboLink =
       readonly hasPeers: boolean;
       /** Whether the agent created its repo. Only then may the agent collect its garbage. */
       readonly ownsRepo: boolean;
-      /** Its repo, if the agent manages it. */
+      /** Kubo's repo, if the agent manages it. */
       readonly folder?: string;
     }
   | { readonly state: 'starting' | 'down'; readonly why: string };

@@ -163,7 +163,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
         running = run();
         return atMost(timing.probeMs, running);
       }
-      // It fails only when the search is over.
+      // The wait fails only when the search is over.
       const ended = slots.run(start, signal).then(() => running);
       probes.push(ended.catch(() => undefined));
     }

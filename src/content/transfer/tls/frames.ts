@@ -17,13 +17,15 @@ export const frameTypes = {
   presences: 3,
   /** One entry, and then the block. */
   block: 4,
-  /** These three begin with the request's number (4 bytes). */
+  /** The next three frames begin with the request's number (4 bytes). */
   request: 5,
   answer: 6,
   cancel: 7,
   /** The number of an add (4 bytes), one entry, and then the block. */
   push: 8,
-  /** These three make circuits (circuits.ts). The first two carry the wanted peer's id. */
+  /**
+   * The next three frames make circuits (circuits.ts). The first two carry the wanted peer's id.
+   */
   meet: 9,
   unmet: 10,
   /** A token, the other end's flags (1 byte) and its peer id. */
