@@ -75,12 +75,15 @@ test('a backup names the pins whose blocks are not in it, and is restored withou
   expect(await verifyBackup(sample)).toMatchObject({ pins: 1, pinsMissing: null });
 });
 
-test('a restored cluster deletes nothing on the word of its backup, and is not paused', async () => {
+test('a restored cluster deletes nothing on the word of its backup, and has no pause or backup', async () => {
+  const backupRow = monitoringRowOf('backup');
+  const value = { last: { snapshot: 'old', atMs: 2 }, schedule: { sinceMs: 1, only: ['site'] } };
   const [removed, data] = ['bafkreiremoved', join(dir, 'data')];
   const file = await backupAfter(dir, [
     pinPut(missingCid, { expiresAtMs: Date.UTC(2026, 0, 2) }),
     pinPut(removed, {}),
     { type: 'pin.rm', cid: removed, expectedVersion: null },
+    { type: 'index.put', ...backupRow, value, expectedVersion: null },
     { type: 'pause.set', owner: 'ann', reason: 'moving racks', expiresAtMs: null },
   ]);
   const wallMs = Date.UTC(2026, 0, 10);
@@ -100,6 +103,8 @@ test('a restored cluster deletes nothing on the word of its backup, and is not p
     // Whoever joins with a copy of what was added again keeps it.
     expect(await ask('tombstones.get', { cid: removed })).toBeNull();
     expect(await ask('operations', {})).toEqual({ drains: [], pause: null, stopping: null });
+    const schedule = { sinceMs: wallMs, only: ['site'] };
+    expect((await ask('index.get', backupRow))?.value).toEqual({ last: null, schedule });
   } finally {
     await close();
   }
