@@ -66,7 +66,7 @@ export interface AddOptions {
 }
 
 export interface StoredRoot extends AddedItem {
-  /** This node had no copy, so there is probably no pin. */
+  /** The root probably has no pin, so a plan may skip the read. Only the first attempt guesses. */
   readonly isNew: boolean;
   /** False if another member has stored it, and keeps it on a lease. */
   readonly isHere: boolean;
@@ -194,7 +194,7 @@ export function createAdding(deps: AddingDeps): Adding {
     if (there !== null || !isNew) return { ...item, isNew: false, isHere, commands };
     const { peers, term } = await placement.settle(stored);
     if (peers.length > 0) commands.push(firstAllocation(item.cid, peers, term));
-    return { ...item, isNew, isHere, commands };
+    return { ...item, isNew: isGuess, isHere, commands };
   }
 
   /** Proposes a batch, and again without its allocations if only those were refused. */

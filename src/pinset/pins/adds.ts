@@ -115,7 +115,7 @@ export async function addContent(
     const changes = roots.map(({ cid, given = cid, bytes, blocks }): PinChange => {
       return { action: 'pin', cid, spelling: given, wanted, size: { bytes, blocks } };
     });
-    const isNew = attempt === 1 && roots.every((root) => root.isNew);
+    const isNew = roots.every((root) => root.isNew);
     // The pin that refused the last two plans has not reached this node's catalog.
     if (attempt > 2) await catchUp(deps);
     const planned = await (isNew
