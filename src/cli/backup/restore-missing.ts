@@ -82,7 +82,9 @@ export function restoreMissing(options: Options, io: Io): Promise<Outcome> {
 
       const lines = failed
         .slice(0, failuresShownMax)
-        .map(({ cid, name, error }) => `NOT restored: ${namedPinText(cid, name)}: ${clean(error)}\n`);
+        .map(
+          ({ cid, name, error }) => `NOT restored: ${namedPinText(cid, name)}: ${clean(error)}\n`,
+        );
       const summary =
         sent.pins + failed.length === 0
           ? `every pin of ${snapshotText(snapshot)} has a copy, or is no longer pinned\n`
