@@ -6,7 +6,7 @@ import { execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { partsOf } from '../../src/cli/demo/content.ts';
+import { demoPartsOf } from '../../src/cli/demo/content.ts';
 import { failoverHolds, performFailover } from '../../src/cli/demo/failover-script.ts';
 import { actingLeader, settleVoters, until } from '../../src/cli/demo/wait.ts';
 import { connect } from '../../src/client/connect.ts';
@@ -81,7 +81,7 @@ const leader = await until('a master to lead', 60_000, async () => {
   return now?.role === 'master' ? now : null;
 });
 await settleVoters(cluster, cluster.node(leader.name));
-const parts = await partsOf(join(root, 'docs'));
+const parts = await demoPartsOf(join(root, 'docs'));
 const say = (text) => void process.stderr.write(`${text}\n`);
 const stage = {
   cluster,

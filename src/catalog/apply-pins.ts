@@ -18,7 +18,7 @@ import { isOver } from './apply-operations.ts';
 import { labelsText, parseLabels, replacesLabel } from './pin-labels.ts';
 import { type PinPolicy, type PinPut, withKept } from './pin-request.ts';
 import type { PinRow, TombstoneRow } from './schema.ts';
-import { peersOf } from './tables.ts';
+import { allocatedPeersOf } from './tables.ts';
 
 export function applyPinPut(context: ApplyContext, asked: PinPut): CommandResult {
   const { tables, index } = context;
@@ -80,7 +80,7 @@ export function applyPinRemove(context: ApplyContext, command: CommandOf<'pin.rm
   if (old === null) return refused(context, 'not-found', `no pin ${command.cid}`);
   count(context, old, -1);
   tables.pins.remove(old);
-  for (const peer of peersOf(old)) tables.deallocate(peer, old.cid);
+  for (const peer of allocatedPeersOf(old)) tables.deallocate(peer, old.cid);
   dropAddedMetadata(context, old.cid);
   // The mirror in an ipfs-cluster has no leases, and removes a pin only for its tombstone.
   if (parseLabels(old.labels).kind === 'state' && tables.federation.get(1) === null) {
@@ -108,7 +108,7 @@ export function applyAllocation(
   const peers = [...new Set(command.peers)].sort();
   const problem = allocationProblem(context, old, peers, command.reliesOn);
   if (problem !== null) return refused(context, 'bad-request', problem);
-  const before = peersOf(old);
+  const before = allocatedPeersOf(old);
   for (const peer of before) if (!peers.includes(peer)) tables.deallocate(peer, old.cid);
   for (const peer of peers) if (!before.includes(peer)) tables.allocate(peer, old.cid);
   const row: PinRow = {
@@ -131,7 +131,7 @@ function allocationProblem(
   peers: readonly string[],
   reliesOn: readonly string[],
 ): string | null {
-  const before = peersOf(old);
+  const before = allocatedPeersOf(old);
   for (const peer of peers) {
     if (before.includes(peer)) continue;
     const role = context.tables.roles.of(peer);

@@ -179,5 +179,5 @@ export function release(holds: Holds, how: Release): SimpleCommand[] {
 }
 
 /** Ends a user's claim on a pin that is held. It then goes with its last hold. */
-export const handOver = (holds: Holds): SimpleCommand =>
+export const handToHolders = (holds: Holds): SimpleCommand =>
   write(holds, { pinVersion: holds.pin?.version ?? 0 });

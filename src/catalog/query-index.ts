@@ -14,7 +14,7 @@ import {
   reservedPrefix,
 } from '../wire/reserved-keys.ts';
 import type { Row, RowKind } from '../wire/row.ts';
-import { defineQuery, pageArgs, pageLimitMax, pageOf, statement } from './query.ts';
+import { defineQuery, pageArgs, pageLimitMax, pageOfRows, statement } from './query.ts';
 
 export interface IndexRecord {
   readonly key: string;
@@ -93,7 +93,7 @@ function pageQuery(columns: string, { prefix, after, ...asked }: z.output<typeof
 /** Rows in key order, those with the prefix only. */
 export const indexList = defineQuery(listArgs, (db, args) => {
   const { sql, ...page } = pageQuery('*', args);
-  const { items, next } = pageOf(db, sql, {
+  const { items, next } = pageOfRows(db, sql, {
     ...page,
     item: indexRecord,
     keyOf: (record) => record.key,
@@ -106,7 +106,7 @@ export const indexList = defineQuery(listArgs, (db, args) => {
 export const indexKeys = defineQuery(listArgs, (db, args) => {
   const { sql, ...page } = pageQuery('key', args);
   const item = (row: Record<string, unknown>): string => String(row.key);
-  const { items, next } = pageOf(db, sql, { ...page, item, keyOf: (key) => key });
+  const { items, next } = pageOfRows(db, sql, { ...page, item, keyOf: (key) => key });
   return { keys: items, next };
 });
 

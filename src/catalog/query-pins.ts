@@ -7,7 +7,7 @@ import { isPackPinSql } from './packs.ts';
 import { createdAtMsOf } from './pin-date.ts';
 import { parseLabels, type StoredLabels } from './pin-labels.ts';
 import { pinSizeSql } from './pin-sizes.ts';
-import { defineQuery, pageArgs, pageLimitMax, pageOf, statement } from './query.ts';
+import { defineQuery, pageArgs, pageLimitMax, pageOfRows, statement } from './query.ts';
 import type { PinRow } from './schema.ts';
 
 /** A pin with its policy and its allocation, as queries answer it. */
@@ -91,7 +91,7 @@ export const pinsList = defineQuery(
       'below-max': 'AND copies < copies_max',
       'above-max': 'AND copies > copies_max',
     }[state];
-    const { items, next } = pageOf(
+    const { items, next } = pageOfRows(
       db,
       `SELECT ${columns} FROM pins WHERE cid > ? ${condition} ORDER BY cid LIMIT ?`,
       { args: [after ?? ''], limit, item: pinRecord, keyOf: (pin) => pin.cid },
@@ -107,7 +107,7 @@ export const pinsPacks = defineQuery(
     const space = after?.indexOf(' ') ?? 0;
     const from =
       after === null ? [name ?? '', ''] : [after.slice(space + 1), after.slice(0, space)];
-    const { items, next } = pageOf(
+    const { items, next } = pageOfRows(
       db,
       `SELECT ${columns} FROM pins INDEXED BY pins_of_packs
        WHERE (name, cid) > (?, ?) AND name <= ? AND ${isPackPinSql} ORDER BY name, cid LIMIT ?`,
@@ -154,7 +154,7 @@ export const pinsExpired = defineQuery(
 export const allocationsForPeer = defineQuery(
   z.object({ ...pageArgs, peer: z.string().min(1).max(128) }),
   (db, { peer, after, limit }) => {
-    const { items, next } = pageOf(
+    const { items, next } = pageOfRows(
       db,
       'SELECT cid FROM allocated WHERE peer = ? AND cid > ? ORDER BY cid LIMIT ?',
       { args: [peer, after ?? ''], limit, item: (row) => String(row.cid), keyOf: (key) => key },
@@ -194,7 +194,7 @@ export const tombstonesList = defineQuery(
   z.object({ above: z.int().min(0).default(0), ...pageArgs }),
   (db, args) => {
     const [index, after] = args.after === null ? [args.above, above('')] : splitCursor(args.after);
-    const { items, next } = pageOf(
+    const { items, next } = pageOfRows(
       db,
       `SELECT * FROM tombstones WHERE (removed_index, cid) > (?, ?)
        ORDER BY removed_index, cid LIMIT ?`,
@@ -220,7 +220,7 @@ export const pinsChanged = defineQuery(
   z.object({ above: z.int().min(0), ...pageArgs }),
   (db, args) => {
     const [index, after] = args.after === null ? [args.above, above('')] : splitCursor(args.after);
-    const { items, next } = pageOf(
+    const { items, next } = pageOfRows(
       db,
       `SELECT max(version, allocation_version) AS at, cid FROM pins
        WHERE max(version, allocation_version) >= ?1

@@ -61,7 +61,7 @@ export interface Page<T> {
 const pageBytesMax = 8 * 1024 * 1024;
 
 /** Runs `sql` with a limit one higher than requested, to detect whether there is a next page. */
-export function pageOf<T>(
+export function pageOfRows<T>(
   db: DatabaseSync,
   sql: string,
   options: {

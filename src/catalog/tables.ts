@@ -49,7 +49,7 @@ export interface Tables extends Readonly<ReturnType<typeof createStateTables>> {
   rebuildDerived(): void;
 }
 
-export const peersOf = (row: PinRow): string[] => JSON.parse(row.peers) as string[];
+export const allocatedPeersOf = (row: PinRow): string[] => JSON.parse(row.peers) as string[];
 
 interface MemberRoles {
   /** null if the peer is not a member. */
@@ -129,7 +129,8 @@ export function createTables(db: DatabaseSync): Tables {
     rebuildDerived: () => {
       counters.recount();
       placements.recount();
-      for (const row of named.pins.rows()) for (const peer of peersOf(row)) allocate(peer, row.cid);
+      for (const row of named.pins.rows())
+        for (const peer of allocatedPeersOf(row)) allocate(peer, row.cid);
     },
   };
 }

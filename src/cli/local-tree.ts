@@ -237,7 +237,7 @@ async function walk(found: Walk, below: string): Promise<void> {
 }
 
 /** Streams one version of a file, or its first `bytesMax` bytes, and reports progress. */
-export async function* bytesOf(
+export async function* readLocalFile(
   path: string,
   onBytes: (count: number) => void,
   bytesMax = Infinity,
@@ -268,7 +268,11 @@ async function* opened(top: string, { items, attributes: own }: Tree) {
 }
 
 /** The folder as an archive, each file as it is when it is sent. */
-export function tarOf(path: string, tree: Tree, onBytes: (count: number) => void): Readable {
+export function tarOfLocalTree(
+  path: string,
+  tree: Tree,
+  onBytes: (count: number) => void,
+): Readable {
   return writeTar(opened(path, tree), ({ file, bytes, target }) =>
     target === undefined
       ? present(file, 'the open file').read(onBytes, bytes)

@@ -28,7 +28,7 @@ const limitOf = (value: number | undefined): number | null | undefined =>
   value === Number.POSITIVE_INFINITY ? null : value && Math.ceil(value);
 
 /** What is left out stays as it is. */
-export function limitsOf({ options }: Context) {
+export function nameLimitsOf({ options }: Context) {
   const { quota, keepFor } = options as { quota?: number; keepFor?: number };
   return { quotaBytes: limitOf(quota), keepForMs: limitOf(keepFor) };
 }

@@ -32,7 +32,10 @@ export function readAt<T>({ cid, name }: Place, read: (root: string) => Promise<
 }
 
 /** The CID of the version that a reference means. Throws `not-found`. */
-export async function rootOf(client: Client, { name, version }: VersionReference): Promise<string> {
+export async function rootOfVersion(
+  client: Client,
+  { name, version }: VersionReference,
+): Promise<string> {
   if (version === undefined) return (await client.getName({ name })).cid;
   return (await client.getFile({ cid: `@${name}:${version}`, limit: 1 })).cid;
 }

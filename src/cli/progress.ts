@@ -59,7 +59,7 @@ const amountAndRate = (bytes: number, tookMs: number): string =>
   `${sizeOf(bytes)} ${sizeOf(Math.round((bytes * 1000) / Math.max(1, tookMs)))}/s`;
 
 /** A bar that is drawn only on a terminal, and at most ten times a second. */
-export function createProgress(
+export function createProgressBar(
   io: Io,
   name: string,
   bytesTotal: number | null,

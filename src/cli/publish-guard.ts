@@ -15,7 +15,7 @@ import { ExitError } from './exit-code.ts';
 import type { Tree } from './local-tree.ts';
 import { repeated } from './option-values.ts';
 import { cidPlaceOf, contentAt } from './pin-name.ts';
-import { type Examined, headBytes, isSecretFolder, secretIn, suspectsAmong } from './secrets.ts';
+import { type Examined, isSecretFolder, scannedBytes, secretIn, suspectsAmong } from './secrets.ts';
 import { unreadable } from './stable-file.ts';
 import { clean } from './table.ts';
 
@@ -56,7 +56,7 @@ function secretInFile(path: string): string | null {
   let file: number | null = null;
   try {
     file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-    const head = Buffer.allocUnsafe(headBytes);
+    const head = Buffer.allocUnsafe(scannedBytes);
     return secretIn(head.subarray(0, readSync(file, head)));
   } catch (cause) {
     throw unreadable(path, cause);
@@ -121,12 +121,12 @@ export async function guardInput(
 ): Promise<AsyncIterable<Uint8Array>> {
   const reader = process.stdin[Symbol.asyncIterator]();
   let head = Buffer.alloc(0);
-  while (head.length < headBytes) {
+  while (head.length < scannedBytes) {
     const { done, value } = await reader.next();
     if (done) break;
     head = Buffer.concat([head, value]);
   }
-  const secret = secretIn(head.subarray(0, headBytes));
+  const secret = secretIn(head.subarray(0, scannedBytes));
   refuseSecrets([{ path, type: 'file', secret }], allowedIn(context), 'Put it elsewhere');
   return (async function* () {
     yield head;
@@ -148,7 +148,7 @@ const tell = ({ io }: Context, text: string): void => io.err(`bellwether: ${clea
 async function secretsIn(context: Context, listing: ContentListing) {
   const { client } = context;
   const small = listing.items.filter(
-    ({ type, bytes, symlink }) => type === 'file' && !symlink && bytes <= headBytes,
+    ({ type, bytes, symlink }) => type === 'file' && !symlink && bytes <= scannedBytes,
   );
   const secrets = new Map<string, string | null>();
   const reads = createSemaphore(readsAtOnce);

@@ -5,7 +5,7 @@
 import { isExcluded } from './exclude.ts';
 
 /** How much of a file's beginning is examined. */
-export const headBytes = 16 * 1024;
+export const scannedBytes = 16 * 1024;
 
 const secretFolder = /^\.(git|hg|svn|ssh|gnupg|aws|kube|docker|ipfs|ipfs-cluster|bellwether)$/i;
 
@@ -50,7 +50,7 @@ function isLibp2pKey(head: Buffer): boolean {
 
 /** What a file that begins like this holds, or null if nothing in it looks secret. */
 export function secretIn(bytes: Uint8Array): string | null {
-  const head = Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(bytes.length, headBytes));
+  const head = Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(bytes.length, scannedBytes));
   if (isLibp2pKey(head)) return 'a private key';
   const text = head.toString('latin1');
   return secretContents.find(([, content]) => content.test(text))?.[0] ?? null;
@@ -64,8 +64,8 @@ export function watchHead(source: AsyncIterable<Uint8Array>): {
   let head: Buffer = Buffer.alloc(0);
   async function* bytes(): AsyncGenerator<Uint8Array> {
     for await (const chunk of source) {
-      if (head.length < headBytes)
-        head = Buffer.concat([head, chunk.subarray(0, headBytes - head.length)]);
+      if (head.length < scannedBytes)
+        head = Buffer.concat([head, chunk.subarray(0, scannedBytes - head.length)]);
       yield chunk;
     }
   }

@@ -8,7 +8,7 @@ import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
-import { homeOf } from '../daemons/daemon-context.ts';
+import { homeDirOf } from '../daemons/daemon-context.ts';
 import { filecoinStopMs } from '../daemons/timeouts.ts';
 import type { Config } from '../node/config/config.ts';
 import { readState } from '../operations/update/state.ts';
@@ -98,7 +98,7 @@ export const foldersOf = ({ data, daemons }: Pick<Config, 'data' | 'daemons'>): 
   ...daemonTypes.flatMap((type) => {
     const options = daemons[type];
     if (options === undefined || options.mode === 'off' || options.mode === 'external') return [];
-    const home = homeOf(options, join(data, 'daemons', type));
+    const home = homeDirOf(options, join(data, 'daemons', type));
     return type === 'ipfs' ? [home, join(home, 'blocks')] : [home];
   }),
 ];
@@ -172,7 +172,7 @@ export function checkService(command: 'agent' | 'join', { running, units } = sys
 }
 
 /** Prefers the packaged Node: one that was installed by hand may move with its next update. */
-export function programOf(data: string): string[] {
+export function serviceProgramOf(data: string): string[] {
   // A unit must not name an automatic update, which is deleted after later ones.
   const installed = ownRelease === null ? undefined : readState(data)?.installed;
   if (installed !== undefined) return [installed.node, installed.program];
@@ -194,7 +194,7 @@ export async function checkServiceFlags(
   if (service === true) checkService(command);
   if (user === undefined) return null;
   if (service !== true) throw new ExitError('usage', '--user is only for --service');
-  const files = [...programOf(data), file, networkKeyFile].flatMap((path) => path ?? []);
+  const files = [...serviceProgramOf(data), file, networkKeyFile].flatMap((path) => path ?? []);
   return checkUser(user, { data, files: files.map((path) => resolve(path)) });
 }
 
@@ -237,7 +237,7 @@ export async function installService(
     (await systemd.control(['is-active', '--quiet', unit])).status === 0;
   const ranBefore = await isActive();
   try {
-    const program = programOf(String(service.options.data));
+    const program = serviceProgramOf(String(service.options.data));
     writeDurablySync(environmentFileOf(service, systemd.units), environmentText(service), 0o600);
     writeDurablySync(path, unitText(service, program, systemd.units), 0o644);
   } catch (cause) {

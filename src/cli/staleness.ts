@@ -1,6 +1,6 @@
 /** Warns when the answering node's replica may lack recent changes. */
 import type { Context } from './command.ts';
-import { asOf } from './table.ts';
+import { stalenessText } from './table.ts';
 
 /** A replica older than this causes a warning; the node may have been cut off for days. */
 const staleMsMax = 5000;
@@ -8,6 +8,6 @@ const staleMsMax = 5000;
 export function warnIfStale({ io }: Context, ages: readonly (number | null)[]): void {
   const oldestMs = Math.max(...ages.map((ms) => ms ?? Number.POSITIVE_INFINITY));
   if (oldestMs <= staleMsMax) return;
-  const age = asOf(Number.isFinite(oldestMs) ? oldestMs : null);
+  const age = stalenessText(Number.isFinite(oldestMs) ? oldestMs : null);
   io.err(`bellwether: this node's copy, ${age}; newer changes may be missing\n`);
 }

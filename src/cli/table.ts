@@ -124,7 +124,7 @@ export function ageOf(ms: number | null | undefined): string {
 }
 
 /** The age of a node's replica; null if it has not caught up since the start. */
-export const asOf = (staleMs: number | null): string =>
+export const stalenessText = (staleMs: number | null): string =>
   staleMs === null ? 'age unknown' : `as of ${ageOf(staleMs)} ago`;
 
 /** `a, b and 3 more`. */

@@ -3,7 +3,7 @@
 import { basename, resolve } from 'node:path';
 import type { Client, InputOf } from '../client/index.ts';
 import { carType } from '../content/formats/media-type.ts';
-import { bytesOf, counted, type Tree, tarOf, tarOfFiles } from './local-tree.ts';
+import { counted, readLocalFile, type Tree, tarOfFiles, tarOfLocalTree } from './local-tree.ts';
 import type { RuleFields } from './pin-options.ts';
 
 export interface UploadOptions {
@@ -49,7 +49,7 @@ function preservingOf({ isFolder, attributes }: Tree) {
 
 export function upload(client: Client, path: string, tree: Tree, options: UploadOptions) {
   const { profile, onBytes = () => undefined } = options;
-  const body = tree.isFolder ? tarOf(path, tree, onBytes) : bytesOf(path, onBytes);
+  const body = tree.isFolder ? tarOfLocalTree(path, tree, onBytes) : readLocalFile(path, onBytes);
   const contentType = tree.isFolder ? 'application/x-tar' : fileType(options);
   const query = queryOf(options, basename(resolve(path)));
   return client.addContent({

@@ -4,7 +4,7 @@ import { buffer } from 'node:stream/consumers';
 import type { Address } from './address.ts';
 import type { Download } from './api.ts';
 import { broken, connectionFailure, unreachable } from './connection-failure.ts';
-import { ClientError, invalid, notAnAgent, refusalOf } from './error.ts';
+import { ClientError, errorOfResponse, invalid, notAnAgent } from './error.ts';
 import type { Request } from './request.ts';
 import { type Watching, watch } from './watchdog.ts';
 
@@ -77,7 +77,7 @@ async function readAnswer(url: string, { operation, path }: Request, answer: Dow
     status < 300 ||
     (status < 400 && operation.answer === 'download') ||
     (status === operation.alsoStatus && isJson);
-  if (!isAnswer) throw refusalOf(url, path, status, await startOf(answer));
+  if (!isAnswer) throw errorOfResponse(url, path, status, await startOf(answer));
   if (operation.answer === 'download') return answer;
   if (operation.answer === undefined) return answer.json();
   const text = await answer.text();

@@ -99,7 +99,12 @@ export function notAnAgent(url: string, status: number, text: string): ClientErr
 }
 
 /** The error for an answer that is not a success. A newer agent's code is passed on as it is. */
-export function refusalOf(url: string, path: string, status: number, text: string): ClientError {
+export function errorOfResponse(
+  url: string,
+  path: string,
+  status: number,
+  text: string,
+): ClientError {
   const problem = problemIn(path, status, text);
   if (problem === null) return notAnAgent(url, status, text);
   const code = problem.code as ErrorCode;

@@ -17,7 +17,7 @@ import {
   isUnclear,
   mayPass,
   settles,
-  summaryOf,
+  summaryOfFailures,
 } from './failure-rules.ts';
 import { operations } from './generated/operations.ts';
 import type { Status } from './generated/types.ts';
@@ -157,7 +157,7 @@ export function createFailover(
         failures.set(address, told);
       }
       const all = [...failures.values()];
-      const summary = summaryOf(all);
+      const summary = summaryOfFailures(all);
       if (!all.some(mayPass) || !shouldRetry(summary, round)) throw unclear ?? summary;
       const ms = Math.min(pauseMs.max, pauseMs.first * round) * (0.75 + Math.random() / 2);
       // After an abort, the next attempt reports it.

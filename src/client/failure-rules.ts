@@ -55,7 +55,7 @@ export function asUnknown(failure: ClientError, idempotencyKey: string | null): 
 }
 
 /** One error for the last failures of all addresses. Prefers an agent's own answer. */
-export function summaryOf(failures: readonly ClientError[]): ClientError {
+export function summaryOfFailures(failures: readonly ClientError[]): ClientError {
   const last = present(failures.at(-1), 'a failure');
   if (failures.length < 2) return last;
   const refusals = failures.filter(({ reason }) => reason === 'refused');

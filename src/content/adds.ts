@@ -26,7 +26,7 @@ import { completePin } from './pins/complete-pin.ts';
 import { type DagTrace, traceAndRecord } from './pins/dag-trace.ts';
 import type { LeaseTable } from './pins/lease-table.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
-import { type PinRow, type PinTable, statusOf } from './pins/pin-table.ts';
+import { type PinRow, type PinTable, pinStatusOf } from './pins/pin-table.ts';
 import type { SmallPins } from './pins/small-pins.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { BlockLinks } from './stores/block-links.ts';
@@ -119,7 +119,7 @@ export function createAdds(deps: AddsDeps): Adds {
     });
     store.endGcLease(id);
     const row = present(table.find(cid), 'the pin just made');
-    deps.onPinChange(statusOf(row));
+    deps.onPinChange(pinStatusOf(row));
     return { row, isNew };
   }
 
@@ -256,7 +256,7 @@ export function createAdds(deps: AddsDeps): Adds {
       const isWorthTrying = known === null || (known.state !== 'pinned' && blocks.length > 0);
       if (isWorthTrying) await pinIfStored(root, { gcLease, given });
       if (table.find(cid)?.state !== 'pinned') deps.fetch(cid);
-      return statusOf(present(table.find(cid), 'the prepared pin'));
+      return pinStatusOf(present(table.find(cid), 'the prepared pin'));
     });
 
   /** Runs an import under a GC lease of its own. If it fails, its blocks are discarded. */

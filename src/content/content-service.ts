@@ -31,7 +31,7 @@ import { createLeaseTable } from './pins/lease-table.ts';
 import { createListConversion } from './pins/legacy/list-conversion.ts';
 import { adoptOrphans, endOrphansGcLease } from './pins/orphan-blocks.ts';
 import { createPinRunner } from './pins/pin-runner.ts';
-import { statusOf } from './pins/pin-table.ts';
+import { pinStatusOf } from './pins/pin-table.ts';
 import { createPushedBlocks } from './pins/pushed-blocks.ts';
 import { createSmallPins } from './pins/small-pins.ts';
 import { createVerify } from './pins/verification.ts';
@@ -44,7 +44,7 @@ import {
   peekFile,
   type ReadOptions,
   readBlock,
-  readCar,
+  readDagAsCar,
   readEach,
   readFile,
   readSortedPage,
@@ -377,7 +377,7 @@ export async function openContentService(
     peek: (where, read) => peekFile(reading, where, read),
     catEach: (files, read) => readEach(reading, files, read),
     blockBatch: (wanted, read) => readBlockBatch(reading, wanted, read),
-    car: (cid, read) => readCar(reading, cid, read),
+    car: (cid, read) => readDagAsCar(reading, cid, read),
     ls: (where, read, onPage) => listTree(reading, where, read, onPage),
     sortedPage: (folder, order, read) =>
       readSortedPage({ ...reading, table, local }, folder, order, read),
@@ -394,7 +394,7 @@ export async function openContentService(
       cids.flatMap((cid) => {
         const row = table.find(cid);
         if (row === null) return [];
-        return { ...statusOf(row), ...(row.state !== 'pinned' && runner.progressOf(row.cid)) };
+        return { ...pinStatusOf(row), ...(row.state !== 'pinned' && runner.progressOf(row.cid)) };
       }),
     looseRoots: collector.looseRoots,
     abandoned: (cids) =>

@@ -183,7 +183,7 @@ export function readSortedPage(
 }
 
 /** The whole DAG as a CAR stream. */
-export function readCar(deps: ReadDeps, cid: CidText, options: ReadOptions) {
+export function readDagAsCar(deps: ReadDeps, cid: CidText, options: ReadOptions) {
   const root = parseCid(cid, 'cid');
   return carOf([root], (one) => createLoader(deps, one, options), undefined, deps.memory);
 }

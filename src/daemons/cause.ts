@@ -39,7 +39,7 @@ export function causeOfExit({ signal, logTail }: Exit, oomKilled: boolean): Caus
 }
 
 /** Cause and text of whatever was thrown while a daemon was prepared or started. */
-export function failureOf(thrown: unknown): { cause: Cause; detail: string } {
+export function daemonFailureOf(thrown: unknown): { cause: Cause; detail: string } {
   if (thrown instanceof CauseError) return { cause: thrown.why, detail: thrown.message };
   const detail = errorText(thrown);
   if (thrown instanceof AgentError && thrown.code === 'disk-full')

@@ -7,11 +7,11 @@ import type { DaemonOptions } from './options.ts';
 
 const runMsUsual: Ms = 60_000;
 
-export const homeOf = (options: DaemonOptions, runFolder: string): string =>
+export const homeDirOf = (options: DaemonOptions, runFolder: string): string =>
   options.folder ?? join(runFolder, 'home');
 
 export function daemonHome(options: DaemonOptions, runFolder: string): DaemonHome {
-  const folder = homeOf(options, runFolder);
+  const folder = homeDirOf(options, runFolder);
   const inDataFolder = resolve(folder).startsWith(`${resolve(dirname(runFolder))}${sep}`);
   return { options, folder, inDataFolder };
 }

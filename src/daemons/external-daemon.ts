@@ -12,7 +12,7 @@ import type { Daemon, DaemonAdapter, DaemonView } from './api.ts';
 import { authorizationOf, readSecret } from './authorization.ts';
 import type { Endpoint } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
-import { createProber } from './prober.ts';
+import { createDaemonProber } from './prober.ts';
 import { findProcesses } from './proc.ts';
 import type { Supervision } from './supervise/api.ts';
 import { viewOf } from './view.ts';
@@ -54,7 +54,7 @@ export function externalEndpoint(type: DaemonType, options: DaemonOptions): Endp
 export function createExternalDaemon(deps: ExternalDeps): Daemon {
   const { adapter, options, clock } = deps;
   const { type, title } = adapter;
-  const prober = createProber(
+  const prober = createDaemonProber(
     adapter,
     () => null,
     () => clock.wallMs(),

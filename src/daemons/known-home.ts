@@ -10,7 +10,7 @@ import { readStored } from '../system/stored-file.ts';
 import { knownHomeFile, repositoryLost } from '../wire/daemon-text.ts';
 import type { DaemonAdapter } from './api.ts';
 import { CauseError } from './cause.ts';
-import { homeOf } from './daemon-context.ts';
+import { homeDirOf } from './daemon-context.ts';
 import type { DaemonOptions } from './options.ts';
 
 interface Home {
@@ -24,7 +24,7 @@ const hasFiles = (folder: string): boolean =>
 
 /** Without an identity, only an operator's folder is tracked, and only by not being empty. */
 function identityOf({ adapter, options, runFolder }: Home): string | null {
-  const folder = homeOf(options, runFolder);
+  const folder = homeDirOf(options, runFolder);
   if (adapter.identityIn !== undefined) return adapter.identityIn(folder);
   return options.folder !== undefined && hasFiles(folder) ? 'used' : null;
 }
@@ -52,7 +52,7 @@ export function checkHome(home: Home): void {
   const other = identity === null ? '' : `, which holds peer ${identity} instead of ${known}`;
   throw new CauseError(
     'bad-config',
-    `${repositoryLost} from ${homeOf(home.options, home.runFolder)}${other}. Mount its disk. ` +
+    `${repositoryLost} from ${homeDirOf(home.options, home.runFolder)}${other}. Mount its disk. ` +
       `To go on without it, delete ${join(home.runFolder, knownHomeFile)}`,
   );
 }

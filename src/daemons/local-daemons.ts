@@ -41,7 +41,7 @@ export interface Daemons {
   suspend(reason: string | null): void;
 }
 
-export function policyOf(
+export function supervisionPolicyOf(
   { coolDownMs, unresponsiveMs, checkMs }: DaemonsConfig,
   { silentMs, readyMs }: DaemonTimeouts,
 ): SupervisePolicy {
@@ -99,7 +99,7 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
     const managed = createManagedDaemon({
       ...common,
       runFolder: join(deps.dataFolder, 'daemons', type),
-      policy: policyOf(config.daemons, timeoutsOf(adapter)),
+      policy: supervisionPolicyOf(config.daemons, timeoutsOf(adapter)),
       prng: prng.fork(),
       endpointOf: (other) => one(other).endpoint(),
       peerIdOf: (other) => {

@@ -12,14 +12,14 @@ import { daemonCauseText } from '../wire/daemon-text.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Daemon, DaemonAdapter, DaemonContext, DaemonView } from './api.ts';
 import type { BinaryChoice } from './binaries.ts';
-import { failureOf } from './cause.ts';
+import { daemonFailureOf } from './cause.ts';
 import type { Endpoint } from './daemon-client.ts';
-import { createDaemonContext, homeOf } from './daemon-context.ts';
+import { createDaemonContext, homeDirOf } from './daemon-context.ts';
 import { exitReason, howOf } from './exit-reason.ts';
 import { rememberHome } from './known-home.ts';
 import { limitHitBy } from './limits.ts';
 import { createOutputLog } from './output-log.ts';
-import { createProber, withLimit } from './prober.ts';
+import { createDaemonProber, withLimit } from './prober.ts';
 import { diskWork, findProcesses, oomKills } from './proc.ts';
 import { adopt, type DaemonProcess, type ProcessEnd } from './process.ts';
 import type { StartParts } from './start-process.ts';
@@ -101,7 +101,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   const watchers = createWatchers(() => view());
   let process: DaemonProcess | null = null;
   let context: DaemonContext | null = null;
-  const prober = createProber(
+  const prober = createDaemonProber(
     adapter,
     () => context,
     () => clock.wallMs(),
@@ -141,7 +141,9 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   function execute(action: SuperviseAction): void {
     if (action.type === 'tell') emitReport(action.fact);
     else if (action.type === 'start')
-      start().catch((thrown: unknown) => post({ type: 'start-failed', ...failureOf(thrown) }));
+      start().catch((thrown: unknown) =>
+        post({ type: 'start-failed', ...daemonFailureOf(thrown) }),
+      );
     else
       end(action.reason).catch((thrown: unknown) =>
         deps.onFailure(`${title} could not be stopped`, thrown),
@@ -151,7 +153,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   async function start(): Promise<void> {
     outputFrom = (await output.tail(1)).cursor;
     oomBefore = oomKills();
-    const binaries = adapter.binariesFor?.(homeOf(options, runFolder)) ?? adapter.binaries;
+    const binaries = adapter.binariesFor?.(homeDirOf(options, runFolder)) ?? adapter.binaries;
     const parts = { ...deps, adapter: { ...adapter, binaries } };
     const started = await startProcess(parts, aborter.signal);
     context = started.context;
@@ -203,7 +205,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       const asked = adapter.shutdown(prober.client(at), AbortSignal.timeout(shutdownAskMs));
       await asked.catch((thrown: unknown) => {
         // A signal follows, so a failed shutdown request only produces an event.
-        deps.emit('daemon-deaf', { daemon: type, detail: failureOf(thrown).detail });
+        deps.emit('daemon-deaf', { daemon: type, detail: daemonFailureOf(thrown).detail });
       });
     }
     // An unresponsive daemon rarely exits gracefully, so it gets less time.
@@ -270,7 +272,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       probeState: withLimit(prober.state(), limit),
       ports: context?.ports ?? { ...adapter.ports, ...options.ports },
       url: endpoint()?.url ?? null,
-      folder: homeOf(options, runFolder),
+      folder: homeDirOf(options, runFolder),
       binary: context?.binary ?? null,
       unenforced,
       notes: [...notes, ...file.unsaved()],
@@ -305,7 +307,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       return {
         pids,
         running,
-        socketExists: socketExists(adapter, homeOf(options, runFolder), options),
+        socketExists: socketExists(adapter, homeDirOf(options, runFolder), options),
       };
     },
     ask: async (what, { force, timeoutMs }) => {

@@ -41,7 +41,7 @@ export function withLimit(state: ProbeState, limit: ReturnType<typeof limitHitBy
   };
 }
 
-export function createProber(
+export function createDaemonProber(
   adapter: Pick<DaemonAdapter, 'title' | 'check' | 'checkMsMax'>,
   context: () => DaemonContext | null,
   wallMs: () => Ms,

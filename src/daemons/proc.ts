@@ -21,7 +21,7 @@ export interface ProcessInfo {
 }
 
 /** Pid and start time out of a line of /proc/PID/stat. */
-export function identityIn(stat: string): { pid: number; started: string } | null {
+export function processIdentityIn(stat: string): { pid: number; started: string } | null {
   const pid = Number.parseInt(stat, 10);
   const started = statFields(stat)[19];
   return Number.isSafeInteger(pid) && pid > 1 && started ? { pid, started } : null;
@@ -30,7 +30,7 @@ export function identityIn(stat: string): { pid: number; started: string } | nul
 /** Pid and start time of a running process; null: it can't be looked up. */
 export function identityOf(pid: number): { pid: number; started: string } | null {
   try {
-    return identityIn(readProcFile(`/proc/${pid}/stat`) ?? '');
+    return processIdentityIn(readProcFile(`/proc/${pid}/stat`) ?? '');
   } catch (thrown) {
     if (isOutOfFiles(thrown)) return null;
     throw thrown;

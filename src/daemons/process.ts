@@ -21,13 +21,13 @@ import {
   atSigterm,
   commandLine,
   hasOpen,
-  identityIn,
   identityOf,
   isAlive,
   isOpenInGroup,
   listenersOf,
   outlives,
   type ProcessId,
+  processIdentityIn,
 } from './proc.ts';
 
 /** The record that is written before a process starts. */
@@ -75,7 +75,7 @@ const execWaitMsMax = 5000;
 const leavesMsMax = 5000;
 const unsignalledMsMax = 3000;
 
-export function readJson<T>(path: string, schema: z.ZodType<T>): T | null {
+export function readJsonFile<T>(path: string, schema: z.ZodType<T>): T | null {
   if (!existsSync(path)) return null;
   try {
     const parsed = schema.safeParse(JSON.parse(readFileSync(path, 'utf8')));
@@ -88,7 +88,7 @@ export function readJson<T>(path: string, schema: z.ZodType<T>): T | null {
 }
 
 export const readNote = (folder: string): ProcessNote | null =>
-  readJson(join(folder, noteFile), noteSchema);
+  readJsonFile(join(folder, noteFile), noteSchema);
 
 /**
  * Checks that the identified process runs the recorded command. A script's command line starts with
@@ -207,7 +207,7 @@ export async function adopt(
   const note = readNote(folder);
   const path = join(folder, statFile);
   const text = existsSync(path) ? readFileSync(path, 'utf8') : '';
-  const found = text === '' ? null : identityIn(text);
+  const found = text === '' ? null : processIdentityIn(text);
   if (note === null || found === null) return { process: null, refused: null };
   const { pid } = found;
   const id: ProcessId = { ...found, boot: note.boot };

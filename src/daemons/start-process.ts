@@ -10,7 +10,7 @@ import { daemonTypes } from '../wire/enums.ts';
 import type { DaemonAdapter, DaemonContext } from './api.ts';
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';
-import { createDaemonContext, daemonHome, homeOf } from './daemon-context.ts';
+import { createDaemonContext, daemonHome, homeDirOf } from './daemon-context.ts';
 import { checkHome } from './known-home.ts';
 import { limitsOf, machineOf } from './limits.ts';
 import { choosePorts } from './ports.ts';
@@ -40,7 +40,7 @@ export async function startProcess(parts: StartParts, signal: AbortSignal): Prom
   const { adapter, options, runFolder } = parts;
   mkdirSync(runFolder, { recursive: true, mode: 0o700 });
   const binary = findBinary(adapter.binaries, options.binary, process.env);
-  await adapter.mend?.(homeOf(options, runFolder));
+  await adapter.mend?.(homeDirOf(options, runFolder));
   checkHome(parts);
   const wanted = { ...adapter.ports, ...options.ports };
   const last = readNote(runFolder);

@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { Clock } from '../base/clock.ts';
 import { asAgentError } from '../base/error.ts';
 import { writeDurably } from '../system/durable-file.ts';
-import { readJson } from './process.ts';
+import { readJsonFile } from './process.ts';
 import type { SuperviseRecord } from './supervise/api.ts';
 
 const fileSchema = z.object({
@@ -70,7 +70,7 @@ export function createSupervisionFile(
     written: () => writing ?? Promise.resolve(),
     unsaved: () => unsaved,
     restored: () => {
-      const stored = readJson(path, fileSchema);
+      const stored = readJsonFile(path, fileSchema);
       if (stored === null)
         return {
           desired: 'started',

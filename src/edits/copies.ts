@@ -9,7 +9,7 @@ import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { withoutCode } from '../base/error.ts';
 import type { Outcome } from '../replication/machine/api.ts';
 import { attempt, type Procedure } from '../replication/machine/runtime.ts';
-import { blocksMax, type Refusal } from '../wire/edit-message.ts';
+import { editBlocksMax, type Refusal } from '../wire/edit-message.ts';
 import type { Prepare } from '../wire/edit-protocol.ts';
 import type { CopyStatus } from '../wire/node-message.ts';
 import type { EditContext } from './api.ts';
@@ -93,7 +93,7 @@ function countWithin(blocks: Blocks, bytesMax: number): number {
   let bytes = 0;
   const beyond = blocks.findIndex((block, at) => {
     bytes += block.bytes.length;
-    return at > 0 && (bytes > bytesMax || at >= blocksMax);
+    return at > 0 && (bytes > bytesMax || at >= editBlocksMax);
   });
   return beyond < 0 ? blocks.length : beyond;
 }

@@ -1,5 +1,5 @@
 /** Wires the door, the editor and the uploads into one step machine. */
-import { queryOf } from '../replication/machine/catalog-calls.ts';
+import { catalogQueryOf } from '../replication/machine/catalog-calls.ts';
 import { createRuntime, type Procedure } from '../replication/machine/runtime.ts';
 import type { Take, Taken } from '../wire/edit-protocol.ts';
 import type {
@@ -18,7 +18,7 @@ import { outcomeOf, waitingFor } from './waiting.ts';
 
 export function createEditMachine(view: EditView): EditMachine {
   const { runtime, machineOf } = createRuntime<EditCalls>();
-  const context: EditContext = { ...view, runtime, query: queryOf(runtime) };
+  const context: EditContext = { ...view, runtime, query: catalogQueryOf(runtime) };
   const copying = createCopying(context);
   const editHere = createEditor(context, copying);
   const uploads = createUploads(context, copying);

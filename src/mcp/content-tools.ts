@@ -94,7 +94,7 @@ export interface NewContent {
   readonly max?: number | undefined;
 }
 
-export function addContent(
+export function addInlineContent(
   client: Client,
   { text, base64, ...query }: NewContent,
 ): Promise<object> {

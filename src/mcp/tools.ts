@@ -11,7 +11,7 @@ import { directions } from '../search/api.ts';
 import { version } from '../system/version.ts';
 import { askedChanges } from '../wire/edit-message.ts';
 import { daemonTypes, searchModes } from '../wire/enums.ts';
-import { addContent, getContent, listFiles, readBytesMax } from './content-tools.ts';
+import { addInlineContent, getContent, listFiles, readBytesMax } from './content-tools.ts';
 import { lenientObject } from './lenient-input.ts';
 
 const reads: ToolAnnotations = { readOnlyHint: true };
@@ -174,7 +174,7 @@ export function createMcpServer(client: Client): McpServer {
       base64: z.base64().max(1_000_000).optional(),
       ...copies,
     },
-    (content) => addContent(client, content),
+    (content) => addInlineContent(client, content),
   );
   tool(
     'list_files',

@@ -20,12 +20,12 @@ import { createNotifier } from './notify/notifier.ts';
 import type { Refusal } from './notify/refusal.ts';
 import {
   advance,
+  alertIdOf,
+  alertKeyOf,
+  alertStateOf,
   candidatesOf,
-  idOf,
   isSilenced,
-  keyOf,
   type Moment,
-  stateOf,
   type TimedConditions,
   timeConditions,
 } from './rules/alert-state.ts';
@@ -93,11 +93,11 @@ export function createAlerting(deps: AlertingDeps): Alerting {
     return { conditions, rules: config.rules, monoMs: clock.now().monoMs, wallMs: clock.wallMs() };
   };
 
-  function shown(alert: StoredAlert, state: Alert['state'] = stateOf(alert)): Alert {
+  function shown(alert: StoredAlert, state: Alert['state'] = alertStateOf(alert)): Alert {
     const { rule, severity, node, sinceMs, resolvedMs } = alert;
-    const current = resolvedMs === null ? conditions.get(keyOf(alert))?.detail : null;
+    const current = resolvedMs === null ? conditions.get(alertKeyOf(alert))?.detail : null;
     return {
-      id: idOf(alert),
+      id: alertIdOf(alert),
       rule,
       state,
       severity,
@@ -128,7 +128,8 @@ export function createAlerting(deps: AlertingDeps): Alerting {
   /** The committed alerts, and what only this node sees so far. */
   function listed(): Alert[] {
     // Without a leader nobody resolves the committed ones, so those known to be over are left out.
-    const isOver = (one: StoredAlert) => one.resolvedMs === null && !conditions.has(keyOf(one));
+    const isOver = (one: StoredAlert) =>
+      one.resolvedMs === null && !conditions.has(alertKeyOf(one));
     const committed = rows.now().alerts.alerts.filter((one) => hasLeader || !isOver(one));
     const known = [...committed, ...local];
     const own = candidatesOf(known, moment());
@@ -144,12 +145,12 @@ export function createAlerting(deps: AlertingDeps): Alerting {
   function announce(): void {
     const all = listed();
     const unknown = lastKnown.filter(
-      (alert) => alert.state === 'pending' && conditions.get(keyOf(alert))?.detail === null,
+      (alert) => alert.state === 'pending' && conditions.get(alertKeyOf(alert))?.detail === null,
     );
     lastKnown = [...all, ...unknown];
     const firing = all.filter(({ state }) => state === 'firing');
     const before = announced;
-    announced = new Map(firing.map((alert) => [keyOf(alert), alert]));
+    announced = new Map(firing.map((alert) => [alertKeyOf(alert), alert]));
     for (const [key, { rule, node, severity, detail }] of announced)
       if (!before.has(key)) event('alert-firing', { rule, node, severity, detail });
     for (const [key, { rule, node }] of before)
@@ -193,7 +194,8 @@ export function createAlerting(deps: AlertingDeps): Alerting {
       notifier.retain([...shared, ...local]);
       const isLeader = leads();
       if (isLeader) commit(shared, now);
-      const lasts = (one: StoredAlert) => one.resolvedMs === null && conditions.has(keyOf(one));
+      const lasts = (one: StoredAlert) =>
+        one.resolvedMs === null && conditions.has(alertKeyOf(one));
       if (isLeader) notifier.offer([...shared, ...local]);
       else notifier.offer(local, hasLeader ? [] : shared.filter(lasts));
       announce();

@@ -7,7 +7,7 @@ import { AgentError } from '../base/error.ts';
 import { timeText } from '../system/time-text.ts';
 import type { StoredSilence } from '../wire/monitoring-rows.ts';
 import type { Alerts, Silence } from './api.ts';
-import { keyOf } from './rules/alert-state.ts';
+import { alertKeyOf } from './rules/alert-state.ts';
 import type { SharedRows } from './shared-rows.ts';
 
 const silencesMax = 200;
@@ -48,7 +48,7 @@ export function createSilences(
       const id = randomBytes(4).toString('hex');
       const added = { id, rule, node, untilMs: wallMs() + durationMs, reason };
       await update((all) => {
-        const others = all.filter((one) => keyOf(one) !== keyOf(added));
+        const others = all.filter((one) => alertKeyOf(one) !== alertKeyOf(added));
         if (others.length < silencesMax) return [...others, added];
         throw new AgentError('too-large', `there are ${silencesMax} silences; remove one first`);
       }, timeoutMs);

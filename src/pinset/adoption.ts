@@ -10,7 +10,12 @@ import { AgentError } from '../base/error.ts';
 import { type SharedPin, writeRow } from '../catalog/cluster-pins.ts';
 import { commit, type Plan, type Propose } from '../node/replica/commit.ts';
 import { removalsAllowed } from '../node/replica/unpin-guard.ts';
-import { batchesOf, followsRemoval, intakeOf, removalOf } from '../replication/adoption/intake.ts';
+import {
+  batchCommandsOf,
+  followsRemoval,
+  intakeOf,
+  sharedPinRemoval,
+} from '../replication/adoption/intake.ts';
 import { listeningAt } from '../replication/adoption/state.ts';
 import { ourCidOf } from '../replication/adoption/their-pins.ts';
 import {
@@ -149,7 +154,7 @@ async function decideAll<T extends { readonly commands: readonly SimpleCommand[]
       fresh,
     );
     const all = await decide(value);
-    const [first] = isDryRun ? [] : batchesOf(all.map(({ commands }) => commands));
+    const [first] = isDryRun ? [] : batchCommandsOf(all.map(({ commands }) => commands));
     const commands = first?.type === 'batch' ? first.commands : [];
     const fitting = new Set(commands);
     const firstLeft = all.findIndex((one) => one.commands.some((each) => !fitting.has(each)));
@@ -194,7 +199,10 @@ export async function followRemovals(deps: PinsetDeps, body: TheirRemovals) {
     const requests = await planAdoptedRequests(deps, wanted);
     return page.map((known) => {
       if (!body.keep && followsRemoval(known, nowMs) && (isShared || !known.row?.isOwn))
-        return { result: 'removed', commands: removalOf(known, body.confirmMany ? null : total) };
+        return {
+          result: 'removed',
+          commands: sharedPinRemoval(known, body.confirmMany ? null : total),
+        };
       const request = requests.get(known.cid) ?? [];
       const commands = known.row === null ? [] : [...request, writeRow(known, null)];
       const result = known.pin !== null && known.row?.digests ? 'kept' : 'none';

@@ -21,15 +21,15 @@ import { addVersion, moveName, type NameChange, removeName, unfollow } from './n
 import type { Edits } from './names/edits.ts';
 import { diffOf, historyAt, historyOf, ruleConflictOf } from './names/history.ts';
 import type { Publication } from './names/ipns-publish.ts';
-import { createSources } from './names/ipns-sources.ts';
+import { createIpnsSources } from './names/ipns-sources.ts';
 import { createTicketExpiry } from './names/ticket-expiry.ts';
 import { createNameUpkeep } from './names/upkeep.ts';
 import { removeOrphanedNames } from './pins/added-names.ts';
 import { addContent } from './pins/adds.ts';
 import { changePins, unpinReplaced } from './pins/changes.ts';
 import { reindex } from './pins/indexing.ts';
-import { catchUp, latestPin, listPins, pinNow, usersPins } from './pins/listing.ts';
-import { collectGarbage, retryPins, scrubNode, usageOfStores, verifyPin } from './pins/upkeep.ts';
+import { catchUpWithLeader, latestPin, listPins, pinNow, usersPins } from './pins/listing.ts';
+import { collectOnNodes, retryPins, scrubNode, usageOfStores, verifyPin } from './pins/upkeep.ts';
 import { type Announcer, createAnnouncer } from './public/announcer.ts';
 import {
   isPublicRoot,
@@ -53,7 +53,7 @@ import { createPinningRequests } from './requests/requests.ts';
 import { needing } from './rights.ts';
 import { releaseShares } from './shares/releases.ts';
 import { createShare, listShares, removeShare } from './shares/shares.ts';
-import { listTree } from './tree.ts';
+import { listPinTree } from './tree.ts';
 
 const releaseEveryMs: Ms = 2000;
 const announceEveryMs: Ms = 1000;
@@ -79,7 +79,7 @@ export type Pinset = ReturnType<typeof createPinset>;
 export function createPinset(deps: PinsetDeps, { gateways, network, onBug }: PinsetOptions) {
   const stopped = new AbortController();
   const dht = network?.fetch ? network.service : null;
-  const sources = createSources(deps, gateways, stopped.signal, dht);
+  const sources = createIpnsSources(deps, gateways, stopped.signal, dht);
   const announcer = network?.announce
     ? createAnnouncer(deps, { ...network, url: present(network.url, 'gateway.url') }, Date.now)
     : null;
@@ -134,9 +134,9 @@ export function createPinset(deps: PinsetDeps, { gateways, network, onBug }: Pin
         withCopies: pinNow,
         latest: latestPin,
         page: listPins,
-        tree: listTree,
+        tree: listPinTree,
         ofUsers: usersPins,
-        catchUp,
+        catchUp: catchUpWithLeader,
         reindex,
       }),
       copiesDefault: () => deps.copiesDefault,
@@ -144,7 +144,13 @@ export function createPinset(deps: PinsetDeps, { gateways, network, onBug }: Pin
       /** Has this node's kubo dial the addresses that may have new content. */
       dialOrigins: hints.dial,
     },
-    stores: bound(deps, { verifyPin, retryPins, scrubNode, collectGarbage, usage: usageOfStores }),
+    stores: bound(deps, {
+      verifyPin,
+      retryPins,
+      scrubNode,
+      collectGarbage: collectOnNodes,
+      usage: usageOfStores,
+    }),
     names: {
       ...bound(deps, {
         history: historyOf,

@@ -128,7 +128,7 @@ export const resolvePathCid = async (deps: Deps, text: string, how = localRead):
   cidOf(await followPasted(deps, await resolveToText(deps, text, how)));
 
 /** The CID of a text without a path, if the nodes can hold its content. Throws `bad-request`. */
-export function targetOf(text: string): Target {
+export function pinTargetOf(text: string): Target {
   const cid = cidOf(text);
   try {
     pinnableCid(cid, 'It');
@@ -146,7 +146,7 @@ export async function resolveTarget(deps: Deps, text: string, how: Reading): Pro
     const advice = 'nothing is pinned. A path is not sought on the IPFS network, so pin its root';
     throw new AgentError('unavailable', `${errorText(cause)}; ${advice}`, { cause });
   });
-  return targetOf(found);
+  return pinTargetOf(found);
 }
 
 /** Whether the text leaves it to the cluster to find the CID. */

@@ -18,13 +18,19 @@ import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { Row } from '../wire/row.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite } from './api.ts';
-import { planTrim } from './names/changes.ts';
+import { planVersionRelease } from './names/changes.ts';
 import { versionsNeeded } from './names/rules.ts';
 import { proposerOf } from './pins/changes.ts';
 import { pinNow, type ShownPin } from './pins/listing.ts';
 import { supersedes } from './pins/rules.ts';
-import { planRelease } from './requests/requests.ts';
-import { type Replaced, readRow, replacedRows, requestRows, rowPages } from './requests/rows.ts';
+import { planRequestRelease } from './requests/requests.ts';
+import {
+  type Replaced,
+  readRequestRow,
+  replacedRows,
+  requestRows,
+  rowPages,
+} from './requests/rows.ts';
 
 /** Resolves with the entry's index, or null if it was refused. */
 type TryCommit = (commands: SimpleCommand[]) => Promise<LogIndex | null>;
@@ -80,7 +86,7 @@ async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | nu
     if (now.settings.keep !== count || now.settings.keepForMs !== keepForMs) return [];
     const gone = new Set(versions.slice(kept.length).map(({ version }) => version));
     const left = now.versions.filter(({ version }) => !gone.has(version));
-    return planTrim(deps, now, { kept: left, confirmMany: false });
+    return planVersionRelease(deps, now, { kept: left, confirmMany: false });
   });
 }
 
@@ -105,7 +111,7 @@ async function fold(deps: PinsetDeps, record: NameRecord): Promise<void> {
     const { awaitsIndexing: _, ...indexed } = newest;
     const kept = [plan.indexesNewest ? indexed : newest, ...left];
     const indexing = plan.indexesNewest ? [requestIndexing(newest.cid)] : [];
-    return [...(await planTrim(deps, now, { kept, confirmMany: true })), ...indexing];
+    return [...(await planVersionRelease(deps, now, { kept, confirmMany: true })), ...indexing];
   });
 }
 
@@ -144,10 +150,10 @@ export async function releaseOldVersions(deps: PinsetDeps): Promise<void> {
 
 async function settle(deps: PinsetDeps, row: Row<Replaced>, tryCommit: TryCommit): Promise<void> {
   const { createdMs, cids } = row.value;
-  const request = await readRow(deps, requestRows, createdMs, latestRead());
+  const request = await readRequestRow(deps, requestRows, createdMs, latestRead());
   if (request === null) {
     // A node of release 0.2.0 removed the request, perhaps for one that is not verified yet.
-    const releases = await planRelease(deps, cids, { keepPin: true });
+    const releases = await planRequestRelease(deps, cids, { keepPin: true });
     await tryCommit([replacedRows.remove(row.id, row.version), ...releases]);
     return;
   }
@@ -162,7 +168,7 @@ async function settle(deps: PinsetDeps, row: Row<Replaced>, tryCommit: TryCommit
       others.length === 0
         ? replacedRows.remove(row.id, version)
         : replacedRows.put(row.id, { createdMs, cids: others }, version),
-      ...(await planRelease(deps, [cid], { keepPin: old === null })),
+      ...(await planRequestRelease(deps, [cid], { keepPin: old === null })),
     ]);
     if (committed === null) continue;
     left = others;

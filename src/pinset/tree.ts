@@ -31,7 +31,7 @@ async function repeatedBytesOf(deps: PinsetDeps, rows: readonly Sized[]): Promis
   return ofSameCids + Math.max(0, plainBytes - counted.bytes);
 }
 
-export async function listTree(deps: PinsetDeps, query: QueryArgs<'tree.sorted'>) {
+export async function listPinTree(deps: PinsetDeps, query: QueryArgs<'tree.sorted'>) {
   const { value, ...fresh } = await deps.query('tree.sorted', query, localRead);
   const { largest, ...page } = value;
   const bytes = page.bytes - (await repeatedBytesOf(deps, largest));

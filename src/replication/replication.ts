@@ -37,7 +37,7 @@ import { createSizeRecorder } from './size-recorder.ts';
 import { createStoreConditions } from './store-conditions.ts';
 import { createTakerList, type TakerListDeps } from './taker-list.ts';
 import { createTasks } from './tasks.ts';
-import { createUpkeep } from './upkeep.ts';
+import { createContentUpkeep } from './upkeep.ts';
 
 const readTimeoutMs: Ms = 60_000;
 const finishAddsMs: Ms = 2000;
@@ -136,7 +136,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     },
   });
   const rules = createRules(deps, query);
-  const upkeep = createUpkeep(node, { engine, holder });
+  const upkeep = createContentUpkeep(node, { engine, holder });
   const relay = createUploadRelay(deps, {
     engine,
     takeSendTurn: sendLimit.turn,

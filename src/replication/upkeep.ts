@@ -37,7 +37,7 @@ export interface UpkeepParts {
   readonly holder: Pick<HolderDriver, 'request'>;
 }
 
-export function createUpkeep(
+export function createContentUpkeep(
   { self, mesh, peers, directory }: ReplicationDeps['node'],
   { engine, holder }: UpkeepParts,
 ): Upkeep {

@@ -13,7 +13,7 @@ import type { Certificate, Role } from '../wire/member.ts';
 import { type CertifiedNodes, firstKey } from './certified-nodes.ts';
 import { sign } from './node-credentials.ts';
 import type { Operator } from './operator.ts';
-import { createProposer } from './proposer.ts';
+import { createSimProposer } from './proposer.ts';
 import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
@@ -37,7 +37,7 @@ export function createAuthorityActs(
 ): AuthorityActs {
   const { queue } = world;
   const { clusterId } = present(world.nodes[0], 'a node');
-  const person = createProposer(world, prng, () => world.nodes.filter((node) => node.admitted));
+  const person = createSimProposer(world, prng, () => world.nodes.filter((node) => node.admitted));
   let underWay: string | null = null;
   /** The newest CA key that was acknowledged. A master reads that before it signs. */
   let newest = firstKey;

@@ -13,7 +13,7 @@ import type { ProposeReply } from '../wire/consensus-message.ts';
 import type { EventQueue } from './event-queue.ts';
 import type { Fail } from './failure.ts';
 import type { LogChecks } from './log-checks.ts';
-import { keyOf } from './oracle.ts';
+import { oracleKeyOf } from './oracle.ts';
 import type { SimNode } from './sim-node-api.ts';
 
 export type Answered = Outcome | ReadOutcome | { readonly type: 'lost' };
@@ -183,7 +183,7 @@ export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
         if (request.row !== null && reads % readsPerCheck === 0) {
           const { type, key } = request.row;
           const found = log.catalogs.versionAt(type, key, applied);
-          const truth = log.oracle.versionAt(keyOf(type, key), applied);
+          const truth = log.oracle.versionAt(oracleKeyOf(type, key), applied);
           if (found !== truth) fail('read-value', `${key} at ${applied}: ${found}, not ${truth}`);
         }
       }

@@ -5,7 +5,7 @@
  */
 import type { Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { createProposer, firstAnswer } from './proposer.ts';
+import { createSimProposer, firstAnswer } from './proposer.ts';
 import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
@@ -30,10 +30,14 @@ const indexTypes = [
   'content_metadata',
 ] as const;
 
-export function createClient(world: World, thinkMs: Ms, nodes: () => readonly SimNode[]): Client {
+export function createSimClient(
+  world: World,
+  thinkMs: Ms,
+  nodes: () => readonly SimNode[],
+): Client {
   const { queue, clients: checks, log } = world;
   const prng = world.prng.fork();
-  const proposer = createProposer(world, prng, nodes);
+  const proposer = createSimProposer(world, prng, nodes);
   const versions = new Map<string, number>();
   let finishing = false;
   let busy = false;

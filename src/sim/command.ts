@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import type { Ms } from '../base/brand.ts';
 import { createPrng } from '../base/prng.ts';
 import { runCutTable } from './cut-table.ts';
-import { asSimFailure, exitCodes, type SimFailure } from './failure.ts';
+import { asSimFailure, type SimFailure, simExitCodes } from './failure.ts';
 import { type FaultKind, faultKinds } from './faults.ts';
 import { runReplicationSeed } from './replication/run-replication.ts';
 import { replicationScenarios } from './replication/scenarios.ts';
@@ -148,7 +148,7 @@ function runOne(seed: number, values: Values, { print }: SimulatorDeps): number 
   } else if (failure !== null) {
     print(describeFailure(`seed ${seed}`, failure, repeatOf(seed, values)));
   } else print(`seed ${seed}: fine, ${JSON.stringify(rest)}`);
-  return failure === null ? exitCodes.fine : exitCodes[failure.kind];
+  return failure === null ? simExitCodes.fine : simExitCodes[failure.kind];
 }
 
 function repeatOf(seed: number, values: Values): string {
@@ -193,7 +193,7 @@ function runMany(values: Values, deps: SimulatorDeps): number {
   const elapsedMs = nowMs() - startMs;
   summarise({ from, to: seed - stride, stride, totals, failed, elapsedMs }, values, print);
   const worst = failed[0];
-  return worst === undefined ? exitCodes.fine : exitCodes[worst.failure.kind];
+  return worst === undefined ? simExitCodes.fine : simExitCodes[worst.failure.kind];
 }
 
 interface Summary {
@@ -243,10 +243,10 @@ function summarise(summary: Summary, values: Values, print: SimulatorDeps['print
 }
 
 function runOnlyScenarios(values: Values, { print }: SimulatorDeps): number {
-  let code: number = exitCodes.fine;
+  let code: number = simExitCodes.fine;
   const results = runScenarios(scenariosOf(values));
   for (const { name, failure } of results) {
-    if (failure !== null && code === exitCodes.fine) code = exitCodes[failure.kind];
+    if (failure !== null && code === simExitCodes.fine) code = simExitCodes[failure.kind];
     if (!values.json)
       print(
         failure === null
@@ -256,7 +256,7 @@ function runOnlyScenarios(values: Values, { print }: SimulatorDeps): number {
   }
   if (values.json) {
     const shown = results.map(({ name, failure }) => ({ name, failed: failure?.message ?? null }));
-    print(JSON.stringify({ ok: code === exitCodes.fine, scenarios: shown }));
+    print(JSON.stringify({ ok: code === simExitCodes.fine, scenarios: shown }));
   }
   return code;
 }
@@ -268,7 +268,7 @@ export function runSimulator(args: readonly string[], deps: SimulatorDeps): numb
     values = parseArgs({ args: [...args], options: optionTypes, allowPositionals: false }).values;
     if (values.help) {
       deps.print(simulatorUsage);
-      return exitCodes.fine;
+      return simExitCodes.fine;
     }
     const seed = numberOf(values, 'seed');
     const cuts = numberOf(values, 'cuts');
@@ -279,10 +279,10 @@ export function runSimulator(args: readonly string[], deps: SimulatorDeps): numb
   } catch (thrown) {
     if (thrown instanceof UsageError || (thrown instanceof TypeError && 'code' in thrown)) {
       deps.print(`${thrown.message}\n${simulatorUsage}`);
-      return exitCodes.usage;
+      return simExitCodes.usage;
     }
     deps.print(asSimFailure(thrown, 0).message);
-    return exitCodes.crash;
+    return simExitCodes.crash;
   }
 }
 
@@ -310,5 +310,5 @@ function runCutCommand(
         `${(elapsedMs / 1000).toFixed(1)} s`,
     );
   }
-  return failures.length === 0 ? exitCodes.fine : exitCodes.liveness;
+  return failures.length === 0 ? simExitCodes.fine : simExitCodes.liveness;
 }

@@ -5,7 +5,7 @@
  */
 import type { Ms } from '../base/brand.ts';
 
-export const exitCodes = {
+export const simExitCodes = {
   fine: 0,
   usage: 2,
   crash: 127,

@@ -7,7 +7,7 @@ import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { Undertaking } from './final-phase.ts';
-import { createProposer, epochStartMs, type Proposer } from './proposer.ts';
+import { createSimProposer, epochStartMs, type Proposer } from './proposer.ts';
 import type { SimNode } from './sim-node-api.ts';
 import type { World } from './world.ts';
 
@@ -21,7 +21,7 @@ export interface Maintenance extends Undertaking {
 const tries = 20;
 const pollMs: Ms = 300;
 
-export function createMaintenance(world: World, prng: Prng): Maintenance {
+export function createSimMaintenance(world: World, prng: Prng): Maintenance {
   const { queue, log } = world;
   let open = 0;
   let finished = false;
@@ -30,8 +30,8 @@ export function createMaintenance(world: World, prng: Prng): Maintenance {
   const members = (): SimNode[] => nodes().filter((node) => node.admitted);
   const acting = (): SimNode[] =>
     nodes().filter((node) => node.state() === 'running' && node.core()?.mayAct(node.now()) != null);
-  const person = createProposer(world, prng.fork(), members);
-  const planner = createProposer(world, prng.fork(), acting);
+  const person = createSimProposer(world, prng.fork(), members);
+  const planner = createSimProposer(world, prng.fork(), acting);
 
   function run(command: Parameters<Proposer['run']>[0]): void {
     open += 1;

@@ -51,7 +51,7 @@ const isAboutContent = (command: Command): boolean =>
   command.type.startsWith('edit.') ||
   ('cid' in command && String(command.cid).startsWith(contentPrefix));
 
-export const keyOf = (type: string, key: string): string => `${type}/${key}`;
+export const oracleKeyOf = (type: string, key: string): string => `${type}/${key}`;
 
 /** What holds from entry `index` on. */
 interface Since<T> {
@@ -115,10 +115,10 @@ export function createOracle(): Oracle {
 
   function put(index: LogIndex, command: CommandOf<'index.put'>): CommandResult {
     const { index: type, key, expectedVersion } = command;
-    const version = versionOf(keyOf(type, key));
+    const version = versionOf(oracleKeyOf(type, key));
     if (expectedVersion !== null && expectedVersion !== version)
       return conflict(index, `${type} ${key}`, version);
-    note(rows, keyOf(type, key), { index, value: index });
+    note(rows, oracleKeyOf(type, key), { index, value: index });
     return done(index, index);
   }
 

@@ -44,7 +44,7 @@ export function firstAnswer(queue: EventQueue, done: OnAnswer, limitMs: Ms = req
 }
 
 /** The proposer stays with the epoch that is the newest now. `nodes` are those that it may ask. */
-export function createProposer(
+export function createSimProposer(
   { queue, clients: checks, log }: World,
   prng: Prng,
   nodes: () => readonly SimNode[],

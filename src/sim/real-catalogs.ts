@@ -83,7 +83,7 @@ export function openEmpty(): Replica {
   return replica;
 }
 
-export function giveBack(replica: Replica): void {
+export function recycleReplica(replica: Replica): void {
   if (idle.length < idleMax) idle.push(replica);
   else replica.db.close();
 }
@@ -198,7 +198,7 @@ export function createRealCatalogs(deps: RealCatalogDeps): RealCatalogs {
       if (complaint !== null) fail('rows', complaint);
     },
     close: () => {
-      for (const replica of replicas.splice(0)) giveBack(replica);
+      for (const replica of replicas.splice(0)) recycleReplica(replica);
     },
   };
 }

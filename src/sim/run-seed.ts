@@ -6,13 +6,13 @@ import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { createPrng, type Prng } from '../base/prng.ts';
 import { createCertificateAging } from './certificate-aging.ts';
-import { type Client, createClient } from './client.ts';
+import { type Client, createSimClient } from './client.ts';
 import { explainUnrest } from './convergence.ts';
 import { asSimFailure, SimFailure } from './failure.ts';
 import { createFaults, type FaultKind, type Faults } from './faults.ts';
 import type { LastAct, Undertaking } from './final-phase.ts';
 import { createLostMajority } from './lost-majority.ts';
-import { createMaintenance, type Maintenance } from './maintenance.ts';
+import { createSimMaintenance, type Maintenance } from './maintenance.ts';
 import { createOperator, type Operator } from './operator.ts';
 import { backUpLater, createRestoredCluster } from './restored-cluster.ts';
 import { createRoster, type Roster } from './roster.ts';
@@ -114,7 +114,7 @@ export function form(world: World, plan: SeedPlan, roster: Roster): void {
 function makeClients(world: World, plan: SeedPlan): Client[] {
   const thinkMs = (plan.chaosMs / 260) * plan.clients * 0.8;
   const nodes = () => world.nodes.filter((node) => node.admitted && node.epoch === world.epoch());
-  return Array.from({ length: plan.clients }, () => createClient(world, thinkMs, nodes));
+  return Array.from({ length: plan.clients }, () => createSimClient(world, thinkMs, nodes));
 }
 
 interface Burning {
@@ -218,7 +218,7 @@ function playLastAct(world: World, plan: SeedPlan, makeAct: MakeAct, operator: O
 }
 
 /** `checks` are those of the first epoch. A new epoch replaces them in the world. */
-export function reportOf(
+export function reportOfSeed(
   world: World,
   checks: World['clients'],
   run: Pick<SeedReport, 'seed' | 'failure' | 'episodes'>,
@@ -259,7 +259,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
     slots: roster.active,
   });
   const clients = makeClients(world, plan);
-  const maintenance = createMaintenance(world, prng.fork());
+  const maintenance = createSimMaintenance(world, prng.fork());
   const burning = { roster, faults, clients, maintenance };
   let failure: SimFailure | null = null;
   let episodes = 0;
@@ -274,7 +274,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
   } catch (thrown) {
     failure = asSimFailure(thrown, queue.nowMs());
   }
-  const report = reportOf(world, checks, { seed, failure, episodes });
+  const report = reportOfSeed(world, checks, { seed, failure, episodes });
   world.close();
   return report;
 }

@@ -33,7 +33,7 @@ export function snapshotOf(node: SimNode): Snapshot | null {
   return meta === null ? null : { meta, dump };
 }
 
-export function createSnapshots<P>(deps: SnapshotDeps<P>): Snapshots {
+export function createSimSnapshots<P>(deps: SnapshotDeps<P>): Snapshots {
   const { queue, nodes } = deps;
   const sent = new Map<string, Snapshot>();
 

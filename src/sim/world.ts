@@ -21,11 +21,11 @@ import type { LogChecks, Past } from './log-checks.ts';
 import { createNetwork, type Network } from './network.ts';
 import { clockRateErrorMax, createNodeClock } from './node-clock.ts';
 import { createNodeDisk } from './node-disk.ts';
-import { keyOf } from './oracle.ts';
+import { oracleKeyOf } from './oracle.ts';
 import { createSimNode } from './sim-node.ts';
 import type { NodeCatalog, SimNode } from './sim-node-api.ts';
 import type { Snapshot } from './snapshots.ts';
-import { createSnapshots } from './snapshots.ts';
+import { createSimSnapshots } from './snapshots.ts';
 import { createTrace, type Trace } from './trace.ts';
 import type { Tally } from './world-observer.ts';
 
@@ -142,7 +142,7 @@ export function createNodeCatalog(id: PeerId, log: LogChecks): NodeCatalog {
     maintains: oracle.maintains,
     maintenance: () => oracle.maintenance(applied),
     allocationOf: (cid) => oracle.allocationAt(cid, applied),
-    versionOf: (type, key) => oracle.versionAt(keyOf(type, key), applied),
+    versionOf: (type, key) => oracle.versionAt(oracleKeyOf(type, key), applied),
   };
 }
 
@@ -186,7 +186,7 @@ export function createWorld(options: WorldOptions): World {
       },
     },
   });
-  const snapshots = createSnapshots({
+  const snapshots = createSimSnapshots({
     queue,
     nodes,
     network,

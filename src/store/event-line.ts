@@ -58,7 +58,10 @@ export interface Waiting {
 }
 
 /** The lines of events that follow the line with this hash, and the hash of the last one. */
-export function linesOf(events: readonly Waiting[], after: string): { text: string; hash: string } {
+export function eventLinesOf(
+  events: readonly Waiting[],
+  after: string,
+): { text: string; hash: string } {
   let [text, hash] = ['', after];
   for (const { body } of events) {
     hash = chain(hash, body);

@@ -11,8 +11,8 @@ import { pause } from '../system/deadline.ts';
 import type { Disk } from './disk.ts';
 import { createDisk, diskError } from './disk.ts';
 import {
+  eventLinesOf,
   hashStart,
-  linesOf,
   type ReadLine,
   readLine,
   type StoredEvent,
@@ -227,7 +227,7 @@ export async function openEventStore(options: EventStoreOptions): Promise<EventS
     const last = files.at(-1);
     const full = last === undefined || last.bytes >= fileBytesMax;
     const file = full ? { path: pathOf(dir, first.seq), firstSeq: first.seq, bytes: 0 } : last;
-    const { text, hash } = linesOf(batch, lastHash);
+    const { text, hash } = eventLinesOf(batch, lastHash);
     torn = file;
     await fs.appendFile(file.path, text, { mode: 0o600 });
     torn = null;

@@ -86,7 +86,7 @@ export function parseHeader(value: unknown): StoreHeader {
 }
 
 /** Refuses a log of another identity, cluster or epoch; the text names both sides. */
-export function checkHeader(
+export function checkStoreHeader(
   found: StoreHeader,
   own: Omit<StoreHeader, 'format'>,
   dir: string,
@@ -164,7 +164,7 @@ async function openHeader(disk: Disk, options: LogStoreOptions): Promise<readonl
   }
   if (found === null) throw new AgentError('internal', `${dir}: the new log has no header`);
   await found.file.close();
-  checkHeader(found.file.value(), options, dir);
+  checkStoreHeader(found.file.value(), options, dir);
   return found.notes;
 }
 

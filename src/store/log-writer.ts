@@ -98,7 +98,7 @@ export type LogWriter = Omit<LogStore, 'report' | 'restored'>;
 
 const entryBytes = (entry: Entry): number => entry.data.length + 96;
 
-export const bytesOf = (jobs: readonly PersistJob[]): number =>
+export const bytesOfJobs = (jobs: readonly PersistJob[]): number =>
   jobs.reduce((sum, job) => sum + 256 + job.append.reduce((n, e) => n + entryBytes(e), 0), 0);
 
 /** Runs of at most `bytesMax`, or of one element that is larger by itself. */
@@ -121,7 +121,7 @@ function runsOf<T>(all: readonly T[], bytesMax: number, sizeOf: (one: T) => numb
 
 function partsOf(job: PersistJob, bytesMax: number): readonly PersistJob[] {
   const drops = job.cutBackTo !== null || job.installSnapshot !== null;
-  if (drops || bytesOf([job]) <= bytesMax) return [job];
+  if (drops || bytesOfJobs([job]) <= bytesMax) return [job];
   const runs = runsOf(job.append, bytesMax - 256, entryBytes);
   return runs.map((append, i) => ({ ...job, append, hardState: i === 0 ? job.hardState : null }));
 }
@@ -134,7 +134,7 @@ function partsOf(job: PersistJob, bytesMax: number): readonly PersistJob[] {
  */
 export function batchesOf(jobs: readonly PersistJob[], bytesMax: number): PersistJob[][] {
   const parts = jobs.flatMap((job) => partsOf(job, bytesMax));
-  return runsOf(parts, bytesMax, (part) => bytesOf([part]));
+  return runsOf(parts, bytesMax, (part) => bytesOfJobs([part]));
 }
 
 /** Opens the active segment and takes over its end. */
@@ -295,7 +295,7 @@ export async function openLogWriter(deps: WriterDeps, from: WriterStart): Promis
   };
 
   return {
-    persist: (jobs) => enqueue({ type: 'jobs', jobs: [...jobs], bytes: bytesOf(jobs) }),
+    persist: (jobs) => enqueue({ type: 'jobs', jobs: [...jobs], bytes: bytesOfJobs(jobs) }),
     compact: (meta) => enqueue({ type: 'compact', meta, bytes: 0 }),
     startIndex: () => start.value().meta?.index ?? 0,
     lastIndex: () => lastIndex,

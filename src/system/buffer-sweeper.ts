@@ -2,7 +2,7 @@
  * Keeps a fast stream's garbage small. Buffers lie outside V8's heap, so each thread lets 64 MB and
  * more of dead ones pile up before it collects. A minor collection frees them in about 1 ms.
  */
-import { collectGarbage } from './garbage-collector.ts';
+import { collectHeap } from './garbage-collector.ts';
 
 const sweepBytes = 8 * 1024 * 1024;
 
@@ -14,7 +14,7 @@ export function sweepAfter(deadBytes: number): void {
   bytes += deadBytes;
   if (bytes < sweepBytes) return;
   bytes = 0;
-  collectGarbage('minor');
+  collectHeap('minor');
 }
 
 /** Passes the chunks on, and counts each as dead once the next is asked for. */

@@ -7,7 +7,7 @@ type Kind = 'minor' | 'major';
 
 let collect: ((how: { type: Kind }) => void) | undefined;
 
-export function collectGarbage(type: Kind): void {
+export function collectHeap(type: Kind): void {
   if (collect === undefined) setHeapFlag('--expose-gc');
   collect ??= runInNewContext('globalThis.gc') as typeof collect;
   collect?.({ type });

@@ -5,7 +5,7 @@
  */
 import { getHeapStatistics } from 'node:v8';
 import type { Ms } from '../base/brand.ts';
-import { collectGarbage } from './garbage-collector.ts';
+import { collectHeap } from './garbage-collector.ts';
 
 const checkMs: Ms = 1000;
 const busyShare = 0.05;
@@ -37,7 +37,7 @@ export function limitOldGeneration(): void {
     leastBytes = Math.min(leastBytes, heapBytes());
     const allowedBytes = Math.max(growthBytesMin[isResting ? 'resting' : 'busy'], leastBytes / 4);
     if (heapBytes() - leastBytes < allowedBytes && !(isResting && wasBusy)) return;
-    collectGarbage('major');
+    collectHeap('major');
     wasBusy = !isResting;
     leastBytes = heapBytes();
     lastCpuMs = cpuMsOfThread();

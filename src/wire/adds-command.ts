@@ -4,9 +4,9 @@
  */
 import type { CidText, LogIndex } from '../base/brand.ts';
 import type { Command, CommandOf, CommandResult, SimpleCommand } from './command.ts';
-import { releaseOf, stateVersionFor } from './features.ts';
+import { releaseOfFeature, stateVersionFor } from './features.ts';
 
-export const addsStateVersion: number = stateVersionFor(releaseOf('shared-adds'));
+export const addsStateVersion: number = stateVersionFor(releaseOfFeature('shared-adds'));
 
 export type Add = CommandOf<'adds'>['adds'][number];
 

@@ -37,7 +37,7 @@ export function readArgument(bytes: Buffer, at: number): number {
 /** Where the head ends that `readArgument` read last. */
 export const argumentEnd = (): number => end;
 
-export function isAscii(bytes: Buffer, from: number, to: number): boolean {
+export function isAsciiRange(bytes: Buffer, from: number, to: number): boolean {
   for (let i = from; i < to; i++) if ((bytes[i] as number) > 127) return false;
   return true;
 }
@@ -74,7 +74,7 @@ export function skipCanonical(bytes: Buffer, at: number, depth = 0): number {
 
 function skipText(bytes: Buffer, from: number, to: number): number {
   if (to > bytes.length) return -1;
-  if (isAscii(bytes, from, to)) return to;
+  if (isAsciiRange(bytes, from, to)) return to;
   // A byte order mark is lost when the text is decoded.
   const marked = bytes[from] === 0xef && bytes[from + 1] === 0xbb && bytes[from + 2] === 0xbf;
   return !marked && isUtf8(bytes.subarray(from, to)) ? to : -1;
@@ -87,7 +87,7 @@ function skipMap(bytes: Buffer, from: number, pairs: number, depth: number): num
     if ((bytes[next] ?? 0) >> 5 !== 3) return -1;
     const length = readArgument(bytes, next);
     const [start, stop] = [end, end + length];
-    if (length < 0 || stop > bytes.length || !isAscii(bytes, start, stop)) return -1;
+    if (length < 0 || stop > bytes.length || !isAsciiRange(bytes, start, stop)) return -1;
     if (length === protoKey.length && bytes.toString('latin1', start, stop) === protoKey) return -1;
     if (i > 0 && !isBefore(bytes, keyFrom, keyTo, start, stop)) return -1;
     [keyFrom, keyTo] = [start, stop];

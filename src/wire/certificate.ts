@@ -146,7 +146,7 @@ export const isTimely = (claims: Claims, wallMs: Ms): boolean =>
 const hours = (ms: Ms): string => `${(ms / 3_600_000).toFixed(1)} hours`;
 
 /** Why the claims are invalid for this peer now, or null. */
-export function refusalOf(claims: Claims, question: ClaimsQuestion): Refusal | null {
+export function refusalOfClaims(claims: Claims, question: ClaimsQuestion): Refusal | null {
   const { peer, clusterId, wallMs, floor } = question;
   const { name } = claims;
   if (claims.sub !== peer)

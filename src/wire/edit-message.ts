@@ -4,7 +4,7 @@ import { editsMax } from './edit-command.ts';
 
 export const editRequest = 'edit';
 export const changesMax = 1000;
-export const blocksMax = 4000;
+export const editBlocksMax = 4000;
 
 /** Relative to the name, with `/` between the names. Empty for the name's own folder. */
 const path = z.string().max(4096);
@@ -58,7 +58,7 @@ export const askedChanges = z.array(askedChange).min(1).max(changesMax);
 
 export const blocksSchema = z
   .array(z.object({ cid, bytes: z.instanceof(Uint8Array) as z.ZodType<Uint8Array> }))
-  .max(blocksMax);
+  .max(editBlocksMax);
 
 export const editSchema = z.object({
   changes: z.array(treeChange).max(changesMax),

@@ -61,7 +61,7 @@ export const whyNotText = phrasesOf({
 });
 
 /** Why a voter refused its vote. */
-export const refusalText = phrasesOf<Exclude<VoteCode, 'granted'>>({
+export const voteRefusalText = phrasesOf<Exclude<VoteCode, 'granted'>>({
   promise: 'its promise to a leader was still running',
   leader: 'it was the leader',
   veto: 'it had priority by rank or id',

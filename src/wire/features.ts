@@ -50,7 +50,7 @@ const features = {
 } as const satisfies Record<string, { release: Release; what: string }>;
 export type Feature = keyof typeof features;
 
-export const releaseOf = (feature: Feature): Release => features[feature].release;
+export const releaseOfFeature = (feature: Feature): Release => features[feature].release;
 
 export const stateVersionFor = (release: Release): number => stateVersions[release];
 
@@ -65,7 +65,7 @@ export const releaseNeededBy = (stateVersion: number): Release | null =>
 
 /** Whether a program of this version has the feature. */
 export const supports = (version: string, feature: Feature): boolean =>
-  !isOlder(version, releaseOf(feature));
+  !isOlder(version, releaseOfFeature(feature));
 
 export function featureRefusal(feature: Feature, obstacle: string | null = null): AgentError {
   const { release, what } = features[feature];

@@ -5,7 +5,13 @@
  * `decodeEnvelope`.
  */
 import type { SessionId } from '../base/brand.ts';
-import { argumentEnd, isAscii, matchesAt, readArgument, skipCanonical } from './canonical-scan.ts';
+import {
+  argumentEnd,
+  isAsciiRange,
+  matchesAt,
+  readArgument,
+  skipCanonical,
+} from './canonical-scan.ts';
 import type { IndexType } from './fields.ts';
 import { indexTypes } from './fields.ts';
 
@@ -81,7 +87,7 @@ function takeKey(): string | null {
   if (length < 1 || length > keyCharactersMax) return null;
   const from = argumentEnd();
   const to = from + length;
-  if (to > bytes.length || !isAscii(bytes, from, to)) return null;
+  if (to > bytes.length || !isAsciiRange(bytes, from, to)) return null;
   at = to;
   return bytes.toString('latin1', from, to);
 }

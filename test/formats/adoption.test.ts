@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { queries } from '../../src/catalog/queries.ts';
 import { readRow } from '../../src/catalog/query-index.ts';
 import { cidOf } from '../../src/content/formats/cid-reference.ts';
-import { adoptedIdRows, idOf, requestRows } from '../../src/pinset/requests/rows.ts';
+import { adoptedIdRows, requestRowIdOf, requestRows } from '../../src/pinset/requests/rows.ts';
 import { takeOver } from '../../src/wire/adoption-rows.ts';
 import type { Command } from '../../src/wire/command.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
@@ -32,7 +32,10 @@ test.each(recordings)('%s opens from its log and from its snapshot', (recording)
     const [known] = queries['clusterPins.get'](db, { cids: [cidOf(id)] });
     expect(known).toMatchObject({ pin: { createdAtMs: 1000 }, row: { requestId: id } });
     expect(readRow(db, adoptedIdRows, id)?.value).toEqual({ createdMs: 1000 });
-    expect(readRow(db, requestRows, idOf(1000))?.value.pin).toEqual({ cid: id, name: 'greeting' });
+    expect(readRow(db, requestRows, requestRowIdOf(1000))?.value.pin).toEqual({
+      cid: id,
+      name: 'greeting',
+    });
     expect(readRow(db, takeOver, '')).not.toBeNull();
   }
 });

@@ -43,7 +43,7 @@ function missingText({ pinsMissing }: BackupInfo): string {
 }
 
 /** Empty if there are none. */
-export function keysOf(names: readonly string[], withSeed: boolean): string {
+export function keyListText(names: readonly string[], withSeed: boolean): string {
   const ofNames = listOf(names.map((name) => `@${name}`));
   const parts = [
     names.length > 0 && `the IPNS ${names.length === 1 ? 'key' : 'keys'} of ${ofNames}`,
@@ -55,11 +55,11 @@ export function keysOf(names: readonly string[], withSeed: boolean): string {
 type Keys = Pick<BackupInfo, 'ipnsKeys' | 's3Keys'>;
 
 const keysThatAre = (state: 'included' | 'leftOut', { ipnsKeys, s3Keys }: Keys): string =>
-  keysOf(ipnsKeys[state], s3Keys === state);
+  keyListText(ipnsKeys[state], s3Keys === state);
 
 /** The keys that the earlier backup has sealed and the later one leaves out. */
 const keysOnlyIn = (earlier: Keys, later: Keys): string =>
-  keysOf(
+  keyListText(
     later.ipnsKeys.leftOut.filter((name) => earlier.ipnsKeys.included.includes(name)),
     later.s3Keys === 'leftOut' && earlier.s3Keys === 'included',
   );
@@ -226,24 +226,24 @@ function keptText({ count, until }: Restored['pinsKept']): string {
 }
 
 function restoredKeysText({ ipnsKeys, ipnsKeysRestored: { included, leftOut } }: Restored): string {
-  const restored = included.length === 0 ? '' : `restored: ${keysOf(included, false)}\n`;
+  const restored = included.length === 0 ? '' : `restored: ${keyListText(included, false)}\n`;
   if (leftOut.length === 0) return restored;
   const isSealed = ipnsKeys.included.length > included.length;
   const remedy = isSealed
     ? 'The backup has sealed keys: restore into an empty folder with --key-file or --ask-passphrase'
     : "It is not in the backup; 'name import' gives back a key from 'name export'";
-  const loss = `NOT restored: ${keysOf(leftOut, false)}, so no new IPNS records are signed`;
+  const loss = `NOT restored: ${keyListText(leftOut, false)}, so no new IPNS records are signed`;
   return `${restored}${loss}. ${remedy}\n`;
 }
 
 function restoredSeedText({ s3Keys, s3KeysRestored }: Restored): string {
   if (s3KeysRestored === 'none') return '';
-  if (s3KeysRestored === 'included') return `restored: ${keysOf([], true)}\n`;
+  if (s3KeysRestored === 'included') return `restored: ${keyListText([], true)}\n`;
   const remedy =
     s3Keys === 'included'
       ? 'Restore into an empty folder with --key-file or --ask-passphrase, or make'
       : 'Make';
-  const loss = `NOT restored: ${keysOf([], true)}, so no S3 key works`;
+  const loss = `NOT restored: ${keyListText([], true)}, so no S3 key works`;
   return `${loss}. ${remedy} new ones with 'api-token create --s3'\n`;
 }
 

@@ -1,6 +1,6 @@
 /** `backup ls`, `backup verify` and `backup prune` on a target. They need no agent. */
 import { plural, sizeOf } from '../../base/words.ts';
-import { bytesOf, type Generation } from '../../operations/backups/layout.ts';
+import { bytesOfGeneration, type Generation } from '../../operations/backups/layout.ts';
 import { prune } from '../../operations/backups/prune.ts';
 import { isComplete, snapshotsIn } from '../../operations/backups/snapshots.ts';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../operations/backups/verify-target.ts';
 import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';
-import { createProgress } from '../progress.ts';
+import { createProgressBar } from '../progress.ts';
 import { clean, firstOf, tableOf } from '../table.ts';
 import type { Options } from './file-backup.ts';
 import { type Unlocked, withRepository } from './target-options.ts';
@@ -19,7 +19,7 @@ import { type Unlocked, withRepository } from './target-options.ts';
 const pinsShownMax = 20;
 
 const totalOf = (generations: readonly Generation[]): number =>
-  generations.reduce((sum, one) => sum + bytesOf(one), 0);
+  generations.reduce((sum, one) => sum + bytesOfGeneration(one), 0);
 
 async function list({ repository }: Unlocked): Promise<Outcome> {
   const problems: string[] = [];
@@ -45,7 +45,7 @@ async function list({ repository }: Unlocked): Promise<Outcome> {
   }
   const generations = repository.generations.map((one) => ({
     number: one.number,
-    bytes: bytesOf(one),
+    bytes: bytesOfGeneration(one),
   }));
   const rows = snapshots.map((one) => [
     one.id,
@@ -81,7 +81,7 @@ async function reading<T>(
   { io, generations }: { readonly io: Io; readonly generations: readonly Generation[] },
   work: (options: VerifyOptions) => Promise<T>,
 ): Promise<T> {
-  const progress = createProgress(io, 'verify', totalOf(generations));
+  const progress = createProgressBar(io, 'verify', totalOf(generations));
   return work({ passphrase, folder: workspace.folder, onProgress: progress.add }).finally(
     progress.end,
   );

@@ -14,7 +14,7 @@ import type { NeededSecret } from '../../operations/recovery/name-keys.ts';
 import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
-import { createProgress, type Progress } from '../progress.ts';
+import { createProgressBar, type Progress } from '../progress.ts';
 import { type Options, restore } from './file-backup.ts';
 import {
   lackOf,
@@ -69,7 +69,7 @@ export function restoreCluster(options: Options, io: Io): Promise<Outcome> {
           `and ${options.data} has only ${sizeOf(freeBytes)} free`;
         return null;
       }
-      progress = createProgress(io, id, bytes);
+      progress = createProgressBar(io, id, bytes);
       return { roots, blocks: blocks(progress.add) };
     }
 

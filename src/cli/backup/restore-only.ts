@@ -17,7 +17,12 @@ import type { Io } from '../io.ts';
 import type { Options } from './file-backup.ts';
 import { type Found, type Restored, supply } from './found-content.ts';
 import { restoreName, unchanged } from './restore-name.ts';
-import { candidatesOf, snapshotText, type Unlocked, withRepository } from './target-options.ts';
+import {
+  candidateSnapshots,
+  snapshotText,
+  type Unlocked,
+  withRepository,
+} from './target-options.ts';
 
 interface Wanted {
   readonly text: string;
@@ -118,7 +123,7 @@ async function restoreOne(
 
   // A CID that is no pin may still be a file or folder inside one.
   const newestOfGenerations = new Map<number, Snapshot>();
-  const candidates = candidatesOf(repository, options, io);
+  const candidates = candidateSnapshots(repository, options, io);
   for await (const snapshot of candidates) {
     const { number } = snapshot.generation;
     if (wanted.type === 'pin' && !newestOfGenerations.has(number))

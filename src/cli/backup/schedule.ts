@@ -11,7 +11,7 @@ import { run, tryRun } from '../../system/run.ts';
 import { localFolder, type Outcome, withClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import { foreignVariable, programOf } from '../service-unit.ts';
+import { foreignVariable, serviceProgramOf } from '../service-unit.ts';
 import type { Options } from './file-backup.ts';
 import {
   installJob,
@@ -96,7 +96,7 @@ export async function installSchedule(
     '--token-file': pathOf(options.tokenFile),
     '--ca-file': pathOf(options.caFile ?? io.env.BELLWETHER_CA_FILE),
   };
-  const program = programOf(files['--data'] ?? '');
+  const program = serviceProgramOf(files['--data'] ?? '');
   const user = await userOf(
     program,
     Object.values(files).filter((file) => file !== undefined),

@@ -24,7 +24,7 @@ import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf } from '../passphrase.ts';
 import { firstOf } from '../table.ts';
-import { keysOf, type Options } from './file-backup.ts';
+import { keyListText, type Options } from './file-backup.ts';
 
 const shownMax = 10;
 
@@ -100,7 +100,7 @@ export function onlyNamesOf({ only }: Options): string[] | null {
 }
 
 /** The one of `--snapshot`, or else all, newest first. */
-export async function* candidatesOf(
+export async function* candidateSnapshots(
   repository: Repository,
   { snapshot: id }: Options,
   io: Io,
@@ -122,7 +122,7 @@ export async function* candidatesOf(
 /** Why a snapshot is incomplete, or null. */
 export function lackOf(manifest: Manifest): string | null {
   const { pinsMissing, linearizable } = manifest;
-  const keys = keysOf(manifest.keysLeftOut, manifest.s3KeysLeftOut);
+  const keys = keyListText(manifest.keysLeftOut, manifest.s3KeysLeftOut);
   const lacks = [
     pinsMissing.length > 0 &&
       `no member had all blocks of ${plural(pinsMissing.length, 'pin')} ` +
@@ -144,7 +144,7 @@ export async function snapshotOfCluster(
 ): Promise<Snapshot> {
   let newest: Snapshot | undefined;
   let limited: Snapshot | undefined;
-  for await (const snapshot of candidatesOf(repository, options, io)) {
+  for await (const snapshot of candidateSnapshots(repository, options, io)) {
     const { manifest } = snapshot;
     if (manifest.only !== null) {
       limited ??= snapshot;

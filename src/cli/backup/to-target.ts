@@ -7,7 +7,7 @@ import { claimRepository, reopenRepository } from '../../operations/backups/repo
 import { isComplete } from '../../operations/backups/snapshots.ts';
 import { type Outcome, withClient } from '../connection.ts';
 import type { Io } from '../io.ts';
-import { createProgress, type Progress } from '../progress.ts';
+import { createProgressBar, type Progress } from '../progress.ts';
 import { withClusterSource } from './cluster-source.ts';
 import type { Options } from './file-backup.ts';
 import { lackOf, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
@@ -61,7 +61,7 @@ export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
           onBegin: (bytes, sent) => {
             const figuresOf = (done: number): string =>
               `${Math.floor((100 * done) / Math.max(1, bytes, done))}%, ${sizeOf(sent.bytes)} sent`;
-            progress = createProgress(io, target.shown, bytes, figuresOf);
+            progress = createProgressBar(io, target.shown, bytes, figuresOf);
             return progress.add;
           },
         }),

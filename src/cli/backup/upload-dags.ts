@@ -5,7 +5,7 @@ import type { Upload } from '../../client/index.ts';
 import { type Block, carHeader, sectionHead } from '../../content/formats/car-file.ts';
 import type { StoredDags } from '../../operations/backups/stored-dags.ts';
 import type { Io } from '../io.ts';
-import { createProgress } from '../progress.ts';
+import { createProgressBar } from '../progress.ts';
 
 /** Small blocks are joined up to this size. */
 const partBytesMin = 256 * 1024;
@@ -51,7 +51,7 @@ export async function uploadDags<T>(
     return new AgentError('damaged', `the backup lacks blocks of ${shown}: ${why}`);
   };
   if (!isWhole()) throw loss();
-  const progress = createProgress(io, shown, bytes);
+  const progress = createProgressBar(io, shown, bytes);
   // The client would report a failure of the target as one of its own request.
   let failure: unknown;
   async function* body(): AsyncGenerator<Uint8Array> {

@@ -20,7 +20,7 @@ import { pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copi
 import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import {
-  bytesOf,
+  readLocalFile,
   type Tree,
   type TreeFilter,
   treeOf,
@@ -28,9 +28,9 @@ import {
   writeFolderWhole,
 } from '../local-tree.ts';
 import { keyValue, repeated, wholeNumber } from '../option-values.ts';
-import { contentAt, rootOf, warnOfNewerPin, withNewestPin } from '../pin-name.ts';
+import { contentAt, rootOfVersion, warnOfNewerPin, withNewestPin } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
-import { createProgress } from '../progress.ts';
+import { createProgressBar } from '../progress.ts';
 import { guardStored, guardStream, guardTree, withSecretOption } from '../publish-guard.ts';
 import { attributesInHeaders, restoreMtime } from '../restore-attributes.ts';
 import { watchHead } from '../secrets.ts';
@@ -104,7 +104,7 @@ async function addCars(context: Context, files: readonly [string, Tree][]): Prom
   const { client, options } = context;
   const paths = files.map(([path]) => path);
   const headers: string[][] = [];
-  for (const path of paths) headers.push(await rootsInHeader(bytesOf(path, () => undefined)));
+  for (const path of paths) headers.push(await rootsInHeader(readLocalFile(path, () => undefined)));
   let done = 0;
   if (options.name === undefined && options.root === undefined && areSeparate(headers))
     try {
@@ -133,7 +133,7 @@ async function store(
 ): Promise<void> {
   const { client, io, options, print } = context;
   const limitMs = waitLimitMs(options);
-  const progress = createProgress(io, title, tree?.bytes ?? null);
+  const progress = createProgressBar(io, title, tree?.bytes ?? null);
   const { name, min, max, profile, car, root, index } = options as UploadOptions;
   const rule = ruleFieldsOf(options);
   const how = { name, min, max, rule, profile, car, root, index, onBytes: progress.add };
@@ -240,7 +240,7 @@ async function get({
 }: Context): Promise<void> {
   const named = versionReferenceOf(what);
   const source = named
-    ? (await rootOf(client, named)) + named.path
+    ? (await rootOfVersion(client, named)) + named.path
     : await withNewestPin({ client, io }, what);
   const { cid, spelling, names } = cidReferenceOf(source);
   const isCar = options.car === true;
@@ -259,7 +259,7 @@ async function get({
     return;
   }
   const length = Number(headers['content-length']);
-  const progress = createProgress(io, target, Number.isFinite(length) ? length : null);
+  const progress = createProgressBar(io, target, Number.isFinite(length) ? length : null);
   let bytes = 0;
   const onBytes = (count: number): void => {
     bytes += count;

@@ -8,10 +8,16 @@ import { nameReferenceOf, versionReferenceOf } from '../../content/formats/name-
 import type { AskedChange as Change } from '../../wire/edit-message.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import { bytesOf, type Tree, type TreeFilter, tarOf, treeOf } from '../local-tree.ts';
+import {
+  readLocalFile,
+  type Tree,
+  type TreeFilter,
+  tarOfLocalTree,
+  treeOf,
+} from '../local-tree.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
-import { createProgress } from '../progress.ts';
+import { createProgressBar } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
 import {
   guardDestination,
@@ -158,10 +164,10 @@ async function put(context: Context): Promise<void> {
   );
   let expectedVersion = optionsOf(context).ifVersion;
   for (const [at, { local, tree, path }] of uploads.entries()) {
-    const progress = createProgress(io, local, tree?.bytes ?? null);
+    const progress = createProgressBar(io, local, tree?.bytes ?? null);
     const input = isPublic && tree === null ? await guardInput(context, path) : process.stdin;
-    const file = tree === null ? input : bytesOf(local, progress.add);
-    const body = tree?.isFolder ? tarOf(local, tree, progress.add) : Readable.from(file);
+    const file = tree === null ? input : readLocalFile(local, progress.add);
+    const body = tree?.isFolder ? tarOfLocalTree(local, tree, progress.add) : Readable.from(file);
     let localFailure: Error | null = null;
     body.on('error', (error) => {
       if (error instanceof ExitError) localFailure = error;

@@ -23,7 +23,7 @@ import {
   usageOf,
 } from '../listings.ts';
 import { wholeNumber } from '../option-values.ts';
-import { cidPlaceOf, contentAt, newestPlaceOf, type Place, rootOf } from '../pin-name.ts';
+import { cidPlaceOf, contentAt, newestPlaceOf, type Place, rootOfVersion } from '../pin-name.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
 const largestShown = 20;
@@ -36,7 +36,7 @@ async function placeInName(client: Client, text: string): Promise<Place | null> 
   const { name, version, path } = reference;
   const found = await client.getName({ name }).catch(asMissing);
   if (!('cid' in found)) return null;
-  if (version !== undefined) return cidPlaceOf((await rootOf(client, reference)) + path);
+  if (version !== undefined) return cidPlaceOf((await rootOfVersion(client, reference)) + path);
   const place = cidPlaceOf(found.cid + path);
   return place && { ...place, name };
 }

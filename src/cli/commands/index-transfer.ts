@@ -13,7 +13,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { drained } from '../io.ts';
 import { type Line, linesOf } from '../lines.ts';
-import { createProgress } from '../progress.ts';
+import { createProgressBar } from '../progress.ts';
 import { clean } from '../table.ts';
 
 /** A request's body may have a megabyte. */
@@ -80,7 +80,7 @@ async function importRows({ client, io, args, print }: Context) {
   const [type, file] = args as [IndexType, string];
   // A wrong type fails here once, and not on every line.
   await client.listIndexEntries({ type, limit: 1 });
-  const progress = createProgress(io, file, null);
+  const progress = createProgressBar(io, file, null);
   const total = { imported: 0, failed: 0, errors: [] as { line: number; error: string }[] };
   const fail = (line: number, error: string): void => {
     if (total.failed++ >= errorsShownMax) return;
@@ -172,7 +172,7 @@ export async function* entryPages(
 async function exportRows({ client, io, args, options }: Context): Promise<void> {
   const [type] = args as [IndexType];
   const { prefix, derived } = options as { prefix?: string; derived?: true };
-  const progress = process.stdout.isTTY ? null : createProgress(io, type, null);
+  const progress = process.stdout.isTTY ? null : createProgressBar(io, type, null);
   for await (const entries of entryPages(client, type, { prefix, derived })) {
     const text = entries.map(({ key, value }) => `${JSON.stringify({ key, value })}\n`).join('');
     io.out(text);

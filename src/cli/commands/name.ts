@@ -11,8 +11,8 @@ import { asMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import { bytesOf } from '../local-tree.ts';
-import { limitsOf, limitsText, withLimitOptions } from '../name-limits.ts';
+import { readLocalFile } from '../local-tree.ts';
+import { limitsText, nameLimitsOf, withLimitOptions } from '../name-limits.ts';
 import { wholeNumber } from '../option-values.ts';
 import { keepOption } from '../pin-options.ts';
 import { isConfirmed } from '../prompt.ts';
@@ -72,7 +72,7 @@ async function set(context: Context): Promise<void> {
     keep,
     public: isPublic,
     ...siteSettingsOf(context),
-    ...limitsOf(context),
+    ...nameLimitsOf(context),
     ...(domain === false && { domain: null }),
   };
   if (isPublic ?? (await currentOf(context, nameIn(context)))?.public)
@@ -138,7 +138,9 @@ async function diff(context: Context): Promise<void> {
 
 async function importKey(context: Context): Promise<void> {
   const { client, args, options, print } = context;
-  const file = await buffer(Readable.from(bytesOf(args[1] ?? '', () => undefined, keyBytesMax)));
+  const file = await buffer(
+    Readable.from(readLocalFile(args[1] ?? '', () => undefined, keyBytesMax)),
+  );
   const body = { secret: file.toString('base64'), replace: options.replace === true };
   const done = await client.importNameKey({ name: nameIn(context), body });
   print(done, () => `@${done.name} is /ipns/${done.ipns}; publish that from nowhere else\n`);

@@ -5,7 +5,7 @@ import type { NetworkKeys } from '../../client/index.ts';
 import type { Act, Context } from '../command.ts';
 import { printing } from '../command.ts';
 import { tableOf } from '../table.ts';
-import { ownerOf } from './operation.ts';
+import { userAtHost } from './operation.ts';
 
 type Step = 'addNetworkKey' | 'switchNetworkKey' | 'retireNetworkKeys';
 
@@ -34,7 +34,7 @@ function stateText({ keys, members, next }: NetworkKeys): string {
 /** Performs one step of the rotation and prints the resulting state. */
 async function step({ client, options, print }: Context, which: Step): Promise<void> {
   const force = options.force === true ? { force: true } : {};
-  const body = { owner: ownerOf(), ...force };
+  const body = { owner: userAtHost(), ...force };
   const state = await client[which]({ body });
   print(state, () => stateText(state));
 }

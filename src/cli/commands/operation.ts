@@ -38,7 +38,7 @@ function userName(): string {
 }
 
 /** The user and host, recorded with the operation. It is not authenticated. */
-export const ownerOf = (): string => `${userName()}@${hostname()}`.slice(0, 128);
+export const userAtHost = (): string => `${userName()}@${hostname()}`.slice(0, 128);
 
 const candidatesText = (candidates: readonly Candidate[]): string =>
   tableOf(
@@ -128,7 +128,7 @@ async function drain({ client, args: [given], options, print }: Context): Promis
   const name = given ?? (await selfOf(client)).name;
   const { reason = '', wait: waits } = options as { reason?: string; wait?: true | number };
   const limitMs = typeof waits === 'number' ? waits : drainMsDefault;
-  const body = { owner: ownerOf(), reason };
+  const body = { owner: userAtHost(), reason };
   const begun = await client.drainMember({ name, body });
   const state = waits === undefined ? begun : await untilDrained(client, begun, limitMs);
   print(state, () => wrapped(drainText(state)));
@@ -140,7 +140,7 @@ const leaveReason = 'leaves';
 /** Drains the node, and returns whether the drain exists only for the leave. */
 async function drainToLeave(client: Client, name: string): Promise<boolean> {
   const before = await client.getDrain({ name });
-  const body = { owner: ownerOf(), reason: leaveReason };
+  const body = { owner: userAtHost(), reason: leaveReason };
   const begun = before.draining ? before : await client.drainMember({ name, body });
   await untilDrained(client, begun, drainMsDefault);
   return !before.draining || before.reason === leaveReason;
@@ -166,7 +166,7 @@ async function leave({ client: agents, options, print }: Context): Promise<void>
   // A leecher cannot be drained; copies from an earlier role are moved automatically.
   if (drains && role === 'leecher') await untilSafe(() => client.getSafeToStop(), drainMsDefault);
   const undrains = drains && role !== 'leecher' && (await drainToLeave(client, name));
-  const body = { force, owner: ownerOf() };
+  const body = { force, owner: userAtHost() };
   const done = await client.leaveCluster({ body }).catch(async (thrown: unknown) => {
     const refused =
       thrown instanceof ClientError && thrown.problem && thrown.code !== 'outcome-unknown';
@@ -177,7 +177,7 @@ async function leave({ client: agents, options, print }: Context): Promise<void>
 
 async function pause({ client, options, print }: Context): Promise<void> {
   const { reason = '', for: forMs = null } = options as { reason?: string; for?: number };
-  const body = { owner: ownerOf(), reason, forMs };
+  const body = { owner: userAtHost(), reason, forMs };
   const state = await client.pauseCluster({ body });
   const until = state.until === null ? 'until somebody resumes' : `until ${state.until}`;
   print(state, () => `automatic actions are paused ${until}, by ${state.by}\n`);
@@ -217,7 +217,11 @@ async function safeToStop({ client: agents, options, print, json }: Context): Pr
 async function forget({ client, args: [name = ''], options, print }: Context): Promise<void> {
   // The count only adds a warning, and an agent of release 0.1.0 does not have the route.
   const loss = await client.whatIf({ lose: [name] }).catch(() => null);
-  const done = await client.forgetMember({ name, owner: ownerOf(), force: options.force === true });
+  const done = await client.forgetMember({
+    name,
+    owner: userAtHost(),
+    force: options.force === true,
+  });
   const lost = loss?.pinsLost
     ? `${plural(loss.pinsLost, 'pin has', 'pins have')} no copy on a running node. Keep the data ` +
       `folder of ${name} until you have added them again.\n`

@@ -20,7 +20,7 @@ import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs, wholeNumber } from '../option-values.ts';
-import { asOf, tableOf } from '../table.ts';
+import { stalenessText, tableOf } from '../table.ts';
 import { addIndexTransferCommands } from './index-transfer.ts';
 import { addIndexingCommands } from './search.ts';
 
@@ -77,7 +77,7 @@ const freshText = ({
   appliedIndex,
   staleMs,
 }: Pick<IndexPage, 'appliedIndex' | 'staleMs'>): string =>
-  `(this node's copy at log index ${appliedIndex}, ${asOf(staleMs)})`;
+  `(this node's copy at log index ${appliedIndex}, ${stalenessText(staleMs)})`;
 
 const consistencyOf = (options: Context['options']): 'linearizable' | undefined =>
   options.linearizable === true ? 'linearizable' : undefined;

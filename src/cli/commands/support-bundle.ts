@@ -37,7 +37,7 @@ const secrets: readonly RegExp[] = [
   new RegExp(`(?<=${secretName}${quote} ?[=:] ?${quote})[^\\s"\\\\,&{}[\\]]{6,}`, 'gi'),
 ];
 
-export const withoutSecrets = (text: string): string =>
+export const textWithoutSecrets = (text: string): string =>
   secrets.reduce((cleaned, pattern) => cleaned.replace(pattern, 'REMOVED'), text);
 
 async function collect({ client, options, print }: Context): Promise<void> {
@@ -54,9 +54,9 @@ async function collect({ client, options, print }: Context): Promise<void> {
   for (const [name, path] of [...Object.entries(sources), ...logs])
     try {
       const answer = await client.download(path);
-      files.set(name, Buffer.from(withoutSecrets(await answer.text())));
+      files.set(name, Buffer.from(textWithoutSecrets(await answer.text())));
     } catch (thrown) {
-      missing.push(withoutSecrets(`${name}: ${errorText(thrown)}`));
+      missing.push(textWithoutSecrets(`${name}: ${errorText(thrown)}`));
     }
   if (missing.length > 0) files.set('missing.txt', Buffer.from(`${missing.join('\n')}\n`));
   const items = [...files].map(([path, { length }]) => ({

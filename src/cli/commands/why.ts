@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Client, ElectionReport, TermReport } from '../../client/index.ts';
-import { refusalText, whyNotSentence, whyNotText } from '../../wire/election-text.ts';
+import { voteRefusalText, whyNotSentence, whyNotText } from '../../wire/election-text.ts';
 import type { Act, Context } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';
@@ -22,7 +22,7 @@ function electionText(account: ElectionReport, nameOf: NameOf): string {
   const list = (peers: readonly string[]): string => peers.map(nameOf).join(', ') || 'nobody';
   const how = ballot.transfer ? 'by hand-over' : 'by election';
   const outcome = ballot.won ? `won ${how}` : 'did not win';
-  const no = refused.map(({ peer, code }) => `${nameOf(peer)} (${refusalText(code)})`);
+  const no = refused.map(({ peer, code }) => `${nameOf(peer)} (${voteRefusalText(code)})`);
   const lines = [
     `${nameOf(ballot.candidate)} ${outcome} in term ${ballot.term}`,
     `voters   ${list(ballot.voters)}${ballot.outgoing ? ` and ${list(ballot.outgoing)}` : ''}`,
@@ -36,7 +36,9 @@ function electionText(account: ElectionReport, nameOf: NameOf): string {
 
 function attemptText({ ballot, recount, agrees, refused }: ElectionReport, nameOf: NameOf): string {
   const what = ballot.kind === 'vote' ? 'asked for votes' : 'asked whether it could win';
-  const no = refused.map(({ peer, code }) => `${nameOf(peer)} (${refusalText(code)})`).join(', ');
+  const no = refused
+    .map(({ peer, code }) => `${nameOf(peer)} (${voteRefusalText(code)})`)
+    .join(', ');
   const outcome = ballot.heldBack ? 'held back' : ballot.won ? 'it could' : 'in vain';
   const doubt = agrees ? '' : `, COUNTED AGAIN: ${recount}`;
   const by = no === '' ? '' : `; refused by ${no}`;

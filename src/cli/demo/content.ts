@@ -12,7 +12,7 @@ import { readTar } from '../../content/formats/tar-folder.ts';
 import { hasCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import { bytesOf, type Tree, treeOf } from '../local-tree.ts';
+import { readLocalFile, type Tree, treeOf } from '../local-tree.ts';
 import { clean } from '../table.ts';
 import { upload } from '../upload.ts';
 import type { LocalNode } from './local-cluster.ts';
@@ -32,7 +32,7 @@ export interface PinnedPart extends Part {
 }
 
 /** What is to be added; refuses a PATH without a file in it. */
-export async function partsOf(path: string, io: Pick<Io, 'err'>): Promise<Part[]> {
+export async function demoPartsOf(path: string, io: Pick<Io, 'err'>): Promise<Part[]> {
   const tree = await treeOf(path);
   if (tree.files === 0) throw new ExitError('not found', `${path}: there is no file in it`);
   for (const each of tree.skipped) io.err(`left out ${clean(each)}: a link or a device\n`);
@@ -95,14 +95,14 @@ async function hashOf(source: AsyncIterable<Uint8Array>): Promise<string> {
 export async function sameBack(client: Client, { cid, path, tree }: PinnedPart): Promise<boolean> {
   const { body } = await client.getContent({ cid });
   if (!tree.isFolder)
-    return (await hashOf(body)) === (await hashOf(bytesOf(path, () => undefined)));
+    return (await hashOf(body)) === (await hashOf(readLocalFile(path, () => undefined)));
   const got = new Map<string, string>();
   const archive = Readable.from(body, { objectMode: false });
   for await (const { path: below, content } of readTar(archive))
     if (content !== null) got.set(below, await hashOf(content));
   const files = tree.items.filter(({ type }) => type === 'file');
   for (const { path: below, bytes } of files) {
-    const wanted = await hashOf(bytesOf(join(path, below), () => undefined, bytes));
+    const wanted = await hashOf(readLocalFile(join(path, below), () => undefined, bytes));
     if (got.get(below) !== wanted) return false;
   }
   return got.size === files.length;

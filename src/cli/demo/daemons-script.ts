@@ -7,7 +7,7 @@
 import type { Daemon } from '../../client/index.ts';
 import type { DaemonType } from '../../wire/enums.ts';
 import type { Io } from '../io.ts';
-import { addParts, type Part, partsOf, waitForPins } from './content.ts';
+import { addParts, demoPartsOf, type Part, waitForPins } from './content.ts';
 import { createForeign, type Foreign, foreignPort } from './external-cluster.ts';
 import type { DemoOptions } from './harness.ts';
 import { onStage, reportScript, type Stage } from './harness.ts';
@@ -251,7 +251,7 @@ function holds({
 }
 
 export async function runDaemonsScript(options: DemoOptions, io: Io): Promise<number> {
-  const parts = await partsOf(options.files, io);
+  const parts = await demoPartsOf(options.files, io);
   const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
   const say = (text: string): void => io.err(`${text}\n`);
   const foreign = await createForeign();

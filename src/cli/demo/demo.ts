@@ -14,11 +14,11 @@ import { programText } from '../program-name.ts';
 import { createStatusLine } from '../progress.ts';
 import { sizeOf, tableOf } from '../table.ts';
 import { fitted } from '../terminal.ts';
-import { addParts, type Part, partsOf, settled } from './content.ts';
+import { addParts, demoPartsOf, type Part, settled } from './content.ts';
 import { workingDaemons } from './daemons-script.ts';
 import { type DemoOptions, nodeRows, onStage, type Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';
-import { foundText, manualQuestion, searchWhenReady, wordsOf } from './showcase.ts';
+import { foundText, manualQuestion, searchWhenReady, searchWordsOf } from './showcase.ts';
 import { type DemoSite, publishFiles } from './site.ts';
 import { actingLeader, allMastersVote, type Leader, pinOf, votersSettled } from './wait.ts';
 import { gatewayName, lockDemo } from './workspace.ts';
@@ -143,7 +143,7 @@ function storedText(parts: readonly Part[], pins: readonly Pin[], site: DemoSite
 
 /** Waits for the index, and returns a search and the commands to try. */
 async function searchText(stage: Stage, parts: readonly Part[], areOwn: boolean): Promise<string> {
-  const words = areOwn ? wordsOf(parts) : manualQuestion;
+  const words = areOwn ? searchWordsOf(parts) : manualQuestion;
   // That node's model is then loaded when the walk-through searches.
   const node = viewerOf(stage, stage.leader).name;
   const found = await searchWhenReady(stage, { words, node, areOwn, files: filesIn(parts) });
@@ -153,7 +153,7 @@ async function searchText(stage: Stage, parts: readonly Part[], areOwn: boolean)
 }
 
 export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
-  const parts = await partsOf(options.files, io);
+  const parts = await demoPartsOf(options.files, io);
   const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
   const unlock = lockDemo();
   const progress = createStatusLine(io);

@@ -8,7 +8,14 @@ import { randomBytes } from 'node:crypto';
 import type { Client } from '../../client/index.ts';
 import type { Io } from '../io.ts';
 import { sizeOf } from '../table.ts';
-import { addParts, type Part, type PinnedPart, partsOf, sameBack, waitForPins } from './content.ts';
+import {
+  addParts,
+  demoPartsOf,
+  type Part,
+  type PinnedPart,
+  sameBack,
+  waitForPins,
+} from './content.ts';
 import { allWork } from './daemons-script.ts';
 import {
   createScene,
@@ -16,7 +23,7 @@ import {
   killLeader,
   repairAfterLoss,
   type Scene,
-  takeBack,
+  takeLeadBack,
 } from './failover-steps.ts';
 import type { DemoOptions } from './harness.ts';
 import { nodeRows, onStage, reportScript, type Stage } from './harness.ts';
@@ -115,7 +122,7 @@ export async function performFailover(
     const leaderBefore = stage.leader;
     const first: Killed = await killLeader(scene, leaderBefore);
     const second: Killed = await killLeader(scene, first.leader);
-    const takeover = await takeBack(scene, leaderBefore.name, second.leader);
+    const takeover = await takeLeadBack(scene, leaderBefore.name, second.leader);
     const repair = await repairAfterLoss(scene, 'worker-2', takeover.leader.name);
     await writer.stop();
     await caughtUp(scene, takeover.leader.name);
@@ -172,7 +179,7 @@ export function failoverHolds(told: ScriptReport): boolean {
 }
 
 export async function runFailoverScript(options: DemoOptions, io: Io): Promise<number> {
-  const parts = await partsOf(options.files, io);
+  const parts = await demoPartsOf(options.files, io);
   const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
   const say = (text: string): void => io.err(`${text}\n`);
   const place = { ...options, bytes, usualPorts: false, daemons: false, say };

@@ -172,7 +172,7 @@ export async function killLeader(scene: Scene, victim: Leader): Promise<Killed> 
 }
 
 /** Restarts a master and waits until it has taken over from the worker. */
-export async function takeBack(scene: Scene, name: string, from: Leader) {
+export async function takeLeadBack(scene: Scene, name: string, from: Leader) {
   scene.stage.cluster.start(name);
   const isBack = (now: Leader): boolean => now.name === name;
   const leader = await untilLeader(scene, `${name} leads again`, takeBackMsMax, isBack);

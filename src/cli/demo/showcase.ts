@@ -12,7 +12,7 @@ const lineColumns = 79;
 const nameColumnsMax = 48;
 
 /** The words in the name of the first file. */
-export function wordsOf([first]: readonly Part[]): string {
+export function searchWordsOf([first]: readonly Part[]): string {
   const file = first?.tree.items.find(({ type }) => type === 'file')?.path || first?.name || '';
   const words = file.replace(/\.\w+$/, '').match(/[\p{L}\p{N}]+/gu);
   return words?.slice(-4).join(' ') ?? 'file';

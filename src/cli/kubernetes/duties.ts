@@ -15,7 +15,7 @@ import type { Role } from '../../wire/member.ts';
 import type { Io } from '../io.ts';
 import { type ApiServer, createApiServer, ownPod } from './api-server.ts';
 import { publishLeader } from './leader-endpoint.ts';
-import { listPods, readEntry, recordCluster, writeEntry } from './objects.ts';
+import { listPods, readEntry, recordCluster, writeJoinEntry } from './objects.ts';
 
 const everyMs = { publish: 2000, admit: 2000, record: 30_000 } as const;
 
@@ -47,7 +47,7 @@ export async function admitPods(api: ApiServer, agent: AdmittingAgent): Promise<
       (token) => ({ token, request: null, refusal: null }),
       (thrown: unknown) => ({ refusal: asAgentError(thrown).message }),
     );
-    await writeEntry(api, role, name, answer);
+    await writeJoinEntry(api, role, name, answer);
   }
 }
 

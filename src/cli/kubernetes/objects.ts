@@ -62,7 +62,12 @@ export async function readEntry(api: ApiServer, role: Role, pod: string): Promis
 }
 
 /** Changes the given fields. null removes one. */
-export function writeEntry(api: ApiServer, role: Role, pod: string, fields: Partial<JoinEntry>) {
+export function writeJoinEntry(
+  api: ApiServer,
+  role: Role,
+  pod: string,
+  fields: Partial<JoinEntry>,
+) {
   const data = Object.entries(fields).map(([name, text]) => [
     `${pod}.${name}`,
     text && Buffer.from(text).toString('base64'),

@@ -13,7 +13,7 @@ import { joinCluster } from '../../node/trust/join-client.ts';
 import { createSystemClock } from '../../system/system-clock.ts';
 import type { Io } from '../io.ts';
 import type { ApiServer, Pod } from './api-server.ts';
-import { listPods, readEntry, readRecord, recordCluster, writeEntry } from './objects.ts';
+import { listPods, readEntry, readRecord, recordCluster, writeJoinEntry } from './objects.ts';
 
 const retryMs = 1000;
 /** Then the container fails, which `kubectl get pods` shows, and the kubelet starts it again. */
@@ -41,14 +41,14 @@ async function join({ api, pod, config }: Preparation, folder: DataFolder): Prom
   const { role, zone, rank } = config;
   const { request, token, refusal } = await readEntry(api, role, pod.name);
   if (token === null) {
-    if (request !== pod.uid) await writeEntry(api, role, pod.name, { request: pod.uid });
+    if (request !== pod.uid) await writeJoinEntry(api, role, pod.name, { request: pod.uid });
     const why =
       refusal ??
       'no master has answered yet. If the masters have lost their volumes, see docs/kubernetes.md';
     throw new AgentError('unavailable', `waiting for a join token: ${why}`);
   }
   // A token is tried once. The next one names the masters' current addresses.
-  await writeEntry(api, role, pod.name, { request: null, token: null, refusal: null });
+  await writeJoinEntry(api, role, pod.name, { request: null, token: null, refusal: null });
   await joinCluster(folder, token, { name: pod.name, zone, rank }, createSystemClock());
 }
 

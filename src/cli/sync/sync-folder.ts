@@ -7,7 +7,7 @@ import type { Context } from '../command.ts';
 import { currentOf, movedText } from '../commands/name.ts';
 import { waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
-import { createProgress } from '../progress.ts';
+import { createProgressBar } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
 import { guardTree } from '../publish-guard.ts';
 import { type SiteSettings, siteSettingsOf, warnOfRules } from '../site-options.ts';
@@ -44,7 +44,7 @@ async function hashFolder(context: Context, listing: Listing): Promise<LocalDag>
   const { io } = context;
   const file = await cacheFileOf(listing.folder, io.env);
   const known = await readCache(optionsOf(context).full ? null : file);
-  const progress = createProgress(io, `reading ${listing.folder}`, null);
+  const progress = createProgressBar(io, `reading ${listing.folder}`, null);
   const dag = await localDagOf(listing, known, progress.add).finally(progress.end);
   await writeCache(file, dag.cache).catch((thrown: unknown) =>
     io.err(`bellwether: the next sync reads every file again: ${clean(errorText(thrown))}\n`),
@@ -106,7 +106,7 @@ async function send(context: Context, dag: LocalDag, target: Target): Promise<Se
     if (old !== null && old.cid !== `${dag.root}` && !isDiscardConfirmed)
       await confirmDiscard(context, old, comparison?.changes ?? null);
     isDiscardConfirmed = true;
-    const progress = createProgress(io, `sending to @${name}`, null);
+    const progress = createProgressBar(io, `sending to @${name}`, null);
     let bytesSent = 0;
     const body = deltaCar(dag, comparison?.stored ?? new Set(), (count) => {
       bytesSent += count;

@@ -5,8 +5,8 @@ import { errorText } from '../../base/error.ts';
 import {
   type Attempt,
   isRunning,
+  programStampOf,
   readState,
-  stampOf,
   trialVariable,
   type UpdateState,
 } from '../../operations/update/state.ts';
@@ -60,7 +60,7 @@ export async function handOver(data: string, words: string[]): Promise<number | 
     await endOrphan(attempt);
   }
   // A program that was installed by hand since the update takes precedence.
-  if (current === null || ownRelease !== null || installed.stamp !== stampOf(ownProgram))
+  if (current === null || ownRelease !== null || installed.stamp !== programStampOf(ownProgram))
     return null;
   const program = releaseProgram(data, current.id);
   if (existsSync(program[1])) become(program, words);

@@ -10,10 +10,10 @@ import type { UpdateConfig } from '../../node/config/update-schema.ts';
 import { takeLock } from '../../node/datadir/data-folder.ts';
 import type { UpdateStatus } from '../../operations/update/api.ts';
 import {
-  detailCharactersMax,
   type Release,
   readState,
   releaseText,
+  updateDetailCharactersMax,
   writeStaged,
 } from '../../operations/update/state.ts';
 import { shortId, updateFolder } from '../../system/release.ts';
@@ -96,7 +96,7 @@ async function reporting<T>(data: string, onlyLooks: boolean, work: Promise<T>):
     const detail = hideUrlSecrets(errorText(thrown));
     // The command's own message matters more than a lost event.
     if (!onlyLooks)
-      await reportFailure(data, detail.slice(0, detailCharactersMax)).catch(() => null);
+      await reportFailure(data, detail.slice(0, updateDetailCharactersMax)).catch(() => null);
     throw new ExitError('failure', `${detail}. The running version is unchanged`);
   }
 }

@@ -11,11 +11,11 @@ import { filecoinStopMs } from '../../daemons/timeouts.ts';
 import { isFull } from '../../operations/update/disk-budget.ts';
 import {
   type Attempt,
-  detailCharactersMax,
-  markOf,
+  processMarkOf,
   releaseText,
   trialVariable,
   type UpdateState,
+  updateDetailCharactersMax,
   writeState,
 } from '../../operations/update/state.ts';
 import { pause } from '../../system/deadline.ts';
@@ -97,7 +97,7 @@ export async function runTrial(
     env: { ...passedEnv(), [trialVariable]: 'tried' },
   });
   const ended = endOf(child);
-  if (child.pid !== undefined) await record({ child: markOf(child.pid) });
+  if (child.pid !== undefined) await record({ child: processMarkOf(child.pid) });
 
   const over = new AbortController();
   let { verdict, detail } = await Promise.race([
@@ -108,7 +108,7 @@ export async function runTrial(
   over.abort();
   if (verdict !== 'passed' && (await isFull(data)))
     ({ verdict, detail } = { verdict: 'stopped', detail: `the disk is full, and ${detail}` });
-  const isRecorded = await record({ verdict, detail: detail.slice(0, detailCharactersMax) });
+  const isRecorded = await record({ verdict, detail: detail.slice(0, updateDetailCharactersMax) });
   const passed = isRecorded && verdict === 'passed';
 
   child.kill('SIGTERM');

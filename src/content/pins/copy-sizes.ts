@@ -7,7 +7,7 @@ import type { BlockCount } from '../api.ts';
 import { createPace } from '../formats/pace.ts';
 import type { BlockLinks, StoredNode } from '../stores/block-links.ts';
 import type { NodeId } from '../stores/node-id.ts';
-import { blockOf, isPin, isSpan, nodeOf } from '../stores/stored-states.ts';
+import { blockOf, isPin, isSpan, nodeOfBlock } from '../stores/stored-states.ts';
 
 /** The search for the copies above a node climbs at most this far. */
 const depthMax = 256;
@@ -119,7 +119,7 @@ async function countDifference(
       if (isSpan(node)) continue;
       const block = blockOf(node);
       const kinds = links.nodesOfBlock(block) === 1 ? [] : [0, 1, 2, 3];
-      const isShared = kinds.some((kind) => isIn(rival, nodeOf(block, kind)));
+      const isShared = kinds.some((kind) => isIn(rival, nodeOfBlock(block, kind)));
       if (!isShared) side.own.set(block, links.blockAt(node)?.bytes ?? 0);
     }
   }

@@ -12,7 +12,7 @@ import { createPace } from '../formats/pace.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { NodeFigures, NodeId } from '../stores/node-id.ts';
-import { blockOf, isLost, kindOf, kindOfNode, wholenessOf } from '../stores/stored-states.ts';
+import { blockOf, isLost, kindOfCid, kindOfNode, wholenessOf } from '../stores/stored-states.ts';
 
 export interface NewNode {
   readonly id: NodeId;
@@ -118,7 +118,8 @@ export async function traceDag(
     const key = blockKey(cid);
     const mustHash = parent?.mustHash === true || skipped?.has(node.id) === true;
     if (mustHash) store.hold(gcLease, key);
-    const isLeaf = kindOf(cid) === 0 || options.leaves?.has(keyOfLink(link)) || store.isLeaf?.(key);
+    const isLeaf =
+      kindOfCid(cid) === 0 || options.leaves?.has(keyOfLink(link)) || store.isLeaf?.(key);
     if (isLeaf && !mustHash) {
       nodes.push({ id: node.id, key, children: noChildren });
       return node.id;

@@ -20,7 +20,7 @@ import { completePin } from './complete-pin.ts';
 import type { DagFetchDeps, DagFetchOptions } from './dag-fetch.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
 import { traceAndRecord } from './dag-trace.ts';
-import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
+import { type PinRow, type PinTable, pinStatusOf } from './pin-table.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
 import type { SmallPins } from './small-pins.ts';
 
@@ -218,7 +218,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     else if (!(await fetchAll(job, root))) return;
     store.endGcLease(row.id);
     const done = table.find(row.cid);
-    if (done !== null) deps.onChange(statusOf(done));
+    if (done !== null) deps.onChange(pinStatusOf(done));
   }
 
   async function attempt(job: Job): Promise<void> {
@@ -354,7 +354,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   function queue(cids: readonly CidText[]): void {
     for (const row of table.ensure(cids, wallMs())) {
       if (jobs.has(row.cid)) continue;
-      deps.onChange(statusOf(row));
+      deps.onChange(pinStatusOf(row));
       if (mayBeginNow(row)) launch(row, 'fresh');
     }
     kick();

@@ -144,7 +144,7 @@ const rowsOf = (statement: Statement, ...values: (string | number)[]): PinRow[] 
   statement.all(...values) as unknown as PinRow[];
 
 /** Returns the status without the internal row id. */
-export function statusOf(row: PinRow): PinStatus {
+export function pinStatusOf(row: PinRow): PinStatus {
   const { id: _, ...status } = row;
   return status;
 }
@@ -440,7 +440,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
       return cids.flatMap((cid) => find(cid) ?? []);
     },
     find,
-    page: (after, limit) => rowsOf(q.page, after ?? '', limit).map(statusOf),
+    page: (after, limit) => rowsOf(q.page, after ?? '', limit).map(pinStatusOf),
     unfinished: (after, limit) => {
       // Sorting all unfinished pins for every page is cheaper only while they are few.
       const page = q.hasManyUnfinished.get() === undefined ? q.unfinishedPage : q.unfinishedScan;

@@ -5,7 +5,7 @@ import { blockKey } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
 import type { DagLink } from '../formats/dag-walk.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
-import { kindOf } from '../stores/stored-states.ts';
+import { kindOfCid } from '../stores/stored-states.ts';
 
 const depthMax = 8;
 /** A smaller part makes no difference to how a DAG is fetched. */
@@ -37,7 +37,7 @@ export async function sharedBytesOf(
       else if ((link.bytes ?? 0) > (largest?.bytes ?? bytesMin)) largest = link;
     }
     const isNew = sharedBytes === before && level.length >= tellingLinks;
-    if (largest === null || kindOf(largest.cid) === 0 || isNew || depth === depthMax)
+    if (largest === null || kindOfCid(largest.cid) === 0 || isNew || depth === depthMax)
       return sharedBytes;
     level = linksOf(largest.cid, await load(largest));
   }

@@ -11,8 +11,8 @@ import { createDagWalk, type DagLink } from '../formats/dag-walk.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
 import type { ContentDb } from '../stores/content-db.ts';
 import type { NodeId } from '../stores/node-id.ts';
-import { kindOf, kindOfNode } from '../stores/stored-states.ts';
-import { type PinRow, pinnedRow, statusOf } from './pin-table.ts';
+import { kindOfCid, kindOfNode } from '../stores/stored-states.ts';
+import { type PinRow, pinnedRow, pinStatusOf } from './pin-table.ts';
 import type { VerifiedBlocks, VerifiedBlocksDeps } from './verified-blocks.ts';
 
 const defectsShownMax = 3;
@@ -29,7 +29,7 @@ export interface VerificationDeps extends VerifiedBlocksDeps {
 
 /** Whether the table has these links, and no others, for the node. */
 function hasLinks(links: BlockLinks, node: NodeId, below: readonly DagLink[]): boolean {
-  const wanted = new Set(below.map(({ cid }) => `${kindOf(cid)} ${blockKey(cid)}`));
+  const wanted = new Set(below.map(({ cid }) => `${kindOfCid(cid)} ${blockKey(cid)}`));
   const stored = [...links.childrenOf(node)].map(({ id, key }) => `${kindOfNode(id)} ${key}`);
   return stored.join() === [...wanted].join();
 }
@@ -57,7 +57,7 @@ export function createVerify(deps: VerificationDeps): PlainOperations['verify'] 
     // If the pin has changed meanwhile, its fetch deals with these defects.
     if (isUnchanged(row))
       for (const queued of table.requeue(row.id, Date.now(), `damaged: ${why}`)) {
-        deps.onLost(statusOf(queued));
+        deps.onLost(pinStatusOf(queued));
         deps.onDamage?.(why);
       }
     throw new AgentError('damaged', `${row.cid}: ${why}`);
@@ -92,7 +92,7 @@ export function createVerify(deps: VerificationDeps): PlainOperations['verify'] 
       keys.add(key);
       if (node === null || typeof below === 'string') continue;
       if (stamp !== null) read.push(node.id);
-      if (kindOf(cid) > 0 && !hasLinks(links, node.id, below) && isUnchanged(row))
+      if (kindOfCid(cid) > 0 && !hasLinks(links, node.id, below) && isUnchanged(row))
         throw deps.db.discard(`the links of block ${key} are wrong`);
     }
     if (bad > 0) fail(row, defects, bad);

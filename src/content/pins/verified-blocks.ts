@@ -15,7 +15,7 @@ import type { PinStatus } from '../api.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import { storeError } from '../stores/store-error.ts';
-import { type PinTable, statusOf } from './pin-table.ts';
+import { type PinTable, pinStatusOf } from './pin-table.ts';
 import { createRepeatCheck } from './repeat-check.ts';
 
 /** Beyond this many blocks that are known to be bad, the oldest may be reported again. */
@@ -94,7 +94,7 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
   /** Requeues the pinned pins that contain the block, and returns their number. */
   function requeueUsers(key: BlockKey, why: string): number {
     const rows = table.requeueUsers(key, Date.now(), `damaged: block ${key} ${why}`);
-    for (const row of rows) onLost(statusOf(row));
+    for (const row of rows) onLost(pinStatusOf(row));
     return rows.length;
   }
 

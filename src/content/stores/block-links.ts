@@ -32,8 +32,8 @@ import {
   isSpan,
   isSpanSql,
   isStoredSql,
-  kindOf,
-  nodeOf,
+  kindOfCid,
+  nodeOfBlock,
   pinOfParent,
   releasingParent,
   wholenessOf,
@@ -321,7 +321,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
   }
 
   return {
-    find: (cid, key) => (q.find.get(key, kindOf(cid)) as StoredNode | undefined) ?? null,
+    find: (cid, key) => (q.find.get(key, kindOfCid(cid)) as StoredNode | undefined) ?? null,
     isWhole: (node) => wholenessOf(node, stamps.floor) === 'whole',
     findWhole: (below) => wholeNodes.find(below, stamps.floor),
     floor: () => stamps.floor,
@@ -330,7 +330,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     partIdsOf,
     blockAt: (node) => q.block.get(node) as ReturnType<BlockLinks['blockAt']>,
     parentsOf,
-    nodesOfBlock: (block) => Number(q.nodesOfBlock.get(nodeOf(block, 0))?.n),
+    nodesOfBlock: (block) => Number(q.nodesOfBlock.get(nodeOfBlock(block, 0))?.n),
     below,
     add,
     attach,

@@ -45,11 +45,12 @@ export const pinOfParent = (parent: NodeId): number => -parent;
 
 /** A node's kind is its codec's position here, from 1. Kind 0 is a block that is read as bytes. */
 const codecsWithLinks = [dagPbCode, dagCborCode, dagJsonCode];
-export const kindOf = (cid: Pick<CID, 'code'>): number => codecsWithLinks.indexOf(cid.code) + 1;
-export const nodeOf = (block: number, kind: number): NodeId => block * 4 + kind;
+export const kindOfCid = (cid: Pick<CID, 'code'>): number => codecsWithLinks.indexOf(cid.code) + 1;
+export const nodeOfBlock = (block: number, kind: number): NodeId => block * 4 + kind;
 export const blockOf = (node: NodeId): number => Math.floor(node / 4);
 export const kindOfNode = (node: NodeId): number => node % 4;
-export const codecOf = (node: NodeId): number => codecsWithLinks[kindOfNode(node) - 1] ?? rawCode;
+export const codecOfNode = (node: NodeId): number =>
+  codecsWithLinks[kindOfNode(node) - 1] ?? rawCode;
 
 // nodes.stamp
 

@@ -9,7 +9,7 @@ import { blockKey } from '../formats/cid-text.ts';
 import { type DagLink, keyOfLink, type WalkKey } from '../formats/dag-walk.ts';
 import type { ContentDb } from './content-db.ts';
 import type { NodeFigures, NodeId } from './node-id.ts';
-import { isStoredSql, kindOf, wholenessOf } from './stored-states.ts';
+import { isStoredSql, kindOfCid, wholenessOf } from './stored-states.ts';
 
 /** Fewer links are looked up one by one. More would keep other work waiting. */
 const together = { min: 8, max: 10_000 };
@@ -57,7 +57,7 @@ export function createWholeNodes({ sql }: ContentDb): WholeNodes {
       else if (asked.length < together.max) asked.push(link);
     }
     if (asked.length === 0) return whole;
-    const keys = asked.map(({ cid }) => `${kindOf(cid)}${blockKey(cid)}`);
+    const keys = asked.map(({ cid }) => `${kindOfCid(cid)}${blockKey(cid)}`);
     const found: Found[] = JSON.parse(`${select.get(JSON.stringify(keys), floor)?.json}`);
     for (const [at, id, bytes, stamp, weight] of found) {
       const link = asked[at] as DagLink;

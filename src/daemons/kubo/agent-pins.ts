@@ -39,7 +39,7 @@ export const formsOf = (root: CID): CID[] => [
 ];
 
 /** The root that one of our pins protects. */
-export function rootOf(pinned: CID): CID {
+export function rootOfKuboPin(pinned: CID): CID {
   if (pinned.code !== dagCborCode || pinned.multihash.code !== identity.code) return pinned.toV1();
   const { digest } = pinned.multihash;
   try {
@@ -77,7 +77,7 @@ export function isAgentsPin(cid: string, name: string): boolean {
   if (!inlinePrefix.test(cid)) return false;
   try {
     const pinned = CID.parse(cid);
-    return isHold(pinned) || !rootOf(pinned).equals(pinned);
+    return isHold(pinned) || !rootOfKuboPin(pinned).equals(pinned);
   } catch {
     return false;
   }

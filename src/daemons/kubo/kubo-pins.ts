@@ -29,7 +29,7 @@ export async function eachPin(
   }
 }
 
-export async function listPins(
+export async function listKuboPins(
   client: DaemonClient,
   signal: AbortSignal,
   onPart: () => void,
@@ -40,7 +40,7 @@ export async function listPins(
 }
 
 /** Returns the recursive or direct pin of this CID, or null. */
-export async function findPin(
+export async function findKuboPin(
   client: DaemonClient,
   cid: string,
   signal: AbortSignal,

@@ -102,7 +102,7 @@ export async function ownId(client: DaemonClient, signal: AbortSignal): Promise<
 }
 
 /** Returns the addresses where peers reach kubo. Each ends in its peer id. */
-export async function ownAddresses(client: DaemonClient, signal: AbortSignal) {
+export async function kuboAddresses(client: DaemonClient, signal: AbortSignal) {
   const schema = idSchema.extend({ Addresses: z.array(z.string()).nullable() });
   return (await client.json(schema, rpc('id', signal))).Addresses ?? [];
 }

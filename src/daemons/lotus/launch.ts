@@ -7,7 +7,7 @@ import type { DaemonContext, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import { flagsOfStart, readStartNote } from './first-start.ts';
 import { forestConfig, programsIn } from './node-folder.ts';
-import { argumentsOf, type Program, type Settings, settingsOf } from './settings.ts';
+import { argumentsOf, lotusSettingsOf, type Program, type Settings } from './settings.ts';
 
 export const programOf = (binary: string): Program =>
   basename(binary).startsWith('forest') ? 'forest' : 'lotus';
@@ -64,7 +64,7 @@ function isFromFirstRelease(folder: string): boolean {
 export async function prepareNode(context: DaemonContext): Promise<Launch> {
   const { folder, options, binary } = context;
   const program = programOf(binary);
-  const given = settingsOf(program, options.settings);
+  const given = lotusSettingsOf(program, options.settings);
   const held = programsIn(folder);
   if (program === 'forest' && held.join() === 'lotus')
     throw new CauseError(

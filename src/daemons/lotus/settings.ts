@@ -17,7 +17,7 @@ const forestBooleans = new Set(['rpc', 'kademlia', 'mdns', 'skip-load', 'encrypt
 const isScalar = (value: unknown): boolean => typeof value !== 'object';
 
 /** Names in capitals are variables, names with a dot go into Forest's file, others are flags. */
-export function settingsOf(program: Program, given: Flags = {}): Settings {
+export function lotusSettingsOf(program: Program, given: Flags = {}): Settings {
   const env: Record<string, string> = {};
   const flags: Record<string, unknown> = {};
   const file: Record<string, unknown> = {};

@@ -39,7 +39,7 @@ import { createWhatIfRoutes } from '../v1/what-if.ts';
 import type { createHttpMetrics } from './http-metrics.ts';
 import { type Route, route, type Sent } from './route.ts';
 
-export function routesOf(
+export function routesOfAgent(
   agent: Agent,
   metrics: ReturnType<typeof createHttpMetrics>,
   version: string,

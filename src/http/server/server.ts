@@ -33,7 +33,7 @@ import {
 import { createReadGate } from './read-gate.ts';
 import { inRequestSpan, traceRequest } from './request-tracing.ts';
 import type { Route } from './route.ts';
-import { routesOf } from './routes.ts';
+import { routesOfAgent } from './routes.ts';
 import { scopeOf } from './scopes.ts';
 import { followCertificate, tlsOptions } from './tls.ts';
 import { createUnknown, verbsOf, withoutBody } from './verbs.ts';
@@ -150,7 +150,7 @@ export function createHttpServer(
   });
   const gate = createReadGate();
   const { publicAddress = () => gateway } = options;
-  const routes = dialect?.routes ?? routesOf(agent, metrics, version, gateway, publicAddress);
+  const routes = dialect?.routes ?? routesOfAgent(agent, metrics, version, gateway, publicAddress);
   const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
     const problem = withNodeNames(problemOf(thrown), agent.nameOf);
     if (problem.code === 'internal') onBug(thrown, `${request.method} ${pathOf(request)}`);

@@ -23,7 +23,7 @@ import { createPace } from '../../content/formats/pace.ts';
 import { pathInside, readTar } from '../../content/formats/tar-folder.ts';
 import { listOf } from '../../node/config/as-typed.ts';
 import type { Content, Upload } from '../../pinset/pins/adds.ts';
-import { targetOf } from '../../pinset/references.ts';
+import { pinTargetOf } from '../../pinset/references.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
 import { cidField, pinName } from '../../wire/pin-fields.ts';
@@ -144,7 +144,7 @@ export function withPathAsSent(thrown: unknown): never {
 }
 
 function rootOf(text: string): string {
-  const { cid, spelling } = targetOf(text);
+  const { cid, spelling } = pinTargetOf(text);
   return spelling.startsWith('Qm') ? spelling : cid;
 }
 
@@ -203,7 +203,7 @@ async function add(
     index: query.index,
     bytesTotal: query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null),
     profile,
-    replaces: query.base === undefined ? undefined : targetOf(query.base).cid,
+    replaces: query.base === undefined ? undefined : pinTargetOf(query.base).cid,
     idempotencyKey: idempotencyKeyOf(request),
   };
   function contentOf(body: Readable): Content {

@@ -3,7 +3,7 @@
  * release that the command has staged in its data folder.
  */
 import { z } from 'zod';
-import { detailCharactersMax } from '../../operations/update/state.ts';
+import { updateDetailCharactersMax } from '../../operations/update/state.ts';
 import { releaseIdPattern } from '../../system/release.ts';
 import type { Agent } from '../agent.ts';
 import { type Route, route } from '../server/route.ts';
@@ -74,7 +74,7 @@ export const createUpdateRoutes = (agent: Pick<Agent, 'operations'>): Route[] =>
     url: '/v1/update/failures',
     summary: 'Records the event update-failed for a release that could not be installed',
     access: 'local-write',
-    body: z.strictObject({ detail: z.string().min(1).max(detailCharactersMax) }),
+    body: z.strictObject({ detail: z.string().min(1).max(updateDetailCharactersMax) }),
     answers: { 200: { description: 'Recorded', schema: 'Done' } },
     handle: ({ body }) => {
       agent.operations.updates.failed(body.detail);

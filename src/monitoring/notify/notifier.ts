@@ -13,7 +13,7 @@ import { withDeadline } from '../../system/deadline.ts';
 import type { Severity } from '../../wire/alert-rules.ts';
 import type { StoredAlert, StoredDelivery } from '../../wire/monitoring-rows.ts';
 import type { AlertReport } from '../api.ts';
-import { idOf, isUnsent, stateOf } from '../rules/alert-state.ts';
+import { alertIdOf, alertStateOf, isUnsent } from '../rules/alert-state.ts';
 import { repeatMs } from './message.ts';
 import { type Refusal, refusalText } from './refusal.ts';
 
@@ -92,7 +92,7 @@ export function createNotifier(deps: NotifierDeps): Notifier {
 
   async function attempt(receiver: Receiver, alerts: StoredAlert[]): Promise<Attempt> {
     const { config, name, deferred } = receiver;
-    const batch = alerts.map((alert) => `${idOf(alert)} ${stateOf(alert)}`).join();
+    const batch = alerts.map((alert) => `${alertIdOf(alert)} ${alertStateOf(alert)}`).join();
     const to = deferred?.batch === batch ? { ...config, to: deferred.to } : config;
     const msMax = config.type === 'email' ? mailMsMax : postMsMax;
     try {
@@ -117,7 +117,7 @@ export function createNotifier(deps: NotifierDeps): Notifier {
     receiver.retryAtMs = isDone ? 0 : monoMs + backoffMs(retries, receiver.failures);
     if (isDone) receiver.repeatAtMs = monoMs + repeatMs;
     for (const alert of isDone ? alerts : [])
-      marks.set(idOf(alert), { ...marks.get(idOf(alert)), [id]: stateOf(alert) });
+      marks.set(alertIdOf(alert), { ...marks.get(alertIdOf(alert)), [id]: alertStateOf(alert) });
     const sent = `${alerts.length} ${alerts.length === 1 ? 'alert' : 'alerts'} delivered`;
     const ok = problem === null;
     const detail = problem?.slice(0, 200).toWellFormed() ?? sent;
@@ -146,13 +146,13 @@ export function createNotifier(deps: NotifierDeps): Notifier {
     },
     marked: (alerts) =>
       alerts.map((alert) => {
-        const own = Object.entries(marks.get(idOf(alert)) ?? {});
+        const own = Object.entries(marks.get(alertIdOf(alert)) ?? {});
         // Another leader may have sent the resolution since.
         const newer = own.filter(([id]) => alert.sent[id] !== 'resolved');
         return { ...alert, sent: { ...alert.sent, ...Object.fromEntries(newer) } };
       }),
     retain: (alerts) => {
-      const ids = new Set(alerts.map(idOf));
+      const ids = new Set(alerts.map(alertIdOf));
       for (const id of marks.keys()) if (!ids.has(id)) marks.delete(id);
     },
     deliveries: () => receivers.flatMap(({ last }) => last ?? []),

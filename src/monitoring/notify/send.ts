@@ -13,7 +13,7 @@ import type { Alert, Trials } from '../api.ts';
 import { alertmanagerBodyOf, type Notification, slackMessageOf } from './message.ts';
 import type { Refusal } from './refusal.ts';
 import { refusalText } from './refusal.ts';
-import { type Target, targetOf } from './target.ts';
+import { receiverTargetOf, type Target } from './target.ts';
 
 /** OpenSSL's texts for an unknown CA. Node appends advice that is no use to an operator. */
 const unknownCa = /(self[- ]signed certificate|unable to (verify the first|get local issuer))[^;]*/;
@@ -49,7 +49,7 @@ export async function send(
   notification: Notification,
   signal: AbortSignal,
 ): Promise<Refusal[]> {
-  const target = await targetOf(receiver);
+  const target = await receiverTargetOf(receiver);
   const { url } = target;
   if (receiver.type === 'alertmanager')
     url.pathname = url.pathname.replace(/(\/api\/v2\/alerts)?\/?$/, '/api/v2/alerts');

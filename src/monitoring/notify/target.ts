@@ -25,7 +25,11 @@ async function caOf(file: string): Promise<string> {
   throw new Error(`${file} holds no PEM certificate`);
 }
 
-export async function targetOf({ url: text, secretFile, caFile }: ReceiverConfig): Promise<Target> {
+export async function receiverTargetOf({
+  url: text,
+  secretFile,
+  caFile,
+}: ReceiverConfig): Promise<Target> {
   const url = new URL(text);
   const user = decodePercents(url.username);
   const secret =

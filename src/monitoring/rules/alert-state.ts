@@ -16,12 +16,12 @@ const resolvedMax = 50;
 
 type Subject = Pick<StoredAlert, 'rule' | 'node'>;
 
-export const keyOf = ({ rule, node }: Subject): string => `${rule}/${node ?? ''}`;
+export const alertKeyOf = ({ rule, node }: Subject): string => `${rule}/${node ?? ''}`;
 
 /** Identifies one period of firing. */
-export const idOf = (alert: StoredAlert): string => `${keyOf(alert)}/${alert.sinceMs}`;
+export const alertIdOf = (alert: StoredAlert): string => `${alertKeyOf(alert)}/${alert.sinceMs}`;
 
-export const stateOf = ({ resolvedMs }: StoredAlert): 'firing' | 'resolved' =>
+export const alertStateOf = ({ resolvedMs }: StoredAlert): 'firing' | 'resolved' =>
   resolvedMs === null ? 'firing' : 'resolved';
 
 export interface TimedCondition extends Condition {
@@ -37,7 +37,7 @@ export function timeConditions(
 ): TimedConditions {
   return new Map(
     conditions.map((condition) => {
-      const key = keyOf(condition);
+      const key = alertKeyOf(condition);
       const heldFromMs = before.get(key)?.heldFromMs ?? (condition.detail === null ? null : monoMs);
       return [key, { ...condition, heldFromMs }];
     }),
@@ -56,7 +56,7 @@ export function candidatesOf(
   alerts: readonly StoredAlert[],
   { conditions, rules, monoMs, wallMs }: Moment,
 ): { alert: StoredAlert; isDue: boolean }[] {
-  const latest = new Map(alerts.map((alert) => [keyOf(alert), alert]));
+  const latest = new Map(alerts.map((alert) => [alertKeyOf(alert), alert]));
   return [...conditions].flatMap(([key, { rule, node, detail, heldFromMs }]) => {
     const last = latest.get(key);
     if (detail === null || heldFromMs === null || last?.resolvedMs === null) return [];
@@ -83,7 +83,7 @@ export function advance(
 ): StoredAlert[] {
   const { conditions, wallMs } = moment;
   const next = alerts.map((alert) => {
-    const isOver = alert.resolvedMs === null && !conditions.has(keyOf(alert));
+    const isOver = alert.resolvedMs === null && !conditions.has(alertKeyOf(alert));
     return isOver ? { ...alert, resolvedMs: Math.max(wallMs, alert.sinceMs) } : alert;
   });
   const resolved = next.filter(({ resolvedMs }) => resolvedMs !== null);

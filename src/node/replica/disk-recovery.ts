@@ -25,7 +25,7 @@ const blockBytes = 1024 * 1024;
 const passing: ReadonlySet<string> = new Set(['EIO', 'EROFS', 'ENOSPC', 'EDQUOT']);
 
 /** Whether the error may be transient: a full disk, or one that can be repaired while in use. */
-export const mayPass = ({ code, cause }: AgentError): boolean =>
+export const isPassingDiskError = ({ code, cause }: AgentError): boolean =>
   code === 'disk-full' || (code === 'internal' && passing.has(systemCode(cause)));
 
 /** How many earlier restarts still count when the store fails after `ranMs`. */
@@ -126,7 +126,7 @@ export function createRecoveryWatch(deps: DiskRecoveryDeps): RecoveryWatch {
 
   return {
     failed: (error) => {
-      if (offer === null || !mayPass(error)) return;
+      if (offer === null || !isPassingDiskError(error)) return;
       checkLater(offer, startsInRow(offer.starts, performance.now() - begunMs), 0);
     },
     stop: async () => {

@@ -18,7 +18,7 @@ import {
 } from '../../wire/node-message.ts';
 import type { Directory } from '../replica/peer-directory.ts';
 import type { RequestServer } from './api.ts';
-import { apartMsMax, isConfirmed, majorityAheadMs, provenAheadMs } from './rules/clocks.ts';
+import { apartMsMax, isClockConfirmed, majorityAheadMs, provenAheadMs } from './rules/clocks.ts';
 import type { Verifier } from './verifier.ts';
 
 const roundMs: Ms = 5000;
@@ -112,7 +112,7 @@ export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
     readings = new Map([...readings].filter(([peer, aheadMs]) => aheadMs && peers.includes(peer)));
     explained = new Map([...explained].filter(([peer]) => peers.includes(peer)));
     await Promise.all(suspects.map(ask));
-    wasMisdated = wasEarly && isConfirmed(readings, voters(), directory.self);
+    wasMisdated = wasEarly && isClockConfirmed(readings, voters(), directory.self);
     if (isMisdated()) onMisdated();
   }
 

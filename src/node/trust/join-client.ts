@@ -16,7 +16,7 @@ import type { Mesh, MeshHandlers } from '../../mesh/api.ts';
 import { createMesh } from '../../mesh/mesh.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { version } from '../../system/version.ts';
-import { type Claims, decodeClaims, refusalOf } from '../../wire/certificate.ts';
+import { type Claims, decodeClaims, refusalOfClaims } from '../../wire/certificate.ts';
 import { type Enrolled, encodeEnrolment, enrolledSchema } from '../../wire/enrolment.ts';
 import { decodeJoinToken, type JoinToken } from '../../wire/join-token.ts';
 import type { Role } from '../../wire/member.ts';
@@ -113,7 +113,7 @@ interface JoinSession {
 async function claimsIn(session: JoinSession, peer: PeerId, text: string): Promise<Claims> {
   const claims = decodeClaims((await session.verifier.verify('certificate', text)).payload);
   const { clusterId } = session.token;
-  const refusal = refusalOf(claims, { peer, clusterId, wallMs: session.wallMs(), floor: 1 });
+  const refusal = refusalOfClaims(claims, { peer, clusterId, wallMs: session.wallMs(), floor: 1 });
   if (refusal !== null) throw new AgentError(refusal.code, refusal.detail);
   return claims;
 }

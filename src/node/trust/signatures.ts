@@ -27,7 +27,7 @@ const typeOf = (kind: StatementKind): string => `bellwether-${kind}`;
 export const kidOf = (x: string): string => x.slice(0, kidLength);
 
 /** The kind that a statement claims to be, unverified; null if it is unknown. */
-export function kindOf(text: string): StatementKind | null {
+export function statementKindOf(text: string): StatementKind | null {
   try {
     const { typ } = decodeProtectedHeader(text);
     return statementKinds.find((kind) => typ === typeOf(kind)) ?? null;

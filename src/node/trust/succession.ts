@@ -26,7 +26,7 @@ import {
   type Statement,
 } from './rules/authority-log.ts';
 import type { OfferedKey } from './rules/known-keys.ts';
-import { createVerifier, kindOf, signStatement } from './signatures.ts';
+import { createVerifier, signStatement, statementKindOf } from './signatures.ts';
 
 const stamp = (clusterId: ClusterId, wallMs: Ms) =>
   ({ v: 1, iss: clusterId, iat: Math.floor(wallMs / 1000) }) as const;
@@ -189,7 +189,7 @@ export async function followOffer(
   const retired = new Set<string>();
   for (const text of texts)
     try {
-      if (kindOf(text) === 'retirement') {
+      if (statementKindOf(text) === 'retirement') {
         const { payload } = await (await createVerifier(keys)).verify('retirement', text);
         const { iss, keys: ended } = decodeStatement('retirement', retirementSchema, payload);
         if (iss === clusterId) for (const x of ended) retired.add(x);

@@ -54,7 +54,7 @@ export const emptyGeneration = (number: number): Generation => ({
   snapshots: [],
 });
 
-export const bytesOf = ({ files }: Generation): number =>
+export const bytesOfGeneration = ({ files }: Generation): number =>
   [...files.values()].reduce((sum, bytes) => sum + bytes, 0);
 
 /** Oldest first. */

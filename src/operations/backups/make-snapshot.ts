@@ -17,7 +17,7 @@ import { checkPack, markDamaged } from './pack-check.ts';
 import { createPackWriter, type PackWriter } from './pack-writer.ts';
 import { type Repository, readRaw, writeJson } from './repository.ts';
 import { type Root, type SendDeps, sendDags } from './send-dags.ts';
-import { entriesOf, type Manifest } from './snapshots.ts';
+import { listEntriesOf, type Manifest } from './snapshots.ts';
 import type { Target } from './targets/api.ts';
 import type { Workspace } from './workspace.ts';
 
@@ -75,7 +75,7 @@ async function checkSample(
 }
 
 async function* rootsIn(listFile: string): AsyncGenerator<Root> {
-  for await (const entry of entriesOf(createReadStream(listFile), listFile))
+  for await (const entry of listEntriesOf(createReadStream(listFile), listFile))
     if (entry.type === 'pin') yield entry;
 }
 

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { plural } from '../../base/words.ts';
 import type { Generation, PackId } from './layout.ts';
 import { type IndexEntry, readIndex } from './pack-index.ts';
-import { createPackReader } from './pack-reader.ts';
+import { createBackupPackReader } from './pack-reader.ts';
 import { isLoss, type Repository } from './repository.ts';
 
 export interface PackCheck {
@@ -30,7 +30,7 @@ export async function checkPack(
   const path = generation.paths.pack(id);
   const listedBytes = generation.files.get(path);
   if (listedBytes === undefined) return `${path} is missing`;
-  const reader = createPackReader(repository, generation);
+  const reader = createBackupPackReader(repository, generation);
   const problems: string[] = [];
   const { bytes, entries } = await readIndex(repository, generation, id).catch(
     (thrown: unknown) => {

@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import type { WalkKey } from '../../content/formats/dag-walk.ts';
 import type { Generation, PackId } from './layout.ts';
-import { type Repository, readJson, writeJson } from './repository.ts';
+import { type Repository, readEncryptedJson, writeJson } from './repository.ts';
 
 /** A `partial` node has links, and something below it was missing when it was written. */
 export const blockKinds = { leaf: 0, whole: 1, partial: 2 } as const;
@@ -61,7 +61,7 @@ export async function readIndex(
   pack: PackId,
 ): Promise<PackIndex> {
   const ofPack = storedSchema.extend({ pack: z.literal(pack) });
-  const { bytes, leavesIn, nodesIn, blocks } = await readJson(
+  const { bytes, leavesIn, nodesIn, blocks } = await readEncryptedJson(
     repository,
     paths.index(pack),
     ofPack,

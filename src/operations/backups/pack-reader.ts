@@ -22,7 +22,7 @@ import {
 import type { Generation, PackId } from './layout.ts';
 import { blockKinds, type IndexEntry, type PackIndex } from './pack-index.ts';
 import { packHeader } from './pack-writer.ts';
-import { isLoss, nullIfLost, type Repository, readFile } from './repository.ts';
+import { isLoss, nullIfLost, type Repository, readEncryptedFile } from './repository.ts';
 
 /** Reading over a gap of this size costs less than another request. */
 const gapBytesMax = 512 * 1024;
@@ -62,7 +62,7 @@ function* runsOf<Entry extends IndexEntry>(entries: readonly Entry[]): Generator
   if (run.length > 0) yield run;
 }
 
-export function createPackReader(repository: Repository, { paths }: Generation): PackReader {
+export function createBackupPackReader(repository: Repository, { paths }: Generation): PackReader {
   const { target, identity } = repository;
   const payloads = new Map<PackId, Promise<Payload | null>>();
 
@@ -139,7 +139,7 @@ export function createPackReader(repository: Repository, { paths }: Generation):
     let end = packHeader.length;
     try {
       for await (const section of carSections(
-        swept(readFile(repository, paths.pack(id))),
+        swept(readEncryptedFile(repository, paths.pack(id))),
         blockBytesMax,
         tooLarge,
       )) {

@@ -1,6 +1,6 @@
 /** Deletes the older generations, each as a whole, once the newest has been read back. */
 import { AgentError } from '../../base/error.ts';
-import { bytesOf, type Generation } from './layout.ts';
+import { bytesOfGeneration, type Generation } from './layout.ts';
 import type { Repository } from './repository.ts';
 import { type VerifyOptions, verifyGeneration } from './verify-target.ts';
 
@@ -36,6 +36,6 @@ export async function prune(repository: Repository, options: VerifyOptions): Pro
   return {
     generations: older.map(({ number }) => number),
     snapshots: older.reduce((sum, one) => sum + one.snapshots.length, 0),
-    bytes: older.reduce((sum, one) => sum + bytesOf(one), 0),
+    bytes: older.reduce((sum, one) => sum + bytesOfGeneration(one), 0),
   };
 }

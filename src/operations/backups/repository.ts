@@ -175,17 +175,17 @@ export async function claimRepository(target: Target, owner: Owner): Promise<Rep
 }
 
 /** The plain bytes of a file. Throws `not-found` or `damaged`. */
-export const readFile = (
+export const readEncryptedFile = (
   { target, identity }: Repository,
   path: string,
 ): AsyncIterable<Uint8Array> => decrypted(identity, target.get(path), path);
 
-export async function readJson<T>(
+export async function readEncryptedJson<T>(
   repository: Repository,
   path: string,
   schema: z.ZodType<T>,
 ): Promise<T> {
-  return parseStoredJson(path, String(await buffer(readFile(repository, path))), schema);
+  return parseStoredJson(path, String(await buffer(readEncryptedFile(repository, path))), schema);
 }
 
 /** Resolves with the size of the file. */

@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream/promises';
 import { z } from 'zod';
 import { parseStoredJson } from '../../system/stored-file.ts';
 import type { Generation, SnapshotId } from './layout.ts';
-import { isLoss, type Repository, readFile, readJson } from './repository.ts';
+import { isLoss, type Repository, readEncryptedFile, readEncryptedJson } from './repository.ts';
 
 const texts = z.array(z.string());
 
@@ -82,7 +82,7 @@ async function readManifest(
   id: SnapshotId,
 ): Promise<Manifest> {
   const schema = manifestSchema.extend({ id: z.literal(id) });
-  return readJson(repository, paths.snapshot(id, 'manifest'), schema);
+  return readEncryptedJson(repository, paths.snapshot(id, 'manifest'), schema);
 }
 
 /** Newest first. `onLoss` is told of each manifest that can't be read. */
@@ -102,7 +102,7 @@ export async function* snapshotsIn(
 }
 
 /** The entries of a list: first the names, then the pins. */
-export async function* entriesOf(
+export async function* listEntriesOf(
   list: AsyncIterable<Uint8Array>,
   where: string,
 ): AsyncGenerator<Listed> {
@@ -120,7 +120,7 @@ export function readList(
   { generation, manifest }: Snapshot,
 ): AsyncGenerator<Listed> {
   const path = generation.paths.snapshot(manifest.id, 'list');
-  return entriesOf(readFile(repository, path), path);
+  return listEntriesOf(readEncryptedFile(repository, path), path);
 }
 
 /** Writes the snapshot's catalog to a local file, which `restore` takes. */
@@ -130,5 +130,5 @@ export function fetchCatalog(
   file: string,
 ): Promise<void> {
   const path = generation.paths.snapshot(manifest.id, 'catalog');
-  return pipeline(readFile(repository, path), createWriteStream(file, { mode: 0o600 }));
+  return pipeline(readEncryptedFile(repository, path), createWriteStream(file, { mode: 0o600 }));
 }

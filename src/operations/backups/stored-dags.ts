@@ -11,7 +11,7 @@ import { cidOfWalkKey, keyOfLink, type WalkKey, walkKey } from '../../content/fo
 import { type BlockIndex, blobOf, keyOfBlob, type Place, withBlockIndex } from './block-index.ts';
 import type { PackId } from './layout.ts';
 import type { BlockKind } from './pack-index.ts';
-import { createPackReader } from './pack-reader.ts';
+import { createBackupPackReader } from './pack-reader.ts';
 import type { Repository } from './repository.ts';
 import type { Snapshot } from './snapshots.ts';
 import type { Workspace } from './workspace.ts';
@@ -57,7 +57,7 @@ function createStoredDags(
   const nodesOfPack = db.prepare(
     'SELECT * FROM wanted WHERE kind > 0 AND level = ? AND pack = ? ORDER BY offset',
   );
-  const reader = createPackReader(repository, generation);
+  const reader = createBackupPackReader(repository, generation);
   const { files, paths } = generation;
   const damaged = new Set(manifest.packs.filter((pack) => !files.has(paths.pack(pack))));
 
@@ -177,7 +177,7 @@ export function withStoredDags<T>(
     generation,
     workspace.cacheOf(repository, generation),
     async (index) => {
-      const reader = createPackReader(repository, generation);
+      const reader = createBackupPackReader(repository, generation);
       // A pack whose index is lost still has its blocks.
       for (const id of manifest.packs) {
         const bytes = generation.files.get(generation.paths.pack(id));

@@ -15,7 +15,7 @@ import { blobOf } from './block-index.ts';
 import { type Generation, keyPath, type PackId, type SnapshotId } from './layout.ts';
 import { checkPack, markDamaged } from './pack-check.ts';
 import type { IndexEntry } from './pack-index.ts';
-import { isLoss, type Repository, readFile, readRaw } from './repository.ts';
+import { isLoss, type Repository, readEncryptedFile, readRaw } from './repository.ts';
 import { fetchCatalog, isComplete, readList, type Snapshot, snapshotsIn } from './snapshots.ts';
 
 const shownMax = 100;
@@ -121,7 +121,10 @@ async function checkCatalog(
 ): Promise<void> {
   const { generation, manifest } = snapshot;
   if (manifest.id !== generation.snapshots.at(-1)) {
-    for await (const _ of readFile(repository, generation.paths.snapshot(manifest.id, 'catalog')));
+    for await (const _ of readEncryptedFile(
+      repository,
+      generation.paths.snapshot(manifest.id, 'catalog'),
+    ));
     return;
   }
   const file = join(folder, `${manifest.id}.backup`);

@@ -57,7 +57,7 @@ async function snapshotOf(node: Pick<Node, 'stores' | 'replica'>) {
 const pageLimit = 500;
 
 /** Every pin of the cluster. */
-export async function pinsOf(catalog: Pick<CatalogStore, 'query'>): Promise<PinRecord[]> {
+export async function pinsInCatalog(catalog: Pick<CatalogStore, 'query'>): Promise<PinRecord[]> {
   const pins: PinRecord[] = [];
   const pages = pagesOf(
     async (after) => (await catalog.query('pins.list', { after, limit: pageLimit })).value,
@@ -67,7 +67,7 @@ export async function pinsOf(catalog: Pick<CatalogStore, 'query'>): Promise<PinR
 }
 
 async function blocksOf(deps: BackupDeps): Promise<AsyncIterable<Uint8Array>> {
-  const pins = await pinsOf(deps.node().stores.catalog);
+  const pins = await pinsInCatalog(deps.node().stores.catalog);
   return deps.blocks().blocks(pins.map(({ cid }) => cid));
 }
 

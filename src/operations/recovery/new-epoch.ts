@@ -37,7 +37,7 @@ export function openStopped(path: string): DataFolder {
   throw new AgentError('not-found', `data folder ${path} does not exist`);
 }
 
-export function memberOf(folder: DataFolder): MemberFile {
+export function memberFileOf(folder: DataFolder): MemberFile {
   const node = folder.node();
   if (node?.state === 'member') return node;
   throw new AgentError('bad-request', `${folder.path} belongs to no member of a cluster`);
@@ -88,7 +88,7 @@ export async function forceNewEpoch(
 ): Promise<string> {
   const folder = openDataFolder(data);
   try {
-    const member = memberOf(folder);
+    const member = memberFileOf(folder);
     const stores = await openOwnStores(folder, member, options.identity);
     let snapshotPath: string;
     let legacy: Legacy;

@@ -15,7 +15,7 @@ import { within } from '../../system/deadline.ts';
 import { timeText } from '../../system/time-text.ts';
 import { obstacleText } from '../../wire/election-text.ts';
 import type { ForcedEpoch, Recovery, RecoveryPlan } from './api.ts';
-import { type BackupDeps, openBackup, pinsOf } from './backup.ts';
+import { type BackupDeps, openBackup, pinsInCatalog } from './backup.ts';
 
 const askTimeoutMs: Ms = 5000;
 const shownMax = 20;
@@ -47,7 +47,7 @@ async function silence(node: Pick<Node, 'self' | 'greet'>, peer: PeerId): Promis
 
 /** Pins none of whose allocations is on a member that answers. */
 async function pinsOnlyOn(node: Pick<Node, 'stores'>, lost: ReadonlySet<PeerId>) {
-  const only = (await pinsOf(node.stores.catalog)).filter(
+  const only = (await pinsInCatalog(node.stores.catalog)).filter(
     ({ allocation: { peers } }) => peers.length > 0 && peers.every((peer) => lost.has(peer)),
   );
   const first = only.slice(0, shownMax);

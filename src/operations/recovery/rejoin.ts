@@ -12,7 +12,7 @@ import { archiveName, beginChange, prepared } from '../../node/datadir/atomic-sw
 import { pastEpochsMax } from '../../node/datadir/data-folder.ts';
 import { clashFile } from '../../node/trust/identity-clash.ts';
 import { openLogStore } from '../../store/log-store.ts';
-import { isAstray, memberOf, openStopped } from './new-epoch.ts';
+import { isAstray, memberFileOf, openStopped } from './new-epoch.ts';
 
 export interface Rejoined {
   readonly name: string;
@@ -37,7 +37,7 @@ export async function rejoinEpoch(options: {
     );
   const folder = openStopped(options.data);
   try {
-    const member = memberOf(folder);
+    const member = memberFileOf(folder);
     if (member.clusterId === epoch)
       throw new AgentError(
         'bad-request',

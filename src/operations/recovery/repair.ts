@@ -20,7 +20,7 @@ import type { LogStore } from '../../store/api.ts';
 import { type BackupHeader, extractBackup } from '../../store/backup-file.ts';
 import { openCatalogStore } from '../../store/catalog-store.ts';
 import { openLogStore } from '../../store/log-store.ts';
-import { isAstray, memberOf, openStopped } from './new-epoch.ts';
+import { isAstray, memberFileOf, openStopped } from './new-epoch.ts';
 import { installCatalog } from './seed-log.ts';
 
 export interface RepairOptions {
@@ -114,7 +114,7 @@ const asNewFiles = [
 
 /** Makes the folder a new node if `--as-new-node` allows it, and throws otherwise. */
 function giveUpKey(folder: DataFolder, options: RepairOptions, damage: string): Repaired {
-  const { name } = memberOf(folder);
+  const { name } = memberFileOf(folder);
   if (options.asNewNode) return becomeNew(folder, options, damage);
   throw new AgentError(
     'damaged',
@@ -125,7 +125,7 @@ function giveUpKey(folder: DataFolder, options: RepairOptions, damage: string): 
 }
 
 function becomeNew(folder: DataFolder, options: RepairOptions, damage: string | null): Repaired {
-  const { name, left = false } = memberOf(folder);
+  const { name, left = false } = memberFileOf(folder);
   const what = 'as-new-node';
   const moves = asNewFiles.filter((file) => existsSync(join(folder.path, file)));
   const archive = beginChange(folder.path, {
@@ -178,7 +178,7 @@ async function prepareFromBackup(folder: DataFolder, log: LogStore, file: string
   await mkdir(work, { mode: 0o700 });
   try {
     const { header, catalogPath } = await extractBackup(file, work);
-    checkFits(header, memberOf(folder), log);
+    checkFits(header, memberFileOf(folder), log);
     await installCatalog(prepared(folder.path, 'catalog'), catalogPath);
     // The backup is ahead of this log and replaces it, as a leader's snapshot would. The vote and
     // the lease stay unchanged.
@@ -227,7 +227,7 @@ function nextOf({ name, left }: MemberFile, { asNewNode }: RepairOptions): strin
 export async function repair(options: RepairOptions): Promise<Repaired> {
   const folder = openStopped(options.data);
   try {
-    const member = memberOf(folder);
+    const member = memberFileOf(folder);
     const { name } = member;
     const clash = readClashMark(folder.path);
     if (clash !== null) {

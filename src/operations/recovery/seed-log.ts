@@ -15,7 +15,7 @@ import { pagesOf } from '../../system/pages.ts';
 import { timeText } from '../../system/time-text.ts';
 import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
-import { pinsOf } from './backup.ts';
+import { pinsInCatalog } from './backup.ts';
 import { neededSeedOf } from './s3-keys.ts';
 
 export interface Origin {
@@ -102,7 +102,7 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
     at = index;
     await catalog.checkpoint();
     await catalog.verify();
-    const pins = (await pinsOf(catalog)).filter((pin) => !isPackPin(pin));
+    const pins = (await pinsInCatalog(catalog)).filter((pin) => !isPackPin(pin));
     const pinNames = new Map(pins.map(({ cid, name }) => [cid, name]));
     const names = await namesIn(catalog);
     const { value: publicRoots } = await catalog.query('public.list', {});

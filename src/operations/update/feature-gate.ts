@@ -15,12 +15,12 @@ import {
   featureRefusal,
   type Release,
   recordedReleases,
-  releaseOf,
+  releaseOfFeature,
   stateVersionFor,
   supports,
 } from '../../wire/features.ts';
 import type { UpdateRecord } from './cluster-record.ts';
-import { createRecordStore } from './record-store.ts';
+import { createUpdateRecordStore } from './record-store.ts';
 
 const periodMs: Ms = 1000;
 const raiseTimeoutMs: Ms = 5000;
@@ -46,7 +46,7 @@ type Obstacle = string | null;
 
 export function createFeatureGate(deps: FeatureGateDeps): FeatureGate {
   const { self, directory, replica, stores } = deps.node;
-  const record = createRecordStore(deps.node);
+  const record = createUpdateRecordStore(deps.node);
   const raising = new Map<Release, Promise<Obstacle>>();
   let committedVersion = 1;
   let hasReachedUnrecorded = deps.hasBlockRows;
@@ -158,10 +158,10 @@ export function createFeatureGate(deps: FeatureGateDeps): FeatureGate {
   return {
     start: loop.start,
     stop: loop.stop,
-    has: (feature) => hasReached(releaseOf(feature)),
+    has: (feature) => hasReached(releaseOfFeature(feature)),
     require: async (feature) => {
       const mayPropose = directory.certificateOf(self)?.votes === true;
-      const obstacle = await reach(releaseOf(feature), mayPropose);
+      const obstacle = await reach(releaseOfFeature(feature), mayPropose);
       if (obstacle !== null) throw featureRefusal(feature, obstacle);
     },
   };

@@ -6,7 +6,7 @@ import type { Attempt, Outcome, UpdateState } from './state.ts';
 const controlMs: Ms = 15_000;
 
 /** `leaderAfterMs`: how long this agent took to find a working leader. */
-export function outcomeOf(
+export function outcomeOfAttempt(
   attempt: Attempt,
   running: string | null,
   leaderAfterMs: Ms,

@@ -17,7 +17,7 @@ export interface RecordStore {
   change(next: (record: UpdateRecord) => UpdateRecord): Promise<void>;
 }
 
-export function createRecordStore(node: Pick<Node, 'replica' | 'stores'>): RecordStore {
+export function createUpdateRecordStore(node: Pick<Node, 'replica' | 'stores'>): RecordStore {
   async function read(): Promise<{ record: UpdateRecord; version: number }> {
     const { value: row } = await node.stores.catalog.query('index.get', recordRow.at());
     return { record: recordSchema.parse(row?.value ?? {}), version: row?.version ?? 0 };

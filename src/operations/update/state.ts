@@ -10,7 +10,7 @@ import { bootId, pidExists, readProcFile, statFields } from '../../system/proces
 import { releaseIdPattern, shortId, updateFolder, updateStateFile } from '../../system/release.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
 
-export const detailCharactersMax = 500;
+export const updateDetailCharactersMax = 500;
 
 const releaseId = z.string().regex(releaseIdPattern);
 const release = z.looseObject({ id: releaseId, version: z.string().max(64) });
@@ -91,7 +91,7 @@ export const writeStaged = (data: string, staged: Staged): Promise<void> =>
   writeDurably(stagedFile(data), `${JSON.stringify(staged)}\n`);
 
 /** Changes whenever the program is built or installed again; empty if it is missing. */
-export function stampOf(program: string): string {
+export function programStampOf(program: string): string {
   const found = statSync(program, { throwIfNoEntry: false });
   return found === undefined ? '' : `${found.size}@${found.mtimeMs}`;
 }
@@ -102,7 +102,7 @@ function startOf(pid: number): string {
   return fields[0] === 'Z' ? 'ended' : `${bootId()} ${fields[19] ?? ''}`;
 }
 
-export const markOf = (pid: number): ProcessMark => ({ pid, started: startOf(pid) });
+export const processMarkOf = (pid: number): ProcessMark => ({ pid, started: startOf(pid) });
 
 export const isRunning = ({ pid, started }: ProcessMark): boolean =>
   pidExists(pid) && started !== 'ended' && startOf(pid) === started;

@@ -15,15 +15,15 @@ import type { EmitEvent } from '../../wire/event.ts';
 import type { Reason } from '../api.ts';
 import type { UpdateHooks, UpdateRequest, Updates } from './api.ts';
 import { withOutcome, withoutRejection } from './cluster-record.ts';
-import { outcomeOf, stateAtStart } from './outcome.ts';
-import { createRecordStore } from './record-store.ts';
+import { outcomeOfAttempt, stateAtStart } from './outcome.ts';
+import { createUpdateRecordStore } from './record-store.ts';
 import {
   type Attempt,
-  markOf,
+  processMarkOf,
+  programStampOf,
   readStaged,
   readState,
   releaseText,
-  stampOf,
   trialVariable,
   type UpdateState,
   writeState,
@@ -60,7 +60,7 @@ const eventOf = {
 
 export function createUpdates(deps: UpdatesDeps): RunningUpdates {
   const { node, data, hooks, event } = deps;
-  const store = createRecordStore(node);
+  const store = createUpdateRecordStore(node);
   const turn = createTurn(deps, store);
   const exclusive = createMutex();
   const isTried = process.env[trialVariable] === 'tried';
@@ -79,8 +79,8 @@ export function createUpdates(deps: UpdatesDeps): RunningUpdates {
   const found = stored();
   const installed =
     found !== null && ownRelease !== null
-      ? { ...found.installed, stamp: stampOf(found.installed.program) }
-      : { node: process.execPath, program: ownProgram, version, stamp: stampOf(ownProgram) };
+      ? { ...found.installed, stamp: programStampOf(found.installed.program) }
+      : { node: process.execPath, program: ownProgram, version, stamp: programStampOf(ownProgram) };
   const empty = { current: null, previous: null, superseded: null, attempt: null, last: null };
   let state: UpdateState = { installed, ...empty };
   if (found !== null) state = isTried ? found : stateAtStart(found, ownRelease, installed);
@@ -104,7 +104,7 @@ export function createUpdates(deps: UpdatesDeps): RunningUpdates {
     // A content thread that never starts must not keep the turn from the other members.
     const awaited = unmet.filter((name) => name !== 'content' || runsMs < attempt.readyMs);
     if (awaited.length > 0 || leaderAfterMs === null) return;
-    const last = outcomeOf(attempt, ownRelease, leaderAfterMs, !unmet.includes('content'));
+    const last = outcomeOfAttempt(attempt, ownRelease, leaderAfterMs, !unmet.includes('content'));
     const { name, votes } = node.certificate();
     if (votes) await store.change((record) => withOutcome(record, name, last, deps.wallMs()));
     const { release, from } = attempt;
@@ -138,7 +138,7 @@ export function createUpdates(deps: UpdatesDeps): RunningUpdates {
     const staged = readStaged(data);
     if (staged?.release.id !== request.release)
       throw new AgentError('not-found', "that release is not staged; run 'bellwether update' here");
-    const owner = markOf(process.pid);
+    const owner = processMarkOf(process.pid);
     const attempt = { ...staged, from: version, owner, child: null, verdict: null, detail: '' };
     // Saved first, so that the next start gives the turn back if this process is killed.
     await writeState(data, { ...state, attempt }).catch((cause: unknown) => {

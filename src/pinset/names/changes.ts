@@ -35,7 +35,7 @@ import { placementBeforeUpload } from '../pins/adds.ts';
 import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
 import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
-import { isDerived, markDerived, resolveTarget, targetOf } from '../references.ts';
+import { isDerived, markDerived, pinTargetOf, resolveTarget } from '../references.ts';
 import { checkQuotaOfVersion } from './quota.ts';
 import * as rules from './rules.ts';
 
@@ -124,10 +124,10 @@ export const ruleOf = ({ on }: NamePolicy): Rule | undefined => (on.length > 0 ?
 async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | null) {
   const { name, gatewayDomain = null } = move;
   const before = old?.settings ?? settingsDefault;
-  const after = rules.settingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
+  const after = rules.nameSettingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
   if (before.listing && !after.listing) await deps.features.require('hidden-listings');
   if (after.quotaBytes || after.keepForMs) await deps.features.require('name-limits');
-  for (const { id, host, as } of rules.claimsOf(name, { before, after }, gatewayDomain)) {
+  for (const { id, host, as } of rules.claimsOfName(name, { before, after }, gatewayDomain)) {
     const { value: owner } = await deps.query('names.find', { id }, localRead);
     if (owner !== null && owner.name !== name)
       throw new AgentError('conflict', `${host} is the ${as} of the name ${owner.name}`);
@@ -187,7 +187,7 @@ async function destinationOf(
 ): Promise<Target> {
   if ('cid' in to) return resolveTarget(deps, to.cid, localRead);
   if (old === null) throw rules.noName(name);
-  return targetOf(rules.versionOf(old, to.version).cid);
+  return pinTargetOf(rules.versionOf(old, to.version).cid);
 }
 
 /** A name that is made for a user's own pin begins with the copies and the rule of that pin. */
@@ -290,7 +290,7 @@ export const unfollow = (deps: PinsetDeps, change: NameChange): Promise<NameVers
   changeSettings(deps, change, (old) => ({ ...old, follow: null }));
 
 /** The commands that leave the name these of its versions. Without any, they remove it. */
-export async function planTrim(
+export async function planVersionRelease(
   deps: PinsetDeps,
   old: NameRecord,
   { kept, confirmMany }: { readonly kept: readonly NameVersion[]; readonly confirmMany: boolean },
@@ -319,7 +319,7 @@ export function removeName(
   return changeName(deps, change, async (old) => {
     checkVersion(name, old, expectedVersion);
     if (old === null) throw rules.noName(name);
-    const commands = await planTrim(deps, old, { kept: [], confirmMany });
+    const commands = await planVersionRelease(deps, old, { kept: [], confirmMany });
     commands.push(...(await planDomains(deps, name, old, null)));
     const { value: cors } = await deps.query('index.get', corsRows.at(name), localRead);
     if (cors !== null) commands.push(corsRows.remove(name, cors.version));

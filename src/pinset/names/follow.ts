@@ -19,7 +19,7 @@ const seenMax = 2 * hopsMax;
 const errorCharactersMax = 500;
 
 /** `/ipns/KEY` or `/ipns/DOMAIN`. Throws `bad-request`. */
-export function sourceOf(text: string): string {
+export function followedSourceOf(text: string): string {
   const name = text
     .trim()
     .replace(/^(\/ipns\/|ipns:\/\/)/, '')
@@ -79,7 +79,7 @@ async function resolve(sources: Sources, source: string) {
         `${source} leads to ${shown}; only a whole CID is followed`,
       );
     }
-    const name = sourceOf(path).slice('/ipns/'.length);
+    const name = followedSourceOf(path).slice('/ipns/'.length);
     if (name.includes('.')) path = await dnsLinkOf(sources, name);
     else {
       const { value, ...record } = await newestRecord(sources, name);
@@ -113,7 +113,7 @@ export async function followName(
   change: NameChange & { readonly source: string },
   check: (old: NameRecord | null) => void = () => undefined,
 ): Promise<Moved> {
-  const source = sourceOf(change.source);
+  const source = followedSourceOf(change.source);
   const { cid, seen } = await resolve(sources, source);
   function follow(old: NameRecord | null): Follow {
     check(old);

@@ -40,7 +40,7 @@ export async function putRecord(kubo: Endpoint, id: string, record: Uint8Array, 
   await ask(kubo, { method: 'POST', path: '/api/v0/name/put', query, upload }, stop);
 }
 
-export function createSources(
+export function createIpnsSources(
   deps: Pick<PinsetDeps, 'daemons'>,
   gateways: readonly string[],
   stop: AbortSignal,

@@ -55,7 +55,7 @@ function domainSettingsOf(
   return { domain: to, furtherDomains: to === null || from.length === 0 ? null : { to, from } };
 }
 
-export function settingsOf(
+export function nameSettingsOf(
   name: string,
   old: NameRecord | null,
   wanted: WantedSettings & { readonly follow?: Follow | undefined },
@@ -92,7 +92,7 @@ export interface Claim {
  * Keeps a name's own domain and the subdomains of this node's gateway from standing for two things.
  * Throws `conflict` for an address of the gateway itself.
  */
-export function claimsOf(
+export function claimsOfName(
   name: string,
   { before, after }: { readonly before: NameSettings; readonly after: NameSettings },
   gatewayDomain: string | null,

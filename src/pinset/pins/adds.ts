@@ -13,7 +13,7 @@ import { temporaryName } from '../../wire/reserved-keys.ts';
 import { type PinsetDeps, plainWrite } from '../api.ts';
 import { keepNames } from './added-names.ts';
 import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
-import { catchUp } from './listing.ts';
+import { catchUpWithLeader } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
 import {
   type FieldPlace,
@@ -58,7 +58,7 @@ export async function placementBeforeUpload(
   const judge = async (): Promise<RulePolicy> =>
     placementOf(request, inherited, await fleetOf(deps, [request, inherited]));
   // A node or tag may be newer than this node's catalog.
-  return judge().catch(() => catchUp(deps).then(judge));
+  return judge().catch(() => catchUpWithLeader(deps).then(judge));
 }
 
 function wantedOf(deps: PinsetDeps, { fields, place }: Upload): WantedPin {
@@ -117,7 +117,7 @@ export async function addContent(
     });
     const isNew = roots.every((root) => root.isNew);
     // The pin that refused the last two plans has not reached this node's catalog.
-    if (attempt > 2) await catchUp(deps);
+    if (attempt > 2) await catchUpWithLeader(deps);
     const planned = await (isNew
       ? planAsNew(deps, changes)
       : planChanges(deps, changes, plainWrite));

@@ -6,7 +6,7 @@ import { commit } from '../../node/replica/commit.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { latestRead, type PinsetDeps } from '../api.ts';
-import { existingPin } from './listing.ts';
+import { existingPinRecord } from './listing.ts';
 
 export const reindexedAtOnce = 1000;
 
@@ -30,7 +30,7 @@ export async function reindex(
   const page: { pins: readonly PinRecord[]; next: string | null } =
     cid === undefined
       ? (await deps.query('pins.list', { after, limit: reindexedAtOnce }, how)).value
-      : { pins: [await existingPin(deps, cid, how)], next: null };
+      : { pins: [await existingPinRecord(deps, cid, how)], next: null };
   const pins = page.pins.filter((pin) => !isPackPin(pin));
   if (cid !== undefined && pins.length === 0) throw new AgentError('not-found', `no pin ${cid}`);
   const commands = pins.map((pin) => requestIndexing(pin.cid, true));

@@ -104,7 +104,7 @@ export async function pinNow(deps: Pick<PinsetDeps, 'pin'>, cid: string): Promis
 }
 
 /** Throws `not-found`. */
-export async function existingPin(
+export async function existingPinRecord(
   deps: PinsetDeps,
   text: string,
   how: Reading = localRead,
@@ -116,13 +116,13 @@ export async function existingPin(
 }
 
 /** Lets the next local reads see every earlier write, if there is a leader to ask. */
-export async function catchUp(deps: PinsetDeps): Promise<void> {
+export async function catchUpWithLeader(deps: PinsetDeps): Promise<void> {
   if (deps.leader().leader !== null) await deps.query('pins.getMany', { cids: [] }, latestRead());
 }
 
 /** The pin after every earlier write, or null. A CID may have a path. */
 export async function latestPin(deps: PinsetDeps, text: string): Promise<StoredPin | null> {
-  await catchUp(deps);
+  await catchUpWithLeader(deps);
   const cid = await resolvePathCid(deps, text);
   const { value } = await deps.query('pins.get', { cid }, localRead);
   return value && showGiven(value);
@@ -138,7 +138,7 @@ export function isUsersPin(pin: StoredPin | ShownPin): boolean {
 
 /** Every pin that a user asked for, after every earlier write. */
 export async function* usersPins(deps: PinsetDeps): AsyncGenerator<StoredPin> {
-  await catchUp(deps);
+  await catchUpWithLeader(deps);
   const read = async (after: string | null) =>
     (await deps.query('pins.list', { after, limit: scannedPageSize }, localRead)).value;
   for await (const { pins } of pagesOf(read)) yield* pins.map(showGiven).filter(isUsersPin);

@@ -7,7 +7,7 @@ import { AgentError } from '../../base/error.ts';
 import { wrongField } from '../../base/problem-error.ts';
 import { validated } from '../../base/validation.ts';
 import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
-import { type Holds, handOver } from '../../catalog/holds.ts';
+import { type Holds, handToHolders } from '../../catalog/holds.ts';
 import { withDateOf } from '../../catalog/pin-date.ts';
 import {
   type Copies,
@@ -160,7 +160,7 @@ export function planChange(change: Change, holds: Holds, facts: Facts): SimpleCo
   if (!endsPin(change) || (expectedVersion ?? version) !== version) return command;
   if (pin === null && change.action === 'unpin') throw new AgentError('not-found', `no pin ${cid}`);
   if (pin !== null && (names.length > 0 || shares > 0)) {
-    if (change.action === 'unpin') return handOver(holds);
+    if (change.action === 'unpin') return handToHolders(holds);
     if (names.length === 0)
       throw new AgentError('conflict', `pin ${cid} cannot expire while a share holds it`);
     const others = names.length > 1 ? ` and ${names.length - 1} more` : '';

@@ -7,7 +7,7 @@ import type { Certificate } from '../../wire/member.ts';
 import type { Tagged } from '../../wire/pin-rule.ts';
 import type { UpkeepAnswers, UpkeepRequest } from '../../wire/upkeep-message.ts';
 import { localRead, type PinsetDeps } from '../api.ts';
-import { existingPin } from './listing.ts';
+import { existingPinRecord } from './listing.ts';
 
 type NodeResult<Type extends UpkeepRequest['type']> =
   | ({ node: string; ok: true } & UpkeepAnswers[Type])
@@ -51,7 +51,7 @@ export async function verifyPin(
   deps: PinsetDeps,
   text: string,
 ): Promise<{ cid: string; nodes: NodeResult<'verify'>[] }> {
-  const { cid, allocation } = await existingPin(deps, text);
+  const { cid, allocation } = await existingPinRecord(deps, text);
   return { cid, nodes: await askAll(deps, allocation.peers, { type: 'verify', cid }) };
 }
 
@@ -60,7 +60,7 @@ export async function retryPins(
   deps: PinsetDeps,
   { cid, peer }: { readonly cid?: string | undefined; readonly peer?: PeerId | undefined },
 ): Promise<NodeResult<'retry'>[]> {
-  const pin = cid === undefined ? null : await existingPin(deps, cid);
+  const pin = cid === undefined ? null : await existingPinRecord(deps, cid);
   const peers = peer === undefined ? (pin?.allocation.peers ?? null) : [peer];
   return askAll(deps, peers, { type: 'retry', cid: pin?.cid ?? null });
 }
@@ -73,7 +73,7 @@ export const scrubNode = async (
 ): Promise<UpkeepAnswers['scrub']> =>
   deps.stores().upkeep(await peerNamed(deps, name), { type: 'scrub', begins });
 
-export async function collectGarbage(
+export async function collectOnNodes(
   deps: PinsetDeps,
   { node, inUsersKubo }: { readonly node?: string | undefined; readonly inUsersKubo: boolean },
 ): Promise<NodeResult<'collect'>[]> {

@@ -6,7 +6,7 @@ import {
   type SitePath,
   sitePathOf,
 } from './path-pattern.ts';
-import { linesOf, type Problem, type RuleFile, skipped } from './rule-file.ts';
+import { type Problem, type RuleFile, ruleLinesOf, skipped } from './rule-file.ts';
 
 /** Proxies refuse a response whose head is much longer. */
 const headBytesMax = 16 * 1024;
@@ -117,7 +117,7 @@ export function parseHeaders(text: string): RuleFile<HeaderRule> {
   const headerLines: HeaderLine[] = [];
   let headers: Map<string, string[]> | null = null;
   let sample = sitePathOf('/');
-  for (const line of linesOf(text)) {
+  for (const line of ruleLinesOf(text)) {
     if (/^(\/|\*|https?:\/\/)/i.test(line.text)) {
       const written = line.text.replace(/\s#.*/s, '').trim();
       const path = patternOf(written);

@@ -10,7 +10,7 @@ import {
   patternOf,
   type SitePath,
 } from './path-pattern.ts';
-import { linesOf, type Problem, type RuleFile, skipped } from './rule-file.ts';
+import { type Problem, type RuleFile, ruleLinesOf, skipped } from './rule-file.ts';
 
 const statuses = ['200', '301', '302', '303', '307', '308', '404', '410', '451'];
 const urlStart = /^(https?|ipfs|ipns):\/\//;
@@ -54,7 +54,7 @@ function redirectOf([path = '', to, written = '301', ...more]: string[]): Redire
 export function parseRedirects(text: string): RuleFile<Redirect> {
   const rules: Redirect[] = [];
   const problems: Problem[] = [];
-  for (const line of linesOf(text)) {
+  for (const line of ruleLinesOf(text)) {
     const words = line.text.replace(/\s#.*/s, '').trim().split(/\s+/);
     const rule = redirectOf(words);
     if (typeof rule === 'string') problems.push(skipped(line, rule));

@@ -16,7 +16,7 @@ export interface RuleFile<Rule> {
 }
 
 /** The lines that are neither empty nor comments, without the space around them. */
-export const linesOf = (file: string): Line[] =>
+export const ruleLinesOf = (file: string): Line[] =>
   file
     .split(/\r\n?|\n/)
     .map((text, at) => ({ number: at + 1, text: text.trim() }))

@@ -12,7 +12,7 @@ import { metadataIn } from '../../replication/adoption/metadata-labels.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { requestName } from '../../wire/pinning.ts';
 import { type CatalogReader, localRead } from '../api.ts';
-import { adoptedIdRows, idOf, requestRows } from './rows.ts';
+import { adoptedIdRows, requestRowIdOf, requestRows } from './rows.ts';
 
 const secondMs = 1000;
 
@@ -34,7 +34,7 @@ function createTimeFinder(deps: CatalogReader): (fromMs: Ms) => Promise<Ms> {
     const known = takenBySecond.get(second);
     if (known !== undefined) return known;
     // The keys of one second differ only in their last three digits.
-    const prefix = requestRows.at(idOf(second)).key.slice(0, -3);
+    const prefix = requestRows.at(requestRowIdOf(second)).key.slice(0, -3);
     const range = { ...requestRows.range, prefix, after: null, limit: secondMs };
     const { keys } = (await deps.query('index.keys', range, localRead)).value;
     const taken = new Set(keys.map(requestRows.idOf));
@@ -47,8 +47,8 @@ function createTimeFinder(deps: CatalogReader): (fromMs: Ms) => Promise<Ms> {
       const taken = await takenIn(second);
       if (taken.size === secondMs) continue;
       let freeMs = second + taken.size;
-      while (taken.has(idOf(freeMs))) freeMs = second + ((freeMs + 1) % secondMs);
-      taken.add(idOf(freeMs));
+      while (taken.has(requestRowIdOf(freeMs))) freeMs = second + ((freeMs + 1) % secondMs);
+      taken.add(requestRowIdOf(freeMs));
       return freeMs;
     }
   };
@@ -76,7 +76,7 @@ export async function planAdoptedRequests(
     const request = { id, createdMs, cid, pin: { cid: id, ...(name && { name }), ...meta } };
     const pinVersion = ownsPin ? pin.version : holds.pinVersion;
     planned.set(cid, [
-      requestRows.put(idOf(createdMs), request, 0),
+      requestRows.put(requestRowIdOf(createdMs), request, 0),
       adoptedIdRows.put(id, { createdMs }, 0),
       ...holdForRequest({ ...holds, pinVersion }, pinPut(cid, {}), 1),
     ]);

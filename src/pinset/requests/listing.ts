@@ -7,7 +7,7 @@ import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
 import { type RequestedPin, statuses } from '../../wire/pinning.ts';
 import { type CatalogReader, latestRead, localRead } from '../api.ts';
-import { type PinningRequest, readRow, requestRows, rowPages } from './rows.ts';
+import { type PinningRequest, readRequestRow, requestRows, rowPages } from './rows.ts';
 import { filterOf, type Progress, type RequestFilter } from './rules.ts';
 
 const statusesAtOnce = 32;
@@ -82,7 +82,9 @@ export function createListing(
     const results: RequestStatus[] = [];
     while (results.length < query.limit && later.length > 0) {
       const times = later.splice(-Math.min(statusesAtOnce, query.limit - results.length)).reverse();
-      const found = await Promise.all(times.map((ms) => readRow(deps, requestRows, ms, localRead)));
+      const found = await Promise.all(
+        times.map((ms) => readRequestRow(deps, requestRows, ms, localRead)),
+      );
       const remaining = found.flatMap((row) => row?.value ?? []);
       results.push(...(await withStatus(remaining, query)));
     }

@@ -4,7 +4,7 @@
  */
 
 import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
-import { connectTo, ownAddresses } from '../../daemons/kubo/kubo-rpc.ts';
+import { connectTo, kuboAddresses } from '../../daemons/kubo/kubo-rpc.ts';
 import type { PinsetDeps } from '../api.ts';
 import { runningKubo } from '../names/ipns-sources.ts';
 
@@ -37,7 +37,7 @@ export function createProviderHints(deps: PinsetDeps): ProviderHints {
       if (known === null || atMs - known.atMs > keptMs)
         known = {
           atMs,
-          addresses: withKubo((client) => ownAddresses(client, AbortSignal.timeout(askMsMax))),
+          addresses: withKubo((client) => kuboAddresses(client, AbortSignal.timeout(askMsMax))),
         };
       const addresses = (await known.addresses)?.slice(0, delegatesMax) ?? [];
       // The API demands a delegate. This one has no address, so no client dials it.

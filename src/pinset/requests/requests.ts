@@ -10,11 +10,17 @@ import type { Row } from '../../wire/row.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite } from '../api.ts';
 import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
-import { isDerived, markDerived, resolveToText, targetOf } from '../references.ts';
+import { isDerived, markDerived, pinTargetOf, resolveToText } from '../references.ts';
 import { createListing, type ListQuery, type RequestPage, type RequestStatus } from './listing.ts';
 import type { ProviderHints } from './provider-hints.ts';
-import { adoptedIdRows, type PinningRequest, readRow, replacedRows, requestRows } from './rows.ts';
-import { progressOf, requestCommands } from './rules.ts';
+import {
+  adoptedIdRows,
+  type PinningRequest,
+  readRequestRow,
+  replacedRows,
+  requestRows,
+} from './rows.ts';
+import { requestCommands, requestProgressOf } from './rules.ts';
 
 export interface PinningRequests {
   /** Throws `not-found`. */
@@ -28,7 +34,7 @@ export interface PinningRequests {
 }
 
 /** The commands that end a request's hold on each CID. With the last hold a pin goes. */
-export async function planRelease(
+export async function planRequestRelease(
   deps: PinsetDeps,
   cids: readonly CidText[],
   { keepPin }: { readonly keepPin: boolean },
@@ -49,7 +55,7 @@ export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): P
 
   async function statusOf({ id, createdMs, cid, pin }: PinningRequest): Promise<RequestStatus> {
     const created = new Date(createdMs).toISOString();
-    const progress = progressOf(await pinNow(deps, cid));
+    const progress = requestProgressOf(await pinNow(deps, cid));
     return { requestid: id, created, pin, delegates: await hints.delegates(), ...progress };
   }
 
@@ -62,7 +68,8 @@ export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): P
 
   async function find(id: string): Promise<Row<PinningRequest>> {
     const createdMs = await createdMsOf(id);
-    const row = createdMs !== null && (await readRow(deps, requestRows, createdMs, latestRead()));
+    const row =
+      createdMs !== null && (await readRequestRow(deps, requestRows, createdMs, latestRead()));
     if (row && row.value.id === id) return row;
     throw new AgentError('not-found', `there is no pin request ${JSON.stringify(id.slice(0, 80))}`);
   }
@@ -70,7 +77,7 @@ export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): P
   /** The CIDs that a request holds, oldest first, and the commands that remove its rows. */
   async function heldBy(id: string): Promise<{ cids: CidText[]; removal: SimpleCommand[] }> {
     const request = await find(id);
-    const replaced = await readRow(deps, replacedRows, request.value.createdMs, localRead);
+    const replaced = await readRequestRow(deps, replacedRows, request.value.createdMs, localRead);
     const removal = [requestRows.remove(request.id, request.version)];
     if (timeIn(id) === null) removal.push(adoptedIdRows.remove(id));
     if (replaced !== null) removal.push(replacedRows.remove(replaced.id, replaced.version));
@@ -95,7 +102,7 @@ export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): P
     add: async (asked, replaced) => {
       // The request keeps the CID of a name, since clients parse that field.
       const pin = { ...asked, cid: await resolveToText(deps, asked.cid, latestRead()) };
-      const { cid } = targetOf(pin.cid);
+      const { cid } = pinTargetOf(pin.cid);
       const made = await commitInOrder(cid, async () => {
         const old = replaced === undefined ? { cids: [], removal: [] } : await heldBy(replaced);
         const holds = await holdsOf(deps, cid, latestRead());
@@ -113,7 +120,7 @@ export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): P
     remove: async (id) =>
       commitInOrder((await find(id)).value.cid, async () => {
         const { cids, removal } = await heldBy(id);
-        const releases = await planRelease(deps, cids, { keepPin: false });
+        const releases = await planRequestRelease(deps, cids, { keepPin: false });
         return { commands: [...removal, ...releases], result: () => undefined };
       }),
   };

@@ -46,15 +46,16 @@ export const adoptedIdRows = defineRow(
 );
 
 /** The id of a request's rows. */
-export const idOf = (createdMs: Ms): string => String(lastMs - createdMs).padStart(14, '0');
+export const requestRowIdOf = (createdMs: Ms): string =>
+  String(lastMs - createdMs).padStart(14, '0');
 
-export const readRow = async <Value>(
+export const readRequestRow = async <Value>(
   deps: CatalogReader,
   kind: RowKind<Value>,
   createdMs: Ms,
   how: Reading,
 ): Promise<Row<Value> | null> =>
-  kind.read((await deps.query('index.get', kind.at(idOf(createdMs)), how)).value);
+  kind.read((await deps.query('index.get', kind.at(requestRowIdOf(createdMs)), how)).value);
 
 /** Yields pages, newest first. `how` applies to the first, since the catalog only gets newer. */
 export async function* rowPages<Value>(

@@ -8,7 +8,7 @@ import type { PinReport } from '../../replication/pin-reports.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { RequestState } from '../../wire/pinning.ts';
 import { newPin } from '../pins/rules.ts';
-import { idOf, type PinningRequest, replacedRows, requestRows } from './rows.ts';
+import { type PinningRequest, replacedRows, requestRowIdOf, requestRows } from './rows.ts';
 
 /** Below the guard's 100 removals an hour, so that such a request can still be removed. */
 const replacedMax = 64;
@@ -36,7 +36,7 @@ export function requestCommands(
     { name: pin.name },
     usual,
   );
-  const id = idOf(createdMs);
+  const id = requestRowIdOf(createdMs);
   return [
     requestRows.put(id, request, 0),
     ...(previous === undefined ? [] : [replacedRows.put(id, { createdMs, cids }, 0)]),
@@ -57,7 +57,7 @@ export interface Progress {
  * A request is `pinned` once the pin has its minimum of copies, or as many as the cluster could
  * allocate. Content that nobody has stays `pinning`, because the nodes keep trying.
  */
-export function progressOf(pin: PinReport | null): Progress {
+export function requestProgressOf(pin: PinReport | null): Progress {
   if (pin === null)
     return { status: 'failed', info: { status_details: 'the pin was removed or has expired' } };
   const { copies, min, allocations, bytes, expiresAt } = pin;

@@ -12,7 +12,7 @@ import type { Row } from '../../wire/row.ts';
 import { type ShareRow, shareRows, shareSecretBytes, shareSecretPrefix } from '../../wire/share.ts';
 import { latestRead, localRead, type PinsetDeps, plainWrite, type Reading } from '../api.ts';
 import { holdsOf, proposerOf } from '../pins/changes.ts';
-import { blockLoader, resolveName, targetOf } from '../references.ts';
+import { blockLoader, pinTargetOf, resolveName } from '../references.ts';
 import { rowPages } from '../requests/rows.ts';
 import { checkUnlimited } from '../rights.ts';
 import { checkNewShare, hasEnded, shareCommands, sourcePinOf } from './rules.ts';
@@ -56,7 +56,7 @@ async function locate(deps: PinsetDeps, path: string, how: Reading) {
   const { type } = await loadEntry(target, load).catch((thrown: unknown) => {
     throw readError(thrown, path);
   });
-  const cid: CidText = targetOf(`${target}`).cid;
+  const cid: CidText = pinTargetOf(`${target}`).cid;
   const name = names.at(-1) ?? versionReferenceOf(path)?.name ?? pin.name.split('/').at(-1) ?? '';
   return { root, cid, name, isFolder: type === 'directory' || type === 'object' };
 }

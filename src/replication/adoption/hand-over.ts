@@ -11,7 +11,7 @@ import { AgentError, errorText } from '../../base/error.ts';
 import type { SharedPin } from '../../catalog/cluster-pins.ts';
 import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
 import { formsOf, pinNamePrefix } from '../../daemons/kubo/agent-pins.ts';
-import { addPin, findPin, removePin } from '../../daemons/kubo/kubo-pins.ts';
+import { addPin, findKuboPin, removePin } from '../../daemons/kubo/kubo-pins.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { pagesOf } from '../../system/pages.ts';
@@ -49,7 +49,7 @@ interface Place {
 
 async function ownPinOf(root: CID, { kubo, signal }: Place) {
   for (const form of formsOf(root)) {
-    const pin = await findPin(kubo, `${form}`, signal);
+    const pin = await findKuboPin(kubo, `${form}`, signal);
     if (pin?.name.startsWith(pinNamePrefix)) return { cid: `${form}`, name: pin.name };
   }
   return null;
@@ -61,7 +61,7 @@ async function handOver({ cid, pin, row }: SharedPin, place: Place): Promise<Res
   const isWanted = row?.digests != null && pin?.allocation.peers.includes(place.self) === true;
   for (const entry of row?.entries ?? []) {
     if (entry.peers !== null && !entry.peers.includes(place.peer)) continue;
-    const theirs = await findPin(kubo, entry.cid, signal);
+    const theirs = await findKuboPin(kubo, entry.cid, signal);
     if (theirs === null || theirs.name.startsWith(pinNamePrefix)) continue;
     if (theirs.name !== '' || theirs.direct !== entry.direct) {
       results.push('left');

@@ -21,6 +21,7 @@ import type { Command, SimpleCommand } from '../../wire/command.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { firstAllocation } from '../plan/first-allocation.ts';
 import {
+  adoptedPolicyOf,
   copiesMax,
   digestsOf,
   entriesOf,
@@ -28,7 +29,6 @@ import {
   isPart,
   isSharded,
   mayBeRequest,
-  policyOf,
   primaryOf,
   type TheirPin,
   withDate,
@@ -126,7 +126,7 @@ export function intakeOf(
   const row = { ...rowOf(whole, known), entries };
   if (isMoving(primary) || row.writtenAtMs < (old?.writtenAtMs ?? 0))
     return result(pin === null ? 'removed-here' : 'same', null);
-  const { policy, notes } = policyOf(primary, context.usual);
+  const { policy, notes } = adoptedPolicyOf(primary, context.usual);
   const base = old?.digests ?? null;
   const changed = sharedFields.filter((field) => base?.[field] !== row.digests?.[field]);
 
@@ -161,7 +161,7 @@ export const followsRemoval = (known: SharedPin, nowMs: Ms): boolean =>
   (known.pin.expiresAtMs ?? Infinity) > nowMs;
 
 /** `ofPins` makes the leader's guard count the removal. */
-export function removalOf(known: SharedPin, ofPins: number | null): SimpleCommand[] {
+export function sharedPinRemoval(known: SharedPin, ofPins: number | null): SimpleCommand[] {
   const expectedVersion = present(known.pin, 'the pin to remove').version;
   const counted = ofPins === null ? {} : { ofPins };
   return [{ type: 'pin.rm', cid: known.cid, expectedVersion, ...counted }, writeRow(known, null)];
@@ -172,7 +172,7 @@ const batchCommandsMax = 900;
 const batchCharactersMax = 300_000;
 
 /** Packs groups of commands into log entries, and splits no group. */
-export function* batchesOf(groups: Iterable<readonly SimpleCommand[]>): Generator<Command> {
+export function* batchCommandsOf(groups: Iterable<readonly SimpleCommand[]>): Generator<Command> {
   let commands: SimpleCommand[] = [];
   let characters = 0;
   for (const group of groups) {

@@ -92,7 +92,10 @@ export const metadataOf = ({ metadata }: TheirPin): Record<string, string> =>
 const nameOf = ({ name }: TheirPin): string => piecesOf(name, nameCharactersMax)[0] ?? '';
 
 /** `notes` say what does not arrive as it is. */
-export function policyOf(pin: TheirPin, usual: Copies): { policy: PinPolicy; notes: string[] } {
+export function adoptedPolicyOf(
+  pin: TheirPin,
+  usual: Copies,
+): { policy: PinPolicy; notes: string[] } {
   const { labels, lost } = labelsOf(metadataOf(pin));
   const factor = (given: number): number | undefined =>
     given > 0 ? Math.min(given, copiesMax) : undefined;

@@ -10,7 +10,7 @@ import { createPrng } from '../../base/prng.ts';
 import { createClusterClock } from '../../node/replica/cluster-clock.ts';
 import type { CatalogQuery } from '../../store/api.ts';
 import { stateVersionOf } from '../../wire/configuration.ts';
-import { releaseOf, stateVersionFor } from '../../wire/features.ts';
+import { releaseOfFeature, stateVersionFor } from '../../wire/features.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import type { Leader, LeaderCalls, LeaderEvent, LeaderServices } from '../leader/api.ts';
 import { createLeader } from '../leader/leader.ts';
@@ -63,7 +63,8 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
         mayAct: () => replica.mayAct()?.term === term,
         paused: deps.paused,
         placesInPause: () =>
-          stateVersionOf(directory.configuration()) >= stateVersionFor(releaseOf('awaited-copies')),
+          stateVersionOf(directory.configuration()) >=
+          stateVersionFor(releaseOfFeature('awaited-copies')),
         appliedIndex: node.stores.catalog.appliedIndex,
         members: () => directory.configuration().members,
         nameOf: directory.nameOf,

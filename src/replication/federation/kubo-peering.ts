@@ -8,7 +8,7 @@ import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { peerIdOf } from '../../daemons/cluster/foreign.ts';
 import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
-import { connectedPeers, connectTo, ownAddresses, ownId } from '../../daemons/kubo/kubo-rpc.ts';
+import { connectedPeers, connectTo, kuboAddresses, ownId } from '../../daemons/kubo/kubo-rpc.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { DaemonOptions } from '../../daemons/options.ts';
 import type { Node } from '../../node/node.ts';
@@ -98,7 +98,9 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     start: (): void => {
       if (!isWanted) return;
       deps.node()?.peers.serve(request, 'member', async () => {
-        const own = await withKubo((client) => ownAddresses(client, AbortSignal.timeout(askMsMax)));
+        const own = await withKubo((client) =>
+          kuboAddresses(client, AbortSignal.timeout(askMsMax)),
+        );
         if (own === null) throw new AgentError('unavailable', 'kubo is not running');
         // A public kubo also has long relay and browser addresses, which would crowd these out.
         const plain = own.filter((address) => !/certhash|p2p-circuit/.test(address));

@@ -10,7 +10,13 @@ import { ownState } from '../../daemons/cluster/rest.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
-import { addPin, findPin, listPins, shield, unshield } from '../../daemons/kubo/kubo-pins.ts';
+import {
+  addPin,
+  findKuboPin,
+  listKuboPins,
+  shield,
+  unshield,
+} from '../../daemons/kubo/kubo-pins.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { withDeadline } from '../../system/deadline.ts';
@@ -69,14 +75,14 @@ export function createPinGuard(deps: PinGuardDeps) {
       const pins = await withDeadline(
         silentMsMax,
         what,
-        (...how) => listPins(client, ...how),
+        (...how) => listKuboPins(client, ...how),
         stop,
       );
       for (const [cid, pin] of pins) if (isAgentsPin(cid, pin.name)) pins.delete(cid);
       return pins;
     },
     find: async (cid) => {
-      const pin = await ask((signal) => findPin(client, cid, signal));
+      const pin = await ask((signal) => findKuboPin(client, cid, signal));
       return pin === null || isAgentsPin(cid, pin.name) ? null : pin;
     },
     // No deadline, because kubo reads the whole DAG.

@@ -19,7 +19,13 @@ import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
 import { removalsAllowed } from '../../node/replica/unpin-guard.ts';
 import { takeOver } from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { batchesOf, followsRemoval, intakeOf, removalOf, rowOf } from '../adoption/intake.ts';
+import {
+  batchCommandsOf,
+  followsRemoval,
+  intakeOf,
+  rowOf,
+  sharedPinRemoval,
+} from '../adoption/intake.ts';
 import {
   copiesMax,
   digestsOf,
@@ -92,7 +98,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
   let rowsAfter: string | null = null;
 
   async function commit({ node }: Target, groups: readonly (readonly SimpleCommand[])[]) {
-    for (const batch of batchesOf(groups)) {
+    for (const batch of batchCommandsOf(groups)) {
       if (node.replica.mayAct() === null) return;
       const how = { idempotency: null, timeoutMs: proposeMsMax };
       // After a conflict, the next round compares these pins again.
@@ -160,7 +166,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     try {
       await commit(
         to,
-        removed.map((known) => removalOf(known, total)),
+        removed.map((known) => sharedPinRemoval(known, total)),
       );
       for (const { cid } of removed) held.delete(cid);
     } catch (thrown) {

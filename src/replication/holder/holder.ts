@@ -6,7 +6,7 @@ import { unreachable } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { HolderState, Unvouched } from '../../wire/node-message.ts';
-import { queryOf } from '../machine/catalog-calls.ts';
+import { catalogQueryOf } from '../machine/catalog-calls.ts';
 import { createRuntime, immediately } from '../machine/runtime.ts';
 import type {
   HolderCalls,
@@ -30,7 +30,7 @@ import { createAddedCopies } from './uncommitted-adds.ts';
 
 export function createHolderMachine(view: HolderView, options: HolderOptions): HolderMachine {
   const { runtime, machineOf } = createRuntime<HolderCalls>();
-  const context: HolderContext = { ...view, ...options, runtime, query: queryOf(runtime) };
+  const context: HolderContext = { ...view, ...options, runtime, query: catalogQueryOf(runtime) };
   /** When the node last stopped vouching; null while it vouches. */
   let unvouchedSinceMs: Ms | null = null;
   /** When the work that ends that last advanced; null if it has not. */

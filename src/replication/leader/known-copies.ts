@@ -11,7 +11,7 @@ import {
   copyStateOf,
   defaultStateOf,
   isChecking,
-  isCredible,
+  isCredibleClaim,
   isVerified,
 } from '../plan/copy-state.ts';
 import { explainCopies } from '../plan/explain-copies.ts';
@@ -47,7 +47,7 @@ function withAnswer(node: NodeView, answer: readonly CopyStatus[], nowMs: Ms): N
     const isRunning = status.state !== 'pinned' && reported?.status.state === 'fetching';
     listed.set(status.cid, (isRunning && reported) || { status, sinceMs: nowMs });
   }
-  return { ...node, listed, claim: isCredible(node.claim) ? { type: 'listing' } : node.claim };
+  return { ...node, listed, claim: isCredibleClaim(node.claim) ? { type: 'listing' } : node.claim };
 }
 
 /** A node whose list is newer than the pins that were read may have dropped one of them since. */

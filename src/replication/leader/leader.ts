@@ -1,7 +1,7 @@
 /** The leader of one term, as a step machine. This file wires its parts and answers reports. */
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { Summary, TakersAnswer } from '../../wire/node-message.ts';
-import { queryOf } from '../machine/catalog-calls.ts';
+import { catalogQueryOf } from '../machine/catalog-calls.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { createRuntime, immediately, type Procedure } from '../machine/runtime.ts';
 import { isStoring, type NodeView } from '../plan/observed.ts';
@@ -43,7 +43,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     ...options,
     runtime,
     observed,
-    query: queryOf(runtime),
+    query: catalogQueryOf(runtime),
     cluster: () => {
       const nowMs = runtime.nowMs();
       const nodes = nodeViews({ ...view, observed, tags, nowMs, leadsSinceMs });

@@ -9,7 +9,7 @@ import { assert } from '../../base/assert.ts';
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { CopyStatus, Report } from '../../wire/node-message.ts';
 import { createSharedErrors } from '../machine/shared-errors.ts';
-import { isCredible } from '../plan/copy-state.ts';
+import { isCredibleClaim } from '../plan/copy-state.ts';
 import type { Check, Claim, ListedCopy } from '../plan/observed.ts';
 
 interface Failure {
@@ -224,11 +224,11 @@ export function createObserved(): Observed {
       node.isComplete = true;
       // A store that was opened again may have lost anything.
       const isReopened = isStarting(claim) && !isStarting(node.claim);
-      if (isCredible(claim) && !isCredible(node.claim)) restartDoubts(node, nowMs);
+      if (isCredibleClaim(claim) && !isCredibleClaim(node.claim)) restartDoubts(node, nowMs);
       node.claim = claim;
       const { state, through } = report;
       node.listedAtIndex = state?.type === 'vouching' ? state.appliedIndex : (through ?? 0);
-      if (isReopened || !isCredible(claim)) forgetProofs(node, Infinity);
+      if (isReopened || !isCredibleClaim(claim)) forgetProofs(node, Infinity);
       return [...changed];
     },
     node: (peer) => nodes.get(peer) ?? null,

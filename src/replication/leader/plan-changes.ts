@@ -22,7 +22,7 @@ export interface ChangeHandlers {
 }
 
 /** The peers that get a new copy. */
-export function takersOf(change: Change): readonly PeerId[] {
+export function takersOfChange(change: Change): readonly PeerId[] {
   if (change.type === 'allocate') return change.peers;
   return change.type === 'reallocate' ? change.added : [];
 }
@@ -52,7 +52,7 @@ export function* commitChanges(
       yield* commit(group.slice(group.length >> 1));
     } else if (outcome.ok) {
       const result = outcome.value;
-      if (result.ok) handlers.onCommitted(result.index, group.flatMap(takersOf));
+      if (result.ok) handlers.onCommitted(result.index, group.flatMap(takersOfChange));
       // The log may contain a pause that this node has not applied yet.
       else if (result.code === 'conflict') undone();
       for (const change of group) outcomes.push({ change, ok: result.ok });

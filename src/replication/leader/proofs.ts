@@ -9,7 +9,7 @@ import type { AgentError, ErrorCode } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Outcome } from '../machine/api.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
-import { causeOf, isCredible } from '../plan/copy-state.ts';
+import { causeOf, isCredibleClaim } from '../plan/copy-state.ts';
 import { isStoring } from '../plan/observed.ts';
 import type { Copy, PinCopies } from '../plan/pin-copies.ts';
 import { type LeaderContext, rehashMsMax } from './api.ts';
@@ -55,7 +55,7 @@ export function createProofs(
 
   function canRehash(peer: PeerId): boolean {
     const node = context.cluster().nodes.get(peer);
-    return node !== undefined && isCredible(node.claim);
+    return node !== undefined && isCredibleClaim(node.claim);
   }
 
   function failed(cid: CidText, peer: PeerId, error: AgentError): void {
@@ -123,7 +123,7 @@ export function createProofs(
 
 /** Whether a passed re-hash would make this a copy that a deletion can rely on. */
 function isProvable({ node, state }: Copy): boolean {
-  if (node === null || !isStoring(node.role) || node.draining || !isCredible(node.claim))
+  if (node === null || !isStoring(node.role) || node.draining || !isCredibleClaim(node.claim))
     return false;
   const cause = causeOf(state);
   if (cause === null) return state.type === 'proved' || state.type === 'vouched';

@@ -28,7 +28,7 @@ import { createPlanRound, type Plan } from '../plan/replication.ts';
 import type { LeaderContext } from './api.ts';
 import type { CopiesUnderWay } from './copies-under-way.ts';
 import { createPacing } from './pacing.ts';
-import { type Change, commitChanges, takersOf } from './plan-changes.ts';
+import { type Change, commitChanges, takersOfChange } from './plan-changes.ts';
 import { createPlanScope } from './plan-scope.ts';
 import type { Proofs } from './proofs.ts';
 import { peersToProve } from './proofs.ts';
@@ -208,7 +208,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
         const proved = provedPeersOf(copies.pin, cluster);
         return change.reliesOn.every((peer) => proved.includes(peer));
       }
-      if (!pacing.awaitsAdder(copies) && pacing.admit(takersOf(change), copies)) return true;
+      if (!pacing.awaitsAdder(copies) && pacing.admit(takersOfChange(change), copies)) return true;
       scope.postpone(change.cid);
       return false;
     };

@@ -12,7 +12,7 @@ export type Query = <Name extends QueryName>(
   args: QueryArgs<Name>,
 ) => Procedure<QueryResult<Name>>;
 
-export const queryOf =
+export const catalogQueryOf =
   (runtime: Pick<Runtime<CatalogCalls>, 'call'>): Query =>
   (name, args) =>
     runtime.call('query', { name, args }) as Procedure<never>;

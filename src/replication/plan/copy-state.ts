@@ -34,7 +34,7 @@ const absent: CopyState = { type: 'absent', cause: null };
 export const isVerified = ({ type }: CopyState): boolean => type === 'proved' || type === 'vouched';
 
 /** Whether the node's store works, so that its list and its re-hashes can be believed. */
-export const isCredible = (claim: Claim): boolean =>
+export const isCredibleClaim = (claim: Claim): boolean =>
   claim.type !== 'none' || claim.cause === 'starting' || claim.cause === 'overflow';
 
 /** Whether the node is reporting. */
@@ -71,14 +71,14 @@ export function copyStateOf(pin: Pin, node: NodeEvidence, moment: Moment): CopyS
   const listed = node.listed.get(pin.cid);
   if (listed === undefined && !pin.allocation.peers.includes(node.peer)) return absent;
   const byDefault = defaultStateOf(claim, moment);
-  if (!isHeard(claim) || (!isCredible(claim) && byDefault.type === 'absent')) return byDefault;
+  if (!isHeard(claim) || (!isCredibleClaim(claim) && byDefault.type === 'absent')) return byDefault;
   if (listed !== undefined && listed.status.state !== 'pinned')
     return { type: 'incomplete', status: listed.status, sinceMs: listed.sinceMs };
-  if (!isCredible(claim)) return byDefault;
+  if (!isCredibleClaim(claim)) return byDefault;
   if (listed === undefined && claim.type === 'listing') return absent;
   const check = node.checks.get(pin.cid);
   // Only a credible node is asked for the re-hash that settles a doubt.
-  if (check?.type === 'doubted' && !isCredible(node.claim))
+  if (check?.type === 'doubted' && !isCredibleClaim(node.claim))
     return defaultStateOf(node.claim, moment);
   if (check?.type === 'doubted') return unknown('doubted', check.sinceMs, moment);
   if (check !== undefined && proves(check, pin, node, moment.nowMs)) return { type: 'proved' };

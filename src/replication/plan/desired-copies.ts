@@ -23,7 +23,7 @@ export interface Fleet {
 }
 
 /** The pin's `max`. A rule or `everywhere` asks for no more than the nodes that match. */
-export function wantedOf({ pin }: PinCopies, nodes: readonly NodeView[]): number {
+export function wantedCopiesOf({ pin }: PinCopies, nodes: readonly NodeView[]): number {
   if (pin.on === undefined && pin.max < everywhereMax) return pin.max;
   const matching = nodes.filter(
     (node) => isStoring(node.role) && !node.draining && matches(pin.on, node),
@@ -52,7 +52,7 @@ export function desiredCopiesOf(states: PinCopies, fleet: Fleet): DesiredCopies[
   if (counted.length < pin.min)
     return [{ states, code: 'below-min', count: pin.min - counted.length, nodes }];
   const within = copies.filter(({ worth, fit }) => worth !== 'lost' && fit !== fits.outside).length;
-  const count = wantedOf(states, nodes) - within;
+  const count = wantedCopiesOf(states, nodes) - within;
   const isWithin = within === counted.length;
   if (count > 0) return [{ states, code: isWithin ? 'below-max' : 'rule', count, nodes }];
   if (!isWithin) return [];

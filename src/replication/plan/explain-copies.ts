@@ -8,7 +8,7 @@ import type { CodeOf } from '../../wire/phrases.ts';
 import { fits } from '../../wire/pin-rule.ts';
 import type { Exclusion, ExclusionCode } from './action.ts';
 import { causeOf, type UnknownCause } from './copy-state.ts';
-import { wantedOf } from './desired-copies.ts';
+import { wantedCopiesOf } from './desired-copies.ts';
 import type { Cluster, Copy, PinCopies } from './pin-copies.ts';
 import { exclusionsOf } from './placement.ts';
 import { storedBytesOf } from './stored-size.ts';
@@ -74,7 +74,7 @@ function spareClauses(states: PinCopies, cluster: Cluster, paused: boolean): str
 /** null if the pin has all its copies, and they are where its rule wants them. */
 export function explainCopies(states: PinCopies, cluster: Cluster, paused: boolean): string | null {
   const { copies } = states;
-  const wanted = wantedOf(states, [...cluster.nodes.values()]);
+  const wanted = wantedCopiesOf(states, [...cluster.nodes.values()]);
   const within = copies.filter(({ fit }) => fit !== fits.outside);
   const verified = within.filter(({ worth }) => worth === 'verified').length;
   if (verified >= wanted) return null;

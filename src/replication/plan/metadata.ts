@@ -24,34 +24,34 @@ export interface AddedContent {
   readonly paths: readonly string[];
 }
 
-export const textCharactersMax = 16_384;
-export const linksMax = 100;
+export const metadataCharactersMax = 16_384;
+export const metadataLinksMax = 100;
 export const pathsMax = 200;
 
 /** By the extension of the name; `inode/directory` for a folder. */
-export function typeOf(name: string, directory: boolean): string {
+export function mediaTypeOfName(name: string, directory: boolean): string {
   if (directory) return 'inode/directory';
   return /\.ts$/i.test(name) ? 'text/x-typescript' : apiTypeOf(name);
 }
 
 /** The head as text, or '' when it doesn't look like UTF-8 text. */
-export function textOf(head: Uint8Array | null): string {
+export function textOfHead(head: Uint8Array | null): string {
   if (head === null || head.includes(0)) return '';
   const text = new TextDecoder().decode(head);
   const broken = text.split('\u{fffd}').length - 1;
   // The head may end inside a character; more than that is no text.
-  return broken > 1 ? '' : text.replaceAll('\u{fffd}', '').slice(0, textCharactersMax);
+  return broken > 1 ? '' : text.replaceAll('\u{fffd}', '').slice(0, metadataCharactersMax);
 }
 
 /** URLs, IPFS paths and the targets of Markdown and HTML links, without repeats. */
-export function linksOf(text: string): string[] {
+export function linksInText(text: string): string[] {
   const found = new Set<string>();
   // Each alternative stops where the next match could begin, so that hostile text stays cheap.
   const targets =
     /\]\(([^)\]\s]{1,2048})\)|href="([^"]{1,2048})"|\b(?:https?|ipfs|ipns):\/\/[^\s<>"')\]]{1,2048}/g;
   for (const match of text.matchAll(targets)) {
     found.add(match[1] ?? match[2] ?? match[0]);
-    if (found.size >= linksMax) break;
+    if (found.size >= metadataLinksMax) break;
   }
   return [...found];
 }
@@ -61,7 +61,7 @@ export function linksOf(text: string): string[] {
  * distinguish this record from one that a user wrote, and remove it with the pin.
  */
 export function metadataCommand(content: AddedContent): CommandOf<'index.put'> {
-  const text = textOf(content.head);
+  const text = textOfHead(content.head);
   const paths = content.paths.slice(0, pathsMax);
   return {
     type: 'index.put',
@@ -70,12 +70,12 @@ export function metadataCommand(content: AddedContent): CommandOf<'index.put'> {
     value: {
       cid: content.cid,
       name: content.name,
-      type: typeOf(content.name, content.directory),
+      type: mediaTypeOfName(content.name, content.directory),
       bytes: content.bytes,
       blocks: content.blocks,
       files: content.files,
-      text: content.directory ? paths.join('\n').slice(0, textCharactersMax) : text,
-      links: content.directory ? [] : linksOf(text),
+      text: content.directory ? paths.join('\n').slice(0, metadataCharactersMax) : text,
+      links: content.directory ? [] : linksInText(text),
       labels: { ...content.labels },
       addedAtMs: content.addedAtMs,
       addedBy: content.addedBy,

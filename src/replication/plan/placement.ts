@@ -59,7 +59,7 @@ export interface PlacementRequest {
 }
 
 /** The part of a request that follows from the pin's copies. */
-export function requestOf({ pin, copies, counted, strays }: PinCopies, cluster: Cluster) {
+export function placementRequestOf({ pin, copies, counted, strays }: PinCopies, cluster: Cluster) {
   const failing = copies.filter(({ state }) => isFailing(state) || causeOf(state) === 'doubted');
   const within = copies.filter(({ worth, fit }) => worth !== 'lost' && fit !== fits.outside);
   return {
@@ -143,7 +143,7 @@ export function takesCopies(node: NodeView, moment: Moment): boolean {
 /** Why each node that would not get the pin's next copy is left out. */
 export function exclusionsOf(states: PinCopies, cluster: Cluster, bytes: number): Exclusion[] {
   const nodes = [...cluster.nodes.values()];
-  const request = { ...requestOf(states, cluster), bytes, nodes, bytesPlanned: new Map() };
+  const request = { ...placementRequestOf(states, cluster), bytes, nodes, bytesPlanned: new Map() };
   return [...placeCopies({ ...request, count: 1 }).excluded];
 }
 

@@ -12,7 +12,7 @@ import type { Prng } from '../../base/prng.ts';
 import type { Predecessor } from '../../catalog/query-fleet.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Action, Shortfall } from './action.ts';
-import { byUrgency, desiredCopiesOf, type Repair, wantedOf } from './desired-copies.ts';
+import { byUrgency, desiredCopiesOf, type Repair, wantedCopiesOf } from './desired-copies.ts';
 import { type Hint, hintsOf } from './hints.ts';
 import type { Moment, NodeView } from './observed.ts';
 import { clusterOf, type PinCopies, pinCopiesOf, replicationStateOf } from './pin-copies.ts';
@@ -21,7 +21,7 @@ import {
   hasCandidate,
   type PlacementRequest,
   placeCopies,
-  requestOf,
+  placementRequestOf,
 } from './placement.ts';
 import { storedBytesOf } from './stored-size.ts';
 import { planRelease, planTrim } from './trim.ts';
@@ -119,7 +119,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
   };
 
   const request = ({ states, count, bytes, nodes }: Repair): PlacementRequest => ({
-    ...requestOf(states, cluster),
+    ...placementRequestOf(states, cluster),
     predecessor: input.predecessors?.get(states.pin.cid),
     bytes,
     count,
@@ -159,7 +159,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
     const bytes = storedBytesOf(states, input.sizes?.get(pin.cid));
     for (const hint of hintsOf(states)) hints.offer(hint);
     if (pin.allocation.peers.length === 0) {
-      const count = wantedOf(states, input.nodes);
+      const count = wantedCopiesOf(states, input.nodes);
       const peers = place({ states, code: 'below-min', count, nodes: input.nodes, bytes });
       if (peers.length > 0) act(allocation(pin, peers));
       return;

@@ -9,8 +9,8 @@ export const moveBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'replication/plan/desired-copies.ts',
-        find: 'const count = wantedOf(states, nodes) - within;',
-        replace: 'const count = wantedOf(states, nodes) - copies.length;',
+        find: 'const count = wantedCopiesOf(states, nodes) - within;',
+        replace: 'const count = wantedCopiesOf(states, nodes) - copies.length;',
       },
     ],
   },

@@ -24,7 +24,7 @@ interface Member {
 
 const gatherMs = 2;
 
-export function createAddGroups({ world }: Fleet): ProposeInGroup {
+export function createSimAddGroups({ world }: Fleet): ProposeInGroup {
   const waiting = new Map<ReplicaProcess, Member[]>();
 
   function settle(members: readonly Member[], entry: CommandResult | null): void {

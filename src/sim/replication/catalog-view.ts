@@ -11,7 +11,7 @@ import {
   queries,
 } from '../../catalog/queries.ts';
 import type { LogChecks } from '../log-checks.ts';
-import { giveBack, openEmpty, type Replica } from '../real-catalogs.ts';
+import { openEmpty, type Replica, recycleReplica } from '../real-catalogs.ts';
 
 const replicasMax = 4;
 
@@ -35,7 +35,7 @@ export function openCatalogView(log: LogChecks): CatalogView {
       .filter((one) => one.index <= index)
       .sort((a, b) => b.index - a.index);
     if (nearest !== undefined) replicas.splice(replicas.indexOf(nearest), 1);
-    else if (replicas.length >= replicasMax) giveBack(present(replicas.shift(), 'a catalog'));
+    else if (replicas.length >= replicasMax) recycleReplica(present(replicas.shift(), 'a catalog'));
     const replica = nearest ?? openEmpty();
     replicas.push(replica);
     const due = log.history().slice(replica.index, index);
@@ -51,7 +51,7 @@ export function openCatalogView(log: LogChecks): CatalogView {
       return answers.get(key) as QueryResult<typeof name>;
     },
     close: () => {
-      for (const replica of replicas.splice(0)) giveBack(replica);
+      for (const replica of replicas.splice(0)) recycleReplica(replica);
     },
   };
 }

@@ -33,7 +33,10 @@ export function isStuck(fleet: Fleet, pin: PinRecord): boolean {
 }
 
 /** Why replication is not at rest, or null. Copies of `unsettled` content may stay. */
-export function explainCopies(fleet: Fleet, unsettled: ReadonlySet<CidText>): string | null {
+export function explainUnsettledCopies(
+  fleet: Fleet,
+  unsettled: ReadonlySet<CidText>,
+): string | null {
   const nodes = workingNodes(fleet);
   const pins = fleet.pins.all();
   const holdersOf = ({ cid, allocation }: PinRecord): SimNode[] =>

@@ -22,7 +22,7 @@ import type { Limits } from '../../replication/machine/limits.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { OrderResult, Report, ReportAnswer, TakersAnswer } from '../../wire/node-message.ts';
-import { createProposer, epochStartMs, firstAnswer } from '../proposer.ts';
+import { createSimProposer, epochStartMs, firstAnswer } from '../proposer.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import type { CatalogView } from './catalog-view.ts';
@@ -83,7 +83,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
   const { queue, network } = world;
   const core = present(node.core(), 'a running core');
   const isEnded = (): boolean => node.core() !== core;
-  const proposer = createProposer(world, prng.fork(), () => (isEnded() ? [] : [node]));
+  const proposer = createSimProposer(world, prng.fork(), () => (isEnded() ? [] : [node]));
   let status: Status = core.status(node.now());
   let seenIndex = -1;
   let isLinked = true;

@@ -8,13 +8,13 @@ import { createPrng, type Prng } from '../../base/prng.ts';
 import { explainUnrest } from '../convergence.ts';
 import { asSimFailure, type SimFailure } from '../failure.ts';
 import { createFaults } from '../faults.ts';
-import { createMaintenance } from '../maintenance.ts';
+import { createSimMaintenance } from '../maintenance.ts';
 import { createOperator } from '../operator.ts';
 import { createRoster, type Roster } from '../roster.ts';
 import {
   form,
   repeat,
-  reportOf,
+  reportOfSeed,
   runWhile,
   type SeedOptions,
   type SeedReport,
@@ -22,7 +22,7 @@ import {
 } from '../run-seed.ts';
 import { createSeedPlan, type SeedPlan } from '../seed-plan.ts';
 import { createWorld } from '../world.ts';
-import { explainCopies, isStuck, workingNodes } from './convergence.ts';
+import { explainUnsettledCopies, isStuck, workingNodes } from './convergence.ts';
 import { createEditUsers, type EditUsers } from './edit-users.ts';
 import { type Fleet, startFleet } from './fleet.ts';
 import { lowLimits } from './settings.ts';
@@ -54,7 +54,7 @@ function burn({ fleet, plan, roster, users, editUsers, prng }: Run, options: See
   const { weather } = plan;
   const faults = createFaults({ world, prng: prng.fork(), weather, only, slots: roster.active });
   const storeFaults = createStoreFaults(fleet, prng.fork());
-  const maintenance = createMaintenance(world, prng.fork());
+  const maintenance = createSimMaintenance(world, prng.fork());
   let isOver = false;
   let episodes = 0;
   const every = (meanMs: Ms, run: () => void): void =>
@@ -113,7 +113,7 @@ function settle({ fleet, users, editUsers, prng }: Run): void {
     () => false,
     removeStuck,
   );
-  const why = (): string | null => explainCopies(fleet, users.unsettled);
+  const why = (): string | null => explainUnsettledCopies(fleet, users.unsettled);
   // A cluster that the faults have left without a possible leader repairs nothing.
   if (fleet.acting() === null) return;
   if (!runWhile(world, copiesSettleMsMax, () => why() !== null)) throw unrest(world, `${why()}`);
@@ -150,7 +150,7 @@ export function runReplicationSeed(seed: number, options: SeedOptions = {}): See
     failure = asSimFailure(thrown, world.queue.nowMs());
   }
   const copies = { adds: users.adds(), edits: fleet.edits.acknowledged(), ...fleet.checks.tally };
-  const report = { ...reportOf(world, world.clients, { seed, failure, episodes }), copies };
+  const report = { ...reportOfSeed(world, world.clients, { seed, failure, episodes }), copies };
   fleet.close();
   world.close();
   return report;

@@ -5,7 +5,7 @@ import type { CidText } from '../../base/brand.ts';
 import type { Scenario } from '../scenarios/setup.ts';
 import { broken, cutBothWays } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
-import { createAddGroups } from './add-groups.ts';
+import { createSimAddGroups } from './add-groups.ts';
 import { settledMs } from './copy-checks.ts';
 import { editStories } from './edit-scenarios.ts';
 import { moveStories } from './move-scenarios.ts';
@@ -186,7 +186,7 @@ function versionDuringUrgentPass(stage: Stage): void {
 }
 
 function addsShareAnEntry(stage: Stage): void {
-  const propose = createAddGroups(stage.fleet);
+  const propose = createSimAddGroups(stage.fleet);
   const at = present(stage.fleet.processOf(stage.a.id), 'a process');
   const policy = {
     name: '',

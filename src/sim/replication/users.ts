@@ -17,7 +17,7 @@ import type { Add } from '../../wire/adds-command.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { TakersAnswer } from '../../wire/node-message.ts';
 import { contentPrefix } from '../oracle.ts';
-import { createAddGroups, type Proposed } from './add-groups.ts';
+import { createSimAddGroups, type Proposed } from './add-groups.ts';
 import type { Fleet } from './fleet.ts';
 import { statePrefix } from './model-folders.ts';
 import type { ReplicaProcess } from './replica-process.ts';
@@ -43,7 +43,7 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
   const removed: CidText[] = [];
   let made = 0;
   let adds = 0;
-  const proposeInGroup = createAddGroups(fleet);
+  const proposeInGroup = createSimAddGroups(fleet);
   const hasRules = prng.chance(0.4);
 
   const pinned = (): CidText[] =>

@@ -1,7 +1,7 @@
 /** A directed scenario of a cluster that is restored from a backup. */
 import { present } from '../../base/assert.ts';
 import { takeBackup } from '../backup.ts';
-import { createClient } from '../client.ts';
+import { createSimClient } from '../client.ts';
 import { certificate } from '../roster.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { Backup, World } from '../world.ts';
@@ -9,7 +9,7 @@ import type { Scenario } from './setup.ts';
 import { broken, masters, run, until, withLeader } from './setup.ts';
 
 function writeFor(world: World, ms: number, nodes: () => readonly SimNode[]): void {
-  const client = createClient(world, 5, nodes);
+  const client = createSimClient(world, 5, nodes);
   client.start();
   run(world, ms);
   client.finish();

@@ -10,7 +10,7 @@ import { certificate } from '../roster.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import type { Scenario } from './setup.ts';
-import { broken, masters, run, statusOf, until, withLeader } from './setup.ts';
+import { broken, consensusStatusOf, masters, run, until, withLeader } from './setup.ts';
 
 interface Certified {
   readonly world: World;
@@ -27,7 +27,7 @@ function withCertificates(seed: number, play: (stage: Certified) => boolean): bo
   const workers = ['n3', 'n4'].map((id) => certificate(id, 'worker', 0));
   const cast = workers.map((one) => ({ certificate: one, terms: [1] }));
   return withLeader(seed, [...masters(3), ...cast], (world, leader) => {
-    const { members } = statusOf(leader).configuration;
+    const { members } = consensusStatusOf(leader).configuration;
     const nodes = createCertifiedNodes(world, world.prng.fork(), members);
     const operator = createOperator(world, world.prng.fork());
     const acts = createAuthorityActs(world, world.prng.fork(), { nodes, operator });

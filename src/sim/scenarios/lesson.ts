@@ -14,10 +14,10 @@ import type { Scenario } from './setup.ts';
 import {
   acting,
   broken,
+  consensusStatusOf,
   masters,
   otherThan,
   run,
-  statusOf,
   until,
   withLeader,
   withStage,
@@ -32,7 +32,9 @@ function maySafelyStop(world: World, { id: peer }: SimNode): boolean {
   if (leader === null) return false;
   const { leaseMs } = leader.timing;
   const now = { self: leader.id, leaseMs, nowMs: leader.now().monoMs };
-  return whyUnsafe({ ...quorumWithout(peer, statusOf(leader), now), held: [] }).length === 0;
+  return (
+    whyUnsafe({ ...quorumWithout(peer, consensusStatusOf(leader), now), held: [] }).length === 0
+  );
 }
 
 function restart(world: World, node: SimNode): void {
@@ -71,7 +73,7 @@ function hastyRestarts(seed: number): boolean {
     masters(3),
     (world) => {
       run(world, 2000);
-      const { voters } = statusOf(present(acting(world), 'a leader')).configuration;
+      const { voters } = consensusStatusOf(present(acting(world), 'a leader')).configuration;
       for (const node of world.nodes) {
         restart(world, node);
         run(world, 200);
@@ -79,7 +81,7 @@ function hastyRestarts(seed: number): boolean {
       if (acting(world) !== null) return false;
       if (!until(world, bootMs + 5000, () => acting(world) !== null))
         broken(world, 'not-back', 'all are back, and nobody leads');
-      const after = statusOf(present(acting(world), 'a leader')).configuration.voters;
+      const after = consensusStatusOf(present(acting(world), 'a leader')).configuration.voters;
       if (after.length < voters.length) broken(world, 'voters-lost', `${after} of ${voters}`);
       return true;
     },
@@ -94,7 +96,7 @@ function standstills(seed: number): boolean {
     terms: [1],
   }));
   return withLeader(seed, [...masters(3), ...others], (world, leader) => {
-    const { term } = statusOf(leader);
+    const { term } = consensusStatusOf(leader);
     const slow = otherThan(leader, world.nodes);
     const blames = createDetectors(world);
     run(world, 1500);
@@ -120,7 +122,7 @@ function standstills(seed: number): boolean {
         'blames-others',
         `${slow.id} stood still, and ${wrong.by} blames ${wrong.peer}`,
       );
-    if (acting(world) !== leader || statusOf(leader).term !== term)
+    if (acting(world) !== leader || consensusStatusOf(leader).term !== term)
       broken(world, 'toppled', `${slow.id} stood still, and ${leader.id} leads no more`);
     return true;
   });

@@ -17,13 +17,13 @@ import type { Scenario } from './setup.ts';
 import {
   acting,
   broken,
+  consensusStatusOf,
   cutBothWays,
   masters,
   nodeAt,
   otherThan,
   reconfigure,
   run,
-  statusOf,
   until,
   withLeader,
 } from './setup.ts';
@@ -45,7 +45,7 @@ function setAllConditions(world: World, facts: Partial<LocalConditions>): void {
   for (const node of world.nodes) setConditions(node, facts);
 }
 
-const votersOf = (node: SimNode): readonly PeerId[] => statusOf(node).configuration.voters;
+const votersOf = (node: SimNode): readonly PeerId[] => consensusStatusOf(node).configuration.voters;
 
 /** One master, which outranks this many workers. */
 function ranked(workers: number): Cast[] {

@@ -5,11 +5,11 @@ import type { World } from '../world.ts';
 import type { Scenario } from './setup.ts';
 import {
   broken,
+  consensusStatusOf,
   cutBothWays,
   masters,
   otherThan,
   reconfigure,
-  statusOf,
   until,
   withLeader,
 } from './setup.ts';
@@ -23,7 +23,7 @@ function leecherInPlace(seed: number): boolean {
     const peer = otherThan(leader, world.nodes);
     const answer = askRole(world, leader, peer.id);
     if (!until(world, 4000, () => answer() === 'applied')) return false;
-    const { voters, outgoing } = statusOf(leader).configuration;
+    const { voters, outgoing } = consensusStatusOf(leader).configuration;
     if (voters.includes(peer.id) || outgoing !== null)
       broken(world, 'leecher-votes', `${peer.id} became a leecher and is among ${voters}`);
     return true;
@@ -39,14 +39,14 @@ function leecherWithOldCertificate(seed: number): boolean {
     const [peer, other] = world.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
     askRole(world, leader, peer.id);
     const knows = (): boolean =>
-      statusOf(peer).configuration.members.some(
+      consensusStatusOf(peer).configuration.members.some(
         (one) => one.peerId === peer.id && one.role === 'leecher',
       );
     if (!until(world, 4000, knows)) return false;
     world.end(leader.number, 'kill');
     cutBothWays(world, peer.number, other.number, true);
-    until(world, 3000, () => statusOf(peer).state === 'candidate');
-    if (statusOf(peer).state === 'candidate')
+    until(world, 3000, () => consensusStatusOf(peer).state === 'candidate');
+    if (consensusStatusOf(peer).state === 'candidate')
       broken(world, 'leecher-campaigns', `${peer.id} knows that it is a leecher and campaigns`);
     return true;
   });
@@ -57,7 +57,7 @@ function leaderStays(seed: number): boolean {
   return withLeader(seed, masters(3), (world, leader) => {
     const answer = askRole(world, leader, leader.id);
     if (!until(world, 4000, () => answer() !== 'open')) return false;
-    const { voters } = statusOf(leader).configuration;
+    const { voters } = consensusStatusOf(leader).configuration;
     if (answer() === 'applied' || !voters.includes(leader.id))
       broken(world, 'leader-demoted', `${leader.id} leads and made itself a leecher`);
     return true;

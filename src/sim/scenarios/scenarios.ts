@@ -5,7 +5,7 @@
  */
 import { present } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
-import { createClient } from '../client.ts';
+import { createSimClient } from '../client.ts';
 import { asSimFailure, SimFailure } from '../failure.ts';
 import { certificate } from '../roster.ts';
 import type { SimNode } from '../sim-node-api.ts';
@@ -192,7 +192,7 @@ function readBeforeInstall(seed: number): boolean {
     const late = otherThan(leader, nodes);
     for (const { number } of nodes)
       if (number !== late.number) cutBothWays(world, late.number, number, true);
-    const client = createClient(world, 5, () => [leader]);
+    const client = createSimClient(world, 5, () => [leader]);
     client.start();
     queue.runUntil(queue.nowMs() + 500);
     client.finish();

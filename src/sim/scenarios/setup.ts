@@ -37,7 +37,7 @@ export const until = (world: World, limitMs: Ms, ready: () => boolean): boolean 
 
 export const run = (world: World, ms: Ms): void => world.queue.runUntil(world.queue.nowMs() + ms);
 
-export const statusOf = (node: SimNode): Status =>
+export const consensusStatusOf = (node: SimNode): Status =>
   present(node.core(), `${node.id} runs`).status(node.now());
 
 export function broken(world: World, check: string, detail: string): never {

@@ -1,6 +1,6 @@
 /** Directed scenarios of a large write on a link that needs many election timeouts to carry it. */
 import type { Message } from '../../wire/consensus-message.ts';
-import { createProposer } from '../proposer.ts';
+import { createSimProposer } from '../proposer.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import {
@@ -35,7 +35,7 @@ function beginLargeWrite(world: World, node: SimNode): () => boolean {
     expectedVersion: null,
   }));
   let isApplied = false;
-  const proposer = createProposer(world, world.prng.fork(), () => [node], writeMsMax);
+  const proposer = createSimProposer(world, world.prng.fork(), () => [node], writeMsMax);
   proposer.run({ type: 'batch', commands }, 1, (result) => {
     isApplied = result?.ok === true;
   });

@@ -24,7 +24,7 @@ import {
   outcomesOf,
   parseRedirects,
 } from '../../../src/pinset/public/redirects-file.ts';
-import { targetOf } from '../../../src/pinset/references.ts';
+import { pinTargetOf } from '../../../src/pinset/references.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import { decodeText } from '../../../src/search/extract/decode-text.ts';
 import { extract } from '../../../src/search/extract/extract-text.ts';
@@ -95,7 +95,7 @@ export const fromPeople: Decoders = {
   readContent: contentOf,
   decodeJoinToken: asText(decodeJoinToken),
   parseNetworkKey: asText(parseNetworkKey),
-  parseCid: asText(targetOf),
+  parseCid: asText(pinTargetOf),
   readPinLine: asText((line) => readPinLine(line, 1)),
   readPinList: (bytes) => Readable.from(pinItems(Readable.from([bytes]))).toArray(),
   transcodeNode: (bytes) => transcode(bytes, codecOf('dag-json'), codecOf('dag-cbor')),

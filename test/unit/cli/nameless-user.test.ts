@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { ownerOf } from '../../../src/cli/commands/operation.ts';
+import { userAtHost } from '../../../src/cli/commands/operation.ts';
 import { lockDemo } from '../../../src/cli/demo/workspace.ts';
 
 vi.mock('node:os', async (original) => ({
@@ -18,5 +18,5 @@ test('can run the demo, and is known by its number', () => {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-nameless-'));
   lockDemo(folder)();
   rmSync(folder, { recursive: true });
-  expect(ownerOf()).toBe(`uid ${process.getuid?.()}@${hostname()}`);
+  expect(userAtHost()).toBe(`uid ${process.getuid?.()}@${hostname()}`);
 });

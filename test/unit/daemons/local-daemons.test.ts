@@ -8,7 +8,7 @@ import {
   createDaemons,
   type Daemons,
   type DaemonsDeps,
-  policyOf,
+  supervisionPolicyOf,
 } from '../../../src/daemons/local-daemons.ts';
 import { createLotus } from '../../../src/daemons/lotus/lotus.ts';
 import { createSupervisor } from '../../../src/daemons/supervise/supervisor.ts';
@@ -62,7 +62,7 @@ test('ipfs-cluster waits for a kubo that does not answer, and is neither started
 });
 
 test('a Filecoin node that answers nobody for minutes is at work, and hangs after that', () => {
-  const policy = policyOf(times, timeoutsOf(createLotus()));
+  const policy = supervisionPolicyOf(times, timeoutsOf(createLotus()));
   const record = { failures: 0, restarts: 0, lastHealMs: null };
   const wanted = { desired: 'started', autoHeal: true, ...record } as const;
   const machine = createSupervisor(policy, wanted, createPrng(1));
@@ -78,6 +78,6 @@ test('a Filecoin node that answers nobody for minutes is at work, and hangs afte
 });
 
 test('who is asked seldom is not taken for silent in between', () => {
-  const policy = policyOf({ ...times, checkMs: 30_000 }, timeoutsOf(createLotus()));
+  const policy = supervisionPolicyOf({ ...times, checkMs: 30_000 }, timeoutsOf(createLotus()));
   expect(policy.silentMsMax).toBeGreaterThan(2 * 30_000);
 });

@@ -4,7 +4,7 @@ import type { ErrorCode } from '../../../src/base/error.ts';
 import type { EditCalls, EditView } from '../../../src/edits/api.ts';
 import { createCopying, type Gathering, silentMs } from '../../../src/edits/copies.ts';
 import type { Holders } from '../../../src/edits/placement.ts';
-import { queryOf } from '../../../src/replication/machine/catalog-calls.ts';
+import { catalogQueryOf } from '../../../src/replication/machine/catalog-calls.ts';
 import { createRuntime } from '../../../src/replication/machine/runtime.ts';
 import type { Prepare } from '../../../src/wire/edit-protocol.ts';
 import type { CopyStatus } from '../../../src/wire/node-message.ts';
@@ -26,7 +26,7 @@ const limited = { isSendLimited: () => true };
 
 function startCopying(script: Script, view: Partial<EditView> = {}) {
   const { runtime, machineOf } = createRuntime<EditCalls>();
-  const copying = createCopying({ ...viewOf(view), runtime, query: queryOf(runtime) });
+  const copying = createCopying({ ...viewOf(view), runtime, query: catalogQueryOf(runtime) });
   const machine = machineOf<Services, never>({
     start: () => undefined,
     onEvent: () => undefined,

@@ -5,7 +5,7 @@ import { openCatalog } from '../../../src/catalog/catalog.ts';
 import { labelsText } from '../../../src/catalog/pin-labels.ts';
 import { type QueryArgs, type QueryName, queries } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
-import { createTables, peersOf } from '../../../src/catalog/tables.ts';
+import { allocatedPeersOf, createTables } from '../../../src/catalog/tables.ts';
 import { type BackupHold, backupHoldRows } from '../../../src/wire/backup-hold.ts';
 import { encode } from '../../../src/wire/cbor.ts';
 
@@ -32,7 +32,7 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
     if (old === null) return;
     tables.pins.remove(old);
     tables.placements.add(old, -1);
-    for (const peer of peersOf(old)) tables.deallocate(peer, cid);
+    for (const peer of allocatedPeersOf(old)) tables.deallocate(peer, cid);
   }
 
   function put({ allocation, ...pin }: PinRecord): void {

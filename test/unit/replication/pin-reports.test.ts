@@ -1,7 +1,7 @@
 /** A pin's page shows which copies count now, as the leader judges them. */
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { progressOf } from '../../../src/pinset/requests/rules.ts';
+import { requestProgressOf } from '../../../src/pinset/requests/rules.ts';
 import { createPinReports, type PinReportsDeps } from '../../../src/replication/pin-reports.ts';
 import { createFakeEngine, pinStatus } from './fake-engine.ts';
 import { startLeader } from './leader/test-leader.ts';
@@ -66,7 +66,7 @@ test('holders that vouch for nothing and answer slowly show no copy to the Pinni
   for (const peer of ['a', 'b']) node(peer).says = 'overflow';
   settle();
   expect((await shown()).copies.map(({ status }) => status)).toEqual([null, null]);
-  expect(progressOf(await shown())).toMatchObject({
+  expect(requestProgressOf(await shown())).toMatchObject({
     status: 'queued',
     info: { status_details: '0 of 2 copies' },
   });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { batchesOf, bytesOf } from '../../../src/store/log-writer.ts';
+import { batchesOf, bytesOfJobs } from '../../../src/store/log-writer.ts';
 import { entries, hardState, job } from './log-fixture.ts';
 
 const max = 2000;
@@ -14,7 +14,7 @@ test('a batch holds no more than its maximum, and everything once in order', () 
     job({ append: all.slice(20) }),
   ];
   const batches = batchesOf(jobs, max);
-  for (const batch of batches) expect(bytesOf(batch)).toBeLessThanOrEqual(max);
+  for (const batch of batches) expect(bytesOfJobs(batch)).toBeLessThanOrEqual(max);
   expect(batches.flat().flatMap(({ append }) => append)).toEqual(all);
   const states = batches.flat().flatMap((part) => (part.hardState ? [part.hardState.term] : []));
   expect(states).toEqual([1, 2]);

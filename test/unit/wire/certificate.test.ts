@@ -4,7 +4,7 @@ import {
   clockToleranceMs,
   decodeClaims,
   memberOf,
-  refusalOf,
+  refusalOfClaims,
 } from '../../../src/wire/certificate.ts';
 import type { Message } from '../../../src/wire/consensus-message.ts';
 import { decodeJoinToken, encodeJoinToken, type JoinToken } from '../../../src/wire/join-token.ts';
@@ -68,7 +68,7 @@ describe('claims', () => {
     ['a clock earlier than that', { wallMs: 999_999 - clockToleranceMs }, 'certificate-expired'],
   ])('for %s', (_, change, code) => {
     const question = { peer: 'peer', clusterId, wallMs: now, floor: 1, ...change };
-    expect(refusalOf(claims, question)?.code ?? null).toBe(code);
+    expect(refusalOfClaims(claims, question)?.code ?? null).toBe(code);
   });
 });
 

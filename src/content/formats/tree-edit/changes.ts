@@ -7,9 +7,9 @@ import { dagPbCode, parseCid } from '../cid-text.ts';
 import { readNames } from '../entry-path.ts';
 import {
   asFolder,
-  childOf,
   type Draft,
   draftAt,
+  draftChildOf,
   newFolder,
   shownPath,
   storedName,
@@ -17,7 +17,12 @@ import {
   withEntry,
 } from './draft.ts';
 import { createExtentCheck, type ExtentCheck } from './extent.ts';
-import { createFolderBlocks, type FolderBlocks, type Linked, targetOf } from './folder-blocks.ts';
+import {
+  createFolderBlocks,
+  type FolderBlocks,
+  type Linked,
+  targetOfLink,
+} from './folder-blocks.ts';
 import { allEntries } from './folders.ts';
 import { deleteObject, markFolder, putObject } from './object-changes.ts';
 import { type Changed, checkExpected, conflict } from './outcomes.ts';
@@ -80,8 +85,8 @@ async function merged(
     const stored = await storedName(blocks, into, given);
     // A folder that has both forms of a name keeps both.
     const name = entries.has(stored) ? given : stored;
-    const child = await childOf(blocks, into, name);
-    const result = await merged(blocks, [...names, name], child, targetOf(link));
+    const child = await draftChildOf(blocks, into, name);
+    const result = await merged(blocks, [...names, name], child, targetOfLink(link));
     changed.set(name, result.root);
     hasLoss ||= result.hasLoss;
   }

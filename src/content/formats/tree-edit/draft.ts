@@ -26,7 +26,7 @@ export async function asFolder(blocks: FolderBlocks, draft: Draft): Promise<Draf
   return base && { base, changed: newFolder.changed };
 }
 
-export async function childOf(
+export async function draftChildOf(
   blocks: FolderBlocks,
   { base, changed }: DraftFolder,
   name: string,
@@ -43,7 +43,7 @@ export async function storedName(
 ): Promise<string> {
   const others = otherSpellings(name);
   for (const spelling of others.length === 0 ? [] : [name, ...others])
-    if ((await childOf(blocks, folder, spelling)) !== null) return spelling;
+    if ((await draftChildOf(blocks, folder, spelling)) !== null) return spelling;
   return name;
 }
 
@@ -60,7 +60,7 @@ export async function storedNames(
     const folder: DraftFolder | null = draft && (await asFolder(blocks, draft));
     const spelling: string = folder === null ? name : await storedName(blocks, folder, name);
     stored.push(spelling);
-    draft = folder && (await childOf(blocks, folder, spelling));
+    draft = folder && (await draftChildOf(blocks, folder, spelling));
   }
   return stored;
 }
@@ -87,7 +87,7 @@ export async function draftAt(
   let draft: Draft | null = root;
   for (const [at, name] of names.entries()) {
     if (draft === null) break;
-    draft = await childOf(blocks, await parentOf(blocks, draft, names, at), name);
+    draft = await draftChildOf(blocks, await parentOf(blocks, draft, names, at), name);
   }
   return draft;
 }
@@ -103,7 +103,7 @@ export async function withEntry(
     const name = names[at];
     if (name === undefined) return entry;
     const folder = await parentOf(blocks, draft, names, at);
-    const child = at + 1 < names.length ? await childOf(blocks, folder, name) : null;
+    const child = at + 1 < names.length ? await draftChildOf(blocks, folder, name) : null;
     const changed = new Map(folder.changed).set(name, await below(child ?? newFolder, at + 1));
     return { base: folder.base, changed };
   }

@@ -8,7 +8,7 @@ import { dagPbCode } from '../cid-text.ts';
 import { type WalkKey, walkKey } from '../dag-walk.ts';
 import { listedEntriesMax, pathCharsMax } from '../entry-path.ts';
 import { type Draft, type DraftFolder, shownPath } from './draft.ts';
-import { type FolderBlock, type FolderBlocks, type Linked, targetOf } from './folder-blocks.ts';
+import { type FolderBlock, type FolderBlocks, type Linked, targetOfLink } from './folder-blocks.ts';
 import { findEntry, leadsToShard } from './folders.ts';
 
 /** What lies below an entry. Both numbers are lower bounds. */
@@ -61,7 +61,7 @@ export function createExtentCheck(blocks: FolderBlocks): ExtentCheck {
     for (const link of links) {
       const isInner = isShard && leadsToShard(link);
       const isRaw = link.cid.startsWith(rawHead);
-      const below = isRaw ? nothing : await ofLinked(targetOf(link), depth + 1, isInner);
+      const below = isRaw ? nothing : await ofLinked(targetOfLink(link), depth + 1, isInner);
       const nameLength = link.name.length - (isShard ? 2 : 0);
       extent = joined(extent, isInner ? below : asEntry(nameLength, below));
       if (extent.entries > listedEntriesMax) break;

@@ -27,7 +27,7 @@ export const linkTo = (name: string, { cid, size }: Linked): WrittenLink => ({
   bytes: size,
 });
 
-export const targetOf = ({ cid, bytes }: WrittenLink): Linked => ({
+export const targetOfLink = ({ cid, bytes }: WrittenLink): Linked => ({
   cid: cidOfWalkKey(cid),
   size: bytes,
 });

@@ -13,7 +13,7 @@ import {
   type FolderBlocks,
   type Linked,
   linkTo,
-  targetOf,
+  targetOfLink,
 } from './folder-blocks.ts';
 
 /** A folder whose flat block would be larger is sharded, as the default profile has it. */
@@ -53,7 +53,7 @@ function bucketOf({ name, hash }: Pick<Replacement, 'name' | 'hash'>, depth: num
 }
 
 async function shardAt(blocks: FolderBlocks, link: Link): Promise<readonly Link[]> {
-  const { cid } = targetOf(link);
+  const { cid } = targetOfLink(link);
   const block = await blocks.read(cid);
   if (block?.isShard) return block.links;
   throw new AgentError('bad-request', `block ${cid} is not a valid shard of a folder`);
@@ -66,14 +66,14 @@ export async function findEntry(
 ): Promise<Linked | null> {
   if (!folder.isShard) {
     const link = folder.links.find((one) => one.name === name);
-    return link === undefined ? null : targetOf(link);
+    return link === undefined ? null : targetOfLink(link);
   }
   const hash = await hashOf(name);
   for (let { links } = folder, depth = 0; ; depth++) {
     const bucket = bucketOf({ name, hash }, depth);
     const link = links.find((one) => one.name.startsWith(bucket));
     if (link === undefined || !leadsToShard(link))
-      return link?.name === bucket + name ? targetOf(link) : null;
+      return link?.name === bucket + name ? targetOfLink(link) : null;
     links = await shardAt(blocks, link);
   }
 }

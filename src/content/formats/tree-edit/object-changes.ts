@@ -6,10 +6,10 @@ import type { TreeChange } from '../../../wire/edit-message.ts';
 import { readNames } from '../entry-path.ts';
 import {
   asFolder,
-  childOf,
   type Draft,
   type DraftFolder,
   draftAt,
+  draftChildOf,
   newFolder,
   withEntry,
 } from './draft.ts';
@@ -72,7 +72,7 @@ export async function deleteObject(
   for (const name of names) {
     const parent: DraftFolder | null = old && (await asFolder(blocks, old));
     if (parent !== null) parents.push(parent);
-    old = parent && (await childOf(blocks, parent, name));
+    old = parent && (await draftChildOf(blocks, parent, name));
   }
   await checkExpected(blocks, names, old, { expectedCid });
   const folder = old && (await asFolder(blocks, old));

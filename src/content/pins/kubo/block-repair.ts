@@ -9,7 +9,7 @@
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
-import { isHold, rootOf } from '../../../daemons/kubo/agent-pins.ts';
+import { isHold, rootOfKuboPin } from '../../../daemons/kubo/agent-pins.ts';
 import { createMutex } from '../../../system/mutex.ts';
 import { type BlockKey, blockKey, cidOfKey, cidText, matchesKey } from '../../formats/cid-text.ts';
 import type { BrokenPin, KuboApi } from '../../stores/kubo/kubo-api.ts';
@@ -56,7 +56,7 @@ export function createBlockRepair(deps: RepairDeps) {
   /** The copy that this pin protects; null if the pin is someone else's. */
   async function copyOf(pin: CID): Promise<PinRow | null> {
     const name = (await kubo.findPin(pin))?.name ?? '';
-    return keeper.counts(pin, name) ? deps.table.find(cidText(rootOf(pin))) : null;
+    return keeper.counts(pin, name) ? deps.table.find(cidText(rootOfKuboPin(pin))) : null;
   }
 
   async function removeBrokenPins(): Promise<void> {

@@ -10,7 +10,7 @@ import { type BlockKey, parseCid } from '../../formats/cid-text.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import type { TableQueries } from '../../stores/kubo/table-queries.ts';
-import { type PinRow, type PinTable, statusOf } from '../pin-table.ts';
+import { type PinRow, type PinTable, pinStatusOf } from '../pin-table.ts';
 
 /** The repairs of further blocks are not reported. */
 const unrepairedMax = 100_000;
@@ -35,7 +35,7 @@ export function createKuboDamage(deps: DamageDeps) {
   const unrepaired = new Set<BlockKey>();
 
   function announce(rows: readonly PinRow[]): boolean {
-    for (const row of rows) deps.onPinChange(statusOf(row));
+    for (const row of rows) deps.onPinChange(pinStatusOf(row));
     if (rows.length > 0) deps.onRequeued();
     return rows.length > 0;
   }

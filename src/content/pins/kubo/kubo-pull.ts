@@ -9,7 +9,7 @@
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
-import { rootOf } from '../../../daemons/kubo/agent-pins.ts';
+import { rootOfKuboPin } from '../../../daemons/kubo/agent-pins.ts';
 import { pause } from '../../../system/deadline.ts';
 import { type BlockKey, blockKey, dagPbCode, matchesKey } from '../../formats/cid-text.ts';
 import { linksOf } from '../../formats/dag.ts';
@@ -109,7 +109,7 @@ export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: Pull
         how.onProgress({ blocks, bytesDone });
       },
     });
-    const wrappers = rootOf(target).equals(target.toV1()) ? 0 : 1;
+    const wrappers = rootOfKuboPin(target).equals(target.toV1()) ? 0 : 1;
     return visited - wrappers;
   }
 

@@ -6,7 +6,7 @@
 
 import { CID } from 'multiformats/cid';
 import type { CidText } from '../../../base/brand.ts';
-import { rootOf } from '../../../daemons/kubo/agent-pins.ts';
+import { rootOfKuboPin } from '../../../daemons/kubo/agent-pins.ts';
 import { cidText, parseCid, wantedCid } from '../../formats/cid-text.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
 import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
@@ -34,7 +34,7 @@ export async function auditPins(deps: AuditDeps): Promise<void> {
   await deps.kubo.eachPin((text, name) => {
     const pinned = CID.parse(text);
     if (!keeper.counts(pinned, name)) return;
-    const cid = cidText(rootOf(pinned));
+    const cid = cidText(rootOfKuboPin(pinned));
     const row = table.find(cid);
     if (row !== null) kept.add(row.id);
     if (name !== deps.pinName || strays.length + untidy.length >= changesMax) return;

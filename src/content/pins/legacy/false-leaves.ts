@@ -10,9 +10,9 @@ import { createPace } from '../../formats/pace.ts';
 import type { BlockLinks } from '../../stores/block-links.ts';
 import type { ContentDb } from '../../stores/content-db.ts';
 import type { RecordedLeaf } from '../../stores/legacy/pin-lists.ts';
-import { codecOf, doubtedStamp } from '../../stores/stored-states.ts';
+import { codecOfNode, doubtedStamp } from '../../stores/stored-states.ts';
 import { type DagTrace, traceDag } from '../dag-trace.ts';
-import { statusOf } from '../pin-table.ts';
+import { pinStatusOf } from '../pin-table.ts';
 import type { VerifiedBlocks, VerifiedBlocksDeps } from '../verified-blocks.ts';
 
 export interface FalseLeavesDeps extends VerifiedBlocksDeps {
@@ -35,7 +35,7 @@ async function addLinks(deps: FalseLeavesDeps, leaf: RecordedLeaf, gcLease: numb
   // A failed read has requeued the block's pins, and their fetch records its links.
   const bytes = await deps.verifiedBlocks.read(leaf.key);
   if (bytes === null) return;
-  const cid = cidOfKey(leaf.key, codecOf(leaf.id));
+  const cid = cidOfKey(leaf.key, codecOfNode(leaf.id));
   const traces: DagTrace[] = [];
   for (const { cid: child } of linksOf(cid, bytes)) {
     // Nothing has hashed these blocks, and a trace hashes what lies below a skipped node.
@@ -61,7 +61,7 @@ async function mend(deps: FalseLeavesDeps, leaf: RecordedLeaf): Promise<void> {
     if (!isDagDefect(thrown)) throw thrown;
     const why = `a block below ${leaf.key} was lost in the upgrade to release 0.4.0`;
     const queued = deps.table.requeueUsers(leaf.key, Date.now(), `damaged: ${why}`);
-    for (const row of queued) deps.onLost(statusOf(row));
+    for (const row of queued) deps.onLost(pinStatusOf(row));
     if (queued.length > 0) deps.onDamage?.(why);
   } finally {
     deps.store.endGcLease(gcLease);

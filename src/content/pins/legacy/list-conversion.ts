@@ -12,7 +12,7 @@ import { wantedCid } from '../../formats/cid-text.ts';
 import { firstStamp } from '../../stores/stored-states.ts';
 import { traceAndRecord } from '../dag-trace.ts';
 import { holdPart } from '../hold-part.ts';
-import { type PinRow, statusOf } from '../pin-table.ts';
+import { type PinRow, pinStatusOf } from '../pin-table.ts';
 import { type FalseLeavesDeps, isDagDefect, mendFalseLeaves } from './false-leaves.ts';
 import { listDag } from './list-dag.ts';
 
@@ -47,7 +47,7 @@ export function createListConversion(deps: FalseLeavesDeps): ListConversion {
     await holdPart(deps, root, row.id, signal);
     if (table.find(row.cid)?.id !== row.id) return store.endGcLease(row.id);
     for (const queued of table.requeue(row.id, Date.now(), `damaged: ${why}`)) {
-      deps.onLost(statusOf(queued));
+      deps.onLost(pinStatusOf(queued));
       deps.onDamage?.(why);
     }
   }

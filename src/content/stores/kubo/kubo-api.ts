@@ -12,7 +12,7 @@ import { AgentError, errorText } from '../../../base/error.ts';
 import { causeInText } from '../../../daemons/cause.ts';
 import { createDaemonClient, type DaemonClient } from '../../../daemons/daemon-client.ts';
 import { importWith } from '../../../daemons/kubo/import-car.ts';
-import { findPin } from '../../../daemons/kubo/kubo-pins.ts';
+import { findKuboPin } from '../../../daemons/kubo/kubo-pins.ts';
 import { repoStat, rpc } from '../../../daemons/kubo/kubo-rpc.ts';
 import { pause, withDeadline } from '../../../system/deadline.ts';
 import { sectionHead } from '../../formats/car-file.ts';
@@ -295,7 +295,7 @@ export function createKuboApi(first: KuboLink) {
     brokenPins,
     /** A command that has held the pin lock for this long, or null. */
     pinningCommand,
-    findPin: (cid: CID) => call((client, signal) => findPin(client, `${cid}`, signal)),
+    findPin: (cid: CID) => call((client, signal) => findKuboPin(client, `${cid}`, signal)),
     /** Visits every recursive pin. Throws if the list is incomplete. */
     eachPin: (visit: (cid: string, name: string) => void) =>
       call((client, signal, onPart) => {

@@ -8,7 +8,12 @@
 import { decode } from '@ipld/dag-pb';
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
-import { formsOf, hasVersion0, rootOf, wrapperOf } from '../../../daemons/kubo/agent-pins.ts';
+import {
+  formsOf,
+  hasVersion0,
+  rootOfKuboPin,
+  wrapperOf,
+} from '../../../daemons/kubo/agent-pins.ts';
 import type { KuboApi, Pinning } from './kubo-api.ts';
 
 export interface PinKeeper {
@@ -37,7 +42,7 @@ function isVersion0Block(bytes: Uint8Array): boolean {
   return Links.length === 0 ? isFile(Data) : Links.every(({ Hash }) => Hash.version === 0);
 }
 
-const isWrapper = (cid: CID): boolean => !rootOf(cid).equals(cid.toV1());
+const isWrapper = (cid: CID): boolean => !rootOfKuboPin(cid).equals(cid.toV1());
 
 /** Pins `target`. kubo gives an updated pin the name of the old one, so that must be ours. */
 async function pinAfter(
@@ -107,7 +112,7 @@ export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
   return {
     // A repair removes the pins that count. An unnamed `Qm…` pin is too likely a user's.
     counts: (pinned, name) =>
-      own.counts(pinned, name) || (pinned.version === 1 && rootOf(pinned).equals(pinned)),
+      own.counts(pinned, name) || (pinned.version === 1 && rootOfKuboPin(pinned).equals(pinned)),
     isKept,
     target: async (root) => ((await own.isKept(root)) ? null : wrapperOf(root)),
     keep: async (root, how, base = null) => {
@@ -116,7 +121,7 @@ export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
     },
     unpin: own.unpin,
     tidy: async (pinned) => {
-      const root = rootOf(pinned);
+      const root = rootOfKuboPin(pinned);
       if (isWrapper(pinned) && (await peerHas(root))) await kubo.removePin(pinned);
     },
   };

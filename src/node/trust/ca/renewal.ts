@@ -9,7 +9,7 @@ import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
 import type { Mesh } from '../../../mesh/api.ts';
-import { decodeClaims, isEarly, refusalOf } from '../../../wire/certificate.ts';
+import { decodeClaims, isEarly, refusalOfClaims } from '../../../wire/certificate.ts';
 import { type AuthorityPair, encodeEnrolment, renewSchema } from '../../../wire/enrolment.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
 import type { ClockWatch } from '../clock-watch.ts';
@@ -89,7 +89,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
     if (chain !== undefined) await authorities.offer(chain);
     const { payload, by } = await authorities.verifier().verify('certificate', text);
     const question = { peer: claims.sub, clusterId: trust.clusterId, floor: 1 };
-    const wrong = refusalOf(decodeClaims(payload), { ...question, wallMs: clock.wallMs() });
+    const wrong = refusalOfClaims(decodeClaims(payload), { ...question, wallMs: clock.wallMs() });
     if (wrong !== null) throw new AgentError(wrong.code, wrong.detail);
     if (authorities.place(by) < authorities.place(before))
       throw new AgentError('unavailable', `it was signed by an older CA key, ${kidOf(by)}`);

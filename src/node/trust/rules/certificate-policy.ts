@@ -5,7 +5,7 @@
  */
 import type { ClusterId, LogIndex, Ms, PeerId } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
-import { type Claims, isEarly, type Refusal, refusalOf } from '../../../wire/certificate.ts';
+import { type Claims, isEarly, type Refusal, refusalOfClaims } from '../../../wire/certificate.ts';
 import type { Certificate } from '../../../wire/member.ts';
 import type { KeyOrder } from './known-keys.ts';
 
@@ -91,7 +91,7 @@ export function createCertificatePolicy(deps: CertificatePolicyDeps): Certificat
 
   /** Checks subject, cluster, dates and revocation, but not the CA key. */
   const wrongWho = (peer: PeerId, claims: Claims, atMs: Ms): Refusal | null =>
-    refusalOf(claims, { peer, clusterId, wallMs: atMs, floor: floors.get(peer) ?? 1 });
+    refusalOfClaims(claims, { peer, clusterId, wallMs: atMs, floor: floors.get(peer) ?? 1 });
   /** A former CA key stays valid only for members: others may have it from a stolen disk. */
   const wrongBy = (peer: PeerId, { claims, by }: Shown): Refusal | null => {
     const refusal = keys.entryRefusal(by);

@@ -31,7 +31,11 @@ export function majorityAheadMs(readings: Readings, voters: readonly PeerId[]): 
 }
 
 /** Whether most voters have this node's time. Its own vote is not enough. */
-export function isConfirmed(readings: Readings, voters: readonly PeerId[], self: PeerId): boolean {
+export function isClockConfirmed(
+  readings: Readings,
+  voters: readonly PeerId[],
+  self: PeerId,
+): boolean {
   const others = voters.filter((peer) => readings.get(peer) === 0).length;
   return others > 0 && 2 * (others + Number(voters.includes(self))) > voters.length;
 }

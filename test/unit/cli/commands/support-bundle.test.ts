@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { withoutSecrets } from '../../../../src/cli/commands/support-bundle.ts';
+import { textWithoutSecrets } from '../../../../src/cli/commands/support-bundle.ts';
 
 test.each([
   [`secret is ${'ab'.repeat(32)}`, 'secret is REMOVED'],
@@ -9,5 +9,5 @@ test.each([
   ['{"password":"hunter22","name":"master-1"}', '{"password":"REMOVED","name":"master-1"}'],
   ['?api_key=abcdef123&x=1', '?api_key=REMOVED&x=1'],
 ])('%s', (text, cleaned) => {
-  expect(withoutSecrets(text)).toBe(cleaned);
+  expect(textWithoutSecrets(text)).toBe(cleaned);
 });

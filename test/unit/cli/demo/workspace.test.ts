@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { partsOf } from '../../../../src/cli/demo/content.ts';
+import { demoPartsOf } from '../../../../src/cli/demo/content.ts';
 import { lockDemo, prepareWorkspace } from '../../../../src/cli/demo/workspace.ts';
 
 let folder: string;
@@ -71,11 +71,11 @@ test('a small folder becomes a pin per entry, a large one a single pin', async (
   const io = { err: (text: string) => void said.push(text) };
   symlinkSync('f0', join(folder, 'link'));
   for (let i = 0; i < 3; i++) writeFileSync(join(folder, `f${i}`), 'x');
-  expect((await partsOf(folder, io)).map(({ name }) => name)).toEqual(['f0', 'f1', 'f2']);
+  expect((await demoPartsOf(folder, io)).map(({ name }) => name)).toEqual(['f0', 'f1', 'f2']);
   expect(said).toEqual([expect.stringContaining('left out link')]);
   for (let i = 3; i < 20; i++) writeFileSync(join(folder, `f${i}`), 'x');
-  const parts = await partsOf(folder, io);
+  const parts = await demoPartsOf(folder, io);
   expect(parts.map(({ tree }) => tree.files)).toEqual([20]);
-  expect((await partsOf(join(folder, 'f1'), io)).map(({ name }) => name)).toEqual(['f1']);
-  await expect(partsOf(join(folder, 'nowhere'), io)).rejects.toThrow('no such file or folder');
+  expect((await demoPartsOf(join(folder, 'f1'), io)).map(({ name }) => name)).toEqual(['f1']);
+  await expect(demoPartsOf(join(folder, 'nowhere'), io)).rejects.toThrow('no such file or folder');
 });

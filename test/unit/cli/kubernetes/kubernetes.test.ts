@@ -7,7 +7,7 @@ import { AgentError } from '../../../../src/base/error.ts';
 import { type ApiServer, ownPod } from '../../../../src/cli/kubernetes/api-server.ts';
 import { type AdmittingAgent, admitPods } from '../../../../src/cli/kubernetes/duties.ts';
 import { publishLeader } from '../../../../src/cli/kubernetes/leader-endpoint.ts';
-import { readEntry, readRecord, writeEntry } from '../../../../src/cli/kubernetes/objects.ts';
+import { readEntry, readRecord, writeJoinEntry } from '../../../../src/cli/kubernetes/objects.ts';
 import { prepareOnce } from '../../../../src/cli/kubernetes/prepare.ts';
 import { loadConfig } from '../../../../src/node/config/config.ts';
 import { openDataFolder } from '../../../../src/node/datadir/data-folder.ts';
@@ -75,8 +75,8 @@ test("a request is answered only for a waiting pod of the Secret's role", async 
   pods.push({ name: 'w4', role: 'worker', phase: 'Running' });
   for (const name of ['w0', 'w1', 'w2']) pods.push({ name, role: 'worker', phase: 'Pending' });
   const names = ['w0', 'w1', 'w2', 'w3', 'w4', 'm1'];
-  for (const name of names) await writeEntry(api, 'worker', name, { request: `uid-${name}` });
-  await writeEntry(api, 'worker', 'w2', { request: 'uid-of-an-earlier-pod' });
+  for (const name of names) await writeJoinEntry(api, 'worker', name, { request: `uid-${name}` });
+  await writeJoinEntry(api, 'worker', 'w2', { request: 'uid-of-an-earlier-pod' });
   await admitPods(api, master);
   const entries = await Promise.all(names.map((name) => readEntry(api, 'worker', name)));
   expect(entries.map(({ token, refusal }) => token ?? refusal)).toEqual([

@@ -2,15 +2,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { createBlockLinks, rowsAtOnce } from '../../../../src/content/stores/block-links.ts';
-import { isSpan, nodeOf, wholenessOf } from '../../../../src/content/stores/stored-states.ts';
+import { isSpan, nodeOfBlock, wholenessOf } from '../../../../src/content/stores/stored-states.ts';
 import { folderBlock, rawBlock } from '../dag-blocks.ts';
 import { keyOf, openMemoryStorage } from '../memory-storage.ts';
 
 const conflict = 'a block was lost or doubted';
 const range = (from: number, count: number) => Array.from({ length: count }, (_, at) => from + at);
 /** The nodes of the block with this row number, as a file and as a folder. */
-const file = (block: number): number => nodeOf(block, 0);
-const folder = (block: number): number => nodeOf(block, 1);
+const file = (block: number): number => nodeOfBlock(block, 0);
+const folder = (block: number): number => nodeOfBlock(block, 1);
 
 /** The block with the row number N has the key `kN`. */
 function setUp(blocks = 9) {

@@ -18,8 +18,8 @@ test.each([
   [0x71, 30],
   [0x0129, 31],
 ])('block 7 under the codec %d is the node %d', (code, node) => {
-  expect(states.nodeOf(7, states.kindOf({ code }))).toBe(node);
-  expect([states.blockOf(node), states.codecOf(node)]).toEqual([7, code]);
+  expect(states.nodeOfBlock(7, states.kindOfCid({ code }))).toBe(node);
+  expect([states.blockOf(node), states.codecOfNode(node)]).toEqual([7, code]);
 });
 
 test.each([

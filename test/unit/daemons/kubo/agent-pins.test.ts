@@ -2,7 +2,7 @@
 import { decode } from '@ipld/dag-cbor';
 import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
-import { rootOf, wrapperOf } from '../../../../src/daemons/kubo/agent-pins.ts';
+import { rootOfKuboPin, wrapperOf } from '../../../../src/daemons/kubo/agent-pins.ts';
 
 test.each([
   'bafybeifvld4ww43intijyu52jc5hrcjrtgqtasmkfw5shliegtyn357cba',
@@ -12,6 +12,6 @@ test.each([
   const root = CID.parse(text);
   const wrapper = wrapperOf(root);
   expect(String(decode(wrapper.multihash.digest))).toBe(text);
-  expect(String(rootOf(wrapper))).toBe(text);
-  expect(String(rootOf(root))).toBe(text);
+  expect(String(rootOfKuboPin(wrapper))).toBe(text);
+  expect(String(rootOfKuboPin(root))).toBe(text);
 });

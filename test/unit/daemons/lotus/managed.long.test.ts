@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createPrng } from '../../../../src/base/prng.ts';
-import { policyOf } from '../../../../src/daemons/local-daemons.ts';
+import { supervisionPolicyOf } from '../../../../src/daemons/local-daemons.ts';
 import { createLotus } from '../../../../src/daemons/lotus/lotus.ts';
 import { createManagedDaemon, type ManagedDaemon } from '../../../../src/daemons/managed-daemon.ts';
 import type { DaemonOptions } from '../../../../src/daemons/options.ts';
@@ -41,7 +41,7 @@ async function start(settings: DaemonOptions['settings'] = {}): Promise<void> {
     adapter,
     options: { snapshot: 'https://snapshots.example/latest', settings },
     runFolder: root,
-    policy: policyOf(timing, timeoutsOf(adapter)),
+    policy: supervisionPolicyOf(timing, timeoutsOf(adapter)),
     checkMs: timing.checkMs,
     clock: createSystemClock(),
     prng: createPrng(1),

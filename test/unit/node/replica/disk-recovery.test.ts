@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import {
   createRecoveryWatch,
-  mayPass,
+  isPassingDiskError,
   nextProbeMs,
   startsInRow,
   takesWrites,
@@ -40,7 +40,7 @@ test.each([
   ['a folder that is gone', new AgentError('damaged', 'removed'), false],
   ['another epoch', new AgentError('epoch-mismatch', 'another'), false],
 ])('%s: %s', (_, error, passes) => {
-  expect(mayPass(error)).toBe(passes);
+  expect(isPassingDiskError(error)).toBe(passes);
 });
 
 test('looks are ever further apart, and so are new starts that did not help', () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { outcomeOf, stateAtStart } from '../../../../src/operations/update/outcome.ts';
+import { outcomeOfAttempt, stateAtStart } from '../../../../src/operations/update/outcome.ts';
 import type { Attempt, UpdateState } from '../../../../src/operations/update/state.ts';
 
 const [old, next] = [
@@ -36,7 +36,7 @@ test.each([
   ['stopped', 'old', 0, 'failed'],
   [null, 'old', 0, 'failed'],
 ] as const)('trial %s, %s runs, a leader after %i ms: %s', (verdict, running, afterMs, result) => {
-  expect(outcomeOf({ ...attempt, verdict }, running, afterMs).result).toBe(result);
+  expect(outcomeOfAttempt({ ...attempt, verdict }, running, afterMs).result).toBe(result);
 });
 
 test('a release becomes the current one only when it has started', () => {
@@ -53,5 +53,7 @@ test('an installation by hand supersedes the release; a release that is missing 
 });
 
 test('a release is not rejected if the content thread of the old version does not start either', () => {
-  expect(outcomeOf({ ...attempt, verdict: 'unready' }, 'old', 0, false).result).toBe('failed');
+  expect(outcomeOfAttempt({ ...attempt, verdict: 'unready' }, 'old', 0, false).result).toBe(
+    'failed',
+  );
 });

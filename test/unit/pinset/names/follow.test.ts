@@ -1,7 +1,7 @@
 /** Names that follow someone else's: which records move them, and which never do. */
 import { expect, test } from 'vitest';
 import { generateNameKey, signRecord } from '../../../../src/content/ipns/records.ts';
-import { followName, sourceOf } from '../../../../src/pinset/names/follow.ts';
+import { followedSourceOf, followName } from '../../../../src/pinset/names/follow.ts';
 import type { Sources } from '../../../../src/pinset/names/ipns-sources.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 import { useNodes } from './cluster.ts';
@@ -93,10 +93,10 @@ test('a name that follows is neither moved nor made public, until it stops', asy
 
 test('a source is a key in any spelling, or a domain', () => {
   const peerId = '12D3KooWRBy97UB99e3J6hiPesre1MZeuNQvfan4gBziswrRJsNK';
-  expect(sourceOf(`ipns://${peerId}`)).toBe(
+  expect(followedSourceOf(`ipns://${peerId}`)).toBe(
     '/ipns/k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8',
   );
-  expect(sourceOf('Example.org/')).toBe('/ipns/example.org');
+  expect(followedSourceOf('Example.org/')).toBe('/ipns/example.org');
   for (const text of ['', 'site', `/ipfs/${a}`, a, '/ipns/example.org/docs'])
-    expect(() => sourceOf(text), text).toThrow('It takes /ipns/KEY');
+    expect(() => followedSourceOf(text), text).toThrow('It takes /ipns/KEY');
 });

@@ -1,7 +1,7 @@
 /** IPNS records from the gateways of `content.gateways`. */
 import { expect, onTestFinished, test } from 'vitest';
 import type { PinsetDeps } from '../../../../src/pinset/api.ts';
-import { createSources } from '../../../../src/pinset/names/ipns-sources.ts';
+import { createIpnsSources } from '../../../../src/pinset/names/ipns-sources.ts';
 import { serve } from '../../../http-server.ts';
 
 type Answer = Parameters<typeof serve>[0];
@@ -16,7 +16,7 @@ async function served(answer: Answer): Promise<string> {
 }
 
 async function recordAt(gateway: string): Promise<string> {
-  const sources = createSources(withoutKubo, [gateway], new AbortController().signal);
+  const sources = createIpnsSources(withoutKubo, [gateway], new AbortController().signal);
   return Buffer.concat(await Promise.all(sources.records('key'))).toString();
 }
 

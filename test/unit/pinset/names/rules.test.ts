@@ -64,11 +64,11 @@ test.each<[number, number, string | null]>([
 
 test('settings that are left out stay, and a public name follows no other', () => {
   const old = nameOf(['a'], { keep: 3, follow });
-  expect(rules.settingsOf('site', old, { keep: undefined, domain: 'a.org' })).toEqual({
+  expect(rules.nameSettingsOf('site', old, { keep: undefined, domain: 'a.org' })).toEqual({
     ...old.settings,
     domain: 'a.org',
   });
-  expect(() => rules.settingsOf('site', old, { public: true })).toThrow('cannot both');
+  expect(() => rules.nameSettingsOf('site', old, { public: true })).toThrow('cannot both');
 });
 
 test.each<[Partial<NameSettings>, string[]]>([
@@ -78,7 +78,7 @@ test.each<[Partial<NameSettings>, string[]]>([
   [{ domain: 'shop.example.org' }, ['shop.example.org', 'shop']],
 ])('the settings %j claim %j', (settings, ids) => {
   const change = { before: settingsDefault, after: { ...settingsDefault, ...settings } };
-  expect(rules.claimsOf('site', change, 'example.org').map(({ id }) => id)).toEqual(ids);
+  expect(rules.claimsOfName('site', change, 'example.org').map(({ id }) => id)).toEqual(ids);
 });
 
 test.each<[Partial<PinRecord> | null, string[], number | string]>([

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import {
   type AddedContent,
-  linksMax,
-  linksOf,
+  linksInText,
+  mediaTypeOfName,
+  metadataCharactersMax,
   metadataCommand,
-  textCharactersMax,
-  textOf,
-  typeOf,
+  metadataLinksMax,
+  textOfHead,
 } from '../../../../src/replication/plan/metadata.ts';
 import { encodeEnvelope } from '../../../../src/wire/command.ts';
 
@@ -32,22 +32,24 @@ describe('content metadata', () => {
     ['archive.tar.gz', 'application/gzip'],
     ['none', 'application/octet-stream'],
     ['x.constructor', 'application/octet-stream'],
-  ])('type of %s', (name, type) => expect(typeOf(name, false)).toBe(type));
+  ])('type of %s', (name, type) => expect(mediaTypeOfName(name, false)).toBe(type));
 
   test('text only where it is text, bounded', () => {
-    expect(textOf(null)).toBe('');
-    expect(textOf(Uint8Array.of(65, 0, 66))).toBe('');
-    expect(textOf(Uint8Array.of(0xff, 0xfe, 0xfd, 65))).toBe('');
+    expect(textOfHead(null)).toBe('');
+    expect(textOfHead(Uint8Array.of(65, 0, 66))).toBe('');
+    expect(textOfHead(Uint8Array.of(0xff, 0xfe, 0xfd, 65))).toBe('');
     const cut = Buffer.from('caf\u00e9').subarray(0, 4);
-    expect(textOf(cut)).toBe('caf');
-    expect(textOf(Buffer.alloc(textCharactersMax * 2, 'a'))).toHaveLength(textCharactersMax);
+    expect(textOfHead(cut)).toBe('caf');
+    expect(textOfHead(Buffer.alloc(metadataCharactersMax * 2, 'a'))).toHaveLength(
+      metadataCharactersMax,
+    );
   });
 
   test('links of Markdown, HTML and plain text, once each and bounded', () => {
     const text = '[a](b.md) <a href="c.html"> ipfs://bafy/x, https://e.org/1 https://e.org/1';
-    expect(linksOf(text)).toEqual(['b.md', 'c.html', 'ipfs://bafy/x,', 'https://e.org/1']);
+    expect(linksInText(text)).toEqual(['b.md', 'c.html', 'ipfs://bafy/x,', 'https://e.org/1']);
     const many = Array.from({ length: 500 }, (_, i) => `https://e.org/${i}`).join(' ');
-    expect(linksOf(many)).toHaveLength(linksMax);
+    expect(linksInText(many)).toHaveLength(metadataLinksMax);
   });
 
   test('the record is a valid command', () => {

@@ -9,7 +9,7 @@ import type { PinState } from '../../../../../src/content/api.ts';
 import { supersedes } from '../../../../../src/pinset/pins/rules.ts';
 import { releaseReplacedPins } from '../../../../../src/pinset/releases.ts';
 import type { RequestStatus } from '../../../../../src/pinset/requests/listing.ts';
-import { progressOf } from '../../../../../src/pinset/requests/rules.ts';
+import { requestProgressOf } from '../../../../../src/pinset/requests/rules.ts';
 import type { PinReport } from '../../../../../src/replication/pin-reports.ts';
 import type { Scope } from '../../../../../src/wire/api-token.ts';
 import { nobodysCid } from '../../../../conformance/content.ts';
@@ -276,7 +276,7 @@ test.each<[PinState[], string]>([
   [['pinned'], 'pinned'],
   [['failed', 'failed'], 'failed'],
 ])('copies that are %j make a request %s', (states, status) => {
-  expect(progressOf(reportOf({}, states)).status).toBe(status);
+  expect(requestProgressOf(reportOf({}, states)).status).toBe(status);
 });
 
 test('pins are filtered across pages, and keep the spelling that they were given', async () => {

@@ -1,7 +1,7 @@
 /** What a comparison of clocks proves, and whose clock is wrong. */
 import { expect, test } from 'vitest';
 import {
-  isConfirmed,
+  isClockConfirmed,
   majorityAheadMs,
   provenAheadMs,
 } from '../../../../../src/node/trust/rules/clocks.ts';
@@ -35,5 +35,7 @@ test.each([
   ['self', {}, false],
   ['a b c', { b: 0 }, false],
 ])('the voters %s, with %j, confirm this clock: %s', (voters, readings, expected) => {
-  expect(isConfirmed(new Map(Object.entries(readings)), voters.split(' '), 'self')).toBe(expected);
+  expect(isClockConfirmed(new Map(Object.entries(readings)), voters.split(' '), 'self')).toBe(
+    expected,
+  );
 });
