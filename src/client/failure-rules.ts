@@ -5,7 +5,7 @@ import { ClientError } from './error.ts';
 
 /** The agent has done nothing, and the same request may succeed in a moment. */
 const notNow: readonly ErrorCode[] = ['not-leader', 'no-quorum', 'overloaded'];
-/** These may pass too, but the agent does not promise that it has done nothing. */
+/** These failures may pass too, but the agent does not promise that it has done nothing. */
 const interrupted: readonly ErrorCode[] = [
   'outcome-unknown',
   'unavailable',
@@ -55,7 +55,7 @@ export function asUnknown(failure: ClientError, idempotencyKey: string | null): 
 }
 
 /** One error for the last failures of all addresses. Prefers an agent's own answer. */
-export function summaryOf(failures: readonly ClientError[]): ClientError {
+export function summaryOfFailures(failures: readonly ClientError[]): ClientError {
   const last = present(failures.at(-1), 'a failure');
   if (failures.length < 2) return last;
   const refusals = failures.filter(({ reason }) => reason === 'refused');

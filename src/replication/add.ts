@@ -52,7 +52,7 @@ export interface AddOptions {
   /** A metadata row of an earlier add stays, whatever the name. */
   readonly keepsMetadata?: boolean | undefined;
   readonly bytesTotal: number | null;
-  /** These three choose the nodes that get the blocks while they are cut. */
+  /** The next three options choose the nodes that get the blocks while they are cut. */
   readonly min?: number | undefined;
   readonly max?: number | undefined;
   readonly on?: Rule | undefined;
@@ -68,11 +68,11 @@ export interface AddOptions {
 }
 
 export interface StoredRoot extends AddedItem {
-  /** This node had no copy, so there is probably no pin. */
+  /** The root probably has no pin, so a plan may skip the read. Only the first attempt guesses. */
   readonly isNew: boolean;
   /** False if another member has stored it, and keeps it on a lease. */
   readonly isHere: boolean;
-  /** Its metadata and its first allocation. They follow the command that pins it. */
+  /** The root's metadata and its first allocation. They follow the command that pins it. */
   readonly commands: readonly SimpleCommand[];
 }
 
@@ -196,7 +196,7 @@ export function createAdding(deps: AddingDeps): Adding {
     if (there !== null || !isNew) return { ...item, isNew: false, isHere, commands };
     const { peers, term } = await placement.settle(stored);
     if (peers.length > 0) commands.push(firstAllocation(item.cid, peers, term));
-    return { ...item, isNew, isHere, commands };
+    return { ...item, isNew: isGuess, isHere, commands };
   }
 
   /** Proposes a batch, and again without its allocations if only those were refused. */

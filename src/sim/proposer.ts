@@ -43,8 +43,8 @@ export function firstAnswer(queue: EventQueue, done: OnAnswer, limitMs: Ms = req
   return end;
 }
 
-/** It stays with the epoch that is the newest now. `nodes` are those that it may ask. */
-export function createProposer(
+/** The proposer stays with the epoch that is the newest now. `nodes` are those that it may ask. */
+export function createSimProposer(
   { queue, clients: checks, log }: World,
   prng: Prng,
   nodes: () => readonly SimNode[],

@@ -11,11 +11,11 @@ import { filecoinStopMs } from '../../daemons/timeouts.ts';
 import { isFull } from '../../operations/update/disk-budget.ts';
 import {
   type Attempt,
-  detailCharactersMax,
-  markOf,
+  processMarkOf,
   releaseText,
   trialVariable,
   type UpdateState,
+  updateDetailCharactersMax,
   writeState,
 } from '../../operations/update/state.ts';
 import { pause } from '../../system/deadline.ts';
@@ -89,14 +89,15 @@ export async function runTrial(
   const program = releaseProgram(data, attempt.release.id);
   const [node, entry] = program;
   say(`trying ${releaseText(attempt.release)}`);
-  // Its own process group keeps Ctrl-C from it, and the pipe ends it if this process is killed.
+  // The child's own process group keeps Ctrl-C from it, and the pipe ends it if this process is
+  // killed.
   const child = spawn(node, [...process.execArgv, entry, ...words, '--parent-pipe'], {
     stdio: ['pipe', 'inherit', 'inherit'],
     detached: true,
     env: { ...passedEnv(), [trialVariable]: 'tried' },
   });
   const ended = endOf(child);
-  if (child.pid !== undefined) await record({ child: markOf(child.pid) });
+  if (child.pid !== undefined) await record({ child: processMarkOf(child.pid) });
 
   const over = new AbortController();
   let { verdict, detail } = await Promise.race([
@@ -107,7 +108,7 @@ export async function runTrial(
   over.abort();
   if (verdict !== 'passed' && (await isFull(data)))
     ({ verdict, detail } = { verdict: 'stopped', detail: `the disk is full, and ${detail}` });
-  const isRecorded = await record({ verdict, detail: detail.slice(0, detailCharactersMax) });
+  const isRecorded = await record({ verdict, detail: detail.slice(0, updateDetailCharactersMax) });
   const passed = isRecorded && verdict === 'passed';
 
   child.kill('SIGTERM');

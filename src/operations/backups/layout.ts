@@ -42,7 +42,7 @@ export interface Generation {
   readonly files: Map<string, number>;
   /** The packs that have an index. */
   readonly indexed: PackId[];
-  /** Those that have a manifest, oldest first. */
+  /** The snapshots that have a manifest, oldest first. */
   readonly snapshots: SnapshotId[];
 }
 
@@ -54,7 +54,7 @@ export const emptyGeneration = (number: number): Generation => ({
   snapshots: [],
 });
 
-export const bytesOf = ({ files }: Generation): number =>
+export const bytesOfGeneration = ({ files }: Generation): number =>
   [...files.values()].reduce((sum, bytes) => sum + bytes, 0);
 
 /** Oldest first. */

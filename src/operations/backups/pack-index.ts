@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import type { WalkKey } from '../../content/formats/dag-walk.ts';
 import type { Generation, PackId } from './layout.ts';
-import { type Repository, readJson, writeJson } from './repository.ts';
+import { type Repository, readEncryptedJson, writeJson } from './repository.ts';
 
 /** A `partial` node has links, and something below it was missing when it was written. */
 export const blockKinds = { leaf: 0, whole: 1, partial: 2 } as const;
@@ -14,7 +14,7 @@ export type BlockKind = (typeof blockKinds)[keyof typeof blockKinds];
 
 export interface IndexEntry {
   readonly key: WalkKey;
-  /** Of the block's bytes in the decrypted pack. */
+  /** The position of the block's bytes in the decrypted pack. */
   readonly offset: number;
   readonly length: number;
   readonly kind: BlockKind;
@@ -61,7 +61,7 @@ export async function readIndex(
   pack: PackId,
 ): Promise<PackIndex> {
   const ofPack = storedSchema.extend({ pack: z.literal(pack) });
-  const { bytes, leavesIn, nodesIn, blocks } = await readJson(
+  const { bytes, leavesIn, nodesIn, blocks } = await readEncryptedJson(
     repository,
     paths.index(pack),
     ofPack,
@@ -75,7 +75,7 @@ export async function readIndex(
   return { bytes, leavesIn, nodesIn, entries };
 }
 
-/** Those of the intact packs whose whole nodes still stand for their subtrees. */
+/** The intact packs whose whole nodes still stand for their subtrees. */
 export function soundAmong(intact: ReadonlyMap<PackId, PackFacts>): Set<PackId> {
   const sound = new Set(intact.keys());
   const relying = new Map<PackId, PackId[]>();

@@ -15,7 +15,7 @@ import { blobOf } from './block-index.ts';
 import { type Generation, keyPath, type PackId, type SnapshotId } from './layout.ts';
 import { checkPack, markDamaged } from './pack-check.ts';
 import type { IndexEntry } from './pack-index.ts';
-import { isLoss, type Repository, readFile, readRaw } from './repository.ts';
+import { isLoss, type Repository, readEncryptedFile, readRaw } from './repository.ts';
 import { fetchCatalog, isComplete, readList, type Snapshot, snapshotsIn } from './snapshots.ts';
 
 const shownMax = 100;
@@ -44,9 +44,9 @@ export interface VerifyOptions {
 export interface CheckedSnapshot {
   readonly id: SnapshotId;
   readonly generation: number;
-  /** It was complete when it was made, and is limited to no names. */
+  /** The snapshot was complete when it was made, and is limited to no names. */
   readonly isFull: boolean;
-  /** Its own files can be read, and no pin is affected. */
+  /** The snapshot's own files can be read, and no pin is affected. */
   readonly isIntact: boolean;
   /** The pins that were whole when it was made, and are not now: their number and the first. */
   readonly affected: { count: number; readonly first: { cid: string; name: string }[] };
@@ -121,7 +121,10 @@ async function checkCatalog(
 ): Promise<void> {
   const { generation, manifest } = snapshot;
   if (manifest.id !== generation.snapshots.at(-1)) {
-    for await (const _ of readFile(repository, generation.paths.snapshot(manifest.id, 'catalog')));
+    for await (const _ of readEncryptedFile(
+      repository,
+      generation.paths.snapshot(manifest.id, 'catalog'),
+    ));
     return;
   }
   const file = join(folder, `${manifest.id}.backup`);

@@ -41,7 +41,7 @@ type PlainSetting =
 export type WantedSettings = {
   readonly [K in PlainSetting]?: NameSettings[K] | undefined;
 } & {
-  /** They replace all that the name has. The others redirect to the first. */
+  /** These domains replace all that the name has. The others redirect to the first. */
   readonly domain?: string | readonly string[] | null | undefined;
 };
 
@@ -55,7 +55,7 @@ function domainSettingsOf(
   return { domain: to, furtherDomains: to === null || from.length === 0 ? null : { to, from } };
 }
 
-export function settingsOf(
+export function nameSettingsOf(
   name: string,
   old: NameRecord | null,
   wanted: WantedSettings & { readonly follow?: Follow | undefined },
@@ -68,7 +68,7 @@ export function settingsOf(
   };
   if (wanted.previousFilesMs && settings.keep < 2)
     throw new AgentError('conflict', `name ${name} keeps no previous version; set keep to 2`);
-  // Its owner could link to any block of this cluster, and so make that public.
+  // The source's owner could link to any block of this cluster, and so make that public.
   if (settings.public && settings.follow !== null)
     throw new AgentError('conflict', `name ${name} cannot both be public and follow another`);
   return settings;
@@ -92,7 +92,7 @@ export interface Claim {
  * Keeps a name's own domain and the subdomains of this node's gateway from standing for two things.
  * Throws `conflict` for an address of the gateway itself.
  */
-export function claimsOf(
+export function claimsOfName(
   name: string,
   { before, after }: { readonly before: NameSettings; readonly after: NameSettings },
   gatewayDomain: string | null,

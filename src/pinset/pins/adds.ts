@@ -13,7 +13,7 @@ import { temporaryName } from '../../wire/reserved-keys.ts';
 import { type PinsetDeps, plainWrite } from '../api.ts';
 import { keepNames } from './added-names.ts';
 import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
-import { catchUp } from './listing.ts';
+import { catchUpWithLeader } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
 import {
   type FieldPlace,
@@ -43,7 +43,7 @@ export interface Added {
   readonly item: AddedItem;
   /** Every root that was pinned. An existing pin keeps the copies that the request left out. */
   readonly roots: readonly (Copies & { readonly cid: CidText })[];
-  /** That of the entry, which is also the version of the pins. */
+  /** The log index of the entry, which is also the version of the pins. */
   readonly index: LogIndex;
   /** The name that the first root's pin had before, if that was another one. */
   readonly renamedFrom: string | undefined;
@@ -58,7 +58,7 @@ export async function placementBeforeUpload(
   const judge = async (): Promise<RulePolicy> =>
     placementOf(request, inherited, await fleetOf(deps, [request, inherited]));
   // A node or tag may be newer than this node's catalog.
-  return judge().catch(() => catchUp(deps).then(judge));
+  return judge().catch(() => catchUpWithLeader(deps).then(judge));
 }
 
 function wantedOf(deps: PinsetDeps, { fields, place }: Upload): WantedPin {
@@ -115,9 +115,9 @@ export async function addContent(
     const changes = roots.map(({ cid, given = cid, bytes, blocks }): PinChange => {
       return { action: 'pin', cid, spelling: given, wanted, size: { bytes, blocks } };
     });
-    const isNew = attempt === 1 && roots.every((root) => root.isNew);
+    const isNew = roots.every((root) => root.isNew);
     // The pin that refused the last two plans has not reached this node's catalog.
-    if (attempt > 2) await catchUp(deps);
+    if (attempt > 2) await catchUpWithLeader(deps);
     const planned = await (isNew
       ? planAsNew(deps, changes)
       : planChanges(deps, changes, plainWrite));

@@ -31,7 +31,7 @@ const requestSchema = z.object({
 export type PinningRequest = z.infer<typeof requestSchema>;
 
 const replacedSchema = z.object({
-  /** Of the request that replaced them. */
+  /** The creation time of the request that replaced them. */
   createdMs: z.number(),
   /** Oldest first, each once, and without the request's own. */
   cids: z.array(z.string()),
@@ -46,15 +46,16 @@ export const adoptedIdRows = defineRow(
 );
 
 /** The id of a request's rows. */
-export const idOf = (createdMs: Ms): string => String(lastMs - createdMs).padStart(14, '0');
+export const requestRowIdOf = (createdMs: Ms): string =>
+  String(lastMs - createdMs).padStart(14, '0');
 
-export const readRow = async <Value>(
+export const readRequestRow = async <Value>(
   deps: CatalogReader,
   kind: RowKind<Value>,
   createdMs: Ms,
   how: Reading,
 ): Promise<Row<Value> | null> =>
-  kind.read((await deps.query('index.get', kind.at(idOf(createdMs)), how)).value);
+  kind.read((await deps.query('index.get', kind.at(requestRowIdOf(createdMs)), how)).value);
 
 /** Yields pages, newest first. `how` applies to the first, since the catalog only gets newer. */
 export async function* rowPages<Value>(

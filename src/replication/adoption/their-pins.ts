@@ -66,7 +66,7 @@ export function adoptableCidOf(pin: TheirPin): CidText | null {
   }
 }
 
-/** They store whole seconds. */
+/** ipfs-cluster stores whole seconds. */
 const msOf = (time: string | null | undefined): Ms =>
   Math.max(0, Math.floor((Date.parse(time ?? '') || 0) / 1000) * 1000);
 
@@ -92,7 +92,10 @@ export const metadataOf = ({ metadata }: TheirPin): Record<string, string> =>
 const nameOf = ({ name }: TheirPin): string => piecesOf(name, nameCharactersMax)[0] ?? '';
 
 /** `notes` say what does not arrive as it is. */
-export function policyOf(pin: TheirPin, usual: Copies): { policy: PinPolicy; notes: string[] } {
+export function adoptedPolicyOf(
+  pin: TheirPin,
+  usual: Copies,
+): { policy: PinPolicy; notes: string[] } {
   const { labels, lost } = labelsOf(metadataOf(pin));
   const factor = (given: number): number | undefined =>
     given > 0 ? Math.min(given, copiesMax) : undefined;
@@ -128,7 +131,7 @@ function metadataFor(labels: PinPolicy['labels'], theirs: TheirPin): Record<stri
   return Object.fromEntries(own);
 }
 
-/** Their pin with our name, labels and expiry, and these factors. */
+/** ipfs-cluster's pin with our name, labels and expiry, and these factors. */
 export const withPolicy = (theirs: TheirPin, ours: PinPolicy, { min, max }: Copies): TheirPin => ({
   ...theirs,
   name: ours.name === nameOf(theirs) ? theirs.name : ours.name,

@@ -19,7 +19,13 @@ import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
 import { removalsAllowed } from '../../node/replica/unpin-guard.ts';
 import { takeOver } from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { batchesOf, followsRemoval, intakeOf, removalOf, rowOf } from '../adoption/intake.ts';
+import {
+  batchCommandsOf,
+  followsRemoval,
+  intakeOf,
+  rowOf,
+  sharedPinRemoval,
+} from '../adoption/intake.ts';
 import {
   copiesMax,
   digestsOf,
@@ -48,7 +54,7 @@ export interface SharedPinsetDeps {
   readonly copiesDefault: Copies;
   readonly nowMs: () => Ms;
   readonly wallMs: () => Ms;
-  /** Those of the CIDs that the other peers lack too. None if too few of them answer. */
+  /** The CIDs that the other peers lack too. None if too few of them answer. */
   readonly goneElsewhere: (cids: readonly string[]) => Promise<ReadonlySet<string>>;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -64,10 +70,13 @@ export interface Round {
   readonly mayChange: (cid: CidText) => boolean;
 }
 
-/** Their pin as it is to be, and the allocation to give it; null to leave the one that it has. */
+/**
+ * ipfs-cluster's pin as it is to be, and the allocation to give it; null to leave the one that it
+ * has.
+ */
 function goalOf(pin: PinRecord, wanted: Wanted, theirs: TheirPin, record: FederationRecord) {
   const have = [...(theirs.allocations ?? [])].sort();
-  // Their factor -1 would put a pin with a rule on peers outside it.
+  // ipfs-cluster's factor -1 would put a pin with a rule on peers outside it.
   const isEverywhere = (pin.max === copiesMax && pin.on === undefined) || wanted.peers.length === 0;
   if (isEverywhere)
     return { shown: withPolicy(theirs, pin, { min: everywhere, max: everywhere }), move: null };
@@ -89,7 +98,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
   let rowsAfter: string | null = null;
 
   async function commit({ node }: Target, groups: readonly (readonly SimpleCommand[])[]) {
-    for (const batch of batchesOf(groups)) {
+    for (const batch of batchCommandsOf(groups)) {
       if (node.replica.mayAct() === null) return;
       const how = { idempotency: null, timeoutMs: proposeMsMax };
       // After a conflict, the next round compares these pins again.
@@ -157,7 +166,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     try {
       await commit(
         to,
-        removed.map((known) => removalOf(known, total)),
+        removed.map((known) => sharedPinRemoval(known, total)),
       );
       for (const { cid } of removed) held.delete(cid);
     } catch (thrown) {

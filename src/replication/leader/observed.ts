@@ -9,7 +9,7 @@ import { assert } from '../../base/assert.ts';
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { CopyStatus, Report } from '../../wire/node-message.ts';
 import { createSharedErrors } from '../machine/shared-errors.ts';
-import { isCredible } from '../plan/copy-state.ts';
+import { isCredibleClaim } from '../plan/copy-state.ts';
 import type { Check, Claim, ListedCopy } from '../plan/observed.ts';
 
 interface Failure {
@@ -19,7 +19,7 @@ interface Failure {
 }
 
 interface KeptCopy extends ListedCopy {
-  /** Its first failure of this kind since it last made progress, and its progress then. */
+  /** The copy's first failure of this kind since it last made progress, and its progress then. */
   readonly failure: Failure | null;
 }
 
@@ -47,7 +47,7 @@ interface KeptNode {
   /** When it dropped the oldest copy whose blocks `usage` still counts, or null. */
   garbageSinceMs: Ms | null;
   claim: Claim;
-  /** Its list reflects no log entry above this one. */
+  /** The node's list reflects no log entry above this one. */
   listedAtIndex: LogIndex;
   /** Since when it has let challenges time out, as a hung disk does; null if it answers. */
   muteSinceMs: Ms | null;
@@ -224,11 +224,11 @@ export function createObserved(): Observed {
       node.isComplete = true;
       // A store that was opened again may have lost anything.
       const isReopened = isStarting(claim) && !isStarting(node.claim);
-      if (isCredible(claim) && !isCredible(node.claim)) restartDoubts(node, nowMs);
+      if (isCredibleClaim(claim) && !isCredibleClaim(node.claim)) restartDoubts(node, nowMs);
       node.claim = claim;
       const { state, through } = report;
       node.listedAtIndex = state?.type === 'vouching' ? state.appliedIndex : (through ?? 0);
-      if (isReopened || !isCredible(claim)) forgetProofs(node, Infinity);
+      if (isReopened || !isCredibleClaim(claim)) forgetProofs(node, Infinity);
       return [...changed];
     },
     node: (peer) => nodes.get(peer) ?? null,

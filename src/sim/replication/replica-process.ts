@@ -22,7 +22,7 @@ import type { Limits } from '../../replication/machine/limits.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { OrderResult, Report, ReportAnswer, TakersAnswer } from '../../wire/node-message.ts';
-import { createProposer, epochStartMs, firstAnswer } from '../proposer.ts';
+import { createSimProposer, epochStartMs, firstAnswer } from '../proposer.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import type { CatalogView } from './catalog-view.ts';
@@ -52,7 +52,7 @@ export interface ReplicaProcessDeps {
   readonly edits: EditChecks;
   readonly folders: ModelFolders;
   readonly copiesDefault: () => Copies;
-  /** Its reports have the form of this release. */
+  /** The node's reports have the form of this release. */
   readonly release: '0.1.0' | '0.2.0' | 'current';
   readonly processOf: (peer: PeerId) => ReplicaProcess | null;
   /** Begins a call of the holder or the editor, now or later. */
@@ -83,7 +83,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
   const { queue, network } = world;
   const core = present(node.core(), 'a running core');
   const isEnded = (): boolean => node.core() !== core;
-  const proposer = createProposer(world, prng.fork(), () => (isEnded() ? [] : [node]));
+  const proposer = createSimProposer(world, prng.fork(), () => (isEnded() ? [] : [node]));
   let status: Status = core.status(node.now());
   let seenIndex = -1;
   let isLinked = true;
@@ -319,7 +319,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     }
     if (seenIndex === node.catalog.appliedIndex()) return;
     seenIndex = node.catalog.appliedIndex();
-    // It only delays a round, so it is tried on every kind of entry.
+    // The flag only delays a round, so it is tried on every kind of entry.
     const isOfEdits = seenIndex % 3 === 0;
     holder.post({ type: 'applied', isOfEdits });
     leading?.driver.post({ type: 'applied', isOfEdits });
