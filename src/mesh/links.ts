@@ -7,6 +7,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { MeshHandlers, MeshLink } from './api.ts';
 import type { Host } from './host.ts';
+import { pacerOf } from './pacer.ts';
 import { hostOf } from './pnet/handshake-limiter.ts';
 
 export interface LinkState {
@@ -43,12 +44,14 @@ export interface LinksDeps {
   readonly onSurplus: (peer: PeerId) => void;
 }
 
-type State = { connections: Connection[]; rttMs: Ms | null; sinceMs: Ms };
+type State = { connections: Connection[]; rttMs: Ms | null; samplesMs?: Ms[]; sinceMs: Ms };
 
 /** Peers remembered after their link closed, for `sinceMs`. */
 const closedKeptMax = 1024;
 /** Both sides may dial at once, and two machines with one key have one each; never so many. */
 const perPeerMax = 8;
+/** About half a minute. */
+const samplesMax = 6;
 
 export function createLinks(deps: LinksDeps): Links {
   const { host, monoMs, handlers, onChange, onSurplus } = deps;
@@ -66,6 +69,7 @@ export function createLinks(deps: LinksDeps): Links {
       onSurplus(peer);
     } else {
       state.rttMs = null;
+      state.samplesMs = [];
       state.sinceMs = monoMs();
       onChange(peer, 'opened');
     }
@@ -137,6 +141,8 @@ export function createLinks(deps: LinksDeps): Links {
       // A busy event loop lengthens a sample and nothing shortens one: quickly down, slowly up.
       const last = state.rttMs ?? rttMs;
       state.rttMs = rttMs < last ? rttMs : last + (rttMs - last) / 5;
+      state.samplesMs = [...(state.samplesMs ?? []), rttMs].slice(-samplesMax);
+      for (const one of state.connections) pacerOf(one).setRoundTrip(Math.min(...state.samplesMs));
     },
     all,
     sendAway,

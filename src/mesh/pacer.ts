@@ -12,6 +12,7 @@ import { createSendWindow, type SendWindow } from './send-window.ts';
 
 const limits = { bytesMin: 16 * 1024, bytesFirst: 32 * 1024, bytesMax: 512 * 1024, queueMs: 50 };
 const pieceBytesMin = limits.bytesMin / 2;
+const extraBytes = pieceBytesMin;
 const piecesPerWindow = 4;
 const openTimeoutMs: Ms = 5000;
 const pongBytesMax = 64;
@@ -21,11 +22,15 @@ export interface Pacer {
   /** How many bytes may be written now. If none, `wake` is called once when that has changed. */
   room(wake: () => void): number;
   wrote(bytes: number): void;
+  /** Takes the shortest of the link's recent round trips. */
+  setRoundTrip(ms: Ms): void;
 }
 
 export function createPacer(connection: Pick<Connection, 'newStream'>): Pacer {
   const waiting = new Set<() => void>();
-  let window: SendWindow = createSendWindow(limits);
+  let roundTripMs = Number.POSITIVE_INFINITY;
+  const terms = { ...limits, extraBytes, restingMs: () => roundTripMs };
+  let window: SendWindow = createSendWindow(terms);
   let pings: Stream | 'opening' | null = null;
   /** Bytes written since the last ping. */
   let unmarked = 0;
@@ -47,7 +52,7 @@ export function createPacer(connection: Pick<Connection, 'newStream'>): Pacer {
   function reset(): void {
     pings = null;
     unmarked = 0;
-    window = createSendWindow(limits);
+    window = createSendWindow(terms);
     wakeAll();
   }
 
@@ -95,6 +100,9 @@ export function createPacer(connection: Pick<Connection, 'newStream'>): Pacer {
       if (free > 0) servedLast = wake;
       else waiting.add(wake);
       return Math.max(0, Math.min(free, pieceBytes()));
+    },
+    setRoundTrip(ms) {
+      roundTripMs = ms;
     },
     wrote(bytes) {
       if (unmarked === 0) beganMs = performance.now();

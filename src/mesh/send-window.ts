@@ -16,6 +16,13 @@ export interface SendWindowOptions {
   readonly bytesMax: number;
   /** The delay that is tolerated on a short link. */
   readonly queueMs: Ms;
+  /**
+   * The round trip of the resting link, if known. The first piece may wait behind those of another
+   * connection on the same uplink. A window that took that for the distance would starve the other.
+   */
+  readonly restingMs?: () => Ms;
+  /** Allowed beyond the target. Windows that share an uplink then tend to equal rates. */
+  readonly extraBytes?: number;
 }
 
 export interface SendWindow {
@@ -35,7 +42,7 @@ interface Piece {
 }
 
 export function createSendWindow(options: SendWindowOptions): SendWindow {
-  const { bytesMin, bytesFirst, bytesMax, queueMs } = options;
+  const { bytesMin, bytesFirst, bytesMax, queueMs, restingMs, extraBytes = 0 } = options;
   const flight: Piece[] = [];
   let allowed = bytesFirst;
   let inFlight = 0;
@@ -64,11 +71,11 @@ export function createSendWindow(options: SendWindowOptions): SendWindow {
       delivered += piece.bytes;
       acknowledgedMs = nowMs;
       const tookMs = Math.max(0.01, nowMs - piece.sentMs);
-      shortestMs = Math.min(shortestMs, tookMs);
+      shortestMs = Math.min(shortestMs, tookMs, restingMs?.() ?? tookMs);
       const targetMs = shortestMs + Math.max(queueMs, shortestMs);
       const rate = (delivered - piece.deliveredBefore) / Math.max(tookMs, nowMs - piece.beganMs);
       // A traffic shaper lets a first burst pass at any rate, so the window grows in steps.
-      const fitting = Math.min(rate * targetMs, allowed + 2 * piece.bytes);
+      const fitting = Math.min(rate * targetMs + extraBytes, allowed + 2 * piece.bytes);
       // A sender with little to send measures a low rate, so only a late piece lowers the window.
       const kept = tookMs > targetMs ? allowed * shrinkFactor : allowed;
       allowed = Math.floor(Math.min(bytesMax, Math.max(bytesMin, kept, fitting)));

@@ -69,3 +69,26 @@ test('a trickle of small writes says nothing about the rate of the link', () => 
   }
   expect(window.bytesAllowed(10_000)).toBe(20);
 });
+
+/** Two connections share an uplink of 2 Mbit/s for a minute, at a distance of 150 ms. */
+function shareOfSlower(more: object): number {
+  const limits = { bytesMin: 16_384, bytesFirst: 32_768, bytesMax: 524_288, queueMs: 50 };
+  const flows = [0, 1].map(() => ({ window: createSendWindow({ ...limits, ...more }), pieces: 0 }));
+  const acks: { atMs: number; window: SendWindow }[] = [];
+  for (let nowMs = 0, freeMs = 0; nowMs < 60_000; nowMs++) {
+    if (acks[0] && acks[0].atMs <= nowMs) acks.shift()?.window.acknowledged(nowMs);
+    for (const flow of flows)
+      while (flow.window.bytesInFlight + 8192 <= flow.window.bytesAllowed(nowMs)) {
+        flow.window.sent(8192, nowMs);
+        flow.pieces += 1;
+        freeMs = Math.max(freeMs, nowMs) + 8192 / 250;
+        acks.push({ atMs: freeMs + 150, window: flow.window });
+      }
+  }
+  return (Math.min(...flows.map(({ pieces }) => pieces)) * 8192) / (250 * 60_000);
+}
+
+test('two connections share an uplink evenly only if they know their distance', () => {
+  expect(shareOfSlower({})).toBeLessThan(0.2);
+  expect(shareOfSlower({ restingMs: () => 150, extraBytes: 8192 })).toBeGreaterThan(0.4);
+});
