@@ -30,6 +30,7 @@ import { type DaemonStats, daemonComponent } from './rules/daemon-score.ts';
 import { createFailureDetector } from './rules/failure-detector.ts';
 import { flapsForMs } from './rules/flaps.ts';
 import { type Grading, healthyFrom, regrade } from './rules/grade.ts';
+import { createLagWatch } from './rules/log-lag.ts';
 import { agentComponent, machineComponent } from './rules/machine-score.ts';
 import { meshComponent } from './rules/mesh-score.ts';
 import { createPublishSchedule } from './rules/publish-schedule.ts';
@@ -104,7 +105,8 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const longUnlinked = createUnlinkedWatch();
   let unlinked: PeerId[] = [];
   const actsRarely = createActingWatch();
-  let rarelyActs: Finding | null = null;
+  const lags = createLagWatch();
+  let ofConsensus: Finding | null = null;
   /** The watched members. Kept to skip the many directory changes that leave them the same. */
   let watched: readonly unknown[] = [];
 
@@ -158,7 +160,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         silentContentLinks: silentPeers.filter(alive).map((peer) => directory.nameOf(peer)),
         isCollecting,
         files: deps.fileFindings?.() ?? [],
-        rarelyActs,
+        ofConsensus,
         leaderKnown: !settled || node.leadership.view().leader !== null,
         identityClash: node.clashes.own() !== null,
         corrupt: replica.status().cannotLeadReason === 'corrupt',
@@ -267,18 +269,22 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     if (unlinked.join() !== before.join()) publisher.soon();
   }
 
-  function watchActing(): void {
-    const before = rarelyActs;
-    const leads = node.leadership.view().state === 'leader';
-    rarelyActs = actsRarely({ leads, acts: leads && replica.mayAct() !== null });
-    if ((before === null) !== (rarelyActs === null)) publisher.soon();
+  function watchConsensus(): void {
+    const before = ofConsensus;
+    const { state, leader } = node.leadership.view();
+    const leads = state === 'leader';
+    const follows = !leads && leader !== null && replica.storage.failure() === null;
+    const behind = lags({ follows, staleMs: replica.staleMs(), nowMs: nowMs() });
+    ofConsensus = actsRarely({ leads, acts: leads && replica.mayAct() !== null }) ?? behind;
+    // In a large cluster many nodes may lag at once, and their news would add to the load.
+    if (before?.code !== ofConsensus?.code) publisher.soon(state !== 'learner');
   }
 
   function tick(): void {
     readResources().catch((error: unknown) =>
       deps.onFailure('the resource usage of this machine could not be read', error),
     );
-    watchActing();
+    watchConsensus();
     own = measure();
     const before = grading?.grade ?? null;
     grading = regrade(grading, own.score, nowMs());

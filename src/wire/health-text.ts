@@ -19,6 +19,7 @@ export const healthReasonText = phrasesOf({
   'handshakes-fail': 'its handshakes with other members fail',
   'no-leader': 'it knows no leader',
   'leader-rarely-acts': 'it leads, but rarely holds its lease',
+  'log-behind': "its copy of the log is behind the leader's",
   'indexing-stalled': 'indexing makes no progress',
   'dht-unreachable': 'it cannot reach the IPFS network',
   'gateway-unusable': 'IPFS nodes cannot fetch from its gateway',

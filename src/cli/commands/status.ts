@@ -23,7 +23,8 @@ function sendingText(sending: NonNullable<Copies['sending']>, { bytesWaiting }: 
   const rate = `${sizeOf(bytesPerSecond)}/s to other zones, limit ${sizeOf(limit)}/s`;
   if (bytesWaiting === undefined || bytesPerSecond === 0) return rate;
   const time = ageOf((bytesWaiting / limit) * 1000);
-  return `${rate}; copies wait for ${sizeOf(bytesWaiting)}, which takes ${time} at the limit`;
+  const waiting = `all copies wait for ${sizeOf(bytesWaiting)}`;
+  return `${rate}; ${waiting}, which takes ${time} at the limit`;
 }
 
 /** A member or a former one, of which less is known. */

@@ -41,6 +41,7 @@ export function roundTripFindings(members: readonly Measured[]): Finding[] {
   const remedy =
     leaseMs < wanLeaseMs
       ? 'set timing.preset to wan on all nodes, and restart them one at a time'
-      : 'place the voters closer together, or raise timing.leaseMs and the election timeouts';
+      : 'unless large writes fill the link just now, place the voters closer together, or raise ' +
+        'timing.leaseMs and the election timeouts';
   return [problem(what, `${detail}, too long for the lease of ${leaseMs} ms on ${from}`, remedy)];
 }

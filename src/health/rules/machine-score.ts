@@ -24,8 +24,8 @@ export interface AgentStats {
   /** Findings about files of the data folder. They replace a general one with the same code. */
   readonly files?: readonly Finding[];
   readonly leaderKnown: boolean;
-  /** Set while this node leads and rarely holds its lease. */
-  readonly rarelyActs?: Finding | null;
+  /** Set while this node leads and rarely holds its lease, or follows and lags. */
+  readonly ofConsensus?: Finding | null;
   /** Another machine runs with this node's key. */
   readonly identityClash: boolean;
   /** This node's log contradicts a leader's. */
@@ -53,7 +53,7 @@ export function agentComponent(stats: AgentStats): Component {
   if (stats.isCollecting)
     findings.push({ code: 'kubo-collecting', detail: 'kubo runs a long garbage collection' });
   if (!stats.leaderKnown) findings.push({ code: 'no-leader', detail: 'no leader is known here' });
-  if (stats.rarelyActs) findings.push(stats.rarelyActs);
+  if (stats.ofConsensus) findings.push(stats.ofConsensus);
   return componentOf('agent', findings, { weight: 3, critical: true });
 }
 

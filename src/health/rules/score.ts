@@ -25,6 +25,7 @@ export const deductions = {
   'no-leader': 30,
   // The slow link may be another voter's, so this must not move the leadership.
   'leader-rarely-acts': 0,
+  'log-behind': 0,
   // Another leader would wait for the same thing.
   'indexing-stalled': 0,
   // The cluster itself works without the IPFS network.

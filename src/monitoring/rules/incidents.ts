@@ -618,6 +618,15 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
     },
   ],
   [
+    'log-behind',
+    {
+      severity: 'warning',
+      advice:
+        'What it shows is old, and its writes may time out. Use another node, write less, or set ' +
+        'content.sendBytesPerSecond if copies fill the link.',
+    },
+  ],
+  [
     'indexing-stalled',
     {
       severity: 'warning',

@@ -87,9 +87,13 @@ const alone: [ReasonCode, () => Component][] = [
   ['identity-clash', () => agentComponent({ ...fineAgent, identityClash: true })],
   ['no-leader', () => agentComponent({ ...fineAgent, leaderKnown: false })],
   [
+    'log-behind',
+    () => agentComponent({ ...fineAgent, ofConsensus: { code: 'log-behind', detail: 'why' } }),
+  ],
+  [
     'leader-rarely-acts',
     () =>
-      agentComponent({ ...fineAgent, rarelyActs: { code: 'leader-rarely-acts', detail: 'why' } }),
+      agentComponent({ ...fineAgent, ofConsensus: { code: 'leader-rarely-acts', detail: 'why' } }),
   ],
   ['disk-full', () => machineComponent({ ...fineMachine, diskFreeBytes: 1000, diskPercent: 99.9 })],
   ['disk-low', () => machineComponent({ ...fineMachine, diskPercent: 95.1 })],

@@ -326,6 +326,7 @@ test('a damaged repository: the remedy that the daemon reports', () => {
 });
 
 test.each([
+  ['log-behind', 'Use another node'],
   ['leader-rarely-acts', 'set timing.preset to wan'],
   ['content-unwritable', 'fails every write'],
 ])('the health reason %s is an incident with a remedy', (code, words) => {
