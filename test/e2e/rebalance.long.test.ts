@@ -1,8 +1,10 @@
 /** A fourth agent receives its share, through a kill of the leader and the target, or a full disk. */
+
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { CID } from 'multiformats/cid';
 import { test } from 'vitest';
+import { loadConfig } from '../../src/node/config/config.ts';
 import { rememberFlags } from '../../src/node/config/remembered-flags.ts';
 import { needs } from '../machine.ts';
 import { createCluster, getJson, until } from './cluster.ts';
@@ -115,7 +117,8 @@ test.concurrent('pins whose rule a changed tag breaks are told and listed, and k
   const configOf = (name: string) => (name === 'master-2' ? { tags: { disk: 'ssd' } } : {});
   const cluster = await createCluster({ names: names.slice(0, 3), configOf });
   onTestFinished(() => cluster.stop());
-  const tagWorker = (tag: string) => rememberFlags(cluster.node('worker-1').data, { tag });
+  const worker = { file: null, env: {}, flags: { data: cluster.node('worker-1').data } };
+  const tagWorker = (tag: string) => rememberFlags(loadConfig(worker), { tag });
   cluster.startAll();
   await cluster.voters(3);
   await cluster.signal('worker-1', 'SIGTERM');

@@ -187,9 +187,9 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   });
 }
 
-function rememberPorts({ data }: Config, options: Options, io: Io): void {
+function rememberPorts(config: Config, options: Options, io: Io): void {
   try {
-    rememberFlags(data, options);
+    rememberFlags(config, options);
   } catch (thrown) {
     io.err(`bellwether: ports and tags are not remembered: ${asAgentError(thrown).message}\n`);
   }

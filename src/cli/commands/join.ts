@@ -228,7 +228,7 @@ export async function joinAndStart(
     return exitCodes.ok;
   }
   if (start) return runAgent(agent, io);
-  rememberFlags(data, flags);
+  rememberFlags(config, flags);
   if (!json) io.out(fitted(howToStart(data)));
   return exitCodes.ok;
 }

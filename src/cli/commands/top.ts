@@ -32,7 +32,8 @@ function summaryOf(status: Status): string[] {
       ? 'pins: no leader reports'
       : `${plural(replication.pins, 'pin')}, ${replication.underReplicated} under-replicated, ` +
         `${replication.fetching} fetching; ${sizeOf(replication.bytesStored)} on ${node.name}`,
-    `${plural(indexing.indexed, 'file')} indexed, ${plural(indexing.pending, 'pin')} pending`,
+    `${plural(indexing.files ?? indexing.indexed, 'file')} indexed, ` +
+      `${plural(indexing.pending, 'pin')} pending`,
   ];
 }
 

@@ -31,7 +31,12 @@ import {
 import { withEngine } from './engine.ts';
 import { masked } from './masked.ts';
 import { collectorIn } from './otel-variables.ts';
-import { rememberedDomain, rememberedPorts, rememberedTags } from './remembered-flags.ts';
+import {
+  rememberedDomain,
+  rememberedGatewayHost,
+  rememberedPorts,
+  rememberedTags,
+} from './remembered-flags.ts';
 import {
   type Config,
   completeConfig,
@@ -314,6 +319,8 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
     if (origins['mcp.port'] === undefined) takeIn('mcp', 'port', lastMcpPort, fromFlags);
     if (origins['gateway.port'] === undefined)
       takeIn('gateway', 'port', lastGatewayPort, fromFlags);
+    if (origins['gateway.host'] === undefined && origins['gateway.port'] === 'flag')
+      takeIn('gateway', 'host', rememberedGatewayHost(data), fromFlags);
     if (origins['s3.port'] === undefined) takeIn('s3', 'port', lastS3Port, fromFlags);
     if (origins['gateway.domain'] === undefined && gatewayDomain === undefined)
       takeIn('gateway', 'domain', rememberedDomain(data), fromFlags);

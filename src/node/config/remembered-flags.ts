@@ -2,18 +2,21 @@
  * The ports, tags and gateway domain that a command line gave, kept in the data folder, so that a
  * start without those flags moves neither the node nor its copies. Any other source goes first.
  */
+
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { isTag, ruleSchema } from '../../wire/pin-rule.ts';
 import { listOf } from './as-typed.ts';
+import type { Config } from './schema.ts';
 
 const flags = ['httpPort', 'meshPort', 'mcpPort', 'gatewayPort', 's3Port'] as const;
 type Ports = Partial<Record<(typeof flags)[number], number>>;
 
 const portsFileIn = (data: string): string => join(data, 'ports');
 const domainFileIn = (data: string): string => join(data, 'gateway-domain');
+const hostFileIn = (data: string): string => join(data, 'gateway-host');
 const tagsFileIn = (data: string): string => join(data, 'tags');
 
 /** Port 0 asks for any free port, and `none` for no port, so neither is kept. */
@@ -51,12 +54,25 @@ export function rememberedTags(data: string): string[] {
 export const rememberedDomain = (data: string): string =>
   readStored(domainFileIn(data))?.trim() ?? '';
 
+/** Empty if there is none. */
+export const rememberedGatewayHost = (data: string): string =>
+  readStored(hostFileIn(data))?.trim() ?? '';
+
 function rememberText(path: string, text: string): void {
   if (text !== (readStored(path)?.trim() ?? '')) writeDurablySync(path, `${text}\n`);
 }
 
-export function rememberFlags(data: string, options: Readonly<Record<string, unknown>>): void {
+/**
+ * The gateway's host has no flag. It is kept with the port, from any source, since that port would
+ * otherwise open on every address.
+ */
+export function rememberFlags(
+  { data, gateway, origins }: Config,
+  options: Readonly<Record<string, unknown>>,
+): void {
   const { tag, gatewayDomain } = options;
+  if (origins['gateway.port'] === 'flag' && origins['gateway.host'] !== undefined)
+    rememberText(hostFileIn(data), gateway.port ? gateway.host : '');
   rememberPorts(data, options);
   if (tag !== undefined) rememberText(tagsFileIn(data), listOf(String(tag)).join());
   if (gatewayDomain !== undefined) rememberText(domainFileIn(data), String(gatewayDomain));
