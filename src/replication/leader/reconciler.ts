@@ -300,7 +300,8 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       askForProofs(made, examined, current);
       changes = admitted(paused ? allowedInPause(made) : made, examined);
       const shortfalls = made.shortfalls.filter(({ cid }) => isShown(cid));
-      reportShortfalls(shortfalls, examined.size - packs.size >= survey.pins);
+      const isAll = examined.size - packs.size >= survey.pins;
+      reportShortfalls({ ...made, shortfalls }, { isAll, has: (cid) => examined.has(cid) });
       sizes.measure(made.shortfalls, examined);
       if (!paused) sendHints(made);
     } catch (thrown) {
