@@ -28,6 +28,7 @@ import { searchRequest } from '../wire/search-message.ts';
 import type { SearchApi } from './api.ts';
 import { createEmbedder } from './embed/embedder.ts';
 import { createExtractor } from './extract/extractor.ts';
+import { createFileCount, indexedIn } from './file-count.ts';
 import { createDiskRoom, largestDatabaseIn, type MemberDisk } from './jobs/disk-room.ts';
 import { createIndexer, type IndexerDeps, passingCodes } from './jobs/indexer.ts';
 import { createPackUpkeep, type PackUpkeepDeps } from './jobs/pack-upkeep.ts';
@@ -229,6 +230,8 @@ export function startSearch(deps: SearchDeps): Search {
     },
     upkeepEveryMs,
   );
+  const fileCount = createFileCount(reader, local.countFiles, nowMs);
+  const counting = loopOf('the indexed files were not counted', fileCount.refresh, upkeepEveryMs);
   const onApplied = (): void => {
     scheduling.trigger();
     working.trigger();
@@ -241,7 +244,7 @@ export function startSearch(deps: SearchDeps): Search {
   // A leader schedules even with indexing off, since other members may have it on.
   scheduling.start();
   upkeep.start();
-  if (config.enabled) working.start();
+  if (config.enabled) for (const loop of [working, counting]) loop.start();
 
   const own = createQueries({ replica, reader, local, remote, embedder, whyOff });
   node.peers.serve(searchRequest, 'member', (_, body) => answerPassed(own, body));
@@ -261,13 +264,14 @@ export function startSearch(deps: SearchDeps): Search {
     },
     isEnabled: config.enabled,
     status: async () => {
-      const { queue, embed, job, pin, file, failed, textless, partial } = await reader.counts();
-      const indexed = Math.max(0, file - failed);
+      const counts = await reader.counts();
+      const { queue, embed, job, pin, failed, textless, partial } = counts;
       const pending = Math.max(queue + embed + job, remote?.pending(pin) ?? 0);
       const waiting = pending > 0 ? await whyWaiting() : null;
       return {
         pending,
-        indexed,
+        indexed: indexedIn(counts),
+        files: fileCount.of(counts),
         failed,
         withoutText: textless,
         partlyRead: Math.max(0, partial),
@@ -280,7 +284,8 @@ export function startSearch(deps: SearchDeps): Search {
     onApplied,
     stop: async () => {
       stopping.abort();
-      const parts = [scheduling, upkeep, working, indexer, extractor, embedder, local, remote];
+      const loops = [scheduling, upkeep, working, counting];
+      const parts = [...loops, indexer, extractor, embedder, local, remote];
       await Promise.all(parts.map((part) => part?.stop()));
     },
   };

@@ -1343,6 +1343,12 @@ export interface Operations {
     };
     answer: Share;
   };
+  /** IPFS gateway: leads from an ipfs:// address to its path */
+  getGatewayUri: {
+    input: {
+      uri: string;
+    };
+  };
   /** IPFS gateway: content that the cluster pins */
   getGatewayContent: {
     input: {
@@ -2881,6 +2887,8 @@ export interface IndexingProgress {
   pending: number;
   /** Files that can be found */
   indexed: number;
+  /** `indexed` without the earlier versions of names, once this node's index has counted */
+  files?: number;
   failed: number;
   /** Indexed files that gave no text, and are found only by their path */
   withoutText: number;

@@ -12,7 +12,7 @@ import { createDerive } from './derive.ts';
 import { createFileLists } from './file-lists.ts';
 import { findNeighbors, findPath } from './graph-query.ts';
 import { readText } from './text-query.ts';
-import { createTotals } from './totals.ts';
+import { createTotals, currentFiles } from './totals.ts';
 import { findVectors } from './vector-query.ts';
 import { createVectorSpaces } from './vector-spaces.ts';
 
@@ -111,6 +111,7 @@ const functions = {
   vectors: (query: VectorQuery) => using(({ db, spaces }) => findVectors(db, spaces, query)),
   neighbors: (query: NeighborsQuery) => using(({ db }) => findNeighbors(db, query)),
   path: (query: PathQuery) => using(({ db }) => findPath(db, query)),
+  countFiles: () => using(({ db }) => currentFiles(db)),
   totals: () => using(({ totals }) => ({ ...totals(), ...(usearch === null && { notice }) })),
 };
 export type IndexFunctions = typeof functions;

@@ -28,6 +28,8 @@ export interface LocalQueries extends FileQueries {
 export interface LocalIndex extends Engine<LocalQueries> {
   /** See `CatalogStore.onRowsChanged`. */
   onRowsChanged(rows: readonly RowName[] | null): void;
+  /** The files of current versions; null if the index lacks some. It never starts the process. */
+  countFiles(): Promise<number | null>;
   stop(): Promise<void>;
 }
 
@@ -181,6 +183,11 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
   return {
     name: "this node's search index",
     onRowsChanged,
+    countFiles: async () => {
+      if (!deps.location.hasFiles || !child.isRunning()) return null;
+      await reach(catalog.appliedIndex());
+      return packs.missing() === null ? child.call('countFiles') : null;
+    },
     ask: ({ waitMs }, query) =>
       ask(waitMs, query).catch((thrown: unknown) => {
         // The process died, or found its file damaged. Another catch-up rebuilds what is lost.

@@ -28,7 +28,7 @@ function graphTotals(db: DatabaseSync): IndexTotals['graph'] {
 const filePrefix = prefixOf('file');
 
 /** The files that a search looks at. A file that failed has a row of that kind with the same id. */
-function currentFiles(db: DatabaseSync): number {
+export function currentFiles(db: DatabaseSync): number {
   const sql = `SELECT count(*) AS n FROM sources CROSS JOIN ${partsWithPins}
     WHERE sources.type = 'content_metadata' AND sources.key > ? AND sources.key < ?
       AND parts.id = sources.id AND pins.cid NOT IN (SELECT value FROM json_each(?))

@@ -71,6 +71,11 @@ export const GraphPath = z.object({ path: texts.nullable(), truncated: flag, ...
 export const IndexingProgress = z.object({
   pending: int.describe('Pins whose text or embeddings are not done'),
   indexed: int.describe('Files that can be found'),
+  files: int
+    .optional()
+    .describe(
+      "`indexed` without the earlier versions of names, once this node's index has counted",
+    ),
   /** Files that could not be read or embedded. */
   failed: int,
   withoutText: int.describe('Indexed files that gave no text, and are found only by their path'),

@@ -62,8 +62,8 @@ function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale:
         note={replication ? `${size(replication.bytesFree)} free` : 'no leader reports'}
       />
       <Stat
-        label="File versions indexed"
-        value={count(indexing.indexed)}
+        label={indexing.files === undefined ? 'File versions indexed' : 'Files indexed'}
+        value={count(indexing.files ?? indexing.indexed)}
         note={
           indexing.pending > 0
             ? `${plural(indexing.pending, 'pin')} pending`

@@ -1,6 +1,8 @@
 /** A new version of a name is indexed by its difference, and answers like one indexed whole. */
+
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../../src/base/prng.ts';
+import { createFileCount } from '../../../../src/search/file-count.ts';
 import { planLayer } from '../../../../src/search/plan/layers.ts';
 import { requestIndexing } from '../../../../src/search/plan/rows.ts';
 import { readProblems } from '../../../../src/search/problems.ts';
@@ -235,4 +237,23 @@ test('edits of a small name read only their files, however much of it they repla
 test('a layer takes the paths of 20,000 changed files', () => {
   const paths = Array.from({ length: 20_000 }, (_, at) => `photos/IMG_${at}.jpg`);
   expect(planLayer(paths, { cid: 'v1', layers: [] })?.paths).toHaveLength(20_000);
+});
+
+test('the status counts current files, and asks the index only after versions have changed', async () => {
+  const name = await withFirst();
+  let answers = false;
+  const count = createFileCount(
+    name.reader,
+    async () => (answers ? (name.totals().files ?? null) : null),
+    () => 0,
+  );
+  const files = () => count.refresh().then(name.reader.counts).then(count.of);
+  expect(await files()).toBe(120);
+  await name.save({ ...without(first, 'd1'), 'big/7': 'all walrus' });
+  await name.settle();
+  expect(await files()).toBeUndefined();
+  answers = true;
+  expect(await files()).toBe(115);
+  answers = false;
+  expect(await files()).toBe(115);
 });
