@@ -2,6 +2,7 @@
  * Everything that can be done with content, as the doors receive it, and the loops that release and
  * renew. The IPNS libraries are loaded by the first operation that needs them.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
@@ -21,6 +22,7 @@ import type { Edits } from './names/edits.ts';
 import { diffOf, historyAt, historyOf, ruleConflictOf } from './names/history.ts';
 import type { Publication } from './names/ipns-publish.ts';
 import { createSources } from './names/ipns-sources.ts';
+import { moveKey, removeKey } from './names/key-changes.ts';
 import { createTicketExpiry } from './names/ticket-expiry.ts';
 import { createNameUpkeep } from './names/upkeep.ts';
 import { removeOrphanedNames } from './pins/added-names.ts';
@@ -169,6 +171,8 @@ export function createPinset(deps: PinsetDeps, { gateways, network, onBug }: Pin
       exportKey: needing('admin', async (name: string, timeoutMs: Ms) =>
         (await keys()).exportKey(deps, name, timeoutMs),
       ),
+      removeKey: needing('admin', removeKey.bind(null, deps)),
+      moveKey: needing('admin', moveKey.bind(null, deps)),
       generateKey: async (caller: Rights, change: NameChange) =>
         (await records()).generateKey(deps, (await edits()).edit, caller, change),
       keys: async (timeoutMs: Ms) => (await records()).listKeys(deps, timeoutMs),

@@ -28,6 +28,9 @@ function mtimeText(ns: bigint): string {
 export const mtimeOfMs = (wallMs: number): string =>
   mtimeText(BigInt(Math.floor(wallMs)) * 1_000_000n);
 
+export const mtimeOfParts = (seconds: bigint, nanoseconds = 0): string =>
+  mtimeText(seconds * nsPerSecond + BigInt(nanoseconds));
+
 function nanosecondsOf(mtime: string): bigint {
   const [, sign = '', seconds = '0', fraction = ''] = mtimePattern.exec(mtime) ?? [];
   return BigInt(sign + seconds + fraction.padEnd(9, '0'));
@@ -44,7 +47,7 @@ export function attributesOfEntry(entry: UnixFSEntry): Attributes | undefined {
   // The decoder's `mode` has a default in place of a missing one.
   const { _originalMode: mode = 0 } = entry.unixfs as unknown as { _originalMode?: number };
   const { mtime: time } = entry.unixfs;
-  const mtime = time && mtimeText(time.secs * nsPerSecond + BigInt(time.nsecs ?? 0));
+  const mtime = time && mtimeOfParts(time.secs, time.nsecs);
   const hasMtime = mtime !== undefined && mtimePattern.test(mtime);
   if (mode === 0 && !hasMtime) return undefined;
   return { ...(mode !== 0 && { mode: mode & modeBits }), ...(hasMtime && { mtime }) };

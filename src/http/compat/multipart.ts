@@ -1,4 +1,5 @@
 /** Reads the files of an upload in the multipart format of kubo and ipfs-cluster, one at a time. */
+
 import { once } from 'node:events';
 import { PassThrough, type Readable } from 'node:stream';
 import { Busboy } from '@fastify/busboy';
@@ -6,6 +7,7 @@ import { AgentError, errorText } from '../../base/error.ts';
 import type { AddEntry } from '../../content/api.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
+import { attributesOfField, type Preserved } from './go-attributes.ts';
 
 export const multipartType = 'multipart/form-data';
 const folderType = 'application/x-directory';
@@ -13,6 +15,7 @@ const symlinkType = 'application/symlink';
 const targetBytesMax = 4096;
 
 interface Part {
+  readonly field: string;
   readonly name: string;
   readonly type: string;
   readonly content: Readable;
@@ -45,9 +48,9 @@ async function* partsOf(body: Readable, contentType: string): AsyncGenerator<Par
     parts.destroy(error);
   };
   parts.on('error', () => undefined); // the loop below throws it
-  parser.on('file', (_field, content, name = '', _encoding, type) => {
+  parser.on('file', (field = '', content, name = '', _encoding, type) => {
     last = content.on('error', () => undefined); // its reader gets it
-    parts.write({ name: unescaped(name), type, content } satisfies Part);
+    parts.write({ field, name: unescaped(name), type, content } satisfies Part);
   });
   parser.on('error', fail).on('finish', () => parts.end());
 
@@ -93,21 +96,27 @@ export async function bytesOf(
 }
 
 /** A file without a name has the path ''. Each file must be read to its end before the next. */
-export async function* filesOf(body: Readable, contentType: string): AsyncGenerator<AddEntry> {
+export async function* filesOf(
+  body: Readable,
+  contentType: string,
+  preserved?: Preserved,
+): AsyncGenerator<AddEntry> {
   let isEmpty = true;
   try {
-    for await (const { name, type, content } of partsOf(body, contentType)) {
+    for await (const { field, name, type, content } of partsOf(body, contentType)) {
       isEmpty = false;
       const path = pathInside(name.replace(/^\/+/, ''), 'file name') ?? '';
+      const attributes = preserved && attributesOfField(field, preserved);
+      const entry = { path, ...(attributes && { attributes }) };
       if (type.startsWith('multipart/'))
         throw new AgentError('bad-request', 'a nested multipart is not read; send each path');
       if (type === folderType) {
         content.resume();
-        yield { path, content: null };
+        yield { ...entry, content: null };
       } else if (type === symlinkType) {
         const target = String(await bytesOf(content, targetBytesMax, 'a symbolic link'));
-        yield { path, content: null, link: { type: 'symbolic', target } };
-      } else yield { path, content: checked(content) };
+        yield { ...entry, content: null, link: { type: 'symbolic', target } };
+      } else yield { ...entry, content: checked(content) };
     }
   } catch (thrown) {
     throw malformed(thrown);

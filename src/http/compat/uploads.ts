@@ -17,8 +17,10 @@ import type { Agent } from '../agent.ts';
 import { noteSubjects } from '../server/audit-trail.ts';
 import { reading } from '../server/request-body.ts';
 import type { Exchange } from '../server/route.ts';
+import type { Preserved } from './go-attributes.ts';
 import { filesOf, multipartType } from './multipart.ts';
 import { malformed, type OptionRules, type Options, off, unsupported } from './options.ts';
+import { mapped } from './streams.ts';
 
 type Deps = Pick<Agent, 'block' | 'pinset'>;
 
@@ -48,23 +50,33 @@ function leafBytesOf(chunker = 'default'): number {
   throw unsupported(`the option chunker=${chunker.slice(0, 200)}`, instead);
 }
 
+function preservedBy(options: Options): Preserved | undefined {
+  const mode = options.flag('preserve-mode');
+  const mtime = options.flag('preserve-mtime');
+  return mode || mtime ? { mode, mtime } : undefined;
+}
+
 function shapeOf(options: Options): FileShape {
   const cidVersion = options.integer('cid-version') ?? 0;
   if (cidVersion !== 0 && cidVersion !== 1)
     throw malformed(`the option cid-version takes 0 or 1, not ${cidVersion}`);
-  const hasRawLeaves = options.flag('raw-leaves', cidVersion === 1);
+  const preserves = preservedBy(options) !== undefined;
+  const hasRawLeaves = options.flag('raw-leaves', cidVersion === 1 && !preserves);
+  if (hasRawLeaves && preserves)
+    throw malformed('a file with a mode or a time has no raw leaves; leave out raw-leaves');
   return { ...kuboTree, cidVersion, hasRawLeaves, leafBytes: leafBytesOf(options.text('chunker')) };
 }
 
 export function withFiles<T>(
   { request }: Exchange,
   use: (files: AsyncGenerator<AddEntry>) => Promise<T>,
+  preserved?: Preserved,
 ): Promise<T> {
   const { body, headers } = request;
   if (!(body instanceof Readable))
     throw malformed(`the request has no file: send ${multipartType}`);
   return reading(body, async (own) => {
-    const files = filesOf(own, headers['content-type'] ?? '');
+    const files = filesOf(own, headers['content-type'] ?? '', preserved);
     return use(files).finally(() => void files.return(null).catch(() => undefined));
   });
 }
@@ -90,6 +102,8 @@ export interface AddedRoot extends Tree {
   readonly folders: ReadonlySet<string>;
   /** The position of each path below it in the upload. */
   readonly positions: ReadonlyMap<string, number>;
+  /** The length of each of its files, by path. */
+  readonly fileBytes: ReadonlyMap<string, number>;
 }
 
 const topOf = (path: string): string => path.split('/', 1).join();
@@ -117,14 +131,14 @@ export function addFiles(
   }
   const treeFrom = options.flag('only-hash') ? createHashing(profile) : store;
   const wraps = options.flag('wrap-with-directory');
-  return withFiles(exchange, async (files) => {
+  async function storeAll(files: AsyncGenerator<AddEntry>): Promise<AddedRoot[]> {
     const roots: AddedRoot[] = [];
     let next = await files.next();
 
     async function* entriesOf(
       top: string,
       folders: Set<string>,
-      positions: Map<string, number>,
+      { positions, fileBytes }: Record<'positions' | 'fileBytes', Map<string, number>>,
     ): AsyncGenerator<AddEntry> {
       let isFirst = true;
       for (; next.done !== true; next = await files.next()) {
@@ -139,7 +153,13 @@ export function addFiles(
         for (const parent of parents) folders.add(parent);
         for (const each of [...parents, path])
           if (!positions.has(each)) positions.set(each, positions.size);
-        yield { ...entry, path: wraps ? `root/${path}` : `root${path.slice(top.length)}` };
+        if (entry.content !== null) fileBytes.set(path, 0);
+        const counted = (chunk: Uint8Array): Uint8Array => {
+          fileBytes.set(path, (fileBytes.get(path) ?? 0) + chunk.length);
+          return chunk;
+        };
+        const content = entry.content && mapped(entry.content, counted);
+        yield { ...entry, content, path: wraps ? `root/${path}` : `root${path.slice(top.length)}` };
       }
     }
 
@@ -150,12 +170,13 @@ export function addFiles(
       if (roots.length === rootsMax)
         throw new AgentError('too-large', `over ${rootsMax} top-level entries; wrap them`);
       const folders = new Set(wraps ? [''] : []);
-      const positions = new Map<string, number>();
-      const tree = await place(name, entriesOf(name, folders, positions), treeFrom);
-      roots.push({ ...tree, name, folders, positions });
+      const byPath = { positions: new Map<string, number>(), fileBytes: new Map<string, number>() };
+      const tree = await place(name, entriesOf(name, folders, byPath), treeFrom);
+      roots.push({ ...tree, name, folders, ...byPath });
     }
     return roots;
-  });
+  }
+  return withFiles(exchange, storeAll, preservedBy(options));
 }
 
 /** Lists an upload as kubo does: the files as they came, then the folders by name, inner first. */

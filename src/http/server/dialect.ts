@@ -21,7 +21,7 @@ export interface Dialect {
 /** A dialect's writes concern content and pins, except that collecting garbage is maintenance. */
 export function dialectScopeOf({ access, url }: Route): Scope {
   if (access === 'read') return 'read';
-  return url === '/ipfs/gc' ? 'admin' : 'write';
+  return url.endsWith('/gc') ? 'admin' : 'write';
 }
 
 /**

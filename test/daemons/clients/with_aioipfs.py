@@ -55,6 +55,8 @@ async def main():
         await step("swarm peers", client.swarm.peers(), lambda it: it["Peers"] or [])
         await step("stats bw", client.stats.bw(), sorted)
         await step("files.mkdir", client.files.mkdir("/aioipfs"))
+        await step("files.write", client.files.write("/aioipfs/a", b"written", create=True))
+        await step("files.read", client.files.read("/aioipfs/a"))
         await step("differs config/show", client.config.show())
         await step("differs token", stranger.cat(text))
 

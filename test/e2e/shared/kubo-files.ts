@@ -1,16 +1,21 @@
-/** kubo's `files` and `name` commands on real agents: what they delete, and what stays private. */
+/** kubo's commands on real agents: what they delete, and what stays private. */
+import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { create } from 'kubo-rpc-client';
 import { expect, test } from 'vitest';
 import { until } from '../ask.ts';
+import { jsonOf, runCommand } from '../command.ts';
 import { cluster, gatewayPorts, kuboPorts, names } from './cluster.ts';
 
 const [gateway] = gatewayPorts;
 
-const clientOf = (name: string) =>
+const deadline = { timeout: 60_000, interval: 100 };
+const all = <T>(items: AsyncIterable<T>): Promise<T[]> => Readable.from(items).toArray();
+
+const clientOf = (name: string, token = cluster.token(name)) =>
   create({
     url: `http://127.0.0.1:${kuboPorts[names.indexOf(name)]}`,
-    headers: { authorization: `Bearer ${cluster.token(name)}` },
+    headers: { authorization: `Bearer ${token}` },
   });
 
 test('files are the same on every node, and publishing their record opens none', async () => {
@@ -37,4 +42,55 @@ test('files are the same on every node, and publishing their record opens none',
   for await (const path of master.name.resolve(id)) expect(path).toBe(`/ipfs/${root}`);
   for (const top of [`/ipfs/${root}`, `/ipns/${id}`, '/ipns/blog'])
     expect((await fetch(`http://127.0.0.1:${gateway}${top}/d0/kept`)).status, top).toBe(404);
+}, 120_000);
+
+test('block rm, key rm and repo gc need their scopes, and leave all that is pinned', async () => {
+  const { url, data } = cluster.node('master-1');
+  async function clientWith(scope: string) {
+    const words = ['api-token', 'create', '--scope', scope, '--json', '--data', data];
+    const { token } = jsonOf<{ token: string }>(await runCommand(cluster.program, words));
+    return clientOf('master-1', token);
+  }
+  const [reader, writer] = await Promise.all([clientWith('read'), clientWith('write')]);
+  const admin = clientOf('worker-1');
+  const put = (content: string) => writer.block.put(Buffer.from(content));
+  const [loose, shared, named, upload] = await Promise.all([
+    put('loose'),
+    put('shared'),
+    writer.block.put(Buffer.from('named'), { pin: true }),
+    put('upload'),
+  ]);
+  const { cid: root } = await writer.add({ path: 'd/f', content: 'shared' }, { cidVersion: 1 });
+  await writer.key.gen('old');
+  await writer.name.publish(`${named}`, { key: 'old' });
+  await writer.pin.rm(named);
+
+  await expect(all(reader.block.rm(loose))).rejects.toThrow('scope');
+  await expect(all(writer.repo.gc())).rejects.toThrow('admin');
+  await expect(writer.key.rm('old')).rejects.toThrow('admin');
+  await expect(writer.key.rename('old', 'new')).rejects.toThrow('admin');
+
+  const removal = async (cid: typeof root) =>
+    (await all(writer.block.rm(cid)))[0]?.error?.message ?? 'removed';
+  await expect.poll(() => removal(loose), deadline).toBe('removed');
+  expect(await removal(shared)).toBe('removed');
+  for (const cid of [root, shared, named]) expect(await removal(cid)).toMatch(/^pinned/);
+  expect((await fetch(`${url}/v1/pins/${loose}`)).status).toBe(404);
+  await admin.key.rename('old', 'new');
+  await admin.key.rm('new');
+  await all(admin.repo.gc());
+
+  for (const { cat } of [admin, reader]) {
+    expect(await text(cat(`${root}/f`))).toBe('shared');
+    expect(await text(cat(upload))).toBe('upload');
+  }
+  for (const name of ['old', 'new'])
+    expect(await (await fetch(`${url}/v1/content/@${name}`)).text()).toBe('named');
+  const asked = {
+    method: 'POST',
+    headers: { authorization: `Bearer ${cluster.token('master-1')}` },
+  };
+  const verify = async () =>
+    (await fetch(`http://127.0.0.1:${kuboPorts[0]}/api/v0/pin/verify?verbose`, asked)).text();
+  await expect.poll(verify, deadline).toContain(`{"Cid":"${root}","Ok":true}`);
 }, 120_000);

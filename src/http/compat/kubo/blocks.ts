@@ -26,7 +26,8 @@ import { sendLines } from '../streams.ts';
 import { uploadOf, withFiles } from '../uploads.ts';
 import { pinOne } from '../users-pins.ts';
 import { type Call, one, type RpcCommand } from './command.ts';
-import { byteHeaders, startOf, targetOf } from './reads.ts';
+import { startOf, targetOf } from './paths.ts';
+import { byteHeaders } from './reads.ts';
 
 type Deps = Pick<Agent, 'block' | 'pinset'>;
 
@@ -99,7 +100,7 @@ function putNode(agent: Deps, call: Call) {
 
 /** A path follows names in UnixFS folders, and fields in other nodes. */
 async function nodeAt(agent: Deps, path: string): Promise<unknown> {
-  const { root, names, load } = startOf(agent, path);
+  const { root, names, load } = await startOf(agent, path);
   const open = async (value: unknown): Promise<unknown> => {
     const cid = CID.asCID(value);
     return cid === null ? value : decodeNode(codecOf(cid.code), await load(cid));
@@ -126,7 +127,8 @@ function sendBlock({ reply }: Exchange, bytes: Uint8Array) {
 const sha2 = ['sha2-256'];
 const blockRules: OptionRules = {
   known: ['cid-codec', 'format', 'pin', 'allow-big-block'],
-  fixed: { mhtype: sha2, mhlen: ['-1', '32'] },
+  // kubo-rpc-client sends `version`. As in kubo, only `format` decides the CID's version.
+  fixed: { version: ['1', '0'], mhtype: sha2, mhlen: ['-1', '32'] },
   short: { f: 'format' },
 };
 const nodeRules: OptionRules = {

@@ -15,9 +15,10 @@ import { readersOf } from '../../server/readers.ts';
 import { malformed, off } from '../options.ts';
 import { sendLines, sendPieces } from '../streams.ts';
 import { type Call, one, type RpcCommand, some } from './command.ts';
-import { byteHeaders, startOf, targetOf } from './reads.ts';
+import { startOf, targetOf } from './paths.ts';
+import { byteHeaders } from './reads.ts';
 
-type Deps = Pick<Agent, 'block'>;
+type Deps = Pick<Agent, 'block' | 'pinset'>;
 
 const formatCharactersMax = 1024;
 
@@ -30,7 +31,7 @@ export function admitWalk(agent: object, call: Call): AbortSignal {
 
 async function walked(agent: Deps, call: Call): Promise<PathWalk & { root: CID; rest: string }> {
   readersOf(agent)(call);
-  const { root, names, load } = startOf(agent, call.args.join());
+  const { root, names, load } = await startOf(agent, call.args.join());
   const walk = await walkPath(root, names, load);
   return { ...walk, root, rest: walk.remainder.map((name) => `/${name}`).join('') };
 }
@@ -111,7 +112,7 @@ export const dagCommands = (agent: Deps): RpcCommand[] => [
     args: one,
     options: [
       {
-        // They concern only paths under /ipns/.
+        // Only this cluster's names are resolved, and none points to another.
         known: ['recursive', 'dht-record-count', 'dht-timeout'],
         short: { r: 'recursive', dhtrc: 'dht-record-count', dhtt: 'dht-timeout' },
       },

@@ -6,6 +6,7 @@ import type { Dialect } from '../../server/dialect.ts';
 import { byHandler } from '../../server/name-tokens.ts';
 import type { Problem } from '../../server/problem.ts';
 import { rpcPrefix } from '../options.ts';
+import { blockRemovalCommand } from './block-removal.ts';
 import { blockCommands } from './blocks.ts';
 import { type RpcCommand, routesOf } from './command.ts';
 import { daemonCommands } from './daemon.ts';
@@ -13,9 +14,10 @@ import { dagCommands } from './dags.ts';
 import { mfsChangeCommands } from './mfs-changes.ts';
 import { mfsReadCommands } from './mfs-reads.ts';
 import { nameCommands } from './names.ts';
-import { pinListCommand } from './pin-list.ts';
+import { localRefsCommand, pinListCommand } from './pin-list.ts';
 import { pinCommands } from './pins.ts';
 import { readCommands } from './reads.ts';
+import { upkeepCommands } from './upkeep.ts';
 
 /** The first words of the commands that kubo 0.43 serves. */
 const kuboWords = new Set(
@@ -37,6 +39,9 @@ const filesCommands = (agent: Agent): RpcCommand[] =>
 export const commandsOf = (agent: Agent, version: string): RpcCommand[] => [
   ...pinCommands(agent),
   pinListCommand(agent),
+  localRefsCommand(agent),
+  ...upkeepCommands(agent),
+  blockRemovalCommand(agent),
   ...readCommands(agent),
   ...blockCommands(agent),
   ...dagCommands(agent),

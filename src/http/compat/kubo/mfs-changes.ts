@@ -31,10 +31,10 @@ import {
 } from './mfs.ts';
 import { createWrite } from './mfs-write.ts';
 
-/** An edit builds its nodes as `sync` does. */
+/** An edit builds its nodes as `sync` does. aioipfs sends `raw-leaves=false` unasked. */
 const formatRules: OptionRules = {
   known: ['parents'],
-  fixed: { 'cid-version': ['1'], hash: ['sha2-256'], 'raw-leaves': ['true'] },
+  fixed: { 'cid-version': ['1'], hash: ['sha2-256'], 'raw-leaves': ['true', 'false'] },
   short: { p: 'parents', 'cid-ver': 'cid-version' },
 };
 

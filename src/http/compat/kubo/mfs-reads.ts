@@ -1,4 +1,5 @@
 /** The `files` commands of kubo's RPC that read. */
+
 import type { CID } from 'multiformats/cid';
 import { attributesOfEntry } from '../../../content/formats/attributes.ts';
 import { cidText, rawCode } from '../../../content/formats/cid-text.ts';
@@ -8,6 +9,7 @@ import { treeOf } from '../../../content/formats/hash-only.ts';
 import { type Entry, loadEntry } from '../../../content/formats/resolve-path.ts';
 import { linkTargetOf } from '../../gateway/archives.ts';
 import { readersOf } from '../../server/readers.ts';
+import { goModes } from '../go-attributes.ts';
 import { off } from '../options.ts';
 import { enclosed, joined, jsonHeaders, sendPieces } from '../streams.ts';
 import { type Call, one, optional, type RpcCommand } from './command.ts';
@@ -27,8 +29,6 @@ import {
 import { byteHeaders } from './reads.ts';
 
 const nodeTypes = { file: 0, directory: 1 } as const;
-/** The bits of Go's `FileMode`. */
-const goModes = { directory: 2 ** 31, symlink: 2 ** 27 } as const;
 
 const bytesIn = (entry: Entry): number => (entry.type === 'directory' ? 0 : sizeOf(entry));
 

@@ -22,7 +22,7 @@ import { timeoutMsMax } from '../../server/fields.ts';
 import { whenGone } from '../../server/request-body.ts';
 import type { Exchange } from '../../server/route.ts';
 import type { Call } from './command.ts';
-import { startOf } from './reads.ts';
+import { targetOf } from './paths.ts';
 
 export type MfsDeps = Pick<Agent, 'block' | 'cat' | 'pinset' | 'query'>;
 
@@ -187,6 +187,6 @@ export function isContentPath({ request }: Exchange, text: string): boolean {
 }
 
 export async function contentNode(agent: MfsDeps, path: string): Promise<MfsNode> {
-  const { root, names, load } = startOf(agent, path);
-  return nodeOf(await resolvePath(root, names, load), load);
+  const { cid, load } = await targetOf(agent, path);
+  return nodeOf(cid, load);
 }

@@ -5,8 +5,9 @@ import type { Agent } from '../../agent.ts';
 import { callerOf } from '../../server/access.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';
 import { type OptionRules, unsupported } from '../options.ts';
-import { type Call, one, optional, type RpcCommand } from './command.ts';
+import { type Call, one, optional, type RpcCommand, some, two } from './command.ts';
 import { mfsName } from './mfs.ts';
+import { resolveIpns } from './paths.ts';
 
 type Deps = Pick<Agent, 'pinset'>;
 
@@ -15,12 +16,36 @@ const ownKey = 'self';
 const timeoutMs = timeoutMsDefault;
 const inBase36: OptionRules = { fixed: { 'ipns-base': ['base36'] } };
 
-async function generate({ pinset }: Deps, { args: [name = ''], request }: Call) {
+function checkKeyName(name: string, action: 'create' | 'overwrite' | 'rename' | 'remove'): void {
   // Each publication under the key `mfs` would replace all of its files.
   if (name === ownKey || name === mfsName)
-    throw new AgentError('bad-request', `cannot create key with name '${name}'`);
+    throw new AgentError('bad-request', `cannot ${action} key with name '${name}'`);
+}
+
+async function generate({ pinset }: Deps, { args: [name = ''], request }: Call) {
+  checkKeyName(name, 'create');
   const { id } = await pinset.names.generateKey(callerOf(request), { name, timeoutMs });
   return { Name: name, Id: id };
+}
+
+async function rename({ pinset }: Deps, { args, options, request }: Call): Promise<object> {
+  const [name = '', to = ''] = args;
+  checkKeyName(name, 'rename');
+  checkKeyName(to, 'overwrite');
+  const how = { to, replaces: options.flag('force') };
+  const { id, replaced } = await pinset.names.moveKey(callerOf(request), { name, timeoutMs }, how);
+  return { Was: name, Now: to, Id: id, Overwrite: replaced };
+}
+
+async function remove({ pinset }: Deps, { args, request }: Call): Promise<object> {
+  for (const name of args) checkKeyName(name, 'remove');
+  const Keys: object[] = [];
+  for (const name of args) {
+    const Id = await pinset.names.removeKey(callerOf(request), { name, timeoutMs });
+    noteSubjects(request, [Id]);
+    Keys.push({ Name: name, Id });
+  }
+  return { Keys };
 }
 
 async function list({ pinset }: Deps) {
@@ -42,10 +67,7 @@ async function publish({ pinset }: Deps, { args: [value = ''], options, request 
 }
 
 async function resolve({ pinset }: Deps, { args: [given = ownKey] }: Call) {
-  const [name = '', ...below] = given.replace(/^(\/ipns\/|ipns:\/\/)/, '').split('/');
-  const path = await pinset.names.publishedPath(name, timeoutMs);
-  if (path !== null) return { Path: [path, ...below].join('/') };
-  throw new AgentError('not-found', 'could not resolve name: this cluster has not published it');
+  return { Path: await resolveIpns(pinset, given) };
 }
 
 export const nameCommands = (agent: Deps): RpcCommand[] => [
@@ -55,6 +77,20 @@ export const nameCommands = (agent: Deps): RpcCommand[] => [
     args: one,
     options: [inBase36, { fixed: { type: ['ed25519'] }, short: { t: 'type', s: 'size' } }],
     run: (call) => generate(agent, call),
+  },
+  {
+    name: 'key/rename',
+    kind: 'write',
+    args: two,
+    options: [inBase36, { known: ['force'], short: { f: 'force' } }],
+    run: (call) => rename(agent, call),
+  },
+  {
+    name: 'key/rm',
+    kind: 'write',
+    args: some,
+    options: [inBase36, { known: ['l'] }],
+    run: (call) => remove(agent, call),
   },
   ...['key/list', 'key/ls'].map(
     (name): RpcCommand => ({

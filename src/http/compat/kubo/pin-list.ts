@@ -1,12 +1,13 @@
-/** `pin ls` of kubo's RPC, which lists the cluster's pins, or the blocks below them. */
+/** kubo's `pin ls` and `refs local`, which list the cluster's pins, or the blocks below them. */
 import { AgentError } from '../../../base/error.ts';
 import { edgesBelow, noteSeen, type Seen } from '../../../content/formats/dag-edges.ts';
+import { rawCidOf } from '../../../replication/adoption/their-pins.ts';
 import type { Agent } from '../../agent.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
 import { findPin, type ListedPin, listedPins } from '../users-pins.ts';
 import { type Call, type RpcCommand, some } from './command.ts';
 import { admitWalk } from './dags.ts';
-import { startOf, targetOf } from './reads.ts';
+import { immutablePath, startOf, targetOf } from './paths.ts';
 
 type Deps = Pick<Agent, 'block' | 'pinset'>;
 
@@ -29,7 +30,7 @@ async function* pinRows({ pinset }: Deps, { args, options }: Call): AsyncGenerat
   const type = options.text('type') ?? 'all';
   const hasType = (row: Row): boolean => type === 'all' || type === row.Type;
   for (const path of args) {
-    const pin = await findPin(pinset.pins, path);
+    const pin = await findPin(pinset.pins, await immutablePath(pinset, path));
     if (pin === null || !hasType(rowOf(pin))) throw notPinned(path);
     yield rowOf(pin);
   }
@@ -45,11 +46,11 @@ async function* blocksBelowPins(agent: Deps, signal: AbortSignal) {
   const roots: string[] = [];
   for await (const { given, isDirect, bytes } of listedPins(agent.pinset.pins)) {
     if (isDirect) continue;
-    noteSeen(seen, startOf(agent, given).root, 0);
+    noteSeen(seen, (await startOf(agent, given)).root, 0);
     if (bytes !== null) roots.push(given);
   }
   for (const given of roots) {
-    const { root, load } = startOf(agent, given);
+    const { root, load } = await startOf(agent, given);
     for await (const { to } of edgesBelow(root, { load, signal, seen })) yield { cid: to, root };
   }
 }
@@ -86,6 +87,23 @@ function list(agent: Deps, call: Call) {
   const keys = mapped(rows, (row) => `${JSON.stringify(row.Cid)}:${JSON.stringify(fieldsOf(row))}`);
   return sendPieces(reply, joined(enclosed('{"Keys":{', keys, '}}\n')), jsonHeaders);
 }
+
+/** kubo stores a block by its hash, and so lists it as raw. */
+async function* storedRefs(agent: Deps, call: Call): AsyncGenerator<object> {
+  const signal = admitWalk(agent, call);
+  const refOf = (cid: string): object => ({ Ref: rawCidOf(cid), Err: '' });
+  for await (const { cid, bytes } of listedPins(agent.pinset.pins))
+    if (bytes !== null) yield refOf(cid);
+  for await (const { cid } of blocksBelowPins(agent, signal)) yield refOf(`${cid}`);
+}
+
+export const localRefsCommand = (agent: Deps): RpcCommand => ({
+  name: 'refs/local',
+  kind: 'read',
+  // `ipfs` sends the defaults of `refs` along.
+  options: [{ known: ['format', 'max-depth'] }],
+  run: (call) => sendLines(call.reply, storedRefs(agent, call)),
+});
 
 export const pinListCommand = (agent: Deps): RpcCommand => ({
   name: 'pin/ls',

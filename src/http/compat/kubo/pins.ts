@@ -20,6 +20,7 @@ import {
 import { type Call, type RpcCommand, some, two } from './command.ts';
 import type { MfsDeps } from './mfs.ts';
 import { addsToFiles, placingOf } from './mfs-add.ts';
+import { immutablePaths } from './paths.ts';
 
 const updateMsMax = 600_000;
 
@@ -31,6 +32,8 @@ const kuboAddRules: OptionRules = {
     'only-hash',
     'pin',
     'pin-name',
+    'preserve-mode',
+    'preserve-mtime',
     'to-files',
     'stdin-name',
     'ignore*',
@@ -41,8 +44,6 @@ const kuboAddRules: OptionRules = {
     trickle: off,
     inline: off,
     fscache: off,
-    'preserve-mode': off,
-    'preserve-mtime': off,
     'empty-dirs': ['true'],
     'max-file-links': ['174'],
     'max-directory-links': ['0'],
@@ -73,10 +74,15 @@ async function* added(agent: MfsDeps, call: Call): AsyncGenerator<object> {
   const fields = options.flag('pin', true) ? { name: options.text('pin-name') } : null;
   // A silent kubo still lists the folders.
   const isSilent = options.flag('silent');
+  // Progress follows the upload, because an answer that has begun can't have an error's status.
+  const hasProgress = options.flag('progress');
   for (const root of await addFiles(agent, call, options, fields, placingOf(agent, call)))
-    for await (const { name, cid, size } of addedIn(root))
+    for await (const { name, cid, size } of addedIn(root)) {
+      const Name = root.folders.size === 0 ? root.name : name;
+      if (hasProgress && root.fileBytes.has(Name)) yield { Name, Bytes: root.fileBytes.get(Name) };
       if (!isSilent || root.folders.has(name))
         yield { Name: name, Hash: `${cid}`, Size: `${size}` };
+    }
 }
 
 async function* imported(agent: MfsDeps, call: Call) {
@@ -101,9 +107,10 @@ function sendPins({ request, reply }: Call, pins: readonly ListedPin[]) {
 }
 
 /** An upload that was not to be pinned loses the name and the expiry of its temporary pin. */
-async function pinAdd({ pins }: Agent['pinset'], call: Call) {
+async function pinAdd(pinset: Agent['pinset'], call: Call) {
+  const { pins } = pinset;
   const { args, options, request } = call;
-  const items = args.map(async (cid) => {
+  const items = (await immutablePaths(pinset, args)).map(async (cid) => {
     const name = options.text('name') ?? (await findPin(pins, cid))?.name ?? '';
     return { cid, fields: { name, expiresAt: null } };
   });
@@ -111,17 +118,20 @@ async function pinAdd({ pins }: Agent['pinset'], call: Call) {
   return sendPins(call, made);
 }
 
-async function pinRm({ pins }: Agent['pinset'], call: Call) {
+async function pinRm(pinset: Agent['pinset'], call: Call) {
+  const { pins } = pinset;
   // aioipfs recognises a missing pin by exactly these words of kubo's.
   const missing = 'not pinned or pinned indirectly';
-  const found = await Promise.all(call.args.map((text) => existingPin(pins, text, missing)));
+  const paths = await immutablePaths(pinset, call.args);
+  const found = await Promise.all(paths.map((text) => existingPin(pins, text, missing)));
   await unpinAll(pins, found, writeOptionsOf(call.request));
   return sendPins(call, found);
 }
 
-async function pinUpdate({ pins }: Agent['pinset'], call: Call) {
+async function pinUpdate(pinset: Agent['pinset'], call: Call) {
+  const { pins } = pinset;
   const { options } = call;
-  const [from = '', to = ''] = call.args;
+  const [from = '', to = ''] = await immutablePaths(pinset, call.args);
   const unpins = options.flag('unpin', true);
   const how = writeOptionsOf(call.request);
   const old = await existingPin(pins, from);

@@ -4,21 +4,21 @@ import { createGzip } from 'node:zlib';
 import type { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
 import type { BlockLoader } from '../../../content/formats/car-file.ts';
-import { cidReferenceOf } from '../../../content/formats/cid-reference.ts';
-import { cidText, parseCid, rawCode } from '../../../content/formats/cid-text.ts';
+import { cidText, rawCode } from '../../../content/formats/cid-text.ts';
 import { sizeOf } from '../../../content/formats/file-bytes.ts';
 import { childrenOf, sourceOf } from '../../../content/formats/folder-entries.ts';
 import { treeOf } from '../../../content/formats/hash-only.ts';
-import { loadEntry, readError, resolvePath } from '../../../content/formats/resolve-path.ts';
-import { blockLoader } from '../../../pinset/references.ts';
+import { loadEntry, readError } from '../../../content/formats/resolve-path.ts';
 import type { Agent } from '../../agent.ts';
 import { isPlainName, tarOf } from '../../gateway/archives.ts';
 import { readersOf } from '../../server/readers.ts';
-import { malformed, type Options, off, unsupported } from '../options.ts';
+import { listedAttributes } from '../go-attributes.ts';
+import { malformed, type Options } from '../options.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
 import { type Call, one, type RpcCommand, some } from './command.ts';
+import { lastNameOf, targetOf } from './paths.ts';
 
-type Deps = Pick<Agent, 'block' | 'cat'>;
+type Deps = Pick<Agent, 'block' | 'cat' | 'pinset'>;
 
 /** Stored bytes are untrusted, so a browser must not sniff or run them. */
 export const byteHeaders = {
@@ -28,26 +28,6 @@ export const byteHeaders = {
   'content-security-policy': "sandbox; default-src 'none'",
 };
 const unixfsTypes = { directory: 1, file: 2, symlink: 4 };
-
-export interface Start {
-  /** In the version that the client gave. */
-  readonly root: CID;
-  readonly names: readonly string[];
-  readonly load: BlockLoader;
-}
-
-export function startOf(agent: Pick<Deps, 'block'>, path: string): Start {
-  if (path.startsWith('/ipns/')) throw unsupported('a path under /ipns/');
-  const { cid, spelling, names } = cidReferenceOf(path);
-  const parsed = parseCid(cid, 'cid');
-  const root = spelling.startsWith('Qm') ? parsed.toV0() : parsed;
-  return { root, names, load: blockLoader(agent, root) };
-}
-
-export async function targetOf(agent: Pick<Deps, 'block'>, path: string) {
-  const { root, names, load } = startOf(agent, path);
-  return { cid: await resolvePath(root, names, load), load };
-}
 
 async function entryAt(agent: Deps, path: string) {
   const { cid, load } = await targetOf(agent, path);
@@ -84,9 +64,10 @@ async function cat(agent: Deps, call: Call) {
 }
 
 async function linkJson(name: string, cid: CID, bytes: number | undefined, load?: BlockLoader) {
-  const link = { Name: name, Hash: `${cid}`, Size: 0, Type: 0, Target: '' };
-  if (cid.code === rawCode) return { ...link, Size: bytes ?? 0, Type: unixfsTypes.file };
+  const bare = { Name: name, Hash: `${cid}`, Size: 0, Type: 0, Target: '' };
+  if (cid.code === rawCode) return { ...bare, Size: bytes ?? 0, Type: unixfsTypes.file };
   const entry = load && (await loadEntry(cid, load));
+  const link = { ...bare, ...(entry && listedAttributes(entry)) };
   if (entry?.type === 'directory') return { ...link, Type: unixfsTypes.directory };
   if (entry?.type !== 'file') return link;
   if (entry.unixfs.type !== 'symlink')
@@ -147,8 +128,7 @@ async function get(agent: Deps, call: Call) {
   const isBare = compresses && !options.flag('archive');
   if (isBare && (entry.type === 'directory' || entry.type === 'object'))
     throw new AgentError('bad-request', 'file is not regular');
-  const { spelling, names } = cidReferenceOf(path);
-  const name = names.at(-1) ?? spelling;
+  const name = lastNameOf(path);
   if (!isPlainName(name))
     throw new AgentError('bad-request', `an archive can't have an entry ${JSON.stringify(name)}`);
   // `ipfs get` refuses a folder's name that ends in a slash.
@@ -183,8 +163,7 @@ export const readCommands = (agent: Deps): RpcCommand[] => [
     args: some,
     options: [
       {
-        known: ['resolve-type', 'size', 'stream'],
-        fixed: { long: off },
+        known: ['resolve-type', 'size', 'stream', 'long'],
         short: { v: 'headers', l: 'long', s: 'stream' },
       },
     ],

@@ -174,6 +174,7 @@ const form = (): FormData => {
 
 test.each([
   ['add?chunker=rabin', 'chunker=rabin is not supported'],
+  ['add?preserve-mode&raw-leaves', 'has no raw leaves'],
   ['add?nocopy=true', 'nocopy=true is not supported'],
   ['add?s=size-1048577', 'it takes size-1024 to size-1048576'],
   ['add?trickle=True', 'trickle=true is not supported'],
@@ -357,4 +358,59 @@ test('pin update gives a pinned target neither an expiry nor fewer copies', asyn
   await agent.pinset.pins.change(changes, plainWrite);
   await ipfs.pin.update(draft, contract, { unpin: false });
   expect(agent.pinOf(contract)).toMatchObject({ min: 3, max: 4, expiresAtMs: null });
+});
+
+test('add reports the bytes of each file, and block put takes a version', async () => {
+  const { ipfs } = await setUp();
+  const calls: unknown[] = [];
+  const progress = (...call: unknown[]): void => void calls.push(call);
+  await all(ipfs.addAll([{ path: 'd/a', content: randomBytes(300_000) }], { progress }));
+  await ipfs.add('hello world', { progress });
+  expect(calls).toEqual([
+    [300_000, 'd/a'],
+    [11, ''],
+  ]);
+  expect(`${await ipfs.block.put(Buffer.from('hello world'), { version: 1 })}`).toBe(rawHello);
+});
+
+test('add keeps a mode or a time only if asked, and ls shows it', async () => {
+  const { ipfs, rpc } = await setUp();
+  async function listed(how: object) {
+    const file = { path: 'd/run', content: 'x', mode: 0o750, mtime: { secs: 86_400, nsecs: 50 } };
+    const { cid } = await ipfs.add(file, how);
+    const { body } = await post(`${rpc}/api/v0/ls?l&arg=${cid}`);
+    const link = (body as { Objects: { Links: Record<string, unknown>[] }[] }).Objects[0]?.Links[0];
+    return [link?.Mode, link?.ModTime];
+  }
+  expect(await listed({})).toEqual([undefined, undefined]);
+  expect(await listed({ preserveMode: true, cidVersion: 1 })).toEqual([0o750, undefined]);
+  expect(await listed({ preserveMtime: true })).toEqual([
+    undefined,
+    '1970-01-02T00:00:00.00000005Z',
+  ]);
+});
+
+test('refs local lists the blocks of the pins as raw', async () => {
+  const { ipfs } = await setUp();
+  const { cid } = await ipfs.add({ path: 'd/a', content: 'hello world' });
+  const refs = (await all(ipfs.refs.local())).map(({ ref }) => ref);
+  expect(refs).toEqual([`${cid}`, hello].map(rawCidOf));
+});
+
+test('a pin without a copy is broken, and keeps block rm from what it may need', async () => {
+  const { ipfs, rpc } = await setUp();
+  const leaf = await ipfs.block.put(Buffer.from('leaf'));
+  const root = await ipfs.dag.put({ leaf }, { pin: true });
+  expect((await post(`${rpc}/api/v0/pin/verify`)).body).toMatchObject({
+    BadNodes: [{ Cid: `${root}`, Err: 'no node has a copy' }],
+  });
+  expect((await all(ipfs.block.rm(leaf)))[0]?.error?.message).toContain('has no copy yet');
+});
+
+test("repo gc leaves a user's kubo alone, and names a node that fails", async () => {
+  const { ipfs, asked, agent } = await setUp();
+  expect(await all(ipfs.repo.gc())).toEqual([]);
+  expect(asked).toEqual([{ type: 'collect', inUsersKubo: false }]);
+  Object.assign(agent.stores(), { upkeep: () => Promise.reject(new Error('no disk')) });
+  await expect(all(ipfs.repo.gc())).rejects.toThrow('master-1: no disk');
 });

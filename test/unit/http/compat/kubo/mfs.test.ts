@@ -135,3 +135,9 @@ test('a token for one name is told that a command is not served', async () => {
   const answer = await fetch(`${url}/api/v0/files/chmod?arg=644`, { method: 'POST', headers });
   expect(await answer.text()).toContain('has no POST /api/v0/files/chmod');
 });
+
+test('a write takes the raw-leaves=false that aioipfs always sends', async () => {
+  const { files } = (await setUp()).ipfs;
+  await files.write('/plain', 'text', { create: true, rawLeaves: false });
+  expect(await files.stat('/plain')).toMatchObject({ size: 4 });
+});

@@ -1,5 +1,7 @@
 /** kubo's `key` and `name` commands, as its JavaScript client sends them. */
+
 import { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { afterAll, expect, test } from 'vitest';
 import { currentRecordOf } from '../../../../../src/catalog/names.ts';
 import { verifyRecord } from '../../../../../src/content/ipns/records.ts';
@@ -73,4 +75,55 @@ test('a public name, an unknown key and a second key are refused', async () => {
   await expect(ipfs.key.gen('site')).rejects.toThrow("key with name 'site' already exists");
   await expect(ipfs.key.gen('My_Key')).rejects.toThrow('lower-case letters');
   await expect(ipfs.key.gen('mfs')).rejects.toThrow('cannot create key');
+});
+
+test('a path under /ipns/ reads what was published, and no later version', async () => {
+  const { ipfs, cid, set } = await setUp();
+  const path = `/ipns/${(await ipfs.key.gen('blog')).id}`;
+  await expect(text(ipfs.cat(path))).rejects.toThrow('could not resolve name');
+  await ipfs.name.publish(`${cid}`, { key: 'blog' });
+  await set('blog', `${(await ipfs.add('second')).cid}`);
+  expect(await text(ipfs.cat(path))).toBe('first');
+  expect(await text(ipfs.get(path))).toContain('first');
+  expect(await ipfs.resolve(path)).toBe(`/ipfs/${cid}`);
+  expect(`${await ipfs.pin.add(path)}`).toBe(`${cid}`);
+  await ipfs.files.cp(path, '/copy');
+  expect(await text(ipfs.files.read('/copy'))).toBe('first');
+});
+
+test('a renamed key keeps its record, and a removed one is not made again', async () => {
+  const { ipfs, cid, rounds, announced, resolved } = await setUp();
+  const { id } = await ipfs.key.gen('blog');
+  await ipfs.name.publish(`${cid}`, { key: 'blog' });
+  expect(await ipfs.key.rename('blog', 'diary')).toEqual({
+    was: 'blog',
+    now: 'diary',
+    id,
+    overwrite: false,
+  });
+  await rounds().sign();
+  expect(await ipfs.key.list()).toEqual([{ name: 'diary', id }]);
+  expect(await resolved(id)).toBe(`/ipfs/${cid}`);
+  expect(await announced()).toEqual([`/ipfs/${cid.toV1()}`]);
+  await ipfs.key.gen('blog');
+  await expect(ipfs.key.rename('diary', 'blog')).rejects.toThrow('already exists');
+  const forced: object = { force: true };
+  expect(await ipfs.key.rename('diary', 'blog', forced)).toMatchObject({ id, overwrite: true });
+  expect(await ipfs.key.rm('blog')).toEqual({ name: 'blog', id });
+  await rounds().sign();
+  expect([await ipfs.key.list(), await announced()]).toEqual([[], []]);
+});
+
+test('self and the key of a public name stay where they are', async () => {
+  const { ipfs, call } = await setUp();
+  const keys = [await ipfs.key.gen('other'), await ipfs.key.gen('site')];
+  await call('PUT', '/v1/names/site', { cid: '@site', public: true });
+  await expect(ipfs.key.rm('site')).rejects.toThrow('is public');
+  await expect(ipfs.key.rename('site', 'new')).rejects.toThrow('is public');
+  await expect(ipfs.key.rename('other', 'site')).rejects.toThrow('is public');
+  await expect(ipfs.key.rename('other', 'mfs')).rejects.toThrow('cannot overwrite');
+  await expect(ipfs.key.rm('self')).rejects.toThrow('cannot remove');
+  await expect(ipfs.key.rm('none')).rejects.toThrow('no key named none');
+  expect(await ipfs.key.list()).toEqual(keys);
+  expect((await call('GET', '/v1/names/new')).status).toBe(404);
 });
