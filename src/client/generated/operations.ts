@@ -77,6 +77,7 @@ export const operations = {
   createShare: { method: 'POST', path: '/v1/shares', effect: 'cluster' },
   listShares: { method: 'GET', path: '/v1/shares', effect: 'none' },
   deleteShare: { method: 'DELETE', path: '/v1/shares/{id}', effect: 'cluster' },
+  getGatewayUri: { method: 'GET', path: '/ipfs/', effect: 'none', answer: 'nothing' },
   getGatewayContent: { method: 'GET', path: '/ipfs/{cid}', effect: 'none', answer: 'download' },
   getGatewayPath: {
     method: 'GET',

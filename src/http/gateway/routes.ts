@@ -1,23 +1,26 @@
 /** The routes of the read-only IPFS gateway. Its code is loaded with the first request. */
+
 import { z } from 'zod';
 import { carType, rawType } from '../../content/formats/media-type.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
+import { rangesMax } from '../server/ranges.ts';
 import { type Route, route } from '../server/route.ts';
 import { gatewayQuery } from './formats.ts';
 import type { PrivateRequest } from './private-gateway.ts';
+import { pathOfUri } from './uri-path.ts';
 
 const common = {
   method: 'GET',
   access: 'read',
   query: gatewayQuery,
-  headers: { Range: 'One range of a file', Accept: 'The media type of a `format`' },
+  headers: { Range: `Up to ${rangesMax} ranges of a file`, Accept: 'The media type of a `format`' },
   answers: {
     200: {
       description: "A file, a folder's index.html or listing, a block, a CAR or a tar archive",
       types: ['*/*', rawType, carType],
     },
-    206: { description: 'The part of a file that `Range` names', types: ['*/*'] },
+    206: { description: 'The parts of a file that `Range` names', types: ['*/*'] },
     301: { description: 'The path of a folder ends with a slash' },
     302: {
       description: '`@NAME` leads to its current CID, and a browser with the token to /view/',
@@ -35,6 +38,16 @@ export function createGatewayRoutes(agent: Pick<Agent, 'block' | 'pinset' | 'que
     return (await gateway)(asked);
   }
   return [
+    route({
+      method: 'GET',
+      access: 'read',
+      operationId: 'getGatewayUri',
+      url: '/ipfs/',
+      summary: 'IPFS gateway: leads from an ipfs:// address to its path',
+      query: z.object({ uri: z.string().max(8192) }),
+      answers: { 301: { description: 'The path under /ipfs/' } },
+      handle: async ({ query }, { reply }) => reply.redirect(pathOfUri(query.uri, ['ipfs']), 301),
+    }),
     route({
       ...common,
       operationId: 'getGatewayContent',

@@ -1,36 +1,15 @@
-/**
- * Sends a file's bytes. One byte range (RFC 9110) is served as a partial response. An invalid
- * range, several ranges or a failed `If-Range` get the whole file.
- */
+/** Sends a file's bytes, or the ranges of them that a request names. */
 import { once } from 'node:events';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
-import { ProblemError } from '../../base/problem-error.ts';
 import type { Span } from '../../content/api.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { giveBack, isLent } from '../../system/lent-buffers.ts';
+import { contentRangeOf, multipartOf, spansOf } from './ranges.ts';
 import type { Exchange } from './route.ts';
 
 const sliceBytes = 256 * 1024;
-const oneRange = /^bytes=(?:(\d+)-(\d*)|-(\d+))$/i;
-
-/** The requested span, or undefined for the whole file. Throws 416 if it is out of range. */
-function spanOf({ request, reply }: Exchange, etag: string, size: number): Span | undefined {
-  const { method, headers } = request;
-  const range = oneRange.exec(headers.range ?? '');
-  const ifRange = headers['if-range'] ?? etag;
-  // Some clients always send a range, even for an empty file.
-  if (range === null || method !== 'GET' || ifRange !== etag || size === 0) return undefined;
-  const [, from, to, last] = range;
-  const offset = from === undefined ? Math.max(0, size - Number(last)) : Number(from);
-  const end = to ? Number(to) + 1 : size;
-  if (to && end <= offset) return undefined;
-  if (offset < size) return { offset, length: Math.min(end, size) - offset };
-  reply.header('content-range', `bytes */${size}`);
-  const text = `Range: got '${headers.range}'. It takes bytes of the file, which has ${size}`;
-  throw new ProblemError('bad-request', text, { status: 416 });
-}
 
 /** Reads one chunk ahead, so that a failure is still a proper answer and not a broken stream. */
 export async function started(source: AsyncIterable<Uint8Array>): Promise<Readable> {
@@ -103,7 +82,7 @@ export const givingBack =
     };
   };
 
-/** Answers with the file, or with the part of it that the request names. */
+/** Answers with the file, or with the parts of it that the request names. */
 export async function sendBytes(
   exchange: Exchange,
   { etag, type, size }: { readonly etag: string; readonly type: string; readonly size: number },
@@ -112,7 +91,24 @@ export async function sendBytes(
   openLong: OpenBody = piped,
 ): Promise<unknown> {
   const { request, reply } = exchange;
-  const span = spanOf(exchange, etag, size);
+  const spans = spansOf(exchange, etag, size);
+  const describe = (body: { readonly type: string; readonly length: number }): FastifyReply =>
+    reply
+      .header('etag', etag)
+      .header('accept-ranges', 'bytes')
+      .header('content-length', String(body.length))
+      .header('content-type', body.type);
+  if (spans.length > 1) {
+    const body = multipartOf(spans, { type, size }, (part) =>
+      read instanceof Uint8Array
+        ? [read.subarray(part.offset, part.offset + part.length)]
+        : read(part),
+    );
+    // Two ranges may lie in one block, so `openLong` must not give its buffer back.
+    const sendParts = await (body.length <= sliceBytes ? inOnePiece : piped)(body.bytes);
+    return sendParts(describe(body).code(206));
+  }
+  const [span] = spans;
   // For HEAD, do not open a stream: it would be read to its end, perhaps from other nodes.
   const open = (span?.length ?? size) <= sliceBytes ? inOnePiece : openLong;
   let send: Send;
@@ -121,14 +117,6 @@ export async function sendBytes(
     const { offset = 0, length = size } = span ?? {};
     send = () => reply.send(Buffer.from(read.buffer, read.byteOffset + offset, length));
   } else send = await open(read(span));
-  if (span)
-    reply
-      .code(206)
-      .header('content-range', `bytes ${span.offset}-${span.offset + span.length - 1}/${size}`);
-  reply
-    .header('etag', etag)
-    .header('accept-ranges', 'bytes')
-    .header('content-length', String(span?.length ?? size))
-    .header('content-type', type);
-  return send(reply);
+  if (span) reply.code(206).header('content-range', contentRangeOf(span, size));
+  return send(describe({ type, length: span?.length ?? size }));
 }

@@ -39,6 +39,7 @@ import {
   wholeNumber,
 } from '../server/fields.ts';
 import { byReference } from '../server/name-tokens.ts';
+import { rangesMax } from '../server/ranges.ts';
 import { isNotModified } from '../server/read-conditions.ts';
 import { readersOf } from '../server/readers.ts';
 import { reading, whenGone, whole } from '../server/request-body.ts';
@@ -95,7 +96,9 @@ const getQuery = z.strictObject({
   consistency,
   timeoutMs,
 });
-const getHeaders = { Range: 'One range of a file, such as bytes=0-99, bytes=100- or bytes=-100' };
+const getHeaders = {
+  Range: `Up to ${rangesMax} ranges of a file, such as bytes=100- or bytes=0-99,-100`,
+};
 const getAnswers = {
   200: {
     description: 'The bytes of a file, or a folder as tar; with `list=true` what is in it',

@@ -28,6 +28,7 @@ import {
 } from '../formats.ts';
 import { type Gateway, namesOf, sandbox, startOf } from '../gateway.ts';
 import { type Mount, partsOf } from '../response.ts';
+import { pathOfUri } from '../uri-path.ts';
 import { createRecords, type SendRecord } from './ipns-records.ts';
 
 const cachingOfCids = {
@@ -135,6 +136,8 @@ export function createSites(
   async function send(exchange: Exchange, place: Place): Promise<unknown> {
     const { request, reply } = exchange;
     const { space, id, path, hasOwnOrigin, record } = place;
+    const uri = id === '' && new URLSearchParams(partsOf(exchange).search).get('uri');
+    if (uri) return reply.redirect(pathOfUri(uri, ['ipfs', 'ipns']), 301);
     if (hasOwnOrigin && space === 'ipfs' && id.length > labelCharactersMax)
       throw wrongField(
         'Host',

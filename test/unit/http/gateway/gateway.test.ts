@@ -224,3 +224,28 @@ test('a grant ends after an hour', () => {
   nowMs = 3_600_000;
   expect(grants.allows(grant, 'cid')).toBe(false);
 });
+
+test('up to 16 ranges come as the parts of one body, and more read no leaf', async () => {
+  const { root, get, fetched } = await setUp();
+  const ranges = (count: number) => ({ range: `bytes=${Array(count).fill('500-501')}` });
+  const refused = await get(`${root}/large.bin`, ranges(17));
+  expect([refused.statusCode, new Set(fetched).size]).toEqual([416, 2]);
+  expect(refused.body).toContain('at most 16');
+  expect((await get(`${root}/large.bin`, ranges(16))).statusCode).toBe(206);
+  const { headers, rawPayload } = await get(`${root}/large.bin`, { range: 'bytes=-2, 95-104' });
+  const boundary = `${headers['content-type']}`.replace('multipart/byteranges; boundary=', '');
+  const part = (from: number, to: number): string =>
+    `--${boundary}\r\nContent-Type: application/octet-stream\r\n` +
+    `Content-Range: bytes ${from}-${to}/1000\r\n\r\n` +
+    `${Buffer.from(large).toString('latin1', from, to + 1)}\r\n`;
+  expect(rawPayload.toString('latin1')).toBe(
+    `${part(998, 999)}${part(95, 104)}--${boundary}--\r\n`,
+  );
+  expect(headers['content-length']).toBe(`${rawPayload.length}`);
+});
+
+test('an ipfs:// address leads to its path', async () => {
+  const { root, get } = await setUp();
+  const { statusCode, headers } = await get(`?uri=ipfs://${root}/page`);
+  expect([statusCode, headers.location]).toEqual([301, `/ipfs/${root}/page`]);
+});

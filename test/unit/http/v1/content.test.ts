@@ -270,6 +270,7 @@ describe('over HTTP', () => {
       ['bytes=0-', 'bytes 0-9/10', text],
       ['bytes=0-1', 'bytes 0-1/10', '01'],
       ['bytes=4-400', 'bytes 4-9/10', '456789'],
+      ['bytes=0-1, 20-', 'bytes 0-1/10', '01'],
       ['bytes=9-', 'bytes 9-9/10', '9'],
       ['bytes=-3', 'bytes 7-9/10', '789'],
       ['bytes=-30', 'bytes 0-9/10', text],
@@ -281,7 +282,8 @@ describe('over HTTP', () => {
     });
 
     test.each([
-      ['several ranges', { range: 'bytes=0-1,4-5' }],
+      ['more bytes than it has', { range: 'bytes=0-7,2-9' }],
+      ['an invalid range among others', { range: 'bytes=0-1,x' }],
       ['another unit', { range: 'lines=0-1' }],
       ['an end before its beginning', { range: 'bytes=5-2' }],
       ['nothing', { range: 'bytes=-' }],
@@ -290,7 +292,7 @@ describe('over HTTP', () => {
       expect(await ask(headers)).toEqual({ status: 200, length: '10', range: null, body: text });
     });
 
-    test.each(['bytes=10-', 'bytes=10-12', 'bytes=-0'])(
+    test.each(['bytes=10-', 'bytes=10-12', 'bytes=-0', 'bytes=10-,20-'])(
       '%s is 416 with the size',
       async (range) => {
         const refused = await ask({ range });

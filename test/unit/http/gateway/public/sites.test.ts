@@ -229,3 +229,18 @@ test('the router has the status codes of its spec', async () => {
   expect(statusCode).toBe(501);
   expect(headers['access-control-expose-headers']).toContain('X-Stream-Output');
 });
+
+test('?uri= leads to a path of this gateway, and nowhere else', async () => {
+  const { visit } = await setUp();
+  async function answerTo(uri: string) {
+    const { statusCode, headers } = await visit(`/ipfs/?uri=${encodeURIComponent(uri)}`);
+    return statusCode === 301 ? headers.location : statusCode;
+  }
+  expect(await answerTo('ipfs://QmCase/ü b?filename=a#c')).toBe(
+    '/ipfs/QmCase/%C3%BC%20b?filename=a#c',
+  );
+  expect(await answerTo('ipns://site/../../a\\b')).toBe('/ipns/site/a%5Cb');
+  for (const uri of ['https://example.net/', '//example.net', 'ipfs://../a', 'ipfs:///a'])
+    expect(await answerTo(uri), uri).toBe(400);
+  expect((await visit('site.example.org/?uri=ipns://other')).body).toBe('home');
+});
