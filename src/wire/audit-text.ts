@@ -169,9 +169,23 @@ export function changeText(entry: Entry): string {
 export const withShortCids = (text: string): string =>
   text.replace(/\b(Qm\w{44}|ba[a-z2-7]{50,})\b/g, shortCid);
 
+const reasons: Readonly<Record<number, string>> = {
+  400: 'invalid request',
+  401: 'no valid token',
+  403: 'not allowed',
+  404: 'not found',
+  409: 'conflict',
+  412: 'changed meanwhile',
+  413: 'too large',
+  429: 'too many requests',
+  503: 'unavailable',
+  504: 'timed out',
+  507: 'no space',
+};
+
 /** A null status means that the client left before the answer. */
 export function outcomeText(status: number | null): string {
   if (status === null) return 'not known';
   if (status < 400) return 'done';
-  return `${status < 500 ? 'refused' : 'failed'} (${status})`;
+  return `${status < 500 ? 'refused' : 'failed'} (${reasons[status] ?? `HTTP ${status}`})`;
 }

@@ -164,6 +164,11 @@ test('Search shows snippets as text, and the graph around a hit', async () => {
   await page.keyboard.press('Enter');
   await sees(`It has craters. ${markup}`);
   await page.locator('svg').getByText('tides.md').waitFor();
+  const mode = page.getByLabel('Match by');
+  expect(await mode.locator('option:checked').textContent()).toBe('words and meaning');
+  await mode.selectOption({ label: 'words' });
+  await page.waitForURL(/mode=text/);
+  await sees('It has craters.');
   await checkLooks(page, 'search');
 });
 
@@ -199,6 +204,8 @@ test('Nodes explains the election, answers what-if, and drains', async () => {
 
 test('Settings refuses a wrong value with the reason, and changes a cluster-wide one', async () => {
   await open('Settings');
+  await page.getByRole('button', { name: 'Change timing.voterGraceMs' }).waitFor();
+  await page.locator('summary', { hasText: 'member-failed' }).getByText('severity: ').waitFor();
   await page.getByText('alerts.rules.member-failed', { exact: true }).click();
   await press('Change alerts.rules.member-failed.forMs');
   const enter = async (value: string) => {
@@ -241,6 +248,7 @@ test('Cluster makes a token that expires, copies it, and tells the changes in wo
   expect(await page.evaluate('navigator.clipboard.readText()')).toMatch(`bwat_${id}_`);
   await sees(`Create an API token with the id ${id}`);
   await sees('Drain worker-2');
+  await sees('refused (invalid request)');
   await checkLooks(page, 'cluster');
 });
 

@@ -346,6 +346,26 @@ test('a name that follows another is read-only', async () => {
   expect(await edits.count()).toBe(0);
 });
 
+test('Copies tells the versions of a name apart, and the overview counts current files', async () => {
+  const { version } = await client.getName({ name: 'papers' });
+  await visit('files?view=copies');
+  await sees(`version ${version}, current`);
+  await sees(/^version \d+$/);
+  async function isCounted(): Promise<boolean> {
+    const { files, totals } = await client.getIndexing();
+    return files !== undefined && files === totals?.files;
+  }
+  await expect.poll(isCounted, { timeout: 60_000, interval: 200 }).toBe(true);
+  await visit('overview');
+  await sees('Files indexed');
+});
+
+test('the command for a new machine installs a service', async () => {
+  await visit('cluster');
+  await button('Make the command').click();
+  await sees(/^bellwether join \S+ --service$/);
+});
+
 test('the list of tokens shows the one name that a token reaches', async () => {
   const words = ['api-token', 'create', '--scope', 'write', '--only', `@${name}`];
   await runCommand(cluster.program, [...words, '--data', cluster.node(here).data]);

@@ -69,7 +69,7 @@ test('the pasted line adds a machine, which keeps its ports, and can be forgotte
   const [http, mesh] = (await freePorts(2)).map(String) as [string, string];
   const own = ['--data', join(cluster.dir, 'second'), '--mesh-host', '127.0.0.1'];
   await runCommand(cluster.program, [
-    ...line,
+    ...line.filter((word) => word !== '--service'),
     ...own,
     '--http-port',
     http,

@@ -94,10 +94,11 @@ test.each([
 });
 
 test('an outcome is a word', () => {
-  expect([201, 403, 503, null].map(outcomeText)).toEqual([
+  expect([201, 409, 418, 503, null].map(outcomeText)).toEqual([
     'done',
-    'refused (403)',
-    'failed (503)',
+    'refused (conflict)',
+    'refused (HTTP 418)',
+    'failed (unavailable)',
     'not known',
   ]);
 });

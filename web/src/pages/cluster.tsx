@@ -71,8 +71,11 @@ function Arrival({ status, made }: Props & { made: Invitation }): VNode {
     );
   return (
     <>
-      <p>On the new machine, run this. It works once, until {moment(made.expiresAt)}.</p>
-      <Secret key={made.id} text={`bellwether join ${made.token}`} />
+      <p>On the new machine, run this as root. It works once, until {moment(made.expiresAt)}.</p>
+      <Secret key={made.id} text={`bellwether join ${made.token} --service`} />
+      <p class="muted">
+        Without systemd, leave out <code>--service</code>. The agent then ends with its terminal.
+      </p>
       <p class="notice plain" role="status">
         {usedBy ? 'The token was used. Waiting for its agent…' : 'Waiting for the machine…'}
       </p>

@@ -1,4 +1,5 @@
 /** Every pin with its copies, a page at a time, filtered by name, label, state or node. */
+
 import type { VNode } from 'preact';
 import type { ShownPin } from '../../../src/pinset/pins/listing.ts';
 import { get, urlOf } from '../api.ts';
@@ -10,6 +11,7 @@ import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
 import { cidIn } from '../tree.ts';
 import { namesDown, type PageProps } from './page.ts';
 import { Copies, Labels } from './pin-detail.tsx';
+import { useVersions } from './pin-versions.ts';
 
 const pageSize = 50;
 /** A filter that matches little is followed for this many requests before the user is asked. */
@@ -35,6 +37,7 @@ export function PinList({ status, params }: PageProps): VNode {
   const isFiltered = Object.values(filter).some(Boolean);
   const key = JSON.stringify([filter, after]);
   const live = usePolled(key, isFiltered ? 5000 : 2000, () => loadPins({ ...filter, after }));
+  const versions = useVersions(live.data?.pins ?? []);
   const view = 'copies';
   // A CID in the name field opens that pin.
   const apply = (fields: Params): void => {
@@ -77,6 +80,7 @@ export function PinList({ status, params }: PageProps): VNode {
                   <>
                     <a href={linkTo('files', { pin: pin.cid })}>{pin.name || '(no name)'}</a>
                     <PublicMark of={pin} />
+                    {versions?.has(pin.cid) && <div class="muted">{versions.get(pin.cid)}</div>}
                   </>
                 ),
                 CID: ({ given }) => <code title={given}>{shortCid(given)}</code>,

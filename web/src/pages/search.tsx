@@ -53,7 +53,7 @@ export function Search({ status, params }: PageProps): VNode {
   const query = { q, mode, mediaType };
   const url =
     q.trim() === '' ? null : urlOf(['v1', 'search'], { ...query, limit: 20, operators: 'true' });
-  const { indexed, pending } = status.indexing;
+  const { indexed, files = indexed, pending } = status.indexing;
   const live = useLive<FileHits & { notice: string | null }>(url, pending > 0 ? 2000 : 10_000);
   const side = useRef<HTMLDivElement>(null);
   const [best] = live.data?.hits ?? [];
@@ -73,6 +73,7 @@ export function Search({ status, params }: PageProps): VNode {
           name="mode"
           value={mode}
           of={searchModes.filter((each) => each !== 'hybrid')}
+          titles={{ '': 'words and meaning', text: 'words', semantic: 'meaning' }}
         />
         <Choice label="Type" name="mediaType" value={mediaType} of={mediaTypes} />
         <button type="submit" class="primary">
@@ -81,7 +82,7 @@ export function Search({ status, params }: PageProps): VNode {
       </form>
       {url === null ? (
         <Empty>
-          {plural(indexed, 'file')} can be found
+          {plural(files, 'file')} can be found
           {pending > 0 && `; ${plural(pending, 'pin')} still to be indexed`}.
         </Empty>
       ) : (

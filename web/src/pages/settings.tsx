@@ -21,6 +21,7 @@ interface Setting {
 
 /** A filter that leaves no more settings than this opens their sections. */
 const openedMax = 20;
+const previewedMax = 3;
 
 const textOf = (value: unknown): string =>
   typeof value === 'string' ? value : JSON.stringify(value);
@@ -135,15 +136,27 @@ function sectionOf({ key }: Setting): string {
   return rest.length === 0 ? 'general' : first;
 }
 
+/** What a closed section shows: its first values. */
+function previewOf(section: string, settings: readonly Setting[]): string {
+  const shown = settings.slice(0, previewedMax).map(({ key, value, unit }) => {
+    const text =
+      unit === 'ms' && typeof value === 'number' ? duration(value) : textOf(value ?? 'not set');
+    return `${key.replace(`${section}.`, '')}: ${text}`;
+  });
+  const rest = settings.length - shown.length;
+  return shown.join(', ') + (rest > 0 ? ` and ${rest} more` : '');
+}
+
 function Sections(props: { of: readonly Setting[]; isOpen: boolean; isBlocked: boolean }): VNode {
   if (props.of.length === 0) return <Empty>No setting matches.</Empty>;
   const Action = (setting: Setting): VNode => buttonsOf(setting, props.isBlocked);
   const sections = [...Map.groupBy(props.of, sectionOf)].map(([name, settings]) => {
     const set = settings.filter(({ source }) => source !== 'default').length;
     return (
-      <details key={name} open={props.isOpen}>
+      <details key={name} open={props.isOpen || set > 0}>
         <summary>
-          {name} {set > 0 && <Badge tone="accent">{set} set</Badge>}
+          <span>{name}</span> {set > 0 && <Badge tone="accent">{set} set</Badge>}
+          <span class="muted">{previewOf(name, settings)}</span>
         </summary>
         <Table
           rows={settings}
@@ -161,7 +174,9 @@ export function Settings({ status, params }: PageProps): VNode {
   const [filter, setFilter] = useState(params.filter ?? '');
   const blocked = whyNoChanges(status);
   const matching =
-    live.data?.settings.filter(({ key }) => key.toLowerCase().includes(filter.toLowerCase())) ?? [];
+    live.data?.settings.filter(({ key, description }) =>
+      `${key} ${description ?? ''}`.toLowerCase().includes(filter.toLowerCase()),
+    ) ?? [];
   const sections = (isClusterWide: boolean): VNode => (
     <Sections
       of={matching.filter(({ clusterWide }) => clusterWide === isClusterWide)}

@@ -54,14 +54,16 @@ export const Choice = (props: {
   name: string;
   value?: string | undefined;
   of: readonly string[];
+  /** What is shown in place of a value. */
+  titles?: Readonly<Record<string, string>>;
 }): VNode => (
   <label>
     {props.label}
     <select name={props.name} onChange={({ currentTarget }) => currentTarget.form?.requestSubmit()}>
-      <option value="">any</option>
+      <option value="">{props.titles?.[''] ?? 'any'}</option>
       {props.of.map((value) => (
-        <option key={value} selected={value === props.value}>
-          {value}
+        <option key={value} value={value} selected={value === props.value}>
+          {props.titles?.[value] ?? value}
         </option>
       ))}
     </select>

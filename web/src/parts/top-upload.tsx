@@ -9,7 +9,7 @@ import { fileCountOf, type LocalEntry, type LocalFolder } from './chosen-files.t
 import { type SendUpload, Upload } from './upload.tsx';
 
 /** A cluster has no more. */
-const namesMax = 1000;
+export const namesMax = 1000;
 const nameCharactersMax = 63;
 
 /** The nearest text that a name can have. */
