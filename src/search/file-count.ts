@@ -7,6 +7,8 @@ import type { RowCounts, RowReader } from './jobs/row-reader.ts';
 
 /** Counting a large index takes seconds. The next count waits this many times as long. */
 const pauseFactor = 20;
+/** A count may also have waited for the index to start or to catch up. */
+const pauseMsMax: Ms = 20_000;
 
 export const indexedIn = ({ file, failed }: RowCounts): number => Math.max(0, file - failed);
 
@@ -40,7 +42,7 @@ export function createFileCount(
       if (known?.state === state) return;
       const files = hasVersions ? await count() : indexedIn(counts);
       known = files === null ? null : { state, earlier: indexedIn(counts) - files };
-      if (known !== null) notBeforeMs = begunMs + (nowMs() - begunMs) * pauseFactor;
+      notBeforeMs = nowMs() + Math.min(pauseMsMax, (nowMs() - begunMs) * pauseFactor);
     },
     of: (counts) => (known === null ? undefined : Math.max(0, indexedIn(counts) - known.earlier)),
   };

@@ -351,11 +351,11 @@ test('Copies tells the versions of a name apart, and the overview counts current
   await visit('files?view=copies');
   await sees(`version ${version}, current`);
   await sees(/^version \d+$/);
-  async function isCounted(): Promise<boolean> {
+  async function counts() {
     const { files, totals } = await client.getIndexing();
-    return files !== undefined && files === totals?.files;
+    return `status ${files}, index ${totals?.files}${totals?.files ? '' : `: ${totals?.notice}`}`;
   }
-  await expect.poll(isCounted, { timeout: 60_000, interval: 200 }).toBe(true);
+  await expect.poll(counts, { timeout: 60_000, interval: 200 }).toMatch(/^status (\d+), index \1$/);
   await visit('overview');
   await sees('Files indexed');
 });
