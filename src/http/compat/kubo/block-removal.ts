@@ -18,7 +18,8 @@ type Deps = Pick<Agent, 'block' | 'pinset'>;
 
 /** A pin by CID has no size before its first copy. Until then, only uploads may keep its blocks. */
 async function pinWithoutCopy({ pinset }: Deps): Promise<string | null> {
-  for await (const { given, bytes } of pinset.pins.ofUsers()) if (bytes === null) return given;
+  for await (const { cid, given, bytes } of pinset.pins.ofUsers())
+    if (bytes === null && !(await pinset.pins.withCopies(cid))?.verified) return given;
   return null;
 }
 

@@ -376,7 +376,7 @@ test('add reports the bytes of each file, and block put takes a version', async 
 test('add keeps a mode or a time only if asked, and ls shows it', async () => {
   const { ipfs, rpc } = await setUp();
   async function listed(how: object) {
-    const file = { path: 'd/run', content: 'x', mode: 0o750, mtime: { secs: 86_400, nsecs: 50 } };
+    const file = { path: 'd/run', content: 'x', mode: 0o750, mtime: { secs: 86_400n, nsecs: 50 } };
     const { cid } = await ipfs.add(file, how);
     const { body } = await post(`${rpc}/api/v0/ls?l&arg=${cid}`);
     const link = (body as { Objects: { Links: Record<string, unknown>[] }[] }).Objects[0]?.Links[0];
