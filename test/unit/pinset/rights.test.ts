@@ -22,6 +22,8 @@ const ofNames = {
 const ofKeys = {
   importKey: (by: Rights) => names.importKey(by, change, { file: Buffer.of(), replaces: false }),
   exportKey: (by: Rights) => names.exportKey(by, 'home', 1000),
+  removeKey: (by: Rights) => names.removeKey(by, change),
+  moveKey: (by: Rights) => names.moveKey(by, change, { to: 'other', replaces: false }),
 };
 const ofShares = {
   create: (by: Rights) => shares.create(by, { path: '@home', ttlMs: 1000, timeoutMs: 1000 }),
