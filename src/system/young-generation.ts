@@ -15,6 +15,8 @@ const checkMs = 1000;
 export function limitYoungGeneration({ startsBusy = false } = {}): void {
   // By default the old generation may grow to four times its live size between collections.
   setHeapFlag('--heap-growing-percent=50');
+  // After a burst of slow requests, V8 would allocate all later ones in the old generation.
+  setHeapFlag('--no-allocation-site-pretenuring');
   let factor = 0;
   const workMs = createWorkClock();
   let lastMs = startsBusy ? -Infinity : workMs();
