@@ -40,13 +40,20 @@ async function readState<T>(
     }
 }
 
-export const findObject = (
+/** Reads the likely state while the leader confirms which state is the current one. */
+export function findObject(
   context: BucketDeps,
   caller: Rights,
   { bucket, key }: ObjectName,
   wantsBytes = false,
-): Promise<FoundObject | null> =>
-  readState(context, caller, bucket, (root) => context.objectAt({ root, key, wantsBytes }));
+): Promise<FoundObject | null> {
+  const read = (root: CidText) => context.objectAt({ root, key, wantsBytes });
+  const likely = (caller.only ?? bucket) === bucket ? context.likelyRoot(bucket) : undefined;
+  const early = likely === undefined ? null : read(likely);
+  // Nobody awaits it if the guess was wrong.
+  early?.catch(() => undefined);
+  return readState(context, caller, bucket, (root) => (root === likely && early) || read(root));
+}
 
 /** A name may also point to a file, which has no objects either. */
 export async function isEmptyFolder(deps: PinsetDeps, cid: CidText): Promise<boolean> {

@@ -4,7 +4,7 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
-import type { Ms } from '../../base/brand.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import type { FoundObject } from '../../content/api.ts';
 import type { ObjectPage } from '../../content/formats/objects/list-objects.ts';
@@ -28,11 +28,14 @@ type ReadDeps = Pick<
 export interface SharedReads {
   /** Sees every write that was acknowledged before the call. */
   readonly latest: (name: string) => Promise<NameRecord | null>;
+  /** The state that `latest` last gave, unless this node has applied an entry since. */
+  readonly likelyRoot: (name: string) => CidText | undefined;
   readonly objectAt: PinsetDeps['findObject'];
   readonly pageOf: PinsetDeps['listObjects'];
 }
 
-function createLatest(deps: ReadDeps): SharedReads['latest'] {
+function createLatest(deps: ReadDeps): Pick<SharedReads, 'latest' | 'likelyRoot'> {
+  const seen = new LRUCache<string, { record: NameRecord | null; index: number }>({ max: 100 });
   const cached = createCatalogCache<NameRecord | null>(deps);
   /** As many new reads as the last batch had end the wait. */
   let awaited = 0;
@@ -42,6 +45,7 @@ function createLatest(deps: ReadDeps): SharedReads['latest'] {
       await deps.readIndex(timeoutMsDefault);
       for (const [name, readers] of Map.groupBy(batch, ({ item }) => item)) {
         const record = await cached(name, () => deps.query('names.get', { name }, localRead));
+        seen.set(name, { record, index: deps.freshness().appliedIndex });
         for (const { resolve } of readers) resolve(record);
       }
       if (batch.length === 1) return;
@@ -50,10 +54,18 @@ function createLatest(deps: ReadDeps): SharedReads['latest'] {
       await atMost(gatherMsMax, gathered.promise);
     },
   });
-  return (name) => {
-    awaited -= 1;
-    if (awaited === 0) gathered.resolve();
-    return inBatch(name);
+  return {
+    likelyRoot: (name) => {
+      const last = seen.get(name);
+      return last?.index === deps.freshness().appliedIndex
+        ? last.record?.versions[0].cid
+        : undefined;
+    },
+    latest: (name) => {
+      awaited -= 1;
+      if (awaited === 0) gathered.resolve();
+      return inBatch(name);
+    },
   };
 }
 
@@ -99,7 +111,7 @@ function createPages(deps: ReadDeps): SharedReads['pageOf'] {
 }
 
 export const createSharedReads = (deps: ReadDeps): SharedReads => ({
-  latest: createLatest(deps),
+  ...createLatest(deps),
   objectAt: createObjectCache(deps),
   pageOf: createPages(deps),
 });

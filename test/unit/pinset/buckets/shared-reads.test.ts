@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { findObject } from '../../../../src/pinset/buckets/objects.ts';
 import { createSharedReads } from '../../../../src/pinset/buckets/shared-reads.ts';
 
 /** A follower that applies the committed entries only when the test confirms a read. */
@@ -18,7 +19,10 @@ function createFollower() {
       }),
     query: async () => {
       state.queries += 1;
-      return { value: { version: state.applied }, appliedIndex: state.applied };
+      return {
+        value: { version: state.applied, versions: [{ cid: `state-${state.applied}` }] },
+        appliedIndex: state.applied,
+      };
     },
     findObject: async (place: { key: string; wantsBytes: boolean }) => {
       state.finds += 1;
@@ -40,9 +44,9 @@ test('a read does not share a confirmation that began before it', async () => {
   state.committed = 2;
   const late = latest('a');
   first.confirm();
-  expect(await Promise.all(early)).toEqual([{ version: 1 }, { version: 1 }]);
+  expect(await Promise.all(early)).toMatchObject([{ version: 1 }, { version: 1 }]);
   (await nextRound()).confirm();
-  expect(await late).toEqual({ version: 2 });
+  expect(await late).toMatchObject({ version: 2 });
 });
 
 test('a known record saves the query, but not the confirmation', async () => {
@@ -70,6 +74,21 @@ test('a small object is kept for one state and key, and a large one is not', asy
   for (const place of [...places, ...places])
     expect((await objectAt(place))?.object).toEqual(place);
   expect(state.finds).toBe(places.length + 1);
+});
+
+test('a read begins before its confirmation, but answers from the confirmed state', async () => {
+  const follower = createFollower();
+  async function read(key: string, findsBefore: number) {
+    const found = findObject(follower as never, { only: null } as never, { bucket: 'a', key });
+    const round = await follower.nextRound();
+    expect(follower.state.finds).toBe(findsBefore);
+    round.confirm();
+    return (await found)?.object;
+  }
+  expect(await read('x', 0)).toMatchObject({ root: 'state-1' });
+  expect(await read('y', 2)).toMatchObject({ root: 'state-1' });
+  follower.state.committed = 2;
+  expect(await read('z', 3)).toMatchObject({ root: 'state-2' });
 });
 
 function createLister(failing = '') {
