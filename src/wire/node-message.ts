@@ -170,8 +170,8 @@ export const rebalanceSchema = z.object({
   /** `balanced`, `moving`, `waiting` or `off`. */
   state: z.string().max(64),
   /**
-   * With `waiting`: `pause`, `update`, `adoption`, `operator`, `nodes`, `retry`, `repairs` or
-   * `collection`.
+   * With `waiting`: `pause`, `update`, `adoption`, `operator`, `nodes`, `retry`, `repairs`,
+   * `writes` or `collection`.
    */
   waitsFor: z.string().max(64).nullable(),
   /** About how much is still to move. */

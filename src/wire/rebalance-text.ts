@@ -10,6 +10,7 @@ export const obstacles: Readonly<Record<string, string>> = {
   operator: 'you run config set replication.rebalance true',
   nodes: 'every node has been up for 30 s',
   retry: 'failed moves are tried again',
+  writes: 'a burst of writes has ended',
   repairs: 'the repairs are done',
 };
 

@@ -13,7 +13,7 @@ import type { CopySize, Rebalance } from '../../wire/node-message.ts';
 import { isPackPin, temporaryName } from '../../wire/reserved-keys.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type Aim, type Balance, createBalance, fewMoves } from '../plan/balance.ts';
-import { isStoring, type NodeView } from '../plan/observed.ts';
+import { isNearlyFull, isStoring, type NodeView } from '../plan/observed.ts';
 import { nodeStateOf, type PinCopies, pinCopiesOf } from '../plan/pin-copies.ts';
 import { takesCopies } from '../plan/placement.ts';
 import type { RepairBudget } from '../plan/repair-budget.ts';
@@ -21,6 +21,7 @@ import { type AdoptionHold, adoptionHoldOf } from './adoption-hold.ts';
 import { challengeMsMax, type LeaderContext } from './api.ts';
 import type { CopiesUnderWay } from './copies-under-way.ts';
 import { type Change, commitChanges } from './plan-changes.ts';
+import { createBurstWatch } from './write-bursts.ts';
 
 const periodMs: Ms = 5000;
 const pollMs: Ms = 100;
@@ -43,6 +44,7 @@ type Obstacle =
   | 'nodes'
   | 'retry'
   | 'repairs'
+  | 'writes'
   | 'collection';
 
 export interface RebalancerDeps {
@@ -85,6 +87,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   let idle = { nodes: '', untilMs: -Infinity };
   let hold: AdoptionHold | null = null;
   let noted: readonly NodeView[] = [];
+  let bursts = { nodes: '', watch: createBurstWatch() };
 
   /** The members that hold copies, apart from those that are being replaced. */
   function participants(): NodeView[] {
@@ -263,13 +266,24 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     return page.cids.length > 0 || page.next !== null ? balance : null;
   }
 
+  /** A new node and the rebalancer's own copies raise the usage too, and are no writes. */
+  function isInBurst(nodes: readonly NodeView[]): boolean {
+    const known = nodes.filter(isVouching);
+    const text = textOf(known);
+    if (text !== bursts.nodes || !isCollected(nodes))
+      bursts = { nodes: text, watch: createBurstWatch() };
+    const bytes = known.reduce((sum, { bytesStored }) => sum + bytesStored, 0);
+    return bursts.watch(bytes, runtime.nowMs()) && !known.some(isNearlyFull);
+  }
+
   /** Looks whether the nodes are uneven, and runs a pass if nothing stands in the way. */
   function* look(): Procedure {
     yield* readAdoption();
     const nodes = participants();
     noted = nodes;
     const text = textOf(nodes);
-    const waits = deps.hasSwept() ? null : 'repairs';
+    const writes = isInBurst(nodes) ? 'writes' : null;
+    const waits = deps.hasSwept() ? writes : 'repairs';
     const obstacle = obstacleOf(nodes) ?? waits ?? (isCollected(nodes) ? null : 'collection');
     const isIdle = text === idle.nodes && runtime.nowMs() < idle.untilMs;
     if (obstacle === 'off') found = { nodes: '', bytesLeft: 0, obstacle: null };

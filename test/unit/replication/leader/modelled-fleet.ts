@@ -107,5 +107,5 @@ export function startFleet(
 
   for (const { cid, allocation } of pins) follow(cid, allocation.peers, false);
   const stored = () => Object.fromEntries(disks.map(({ name, stored }) => [name, stored]));
-  return { ...leader, run, rest, progress, tally, stored, slow, broken };
+  return { ...leader, run, rest, progress, tally, stored, slow, broken, disks };
 }

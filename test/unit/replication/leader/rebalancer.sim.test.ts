@@ -224,3 +224,18 @@ test('the parts of an upload stay where they are', () => {
   fleet.run(300);
   expect(fleet.tally.bytes).toBe(0);
 });
+
+test.each([
+  ['until a minute after it', 100, 150],
+  ['for at most ten minutes', Infinity, 600],
+])('moves wait for a burst of writes %s', (_, writingSeconds, waitingSeconds) => {
+  const large = { a: 1e12, b: 1e12, c: 1e12, d: 1e12 };
+  const fleet = startFleet(large, pinsOn(['a', 'b', 'c'], 300, { bytes: 1e8 }));
+  for (let second = 0; second < waitingSeconds + 30; second++) {
+    if (second < writingSeconds) for (const disk of fleet.disks) disk.stored += 5e6;
+    fleet.run(1);
+    if (second !== waitingSeconds) continue;
+    expect([fleet.tally.bytes, fleet.progress()?.waitsFor]).toEqual([0, 'writes']);
+  }
+  expect(fleet.tally.bytes).toBeGreaterThan(0);
+});
