@@ -53,6 +53,9 @@ const replacesModules = containing(/\bvi\.(mock|doMock|hoisted|resetModules)\b/)
 const changesProcess = containing(
   /\bglobalThis\b|'node:v8'|\bprocess\.(on|chdir|env\.\w+ (\?\?)?= )/,
 );
+/** In a shared worker, the fake clock also gets the timers that an earlier file's code still sets. */
+const seesAllTimers = containing(/\bvi\.(getTimerCount|run\w+Timers|advanceTimersToNextTimer)/);
+const needsOwnWorker = (file: string): boolean => changesProcess(file) || seesAllTimers(file);
 const isIntegration = (file: string): boolean => file.endsWith('.integration.test.ts');
 /** These integration tests spend most of their time on timeouts, and leave the processor idle. */
 const waiting = [
@@ -106,7 +109,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   // npm test
   ['smoke', /^test\/smoke\//, agents],
   ['unit-mocked', replacesModules, modules],
-  ['unit-isolated', changesProcess, { ...modules, ...native }],
+  ['unit-isolated', needsOwnWorker, { ...modules, ...native }],
   ['unit-stubbed', stubs, { ...shared, setupFiles: [seeding, 'test/restore-stubs.ts'] }],
   ['unit', /./, shared],
 ];
