@@ -26,7 +26,7 @@ export interface Catalog {
    * The last entry applied through this object that was not only shared-index writes; 0 if none.
    */
   changedIndex(): LogIndex;
-  /** The same for entries that concern more than pins and the shared index. */
+  /** The same for entries that concern more than pins, the shared index and elections. */
   controlIndex(): LogIndex;
   /** The same for entries other than those of edits. */
   nonEditIndex(): LogIndex;

@@ -179,12 +179,13 @@ function decodeData(entry: Entry): Decoded {
   }
 }
 
-const contentTypes = /^(pin|allocation|index|edit)\./;
+/** Every election brings a ballot and a session, and all members apply them at the same time. */
+const routineTypes = /^(pin|allocation|index|edit|ballot|session)\./;
 
-/** Whether the entry concerns more than pins and the shared index. */
+/** Whether the entry concerns more than pins, the shared index and elections. */
 function isControl(decoded: Decoded): boolean {
   if (decoded.type !== 'command') return decoded.type !== 'writes';
-  return partsOf(decoded.envelope.command).some(({ type }) => !contentTypes.test(type));
+  return partsOf(decoded.envelope.command).some(({ type }) => !routineTypes.test(type));
 }
 
 const isEdit = (decoded: Decoded): boolean =>

@@ -157,6 +157,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
 
   const catalogSync = createCatalogSync({
     appliedIndex: () => stores.catalog.appliedIndex(),
+    controlIndex: () => stores.catalog.controlIndex(),
     sync,
     onFailure: (error) => onFailure('certificates could not be read', error),
   });

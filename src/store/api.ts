@@ -76,7 +76,7 @@ export interface CatalogStore {
   appliedIndex(): LogIndex;
   /** The last entry applied since the start that was not only shared-index writes. */
   changedIndex(): LogIndex;
-  /** The same for entries that concern more than pins and the shared index. */
+  /** The same for entries that concern more than pins, the shared index and elections. */
   controlIndex(): LogIndex;
   /** The same for entries other than those of edits. */
   nonEditIndex(): LogIndex;

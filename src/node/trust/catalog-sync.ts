@@ -1,6 +1,6 @@
 /**
  * Schedules the re-reading of certificates, revocations and network keys. A sync runs whenever the
- * applied index differs from that of the last successful one. So the contents of a snapshot take
+ * control index differs from that of the last successful one. So the contents of a snapshot take
  * effect without a further entry, a failed sync is retried, and an unchanged catalog is not read.
  */
 import type { LogIndex, Ms } from '../../base/brand.ts';
@@ -24,19 +24,21 @@ export interface CatalogSync {
 
 export interface CatalogSyncDeps {
   readonly appliedIndex: () => LogIndex;
+  /** See `CatalogStore.controlIndex`. */
+  readonly controlIndex: () => LogIndex;
   readonly sync: () => Promise<void>;
   readonly onFailure: (error: unknown) => void;
 }
 
 export function createCatalogSync(deps: CatalogSyncDeps): CatalogSync {
-  /** The applied index of the last successful sync. */
-  let syncedTo: LogIndex = 0;
+  /** The control index of the last successful sync. */
+  let syncedTo: LogIndex | null = null;
   const exclusive = createMutex();
 
   async function sync(): Promise<void> {
-    const index = deps.appliedIndex();
+    const index = deps.controlIndex();
     // The catalog is empty, and a query would only start a reader thread.
-    if (index === 0) return;
+    if (deps.appliedIndex() === 0) return;
     await deps.sync();
     syncedTo = index;
   }
@@ -52,7 +54,7 @@ export function createCatalogSync(deps: CatalogSyncDeps): CatalogSync {
     apartMs,
     onFailure: deps.onFailure,
     run: async () => {
-      if (deps.appliedIndex() !== syncedTo) await now();
+      if (deps.controlIndex() !== syncedTo) await now();
     },
   });
   return {

@@ -71,12 +71,15 @@ test('the survey counts the pins of a lost node, and a sweep finds the emptiest 
   expect(found(null)).toEqual({ cids: [0, 1, 2, 3].map(cidOf), next: null });
 });
 
-test('entries about pins do not wake the parts that follow other state', () => {
+test('entries about pins and elections do not wake the parts that follow other state', () => {
   const { run, catalog } = fivePins();
   const before = catalog.controlIndex();
   const { index } = run({ type: 'batch', commands: [pin(cidOf(7), 1, 1)] });
   expect([catalog.changedIndex(), catalog.controlIndex()]).toEqual([index, before]);
-  expect(run({ type: 'ballot.put', ballot: {} }).index).toBe(catalog.controlIndex());
+  run({ type: 'ballot.put', ballot: {} });
+  expect(catalog.controlIndex()).toBe(before);
+  const found = run({ type: 'federation.found', secret: 'a'.repeat(64) });
+  expect(found.index).toBe(catalog.controlIndex());
 });
 
 test('the outlook tells pins that can be repaired from those that cannot', () => {

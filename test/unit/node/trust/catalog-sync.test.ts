@@ -10,9 +10,10 @@ afterEach(() => {
 });
 
 function bench() {
-  const state = { applied: 0, fails: false, looks: 0, failures: 0 };
+  const state = { applied: 0, routine: 0, fails: false, looks: 0, failures: 0 };
   const looks = createCatalogSync({
-    appliedIndex: () => state.applied,
+    appliedIndex: () => state.applied + state.routine,
+    controlIndex: () => state.applied,
     sync: async () => {
       state.looks += 1;
       if (state.fails) throw new Error('no reader');
@@ -33,6 +34,18 @@ test('what came with a snapshot is looked at although no entry follows it', asyn
   await vi.advanceTimersByTimeAsync(1000);
   expect(state.looks).toBe(1);
   await vi.advanceTimersByTimeAsync(60_000);
+  expect(state.looks).toBe(1);
+  looks.stop();
+});
+
+test('a stored catalog is read once, and not again for routine entries', async () => {
+  const { state, looks } = bench();
+  state.routine = 40;
+  looks.start();
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(state.looks).toBe(1);
+  state.routine = 50;
+  await vi.advanceTimersByTimeAsync(5000);
   expect(state.looks).toBe(1);
   looks.stop();
 });
