@@ -6,9 +6,10 @@
  * address may be gone for good, or be this node's own, and never answer.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
-import type { Mesh } from '../../mesh/api.ts';
+import type { Mesh, MeshLink } from '../../mesh/api.ts';
 import { withoutPeer } from '../../mesh/dialer.ts';
 import { pause } from '../../system/deadline.ts';
+import { pushedMembersMax } from '../../wire/gossip-pace.ts';
 import type { Leadership } from '../replica/leadership.ts';
 import type { Directory } from '../replica/peer-directory.ts';
 import type { Membership } from './membership.ts';
@@ -26,7 +27,7 @@ export interface SeedsDeps {
   readonly membership: Pick<Membership, 'findCluster'>;
   readonly leadership: Pick<Leadership, 'view' | 'onChange'>;
   readonly mesh: Pick<Mesh, 'addresses' | 'dial' | 'links'>;
-  readonly directory: Pick<Directory, 'infoOf'>;
+  readonly directory: Pick<Directory, 'self' | 'configuration' | 'infoOf'>;
   readonly peers: readonly string[];
   /** The members' former addresses, this node's included, without peer ids. */
   readonly formerAddresses: readonly string[];
@@ -79,6 +80,19 @@ async function dialPeers(deps: SeedsDeps, signal: AbortSignal): Promise<void> {
 }
 
 /**
+ * Links stay open, so a large cluster that restarts would become a full mesh if all its members
+ * searched. A voter without a leader searches itself, and passes on the addresses that it finds.
+ */
+function leavesSearchToVoter(
+  directory: SeedsDeps['directory'],
+  linked: readonly MeshLink[],
+): boolean {
+  const { members, voters } = directory.configuration();
+  if (members.length <= pushedMembersMax || voters.includes(directory.self)) return false;
+  return linked.some(({ peerId }) => voters.includes(peerId));
+}
+
+/**
  * After a full restart, as of a host with all its containers, members may have swapped addresses. A
  * dial with a peer id then fails, because another key answers. A dial without an id connects to
  * whoever is there, and both sides exchange their current addresses.
@@ -90,6 +104,7 @@ async function dialFormerAddresses(deps: SeedsDeps, signal: AbortSignal): Promis
     await pause(dialEveryMs, signal);
     if (signal.aborted) return;
     const linked = mesh.links().filter(({ connected }) => connected);
+    if (leavesSearchToVoter(directory, linked)) continue;
     const known = [...mesh.addresses(), ...linked.flatMap(({ peerId }) => addressesOf(peerId))];
     const met = new Set(known.map(withoutPeer));
     const left = deps.formerAddresses.filter((address) => !met.has(address));

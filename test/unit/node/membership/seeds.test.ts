@@ -3,6 +3,7 @@ import { AgentError } from '../../../../src/base/error.ts';
 import { dialSeeds } from '../../../../src/node/membership/seeds.ts';
 import { createLeadership } from '../../../../src/node/replica/leadership.ts';
 import { createDirectory } from '../../../../src/node/replica/peer-directory.ts';
+import type { Certificate } from '../../../../src/wire/member.ts';
 
 const clock = { now: () => ({ monoMs: 0, skippedMs: 0 }), wallMs: () => 0 };
 
@@ -56,6 +57,7 @@ function setUp(places: readonly string[] = [], peerAnswers = false) {
     work,
     stop,
     hear,
+    directory,
     failures,
     visited,
     searches,
@@ -150,6 +152,29 @@ test('of many places all get their turn', async () => {
     expect(visited.length).toBeLessThan(70);
     await vi.advanceTimersByTimeAsync(10_000);
     expect(visited).toEqual(places);
+    stop.abort();
+    await work;
+  } finally {
+    vi.useRealTimers();
+  }
+});
+
+test.each([
+  { count: 17, voters: ['linked'], dialled: [] },
+  { count: 17, voters: ['linked', 'me'], dialled: [at(3)] },
+  { count: 17, voters: ['other'], dialled: [at(3)] },
+  { count: 16, voters: ['linked'], dialled: [at(3)] },
+])('among $count members with the voters $voters it dials $dialled', async (given) => {
+  vi.useFakeTimers();
+  try {
+    const { work, stop, directory, visited } = setUp([at(3)]);
+    const members = Array.from(
+      { length: given.count },
+      (_, i) => ({ peerId: ['me', 'linked', 'other'][i] ?? `p${i}`, rank: 0 }) as Certificate,
+    );
+    directory.setConfiguration({ members, voters: given.voters, outgoing: null });
+    await vi.advanceTimersByTimeAsync(6000);
+    expect(visited).toEqual(given.dialled);
     stop.abort();
     await work;
   } finally {
