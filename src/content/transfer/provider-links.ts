@@ -59,6 +59,8 @@ interface Link extends Listed {
   notBeforeMs: Ms;
   /** The last dial failed while a link through another member worked. */
   failedBesideLink?: boolean;
+  /** How many sources were connected when the last dial failed. */
+  connectedAtFailure?: number;
   lastError: string | null;
   /** Since when this host lists it as a caller. */
   calledMs: Ms | null;
@@ -114,6 +116,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   let wantedMs = monoMs();
 
   const isFullMesh = (): boolean => !deps.isOnDemand() && sources.length <= allLinkedMax;
+  const connected = (): string[] => sources.filter((peerId) => host.connected(peerId));
 
   /** Returns whether the provider or its addresses are new. */
   function note({ peerId, addresses, onDemand, callers }: Provider): boolean {
@@ -167,6 +170,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
       const backoff = deps.isOnDemand() ? onDemandBackoff : dialBackoff;
       link.failures += 1;
       link.failedBesideLink = host.connected(peerId);
+      link.connectedAtFailure = connected().length;
       link.notBeforeMs = monoMs() + backoffMs(backoff, link.failures) * (0.5 + deps.random());
       link.lastError = errorText(thrown);
       await askToCall(peerId, link);
@@ -176,12 +180,16 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
     }
   }
 
+  /** Since the last dial, its circuit has closed or a member that may carry one has connected. */
+  const haveHubsChanged = ({ failedBesideLink, connectedAtFailure = Infinity }: Link): boolean =>
+    failedBesideLink === true || connected().length > connectedAtFailure;
+
   /** A provider without addresses may still be reached through a hub, or be asked to call. */
   function open(peerId: string): void {
     const link = links.get(peerId);
     if (link === undefined || link.dialing) return;
     if (link.reach === reaches.nowhere && link.isSource && isFullMesh()) return;
-    if (link.failedBesideLink && !host.connected(peerId))
+    if (link.failures > 0 && !host.connected(peerId) && haveHubsChanged(link))
       Object.assign(link, { failures: 0, notBeforeMs: 0, failedBesideLink: false });
     // A direct link replaces one through another member.
     const isLinked = host.connected(peerId) && !host.isIndirect(peerId);
@@ -241,7 +249,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   return {
     set,
     sources: () => sources,
-    connected: () => sources.filter((peerId) => host.connected(peerId)),
+    connected,
     isDialing,
     connect,
     keepLinked,

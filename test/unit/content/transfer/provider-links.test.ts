@@ -134,3 +134,15 @@ test('a lost link through another member does not wait out the backoff of direct
   await nextTurn();
   expect(world.dialled).toHaveLength(2);
 });
+
+test('a member that connects ends the backoff, because it may carry a circuit', async () => {
+  const { world, links } = setUp([at('5', 1), at('10', 2)]);
+  const dialsAfterLookup = async () => {
+    links.connect(['10-2']);
+    await nextTurn();
+    return world.dialled.length;
+  };
+  expect([await dialsAfterLookup(), await dialsAfterLookup()]).toEqual([1, 1]);
+  world.indirect.add('5-1');
+  expect([await dialsAfterLookup(), await dialsAfterLookup()]).toEqual([2, 2]);
+});
