@@ -9,6 +9,7 @@
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import { crowdFactor, pushedMembersMax } from '../../wire/gossip-pace.ts';
 import {
   type Accusation,
   accusationsMax,
@@ -21,6 +22,7 @@ import type { Flaps } from './flaps.ts';
 import { createLocalHealth, lagMsMin } from './local-health.ts';
 import type { ProbeRules } from './probes.ts';
 import { createProbes, type ProbeAction, type ProbeResult } from './probes.ts';
+import { republishMs } from './publish-schedule.ts';
 import { type Member, type MemberState, newcomer, noteReturn } from './watched-member.ts';
 
 /** The part of a health record that the detector reads. */
@@ -93,7 +95,10 @@ interface DetectorRules extends ProbeRules {
   readonly suspectMsMax: Ms;
   /** With this many other accusers a suspicion lasts `suspectMsMin`, whatever the local health. */
   readonly confirmations: number;
-  /** A member that was never heard is marked failed after this, times the multiplier. */
+  /**
+   * A member that was never heard is marked failed after this, times the multiplier. A large cluster
+   * allows longer, because its records take several exchanges to arrive.
+   */
   readonly unheardMs: Ms;
   /**
    * In a larger cluster, a node waits up to this times the square of the number of members beyond
@@ -211,12 +216,21 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   function suspicionEndMs(peer: PeerId, member: Member): Ms {
     const accusers = accusations.of(peer, member).length;
     if (member.heardMs === null && !member.accused && accusers === 0)
-      return member.sinceMs + doubt.stretch(rules.unheardMs);
+      return member.sinceMs + doubt.stretch(rules.unheardMs) * crowdFactor(members.size);
     // If there are fewer possible confirmers than the rules require, all of them are enough.
     const witnesses = living - Number(member.state === 'alive');
     const settled = accusers > 0 && accusers >= Math.min(rules.confirmations, witnesses);
     // A confirmed suspicion does not depend on this node, so local health does not stretch it.
     return member.sinceMs + (settled ? rules.suspectMsMin : doubt.stretch(rules.suspectMsMax));
+  }
+
+  /**
+   * Accusations also end when their authors restart. A failed member that runs would have published
+   * a record by now, so it needs one to count as alive again.
+   */
+  function mayBeAlive({ heardMs, newsMs, state, sinceMs }: Member, nowMs: Ms): boolean {
+    if (heardMs === null) return false;
+    return state !== 'failed' || newsMs >= sinceMs || nowMs - sinceMs < republishMs(members.size);
   }
 
   /** Updates a member's state. Others' accusations count only if this node does not hear it. */
@@ -234,7 +248,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
         probes.hurry(peer, witnessAtMs(nowMs));
       }
       move(peer, member, 'suspect', nowMs);
-    } else if (!blamed && member.state !== 'alive' && member.heardMs !== null) {
+    } else if (!blamed && member.state !== 'alive' && mayBeAlive(member, nowMs)) {
       member.why = '';
       move(peer, member, 'alive', nowMs);
     } else if (member.state === 'suspect' && nowMs >= failsAtMs(peer, member))
@@ -253,11 +267,13 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     const member = members.get(peer);
     if (member === undefined) return;
     member.heardMs = nowMs;
+    member.newsMs = nowMs;
     acquit(member);
   }
 
   /** The member runs. If nobody opens its link again, the lack of that says nothing any more. */
-  function noteRunning(peer: PeerId, member: Member): void {
+  function noteRunning(peer: PeerId, member: Member, nowMs: Ms): void {
+    member.newsMs = nowMs;
     if (member.wasLinked && !member.linked) member.wasLinked = options.keepsLink?.(peer) ?? true;
     acquit(member);
   }
@@ -282,8 +298,10 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     if (isBack && !member.linked) member.relinksUntilMs = nowMs + relinkMs;
     member.incarnation = message.incarnation;
     member.beat = message.beat;
+    member.newsMs = nowMs;
     member.heardMs = Math.max(member.heardMs ?? publishedMs, publishedMs);
-    if (isBack || (member.accused && message.beat > member.clearedAbove)) noteRunning(peer, member);
+    if (isBack || (member.accused && message.beat > member.clearedAbove))
+      noteRunning(peer, member, nowMs);
     else if (restarted) acquit(member);
     accusations.replace(peer, message.accused);
     defend(message.accused, nowMs);
@@ -306,6 +324,8 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     const targetOf = (peer: PeerId) => {
       const member = members.get(peer);
       if (member === undefined || member.state === 'left' || isSettled(peer, member)) return null;
+      // One helper's lost link would make many accuse, faster than the member may refute them.
+      if (!member.wasLinked && members.size > pushedMembersMax) return null;
       return { peer, evidence: member.wasLinked };
     };
     actions.push(...probes.start({ quiet, targetOf, helpers, nowMs }));
@@ -365,7 +385,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
       if (result.type === 'answered') heard(result.peer, nowMs);
       const member = verdict === null ? undefined : members.get(verdict.peer);
       if (verdict === null || member === undefined) return;
-      if (verdict.reached) noteRunning(verdict.peer, member);
+      if (verdict.reached) noteRunning(verdict.peer, member, nowMs);
       else accuse(member, verdict.why, nowMs);
     },
     nextWakeMs: () => wakeMs,

@@ -15,6 +15,8 @@ export interface Member {
   /** It has restarted, and the mesh has until then to dial it again. */
   relinksUntilMs: Ms;
   heardMs: Ms | null;
+  /** When its last message or record arrived here. */
+  newsMs: Ms;
   incarnation: number;
   beat: number;
   /** This node itself could not reach it, directly or through others. */
@@ -41,6 +43,7 @@ export const newcomer = (nowMs: Ms, startsUntilMs: Ms): Member => ({
   wasLinked: false,
   relinksUntilMs: nowMs,
   heardMs: null,
+  newsMs: nowMs,
   incarnation: 0,
   beat: 0,
   accused: false,

@@ -374,6 +374,10 @@ describe('a member without a health record', () => {
     expect(secondsUntilFailed(areJoining, accusedRun)).toBe(seconds);
   });
 
+  test('has longer in a large cluster, whose records take longer to arrive', () => {
+    expect(secondsUntilFailed(false, null, 62)).toBe(40);
+  });
+
   test('has longer to refute an accusation only while many members join', () => {
     expect(secondsUntilFailed(true, 7, 20)).toBe(10);
     expect(secondsUntilFailed(false, 7, 20)).toBe(1.5);
@@ -412,5 +416,57 @@ describe('a member whose link has closed', () => {
 
   test('is suspected again if the mesh has dialled it in vain since its restart', () => {
     expect(suspicions(true, { incarnation: 2, beat: 1 })).toEqual([0, 13]);
+  });
+});
+
+describe('a member that only another node has a link to, and accuses', () => {
+  const first = { incarnation: 1, beat: 1, leaving: false, accused: [] };
+
+  function accusedAmong(more: number) {
+    const options = { self: 'me', own: () => first, prng: createPrng(4), nowMs: 0 };
+    const detector = createFailureDetector(options);
+    detector.setMembers(['me', 'x', 'other', ...namesOf(more)], 0);
+    detector.link('other', true, 0);
+    detector.record('x', first, 0);
+    detector.step(0);
+    detector.record('other', { ...first, accused: [{ peer: 'x', incarnation: 1, beat: 2 }] }, 0);
+    let nowMs = 0;
+    const stateAt = (endMs: number) => {
+      for (; nowMs < endMs; nowMs += 50) {
+        detector.heard('other', nowMs);
+        for (const action of detector.step(nowMs)) {
+          if (action.type === 'probe') detector.result({ ...action, type: 'no-link' }, nowMs);
+          if (action.type === 'ask-help')
+            detector.result({ ...action, type: 'helped', answer: 'not-reached' }, nowMs);
+        }
+      }
+      return detector.view('x')?.state;
+    };
+    return { detector, stateAt };
+  }
+
+  test.each([
+    [3, ['x']],
+    [30, []],
+  ])('fails beside %i more members, and this node accuses %j', (more, accused) => {
+    const { detector, stateAt } = accusedAmong(more);
+    expect(stateAt(3000)).toBe('failed');
+    expect(detector.accusations().map(({ peer }) => peer)).toEqual(accused);
+  });
+
+  test('is alive again if the accusation is soon withdrawn', () => {
+    const { detector, stateAt } = accusedAmong(30);
+    expect(stateAt(5000)).toBe('failed');
+    detector.record('other', { ...first, beat: 2 }, 5000);
+    expect(stateAt(6000)).toBe('alive');
+  });
+
+  test('stays failed when the accuser restarts much later, until it publishes a record', () => {
+    const { detector, stateAt } = accusedAmong(30);
+    expect(stateAt(100_000)).toBe('failed');
+    detector.record('other', { ...first, incarnation: 2 }, 100_000);
+    expect(stateAt(110_000)).toBe('failed');
+    detector.record('x', { ...first, incarnation: 2 }, 110_000);
+    expect(stateAt(111_000)).toBe('alive');
   });
 });
