@@ -1,7 +1,7 @@
 // How a cluster grows. BENCH_SCALE=5,25 picks the sizes, and --only one of the two parts:
 // - join: up to 25 agents start together, first ours and then those of release 0.4.0 (join-cost.mjs).
-// - sizes: 5, 25 and 100 agents share five processes, of which the leader and the first leecher each
-//   have one. It measures the join, the cost of resting, and after kill -9 of the leader how long it
+// - sizes: 5, 25 and 100 agents. Each voter and the first leecher has a process, and the others share
+//   three. It measures the join, the cost of resting, and after kill -9 of the leader how long it
 //   takes until all follow the same new one and call the killed one failed. --rounds gives the kills.
 import { fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,6 +21,11 @@ import { joinCost } from './join-cost.mjs';
 
 export const secondsUsual = 60;
 const sharedProcesses = 3;
+/**
+ * The first members that may vote get the votes. In a shared process, each of their heartbeats would
+ * wait for the work of thirty other agents. SCALE_VOTERS_ALONE=1 measures that case.
+ */
+const votersAlone = Number(process.env.SCALE_VOTERS_ALONE ?? 7);
 /** A process for each of more agents would need too much memory. */
 const ownProcessesMax = 25;
 const peerRelease = '0.4.0';
@@ -221,8 +226,12 @@ async function size(program, count, { seconds, rounds, say }) {
   const agents = await plan(folder, count);
   const [first, ...others] = agents;
   const leecher = others.find(({ role }) => role === 'leecher');
-  const rest = others.filter((agent) => agent !== leecher);
-  const processes = Array.from({ length: 2 + sharedProcesses }, () => startProcess(program, out));
+  const voters = others.filter(({ role }) => role !== 'leecher').slice(0, votersAlone - 1);
+  const alone = [leecher, ...voters];
+  const rest = others.filter((agent) => !alone.includes(agent));
+  const shared = Math.min(sharedProcesses, rest.length);
+  const length = 1 + alone.length + shared;
+  const processes = Array.from({ length }, () => startProcess(program, out));
   const started = () => processes.reduce((sum, each) => sum + each.started.size, 0);
   const waited = setInterval(() => say(`${started()} of ${count} have started`), 30_000);
   try {
@@ -233,10 +242,10 @@ async function size(program, count, { seconds, rounds, say }) {
       startMsMax,
       async () => processes[0].started.size || null,
     );
-    processes[1].start([leecher]);
-    // Dealt round, so that voters sit in all of them.
-    for (const [i, each] of processes.slice(2).entries())
-      each.start(rest.filter((_, at) => at % sharedProcesses === i));
+    for (const [i, agent] of alone.entries()) processes[1 + i].start([agent]);
+    await until('the voters to start', startMsMax, async () => started() > alone.length || null);
+    for (const [i, each] of processes.slice(1 + alone.length).entries())
+      each.start(rest.filter((_, at) => at % shared === i));
     await until(
       'all to be members with one leader',
       startMsMax,
