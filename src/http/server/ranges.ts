@@ -40,7 +40,7 @@ export function spansOf({ request, reply }: Exchange, etag: string, size: number
   if (!asked.every((span) => span !== null)) return [];
   const spans = asked.filter(({ length }) => length > 0);
   if (spans.length === 0)
-    refuse(`got '${headers.range}'. It takes bytes of the file, which has ${size}`);
+    refuse(`got '${headers.range?.slice(0, 80)}'. It takes bytes of the file, which has ${size}`);
   return lengthOf(spans) > size ? [] : spans;
 }
 

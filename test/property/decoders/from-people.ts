@@ -1,21 +1,27 @@
 /** Decoders of what people and their programs send: tokens, keys, requests, archives, content. */
+
+import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { decode as decodeCbor } from 'cborg';
 import { AgentError } from '../../../src/base/error.ts';
 import { linesOf } from '../../../src/cli/lines.ts';
 import { pinItems } from '../../../src/cli/pin-import.ts';
 import { readPinLine } from '../../../src/cli/pin-lists/entry.ts';
+import { attributeFields } from '../../../src/content/formats/attributes.ts';
 import { readNames } from '../../../src/content/formats/entry-path.ts';
 import { codecOf, transcode } from '../../../src/content/formats/ipld-codecs.ts';
 import { decodeEntryNode } from '../../../src/content/formats/objects/object-node.ts';
 import { readTar } from '../../../src/content/formats/tar-folder.ts';
 import { ipnsIdOf } from '../../../src/content/ipns/ipns-id.ts';
 import { readNameKey, verifyRecord } from '../../../src/content/ipns/records.ts';
+import { attributesOfField } from '../../../src/http/compat/go-attributes.ts';
 import { filesOf } from '../../../src/http/compat/multipart.ts';
 import { decodeChunks } from '../../../src/http/compat/s3/chunked-body.ts';
 import { readXml } from '../../../src/http/compat/s3/xml-reader.ts';
 import { negotiate } from '../../../src/http/gateway/formats.ts';
+import { pathOfUri } from '../../../src/http/gateway/uri-path.ts';
 import { isTooDeep, lossOf } from '../../../src/http/server/json-body.ts';
+import { rangesMax, spansOf } from '../../../src/http/server/ranges.ts';
 import { createHttpServer } from '../../../src/http/server/server.ts';
 import { headersAt, parseHeaders } from '../../../src/pinset/public/headers-file.ts';
 import { sitePathOf } from '../../../src/pinset/public/path-pattern.ts';
@@ -82,6 +88,34 @@ const contentOf = (head: Uint8Array) =>
     paths: [],
   });
 
+/** The spans lie within the file, and together are no longer than it. */
+function readRanges(range: string): void {
+  const size = 1000;
+  const request = { method: 'GET', headers: { range } };
+  const spans = spansOf({ request, reply: { header: () => undefined } } as never, '"tag"', size);
+  assert(spans.length <= rangesMax);
+  assert(spans.reduce((sum, { length }) => sum + length, 0) <= size);
+  for (const { offset, length } of spans)
+    assert(offset >= 0 && length > 0 && offset + length <= size);
+}
+
+/** The path fits into a `Location` header, and a browser that follows it stays below its root. */
+function readUri(uri: string): void {
+  const path = pathOfUri(uri, ['ipfs', 'ipns']);
+  const [root] = /^\/ip[fn]s\/[\w.-]+/.exec(path) ?? [];
+  const gateway = 'https://gateway.example';
+  assert.match(path, /^[!-~]+$/);
+  assert(root !== undefined && new URL(path, gateway).href.startsWith(gateway + root));
+}
+
+/** The mode has only permission bits, and the attributes can be encoded. */
+function readFileAttributes(field: string): void {
+  const attributes = attributesOfField(field, { mode: true, mtime: true }) ?? {};
+  const { mode = 0 } = attributes;
+  assert.equal(mode, mode & 0o7777);
+  attributeFields(attributes);
+}
+
 // The charset detector unpacks its model when it is first used, which is no cost of an input.
 decodeText(Uint8Array.of(0xff, 0x20, 0x20));
 
@@ -110,6 +144,9 @@ export const fromPeople: Decoders = {
   ),
   parseHeaders: asText((text) => headersAt(parseHeaders(text).rules, sitePathOf('/a/b.js'))),
   negotiate: asText((accept) => negotiate({}, accept)),
+  readRanges: asText(readRanges),
+  readUri: asText(readUri),
+  readFileAttributes: asText(readFileAttributes),
   ipnsIdOf: asText(ipnsIdOf),
   readNameKey,
   verifyRecord: (bytes) => verifyRecord(corpusKey, bytes),
