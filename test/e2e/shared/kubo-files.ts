@@ -94,3 +94,46 @@ test('block rm, key rm and repo gc need their scopes, and leave all that is pinn
     (await fetch(`http://127.0.0.1:${kuboPorts[0]}/api/v0/pin/verify?verbose`, asked)).text();
   await expect.poll(verify, deadline).toContain(`{"Cid":"${root}","Ok":true}`);
 }, 120_000);
+
+test('key rename --force replaces only the key of a private name, and no content', async () => {
+  const { url, data } = cluster.node('master-1');
+  const cli = (...words: string[]) =>
+    runCommand(cluster.program, [...words, '--json', '--data', data]);
+  const { token } = jsonOf<{ token: string }>(await cli('api-token', 'create', '--scope', 'write'));
+  const writer = clientOf('master-1', token);
+  const admin = clientOf('master-1');
+  async function publish(key: string): Promise<{ id: string; cid: string }> {
+    const { cid } = await writer.add(`content of ${key}`, { cidVersion: 1 });
+    const { id } = await writer.key.gen(key);
+    await writer.name.publish(`${cid}`, { key });
+    await writer.pin.rm(cid);
+    return { id, cid: `${cid}` };
+  }
+  const giver = await publish('giver');
+  const taker = await publish('taker');
+  const open = await publish('open');
+  expect(await cli('name', 'set', 'open', open.cid, '--public')).toMatchObject({ exit: 0 });
+  const keyNames = ['giver', 'taker', 'open'];
+  async function idsOnWorker(): Promise<(string | undefined)[]> {
+    const keys = await clientOf('worker-1').key.list();
+    return keyNames.map((name) => keys.find((key) => key.name === name)?.id);
+  }
+
+  // The client passes on options that its types lack.
+  const forced: object = { force: true };
+  await expect(admin.key.rename('giver', 'taker')).rejects.toThrow('--force');
+  await expect(writer.key.rename('giver', 'taker', forced)).rejects.toThrow('admin');
+  await expect(admin.key.rename('giver', 'open', forced)).rejects.toThrow('is public');
+  await expect(admin.key.rename('open', 'taker', forced)).rejects.toThrow('is public');
+  expect(await idsOnWorker()).toEqual([giver.id, taker.id, open.id]);
+
+  const renamed = await admin.key.rename('giver', 'taker', forced);
+  expect(renamed).toMatchObject({ id: giver.id, overwrite: true });
+  expect(await idsOnWorker()).toEqual([undefined, giver.id, open.id]);
+  await all(admin.repo.gc());
+  for (const name of keyNames)
+    expect(await (await fetch(`${url}/v1/content/@${name}`)).text()).toBe(`content of ${name}`);
+  for (const { id } of [giver, taker])
+    expect((await fetch(`http://127.0.0.1:${gateway}/ipns/${id}`)).status).toBe(404);
+  expect(await cli('name', 'rm', 'open', '--delete-key')).toMatchObject({ exit: 0 });
+}, 120_000);
