@@ -239,3 +239,19 @@ test.each([
   }
   expect(fleet.tally.bytes).toBeGreaterThan(0);
 });
+
+test('a node that becomes nearly full ends the wait for a burst of writes', () => {
+  const capacities = { a: 32e9, b: 1e12, c: 1e12, d: 1e12 };
+  const fleet = startFleet(capacities, pinsOn(['a', 'b', 'c'], 300, { bytes: 1e8 }));
+  function write(seconds: number): void {
+    for (let second = 0; second < seconds; second++) {
+      for (const disk of fleet.disks) disk.stored += 5e6;
+      fleet.run(1);
+    }
+  }
+  // Node a begins with 30 GB, and is 95% full after 80 s.
+  write(75);
+  expect([fleet.tally.bytes, fleet.progress()?.waitsFor]).toEqual([0, 'writes']);
+  write(20);
+  expect(fleet.tally.bytes).toBeGreaterThan(0);
+});
