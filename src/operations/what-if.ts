@@ -10,7 +10,7 @@ import { AgentError } from '../base/error.ts';
 import { listOf, plural } from '../base/words.ts';
 import type { PinGroup } from '../catalog/query-monitoring.ts';
 import type { HealthWatch } from '../health/api.ts';
-import { cutsAmong } from '../health/rules/voter-links.ts';
+import { type Cut, cutsAmong } from '../health/rules/voter-links.ts';
 import type { Node } from '../node/node.ts';
 import type { Replication, ReplicationSummary } from '../replication/api.ts';
 import { isStoring } from '../replication/plan/observed.ts';
@@ -85,6 +85,15 @@ function notesOf({ replication, isPaused }: WhatIfDeps, knowsGaps: boolean): str
     if (cause !== 'silent')
       notes.push(`the copies on ${node} do not count, because it ${unknownCopyText(cause)}`);
   return notes;
+}
+
+/** Names the cut links between the voters that remain. */
+function cutNotesOf(cuts: readonly Cut[], members: readonly AssumedMember[]): string[] {
+  return cuts.flatMap((cut) => {
+    const ends = members.filter(({ peerId, isGone }) => !isGone && cut.includes(peerId));
+    const names = ends.map(({ name }) => name).sort();
+    return names.length === 2 ? `${listOf(names)} have no link to each other` : [];
+  });
 }
 
 type Sums = Record<'pinsBelowMin' | 'pinsLost' | 'pinsStayingBelowMin' | 'bytesToCopy', number>;
@@ -207,7 +216,8 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
         countPins(members, leader !== null, signal),
       );
       const alreadyDown = down.map(({ name }) => name).sort();
-      const notes = sums.pins === 0 ? [] : [...notesOf(deps, knowsGaps), ...sizeNotes];
+      const pinNotes = sums.pins === 0 ? [] : [...notesOf(deps, knowsGaps), ...sizeNotes];
+      const notes = [...cutNotesOf(cuts, members), ...pinNotes];
       return { lose, alreadyDown, ...election, leader: leader?.name ?? null, ...sums, notes };
     },
     add: async (newcomer, signal) => {

@@ -15,6 +15,8 @@ interface Setting {
   readonly down?: string;
   readonly draining?: string;
   readonly full?: string;
+  /** For each voter, the voters to which it has no link. */
+  readonly unlinked?: Readonly<Record<string, readonly string[]>>;
   /** The values of reserved rows, by their keys. */
   readonly rows?: Readonly<Record<string, object>>;
   readonly unknown?: readonly { node: string; peerId: string; cause: string }[];
@@ -58,7 +60,10 @@ function start(setting: Setting) {
         state: peer === down ? 'failed' : 'alive',
         score: 100,
         flapsForMs: 0,
-        record: { figures: { bytes_free: peer === full ? 0 : 1e9, bytes_stored: storedOn(peer) } },
+        record: {
+          unlinked: setting.unlinked?.[peer],
+          figures: { bytes_free: peer === full ? 0 : 1e9, bytes_stored: storedOn(peer) },
+        },
       }),
     },
     votes: (peer: string) => peer !== down,
@@ -91,6 +96,13 @@ test.each<[string, Setting, object]>([
   ['m1', { voters: ['m1', 'w2', 'x3'], draining: 'w2' }, { leader: 'w2' }],
 ])('losing %s with %j', async (lose, setting, outcome) => {
   expect(await whatIf(lose, setting)).toMatchObject(outcome);
+});
+
+test('a cut link is named, unless one of its ends is lost', async () => {
+  const setting = { voters: ['m1', 'm2', 'w1'], unlinked: { w1: ['m2'] } };
+  const notes = ['m2 and w1 have no link to each other'];
+  expect(await whatIf('m1', setting)).toMatchObject({ quorum: false, notes });
+  expect(await whatIf('w1', setting)).toMatchObject({ quorum: true, notes: [] });
 });
 
 const pins = [

@@ -13,6 +13,7 @@ interface Outcome {
   readonly pinsBelowMin: number;
   readonly pinsLost: number;
   readonly bytesToCopy: number;
+  readonly notes: readonly string[];
 }
 
 export function WhatIf({ members }: { members: readonly MemberRow[] }): VNode {
@@ -43,7 +44,7 @@ export function WhatIf({ members }: { members: readonly MemberRow[] }): VNode {
         </Empty>
       ) : (
         <Loaded live={outcome}>
-          {({ quorum, leader, pinsBelowMin, pinsLost, bytesToCopy }) => (
+          {({ quorum, leader, pinsBelowMin, pinsLost, bytesToCopy, notes }) => (
             <Facts
               of={{
                 Quorum: <Badge tone={quorum ? 'good' : 'bad'}>{quorum ? 'kept' : 'lost'}</Badge>,
@@ -51,6 +52,7 @@ export function WhatIf({ members }: { members: readonly MemberRow[] }): VNode {
                 'Pins below minimum': count(pinsBelowMin),
                 'Pins lost': <Badge tone={pinsLost > 0 ? 'bad' : 'good'}>{count(pinsLost)}</Badge>,
                 'Repairs copy': size(bytesToCopy),
+                ...(notes.length > 0 && { Notes: notes.join('; ') }),
               }}
             />
           )}
