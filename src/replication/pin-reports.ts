@@ -12,6 +12,7 @@ import type { ContentEngine } from '../content/api.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import { timeText } from '../system/time-text.ts';
 import type { Answer } from '../wire/answers/answer.ts';
+import { shownStatusOf } from '../wire/network-status.ts';
 import type { CopiesAnswer } from '../wire/node-message.ts';
 
 export interface PinReportsDeps {
@@ -73,7 +74,7 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
     return {
       peerId,
       node: deps.nameOf(peerId),
-      status: copy?.status ?? null,
+      status: copy?.status ? shownStatusOf(copy.status) : null,
       verified: isOpen ? null : (copy?.verified ?? false),
       ageMs: copy?.ageMs ?? null,
       ...(judged && { state: judged.state, cause: judged.cause }),

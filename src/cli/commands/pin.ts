@@ -7,6 +7,7 @@ import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidOrName, isNameReference } from '../../content/formats/name-reference.ts';
 import { unknownCopyText } from '../../wire/copy-text.ts';
+import { providerIn } from '../../wire/network-status.ts';
 import { everywhereMax } from '../../wire/pin-rule.ts';
 import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
@@ -97,7 +98,7 @@ export function pinText(pin: Pin): string {
   ]);
   for (const { node, state, bytes } of pin.followerCopies ?? [])
     rows.push([`${node} (follower)`, state, 'not counted', sizeOf(bytes), null, '']);
-  const isArriving = pin.copies.some(({ status }) => status?.source?.startsWith('from '));
+  const isArriving = pin.copies.some(({ status }) => providerIn(status?.source) !== null);
   const hint = pin.verified === 0 && !isArriving ? profileHint(pin) : '';
   return (
     wrapped(head + hint) +

@@ -4,6 +4,7 @@ import type { Ms, PeerId } from '../../base/brand.ts';
 import { withoutCode } from '../../base/error.ts';
 import { listOf, plural, sizeOf, spanOf } from '../../base/words.ts';
 import { unknownCopyText } from '../../wire/copy-text.ts';
+import { shownStatusOf } from '../../wire/network-status.ts';
 import type { CodeOf } from '../../wire/phrases.ts';
 import { fits } from '../../wire/pin-rule.ts';
 import type { Exclusion, ExclusionCode } from './action.ts';
@@ -24,7 +25,7 @@ function copyText({ node, state }: Copy, { nowMs, graceMs }: Cluster): string {
   if (node === null) return 'has left the cluster';
   if (node.draining) return 'is being drained';
   if (state.type === 'incomplete') {
-    const { status } = state;
+    const status = shownStatusOf(state.status);
     if (status.state === 'unavailable') return 'finds no node that has the content';
     if (status.state !== 'failed') return 'is fetching it';
     return `cannot store it (${withoutCode(status.lastError ?? '').slice(0, errorCharactersMax)})`;

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { requestProgressOf } from '../../../src/pinset/requests/rules.ts';
 import { createPinReports, type PinReportsDeps } from '../../../src/replication/pin-reports.ts';
+import { searchPutOff } from '../../../src/wire/network-status.ts';
 import { createFakeEngine, pinStatus } from './fake-engine.ts';
 import { startLeader } from './leader/test-leader.ts';
 import { pinRecord } from './pin-catalog.ts';
@@ -108,4 +109,18 @@ test('without a leader and a running store, a pin is shown and no copy is known'
     verified: null,
     copies: [{ status: null, verified: null }, { verified: null }],
   });
+});
+
+test('a copy that waits to search the IPFS network is queued, and has no error', async () => {
+  const { settle, node, shown } = setUp();
+  const missed = { ...pinStatus('x', 'unavailable'), lastError: 'unavailable: no provider' };
+  node('a').listed = [{ ...missed, lastError: `unavailable: ${searchPutOff}` }];
+  node('b').listed = [missed];
+  settle();
+  const { copies, why } = await shown();
+  expect(copies.slice(0, 2).map(({ status }) => status)).toMatchObject([
+    { state: 'queued', lastError: null, source: 'waiting to search the IPFS network' },
+    { state: 'unavailable', lastError: missed.lastError },
+  ]);
+  expect(why).toContain('a is fetching it; b finds no node');
 });

@@ -10,10 +10,11 @@ import type { CidText, Ms } from '../../../base/brand.ts';
 import { AgentError, asAgentError, errorText } from '../../../base/error.ts';
 import { pause } from '../../../system/deadline.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
+import { networkSources, searchPutOff } from '../../../wire/network-status.ts';
 import type { NetworkTerms } from '../../api.ts';
 import { blockKey, cidText, impliedBytes, matchesKey } from '../../formats/cid-text.ts';
 import type { BlockExchange } from '../block-exchange.ts';
-import { createSlowLimit } from '../sources/search-limits.ts';
+import { createSlowLimit, NotSearchedError } from '../sources/search-limits.ts';
 import type { NetworkService } from './network-service.ts';
 
 const exchangeTiming = {
@@ -98,7 +99,7 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
     async function awaitTurn(cid: CID, terms: NetworkTerms, signal: AbortSignal): Promise<void> {
       const endMs = performance.now() + Math.min(terms.place, placesMax) * turnMs;
       while (performance.now() < endMs) {
-        onSource('through another holder');
+        onSource(networkSources.otherHolder);
         await pause(pollMs, signal);
         signal.throwIfAborted();
         if (await stores.lookup(cid, signal).catch(() => null)) return;
@@ -108,7 +109,7 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
         stores.lookup(one, signal),
       );
       if (await Promise.any(lookups).catch(() => null)) return;
-      if (outside === null) onSource('searching the IPFS network');
+      if (outside === null) onSource(networkSources.searching);
       outside = terms;
     }
 
@@ -120,7 +121,7 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
         const { bytes, provider } = await service.callWith({ signal }, 'block', attempt, `${cid}`);
         isSlow = performance.now() - begunMs > slowMs;
         if (!(await matchesKey(blockKey(cid), bytes))) throw new Error(`${cid} has a wrong hash`);
-        onSource(`from ${provider.slice(0, providerCharactersMax)}`);
+        onSource(networkSources.from + provider.slice(0, providerCharactersMax));
         return bytes;
       } catch (thrown) {
         signal.throwIfAborted();
@@ -141,6 +142,8 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
           }
           const found = await limit(blockKey(cid), search, signal).catch((refusal: unknown) => {
             signal.throwIfAborted();
+            if (refusal instanceof NotSearchedError)
+              throw new AgentError('unavailable', searchPutOff);
             failure = errorText(refusal);
           });
           if (!found) throw nowhere(thrown, failure ?? '');

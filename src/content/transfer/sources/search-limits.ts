@@ -19,8 +19,15 @@ export type SearchLimit = <T>(
   signal: AbortSignal,
 ) => Promise<T | null>;
 
-const turnedAway = (): AgentError =>
-  new AgentError('overloaded', `not asked yet, ${searchesMax} other searches are under way`);
+const turnedAwayText = `not asked yet, ${searchesMax} other searches are under way`;
+const turnedAway = (): AgentError => new AgentError('overloaded', turnedAwayText);
+
+/** Turns away the search for a block that no earlier search has missed. */
+export class NotSearchedError extends AgentError {
+  constructor() {
+    super('overloaded', turnedAwayText);
+  }
+}
 
 /** For sources that answer promptly. Searches queue for a slot, unless all recent ones failed. */
 export function createQuickLimit(): SearchLimit {
@@ -51,7 +58,7 @@ export function createSlowLimit(): SearchLimit {
   return async (key, search) => {
     const tries = tried.get(key) ?? 0;
     const lane = tries === 0 ? 'first' : 'again';
-    if (running[lane] >= searchesMax) throw turnedAway();
+    if (running[lane] >= searchesMax) throw tries === 0 ? new NotSearchedError() : turnedAway();
     if (tried.size >= triedMax) tried.clear();
     tried.set(key, tries + 1);
     running[lane] += 1;

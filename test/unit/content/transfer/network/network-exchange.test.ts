@@ -8,6 +8,7 @@ import type { NetworkTerms } from '../../../../../src/content/api.ts';
 import type { BlockExchange } from '../../../../../src/content/transfer/block-exchange.ts';
 import { withNetwork } from '../../../../../src/content/transfer/network/network-exchange.ts';
 import type { NetworkService } from '../../../../../src/content/transfer/network/network-service.ts';
+import { searchPutOff } from '../../../../../src/wire/network-status.ts';
 
 const block = Buffer.from('block');
 const cid = CID.createV1(0x55, await sha256.digest(block));
@@ -44,7 +45,7 @@ function setUp(terms: NetworkTerms | null, turnMs = 60_000, slowMs = 60_000) {
   const exchange = widen(counted('asksOfGateways'), cid, (text) => world.sources.push(text));
   return {
     world,
-    lookup: () => exchange.lookup(cid, signal),
+    lookup: (root: CID = cid) => exchange.lookup(root, signal),
     fetch: () => exchange.fetch(session, cid, { bytesHint: null, isRead: false, signal }),
   };
 }
@@ -114,4 +115,16 @@ test('a later holder goes on waiting if any of its missing blocks has arrived', 
   const how = { bytesHint: null, isRead: false, signal };
   await Promise.all([cid, other].map((one) => fetch(session, one, how)));
   expect([...sources]).toEqual(['through another holder']);
+});
+
+test('without a free slot, a first search is put off and a repeated one fails', async () => {
+  const { world, lookup } = setUp({ place: 0, origins: [] });
+  const rootOf = async (at: number) => CID.createV1(0x55, await sha256.digest(Uint8Array.of(at)));
+  const roots = await Promise.all(Array.from({ length: 32 }, (_, at) => rootOf(at)));
+  world.held = new Promise(() => undefined);
+  for (const root of [...roots, ...roots]) void lookup(root);
+  await nextTurn();
+  await expect(lookup()).rejects.toMatchObject({ code: 'unavailable', message: searchPutOff });
+  await expect(lookup(roots[0])).rejects.toThrow(/^no member has it; .* other searches/);
+  expect(world.calls).toBe(64);
 });

@@ -1,0 +1,28 @@
+/** How a copy's status says what its node does on the IPFS network. Members compare these texts. */
+import { withoutCode } from '../base/error.ts';
+import type { CopyStatus } from './node-message.ts';
+
+/** The values of `source`. The provider's name follows `from`. */
+export const networkSources = {
+  queued: 'waiting to search the IPFS network',
+  otherHolder: 'through another holder',
+  searching: 'searching the IPFS network',
+  from: 'from ',
+} as const;
+
+/** The provider that is delivering the copy, or null. */
+export const providerIn = (source: string | undefined): string | null =>
+  source?.startsWith(networkSources.from) ? source.slice(networkSources.from.length) : null;
+
+/** The error of an attempt whose first search found no free slot. */
+export const searchPutOff = 'the search of the IPFS network waits for other searches';
+
+/**
+ * The status for users. A store keeps a copy whose search was put off as `unavailable`, so that its
+ * retries back off and take no slots from new pins. But nothing has failed yet.
+ */
+export function shownStatusOf(status: CopyStatus): CopyStatus {
+  const { state, lastError, source = networkSources.queued } = status;
+  if (state !== 'unavailable' || withoutCode(lastError ?? '') !== searchPutOff) return status;
+  return { ...status, state: 'queued', lastError: null, source };
+}
