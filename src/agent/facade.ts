@@ -1,4 +1,5 @@
 /** Passes each call of a door or an operation to the service that owns it. */
+import { forwardReads } from '../content/forward-reads.ts';
 import { createRecovery } from '../operations/recovery/recovery.ts';
 import { passEdits } from '../pinset/names/edit-relay.ts';
 import type { Replication } from '../replication/api.ts';
@@ -36,16 +37,7 @@ export function createFacade(context: Context, services: Services): Facade {
     waitForCopies: async (wanted) => content().waitForCopies(wanted),
     editPorts: () => editPortsOf(context, services),
     passEdits: async (to, request, timeoutMs) => passEdits(joined(node), to, request, timeoutMs),
-    block: async (where) => content().block(where),
-    cat: (cid, path, span) => content().cat(cid, path, span),
-    peek: async (cid, path) => content().peek(cid, path),
-    sortedPage: async (folder, order) => content().sortedPage(folder, order),
-    findObject: async (place) => content().findObject(place),
-    listObjects: async (root, query) => content().listObjects(root, query),
-    distinctBytes: async (cids) => content().distinctBytes(cids),
-    catEach: (files) => content().catEach(files),
-    blockBatch: (wanted) => content().blockBatch(wanted),
-    ls: async (cid, path, options) => content().ls(cid, path, options),
+    reads: forwardReads(() => content().reads),
     pin: async (cid) => {
       const pin = await content().pin(cid);
       return { ...pin, followerCopies: await daemons.followerCopies(pin) };

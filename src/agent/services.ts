@@ -300,7 +300,7 @@ function searchOf(context: Context, services: Services): Search {
     catalogDir: folder.catalogDir,
     reserveBytes: config.content.reserveBytes,
     health: started(services.health),
-    content: started(services.replication),
+    content: { ...started(services.replication), ...started(services.replication).reads },
     features: started(services.features),
     isPaused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,

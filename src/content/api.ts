@@ -106,10 +106,15 @@ export interface FoundObject {
   readonly bytes: Uint8Array | null;
 }
 
+export interface ReadTimeout {
+  /** How long a read waits while no block arrives; a minute by default. */
+  readonly timeoutMs?: Ms | undefined;
+}
+
 /** Reads a tree as an S3 bucket. Both fetch what is missing, as `cat` does. */
 export interface ObjectReads {
-  findObject(place: ObjectPlace, timeoutMs: Ms): Promise<FoundObject | null>;
-  listObjects(root: CidText, query: ObjectQuery, timeoutMs: Ms): Promise<ObjectPage>;
+  findObject(place: ObjectPlace, options?: ReadTimeout): Promise<FoundObject | null>;
+  listObjects(root: CidText, query: ObjectQuery, options?: ReadTimeout): Promise<ObjectPage>;
 }
 
 export interface DistinctBytes {
@@ -299,11 +304,21 @@ export interface ScrubPass {
   readonly isUrgent: boolean;
 }
 
+interface PlainReads extends ObjectReads {
+  /** One page of a folder's own entries. It fetches as `block` does. Throws `too-large`. */
+  sortedPage(folder: BlockPlace, order: FolderOrder, options?: ReadTimeout): Promise<SortedPage>;
+  /**
+   * The bytes of these copies together, each block once. It leaves out those that are not complete
+   * here, or would take too long.
+   */
+  distinctBytes(cids: readonly CidText[]): Promise<DistinctBytes>;
+}
+
 /**
  * The operations that take and return plain data, as the content thread implements them. The
  * engine has each of them too, and forwards it unchanged.
  */
-export interface PlainOperations extends ObjectReads {
+export interface PlainOperations extends PlainReads {
   /** Returns the page of pins that follows `after`, in CID order. A short page is the last. */
   pins(after?: CidText | null, limit?: number): PinStatus[];
   /** Returns the status of those CIDs that are pinned or requested here, in no fixed order. */
@@ -336,11 +351,6 @@ export interface PlainOperations extends ObjectReads {
   looseRoots(after: number): Promise<LooseRoots>;
   /** For each complete copy its bytes, and those that no other copy here has; otherwise null. */
   sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
-  /**
-   * The bytes of these copies together, each block once. It leaves out those that are not complete
-   * here, or would take too long.
-   */
-  distinctBytes(cids: readonly CidText[]): Promise<DistinctBytes>;
   /** Tries this failed copy again now, or all of them. Returns how many there were. */
   retry(cid: CidText | null): number;
   /**
@@ -375,13 +385,50 @@ export interface PlainOperations extends ObjectReads {
   usage(): { bytesStored: number; bytesFree: number; blocks: number; isRoomUnknown?: boolean };
 }
 
-export interface ListOptions {
+interface ListOptions extends ReadTimeout {
   readonly signal?: AbortSignal | undefined;
   /** Gets the number of entries after each page. An error that it throws ends the listing. */
   readonly onGrown?: (entries: number) => void;
 }
 
-export interface ContentEngine extends Remote<PlainOperations> {
+/** All reads of content. The doors, the operations and search get them as one object. */
+export interface ContentReads extends Remote<PlainReads> {
+  /**
+   * One verified block. With a root, it is fetched if missing, as `cat` does. Without one nothing
+   * is fetched, and it is `not-found` unless the engine knows that one of our pins here needs it.
+   */
+  block(where: BlockPlace, options?: ReadTimeout): Promise<Uint8Array>;
+  /**
+   * A file's bytes, or a part of them; a directory is refused with `bad-request`. Fetches what is
+   * missing, without keeping it; `unavailable` when no provider has it.
+   */
+  cat(
+    cid: CidText,
+    path: string,
+    options?: ReadTimeout & { readonly span?: Span | undefined },
+  ): AsyncIterable<Uint8Array>;
+  /** Describes a file, and reads a small one, in one call. Returns null for anything else. */
+  peek(cid: CidText, path: string, options?: ReadTimeout): Promise<PeekedFile | null>;
+  /**
+   * Yields each file whole, in order, at a fraction of the cost of a `cat` for each. A file that
+   * has another size than the given one is refused with `bad-request`.
+   */
+  catEach(files: readonly ListedFile[], options?: ReadTimeout): AsyncIterable<Uint8Array>;
+  /** The wanted blocks as a CAR without roots, in order. It leaves out those that no node has. */
+  blockBatch(wanted: readonly WantedBlock[], options?: ReadTimeout): AsyncIterable<Uint8Array>;
+  /** The whole DAG as a CAR stream, for another engine; fetches what is missing, as `cat` does. */
+  car(cid: CidText, options?: ReadTimeout): AsyncIterable<Uint8Array>;
+  /** Lists the tree below `path` in order, or throws `too-large`. Use `cat` to read the files. */
+  ls(cid: CidText, path: string, options?: ListOptions): Promise<Listing[]>;
+  /**
+   * Streams the blocks of these pins as one CAR, including pins that are removed meanwhile. Fetches
+   * missing blocks as `cat` does. The CAR lists every root, even one whose DAG is incomplete, so
+   * the reader must check.
+   */
+  exportCar(cids: readonly CidText[], options?: ReadTimeout): AsyncIterable<Uint8Array>;
+}
+
+export interface ContentEngine extends ContentReads, Remote<PlainOperations> {
   readonly name: 'embedded' | 'kubo' | 'ipfs-cluster';
   start(): Promise<void>;
   stop(): Promise<void>;
@@ -414,45 +461,6 @@ export interface ContentEngine extends Remote<PlainOperations> {
    * the CIDs of the returned items, as soon as nothing would decide to unpin them any more.
    */
   unclaimAdded(cids: readonly CidText[]): void;
-  /**
-   * One verified block. With a root, it is fetched if missing, as `cat` does. Without one nothing
-   * is fetched, and it is `not-found` unless the engine knows that one of our pins here needs it.
-   */
-  block(where: BlockPlace, options: { timeoutMs: Ms }): Promise<Uint8Array>;
-  /**
-   * A file's bytes, or a part of them; a directory is refused with `bad-request`. Fetches what is
-   * missing, without keeping it; `unavailable` when no provider has it.
-   */
-  cat(
-    cid: CidText,
-    path: string,
-    options: { timeoutMs: Ms; span?: Span | undefined },
-  ): AsyncIterable<Uint8Array>;
-  /** Describes a file, and reads a small one, in one call. Returns null for anything else. */
-  peek(cid: CidText, path: string, options: { timeoutMs: Ms }): Promise<PeekedFile | null>;
-  /** One page of a folder's own entries. It fetches as `block` does. Throws `too-large`. */
-  sortedPage(
-    folder: BlockPlace,
-    order: FolderOrder,
-    options: { timeoutMs: Ms },
-  ): Promise<SortedPage>;
-  /**
-   * Yields each file whole, in order, at a fraction of the cost of a `cat` for each. A file that
-   * has another size than the given one is refused with `bad-request`.
-   */
-  catEach(files: readonly ListedFile[], options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
-  /** The wanted blocks as a CAR without roots, in order. It leaves out those that no node has. */
-  blockBatch(wanted: readonly WantedBlock[], options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
-  /** The whole DAG as a CAR stream, for another engine; fetches what is missing, as `cat` does. */
-  car(cid: CidText, options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
-  /** Lists the tree below `path` in order, or throws `too-large`. Use `cat` to read the files. */
-  ls(cid: CidText, path: string, options: ListOptions & { timeoutMs: Ms }): Promise<Listing[]>;
-  /**
-   * Streams the blocks of these pins as one CAR, including pins that are removed meanwhile. Fetches
-   * missing blocks as `cat` does. The CAR lists every root, even one whose DAG is incomplete, so
-   * the reader must check. Not every engine supports it.
-   */
-  exportCar?(cids: readonly CidText[], options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
   /**
    * Fetches the whole DAG, fsyncs it, then reports `pinned`. Level-triggered: calling again is
    * harmless.

@@ -380,7 +380,7 @@ export async function openContentService(
     car: (cid, read) => readDagAsCar(reading, cid, read),
     ls: (where, read, onPage) => listTree(reading, where, read, onPage),
     sortedPage: (folder, order, read) =>
-      readSortedPage({ ...reading, table, local }, folder, order, read),
+      readSortedPage({ ...reading, table, local }, folder, order, { ...read, signal }),
     ...createObjectReads({ ...reading, local, signal }),
     exportCar: exportPins,
     pin,

@@ -3,7 +3,7 @@ import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
 import { withDeadline } from '../system/deadline.ts';
-import type { ObjectReads } from './api.ts';
+import type { ObjectReads, ReadTimeout } from './api.ts';
 import type { BlockLoader } from './formats/car-file.ts';
 import { parseCid, rawCode } from './formats/cid-text.ts';
 import { walkKey } from './formats/dag-walk.ts';
@@ -28,7 +28,7 @@ export function createObjectReads(
     memoMethod: (text) => parseCid(text, 'cid'),
   });
 
-  function open(text: CidText, timeoutMs: Ms, signal: AbortSignal) {
+  function open(text: CidText, { timeoutMs }: ReadTimeout, signal: AbortSignal) {
     const root = roots.memo(text);
     const loadAny = createLoader(deps, root, { timeoutMs, signal });
     const load: BlockLoader = (cid) => loadAny(cid.toV1());
@@ -39,8 +39,8 @@ export function createObjectReads(
   }
 
   return {
-    findObject: async ({ root: text, key, wantsBytes }, timeoutMs) => {
-      const { root, load: loadAny, fail } = open(text, timeoutMs, deps.signal);
+    findObject: async ({ root: text, key, wantsBytes }, options = {}) => {
+      const { root, load: loadAny, fail } = open(text, options, deps.signal);
       // A peek takes one query, and a load three.
       const load: BlockLoader = async (cid) =>
         peekRows(deps.local, [walkKey(cid)])[0] ?? loadAny(cid);
@@ -52,9 +52,9 @@ export function createObjectReads(
       // A view would take its whole buffer to the other thread.
       return { object, bytes: block?.length === object.bytes ? new Uint8Array(block) : null };
     },
-    listObjects: (text, query, timeoutMs) => {
+    listObjects: (text, query, options = {}) => {
       const list = (signal: AbortSignal) => {
-        const { root, load, fail } = open(text, timeoutMs, signal);
+        const { root, load, fail } = open(text, options, signal);
         const source: NodeSource = { load, peek: (keys) => peekRows(deps.local, keys) };
         const reader = deps.sortedFolders.readerOf(source, signal);
         return listObjects({ order, reader, source }, root, query).catch(fail);

@@ -11,7 +11,15 @@ import { AgentError, asAgentError } from '../base/error.ts';
 import { withDeadline } from '../system/deadline.ts';
 import type { Allocate } from '../system/lent-buffers.ts';
 import { createSemaphore, type Semaphore } from '../system/semaphore.ts';
-import type { BlockPlace, FolderOrder, ListedFile, PeekedFile, SortedPage, Span } from './api.ts';
+import type {
+  BlockPlace,
+  FolderOrder,
+  ListedFile,
+  PeekedFile,
+  ReadTimeout,
+  SortedPage,
+  Span,
+} from './api.ts';
 import { type BlockLoader, carOf } from './formats/car-file.ts';
 import {
   asBytes,
@@ -48,6 +56,7 @@ const peekBytesMax = 256 * 1024;
 const filesAheadMax = 128;
 const filesAheadBytesMax = 8 * 1024 * 1024;
 const smallListingMax = 5000;
+const timeoutMsDefault: Ms = 60_000;
 const sortingMsMax: Ms = 120_000;
 const listingMsMax: Ms = 3_600_000;
 
@@ -80,8 +89,7 @@ export interface ReadDeps extends SharedByReads {
   readonly exchange: BlockExchange;
 }
 
-export interface ReadOptions {
-  readonly timeoutMs: Ms;
+export interface ReadOptions extends ReadTimeout {
   readonly signal: AbortSignal;
   /** Gives the buffers for stored blocks. The read keeps no reference to them. */
   readonly allocate?: Allocate;
@@ -101,7 +109,8 @@ export function createLoader(
 
   async function fetchAway(cid: CID, bytesHint: number | null): Promise<Uint8Array> {
     const text = cidText(cid);
-    const { controller, moved, end } = createStallGuard(text, options.timeoutMs, options.signal);
+    const { timeoutMs = timeoutMsDefault } = options;
+    const { controller, moved, end } = createStallGuard(text, timeoutMs, options.signal);
     const { signal } = controller;
     waiting.add(moved);
     try {
@@ -114,7 +123,7 @@ export function createLoader(
     } catch (thrown) {
       session = null;
       if (!signal.aborted || options.signal.aborted) throw thrown;
-      const waitedMs = Math.round(options.timeoutMs);
+      const waitedMs = Math.round(timeoutMs);
       const late = `block ${text} did not arrive, nor any other, for ${waitedMs} ms`;
       throw new AgentError('unavailable', late, { cause: thrown });
     } finally {
@@ -156,7 +165,7 @@ export async function readBlock(
   return bytes;
 }
 
-/** See `ContentEngine.sortedPage`. */
+/** See `ContentReads.sortedPage`. */
 export function readSortedPage(
   deps: Parameters<typeof readBlock>[0] & { readonly local: LocalBlocks | null },
   folder: BlockPlace,
@@ -254,7 +263,7 @@ export async function* readFile(
   yield* bytesOf(deps, await entryAt(deps, where, options), where.span, options);
 }
 
-/** See `ContentEngine.peek`. */
+/** See `ContentReads.peek`. */
 export async function peekFile(
   deps: ReadDeps,
   where: { cid: CidText; path: string },

@@ -8,13 +8,11 @@ import type { NetworkKeys } from '../wire/network-key.ts';
 import type { Adds } from './adds.ts';
 import type {
   BlockPlace,
-  FolderOrder,
   ListedFile,
   PeekedFile,
   PlainOperations,
   Provider,
   SendSettings,
-  SortedPage,
   WantedBlock,
 } from './api.ts';
 import type { OnPage } from './formats/list-tree.ts';
@@ -44,7 +42,6 @@ export interface ContentService extends PlainOperations, ByteStreams, Adds {
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   peek(where: { cid: CidText; path: string }, options: ReadOptions): Promise<PeekedFile | null>;
   ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;
-  sortedPage(folder: BlockPlace, order: FolderOrder, options: ReadOptions): Promise<SortedPage>;
   pin(cids: readonly CidText[]): void;
   unpin(cid: CidText): Promise<void>;
   stop(): Promise<void>;

@@ -3,17 +3,8 @@
  * proposes: content is changed through `pinset`, and the cluster through `operations`.
  */
 
-import type { CidText, PeerId } from '../base/brand.ts';
-import type {
-  BlockPlace,
-  FolderOrder,
-  ListedFile,
-  ListOptions,
-  PeekedFile,
-  SortedPage,
-  Span,
-  WantedBlock,
-} from '../content/api.ts';
+import type { PeerId } from '../base/brand.ts';
+import type { ContentReads } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Monitoring } from '../monitoring/api.ts';
@@ -51,23 +42,7 @@ export interface Agent extends CatalogReader, Pick<PinsetDeps, 'clusterWallMs' |
   nameOf(peer: PeerId): string;
   readiness(): Readiness;
   leader(): LeaderAnswer;
-  /** One verified block; see `ContentEngine.block`. */
-  block(where: BlockPlace): Promise<Uint8Array>;
-  /** A file's bytes, or a part of them. */
-  cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
-  /** Small files, each in one piece. */
-  catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
-  /** See `ContentEngine.blockBatch`. */
-  blockBatch(wanted: readonly WantedBlock[]): AsyncIterable<Uint8Array>;
-  /** See `ContentEngine.peek`. */
-  peek(cid: CidText, path: string): Promise<PeekedFile | null>;
-  /** See `ContentEngine.sortedPage`. */
-  sortedPage(folder: BlockPlace, order: FolderOrder): Promise<SortedPage>;
-  ls(
-    cid: CidText,
-    path: string,
-    options?: ListOptions,
-  ): Promise<{ path: string; type: 'file' | 'directory'; bytes: number }[]>;
+  readonly reads: ContentReads;
   /** One member with its resources and the age of its health record, or null. */
   member(name: string): Promise<MemberDetail | null>;
   /** Maintenance: leadership transfer, drain, pause, leave and election reports. */

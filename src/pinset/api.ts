@@ -3,7 +3,7 @@ import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Copies } from '../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
-import type { BlockPlace, DistinctBytes } from '../content/api.ts';
+import type { ContentReads } from '../content/api.ts';
 import type { EditCalls, EditView } from '../edits/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { Features } from '../node/features.ts';
@@ -81,18 +81,12 @@ export interface EditPorts {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-export interface PinsetDeps
-  extends CatalogReader,
-    Adding,
-    Pick<Replication, 'findObject' | 'listObjects'> {
+export interface PinsetDeps extends CatalogReader, Adding {
   /** Resolves once this node has applied every write that was acknowledged before the call. */
   readIndex(timeoutMs: Ms): Promise<unknown>;
   /** Proposes through the leader; resolves with the result of applying it. */
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
-  /** One verified block; see `ContentEngine.block`. */
-  block(where: BlockPlace): Promise<Uint8Array>;
-  /** See `ContentEngine.distinctBytes`. */
-  distinctBytes(cids: readonly CidText[]): Promise<DistinctBytes>;
+  readonly reads: ContentReads;
   /** A pin with its copies. Throws `not-found`. */
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;

@@ -19,7 +19,7 @@ import { latestRead, localRead, type PinsetDeps, type Reading } from './api.ts';
 import { noName, versionOf } from './names/rules.ts';
 import type { Target } from './pins/rules.ts';
 
-type Deps = Pick<PinsetDeps, 'query' | 'block'>;
+type Deps = Pick<PinsetDeps, 'query' | 'reads'>;
 
 /** Throws `not-found`. */
 export async function existingName(
@@ -93,9 +93,9 @@ export async function resolveInVersion(
 
 /** Loads blocks at and below `root`, from other nodes if need be. */
 export const blockLoader =
-  (deps: Pick<Deps, 'block'>, root: CID) =>
+  (deps: Pick<Deps, 'reads'>, root: CID) =>
   async (cid: CID): Promise<Uint8Array> =>
-    inlineBytes(cid) ?? deps.block({ cid: cidText(cid), root: cidText(root) });
+    inlineBytes(cid) ?? deps.reads.block({ cid: cidText(cid), root: cidText(root) });
 
 /** Returns the CID at the path, or a text without a path as it is. The root need not be pinned. */
 async function followPath(deps: Deps, text: string): Promise<string> {

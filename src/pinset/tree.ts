@@ -20,7 +20,7 @@ async function repeatedBytesOf(deps: PinsetDeps, rows: readonly Sized[]): Promis
   const distinct = new Map(rows.map((row) => [row.cid, row]));
   const ofSameCids = sumOf(rows) - sumOf(distinct.values());
   if (distinct.size < 2) return ofSameCids;
-  const counting = deps.distinctBytes([...distinct.keys()]);
+  const counting = deps.reads.distinctBytes([...distinct.keys()]);
   const counted = await within(countMsMax, 'counting', counting).catch((thrown: unknown) => {
     // The catalog alone gives the list, also while the store is down.
     if (asAgentError(thrown).code === 'internal') throw thrown;

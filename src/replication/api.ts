@@ -1,19 +1,7 @@
 /** The replication module's interface. */
 
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
-import type {
-  BlockPlace,
-  ContentEngine,
-  FolderOrder,
-  ListedFile,
-  ListOptions,
-  ObjectPlace,
-  PeekedFile,
-  Provider,
-  Span,
-  WantedBlock,
-} from '../content/api.ts';
-import type { ObjectQuery } from '../content/formats/objects/list-objects.ts';
+import type { ContentReads, Provider } from '../content/api.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { EndUpload, Prepare } from '../wire/edit-protocol.ts';
 import type { CopyStatus, GapsAnswer, TakersAnswer } from '../wire/node-message.ts';
@@ -42,18 +30,8 @@ export interface Replication {
   endUpload(upload: EndUpload): Promise<unknown>;
   readonly taggedMembers: Rules['members'];
   readonly upkeep: Upkeep['ask'];
-  block(where: BlockPlace): Promise<Uint8Array>;
-  cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
-  catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
-  blockBatch(wanted: readonly WantedBlock[]): AsyncIterable<Uint8Array>;
-  /** See `ContentEngine.peek`. */
-  peek(cid: CidText, path: string): Promise<PeekedFile | null>;
-  sortedPage(folder: BlockPlace, order: FolderOrder): ReturnType<ContentEngine['sortedPage']>;
-  findObject(place: ObjectPlace): ReturnType<ContentEngine['findObject']>;
-  listObjects(root: CidText, query: ObjectQuery): ReturnType<ContentEngine['listObjects']>;
-  readonly distinctBytes: ContentEngine['distinctBytes'];
-  car(cid: CidText): AsyncIterable<Uint8Array>;
-  ls(cid: CidText, path: string, options?: ListOptions): ReturnType<ContentEngine['ls']>;
+  readonly reads: ContentReads;
+  readonly car: ContentReads['car'];
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
   /** The blocks of these pins as a CAR, as far as they can be had; for a backup. */

@@ -4,9 +4,10 @@
  * until then.
  */
 
-import type { CidText, Ms, PeerId } from '../base/brand.ts';
+import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
-import type { ContentEngine, MemberFacts, Span } from '../content/api.ts';
+import type { ContentEngine, MemberFacts } from '../content/api.ts';
+import { forwardReads } from '../content/forward-reads.ts';
 import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
 import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
@@ -39,7 +40,6 @@ import { createTakerList, type TakerListDeps } from './taker-list.ts';
 import { createTasks } from './tasks.ts';
 import { createContentUpkeep } from './upkeep.ts';
 
-const readTimeoutMs: Ms = 60_000;
 const finishAddsMs: Ms = 2000;
 const startTimeoutMs: Ms = 30_000;
 const restartWaitMsMax: Ms = 2000;
@@ -282,11 +282,6 @@ export function createReplication(deps: ReplicationDeps): Replication {
     if (restart !== null) await within(startTimeoutMs, 'content is restarting', restart.promise);
   }
 
-  async function* cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array> {
-    await started();
-    yield* engine.cat(cid, path, { timeoutMs: readTimeoutMs, span });
-  }
-
   /** Without a machine there is no report to judge by, only the role and the allocations. */
   async function holding(peer: PeerId, waitMs: Ms): ReturnType<Replication['holding']> {
     try {
@@ -351,33 +346,13 @@ export function createReplication(deps: ReplicationDeps): Replication {
     sendLimit,
     taggedMembers: rules.members,
     upkeep: upkeep.ask,
-    block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),
-    cat,
-    peek: (cid, path) => started().then(() => engine.peek(cid, path, { timeoutMs: readTimeoutMs })),
-    sortedPage: (folder, order) =>
-      started().then(() => engine.sortedPage(folder, order, { timeoutMs: readTimeoutMs })),
-    findObject: (place) => started().then(() => engine.findObject(place, readTimeoutMs)),
-    listObjects: (root, asked) =>
-      started().then(() => engine.listObjects(root, asked, readTimeoutMs)),
-    distinctBytes: (cids) => started().then(() => engine.distinctBytes(cids)),
-    async *catEach(files) {
-      await started();
-      yield* engine.catEach(files, { timeoutMs: readTimeoutMs });
-    },
-    async *blockBatch(wanted) {
-      await started();
-      yield* engine.blockBatch(wanted, { timeoutMs: readTimeoutMs });
-    },
-    car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }),
-    ls: async (cid, path, options) => {
-      await started();
-      return engine.ls(cid, path, { ...options, timeoutMs: readTimeoutMs });
-    },
+    reads: forwardReads(() => engine, started),
+    car: engine.car,
     pin: reports.pin,
     pins: reports.pins,
     blocks: async (cids) => {
       await started();
-      return exportBlocks(engine, cids, readTimeoutMs);
+      return engine.exportCar(cids);
     },
     held: async (cids) => {
       const pins = engineRuns(engine) ? await engine.pinsOf(cids) : [];
@@ -403,17 +378,4 @@ function engineRuns(engine: Pick<ContentEngine, 'provider'>): boolean {
   } catch {
     return false; // a stopped engine throws
   }
-}
-
-/** Exports the blocks of these pins as a CAR, for a backup. */
-function exportBlocks(
-  engine: ContentEngine,
-  cids: readonly CidText[],
-  timeoutMs: Ms,
-): AsyncIterable<Uint8Array> {
-  if (engine.exportCar !== undefined) return engine.exportCar(cids, { timeoutMs });
-  throw new AgentError(
-    'not-built',
-    `the engine ${engine.name} keeps its blocks itself: back them up with its own tools`,
-  );
 }

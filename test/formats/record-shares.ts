@@ -13,7 +13,7 @@ const target = present(process.argv[2], 'the folder of the recording');
 mkdirSync(target); // a recording is never replaced
 const agent = createTestAgent();
 const blocks = new Map<string, Uint8Array>();
-agent.block = async ({ cid }) => present(blocks.get(cid), 'a block');
+agent.reads.block = async ({ cid }) => present(blocks.get(cid), 'a block');
 const store = { put: async (cid: object, bytes: Uint8Array) => blocks.set(`${cid}`, bytes) };
 const files = [{ path: 'a.txt', content: Buffer.from('shared') }];
 const made = await Array.fromAsync(importer(files, store as never, { wrapWithDirectory: true }));

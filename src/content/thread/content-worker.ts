@@ -137,7 +137,7 @@ async function sendFrom(
 /** Serves a read of the service through a port. */
 const sendingBytes =
   <Subject>(read: (subject: Subject, options: ReadOptions) => AsyncIterable<Uint8Array>) =>
-  (subject: Subject, timeoutMs: Ms, stream: MessagePort): Promise<void> =>
+  (subject: Subject, timeoutMs: Ms | undefined, stream: MessagePort): Promise<void> =>
     sendFrom(stream, async (send, signal) => {
       for await (const bytes of swept(read(subject, { timeoutMs, signal }))) await send(bytes);
     });
@@ -201,8 +201,6 @@ function handlersOf(service: ContentService): Operations & ThisType<CallContext>
     reuse: spares.put,
     answers: agent.receive,
     peek: (where, timeoutMs) => service.peek(where, { timeoutMs, signal: stopping.signal }),
-    sortedPage: (folder, order, timeoutMs) =>
-      service.sortedPage(folder, order, { timeoutMs, signal: stopping.signal }),
     cat: sendingBytes(service.cat),
     catEach: sendingBytes(service.catEach),
     blockBatch: sendingBytes(service.blockBatch),

@@ -25,6 +25,7 @@ import type {
   MemberFacts,
   PinStatus,
   Provider,
+  ReadTimeout,
   SendSettings,
   StoredItem,
   StoreSignal,
@@ -58,6 +59,7 @@ const forwardedNames = [
   'looseRoots',
   'sizesOf',
   'distinctBytes',
+  'sortedPage',
   'findObject',
   'listObjects',
   'retry',
@@ -86,7 +88,7 @@ export interface EngineDeps {
   readonly spawn?: (options: EmbeddedOptions) => Worker;
 }
 
-export interface EmbeddedEngine extends Required<ContentEngine> {
+export interface EmbeddedEngine extends ContentEngine {
   setKubo(link: KuboLink): void;
   setFormat(format: StoreFormat): void;
   setOnDemand(is: boolean): void;
@@ -326,7 +328,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
   async function* received<Name extends keyof ByteStreams | 'ls'>(
     name: Name,
     subject: Subject<Name>,
-    { timeoutMs, signal }: { timeoutMs: Ms; signal?: AbortSignal | undefined },
+    { timeoutMs, signal }: ReadTimeout & { signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Uint8Array> {
     signal?.throwIfAborted();
     const { port1, port2 } = new MessageChannel();
@@ -436,27 +438,25 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       return send(files, onProgress, (port) => call('addCar', [port, roots, copyTo, base], [port]));
     },
     unclaimAdded,
-    block: async (where, { timeoutMs }) => {
-      const block = await call('block', [where, timeoutMs]);
+    block: async (where, how) => {
+      const block = await call('block', [where, how?.timeoutMs]);
       const buffer = block.buffer as ArrayBuffer;
       // What is decoded from another codec, such as a link, goes on referring to the buffer.
       if (block.length >= lentBytesMin && parseCid(where.cid, 'cid').code === rawCode)
         lend(buffer, () => void call('reuse', [buffer], [buffer]).catch(() => undefined));
       return block;
     },
-    cat: (cid, path, { timeoutMs, span }) => received('cat', { cid, path, span }, { timeoutMs }),
-    peek: (cid, path, { timeoutMs }) =>
-      endOfTurn().then(() => call('peek', [{ cid, path }, timeoutMs])),
-    sortedPage: (folder, order, { timeoutMs }) => call('sortedPage', [folder, order, timeoutMs]),
-    catEach: (files, { timeoutMs }) => received('catEach', files, { timeoutMs }),
-    blockBatch: (wanted, { timeoutMs }) => received('blockBatch', wanted, { timeoutMs }),
-    exportCar: (cids, { timeoutMs }) => received('exportCar', cids, { timeoutMs }),
-    car: (cid, { timeoutMs }) => received('car', cid, { timeoutMs }),
+    cat: (cid, path, how) => received('cat', { cid, path, span: how?.span }, how),
+    peek: (cid, path, how) => endOfTurn().then(() => call('peek', [{ cid, path }, how?.timeoutMs])),
+    catEach: (files, how) => received('catEach', files, how),
+    blockBatch: (wanted, how) => received('blockBatch', wanted, how),
+    exportCar: (cids, how) => received('exportCar', cids, how),
+    car: (cid, how) => received('car', cid, how),
     ls: async (cid, path, how) => {
       const listing: Listing[] = [];
       for await (const page of received('ls', { cid, path }, how)) {
         listing.push(...entriesIn(page));
-        how.onGrown?.(listing.length);
+        how?.onGrown?.(listing.length);
       }
       return listing;
     },

@@ -3,6 +3,7 @@
  * then this file answers for the empty store. It also knows the host's id, so the members admit the
  * host before its first dial. A store that still holds something is opened at once, and serves it.
  */
+
 import { mkdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { CidText, EpochId } from '../../base/brand.ts';
@@ -10,6 +11,7 @@ import { AgentError } from '../../base/error.ts';
 import { freeBytesOf } from '../../system/disk-space.ts';
 import type { ContentEngine, Provider } from '../api.ts';
 import { parseCid } from '../formats/cid-text.ts';
+import { forwardReads } from '../forward-reads.ts';
 import { reserveOf } from '../stores/disk-quota.ts';
 import { isEmptyStore } from '../stores/empty-store.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
@@ -79,12 +81,6 @@ export function createRestingEngine(
     (...args: Args): Promise<Result> =>
       resting === null ? call(...args) : first().then(() => call(...args));
 
-  const streamed = <Args extends unknown[]>(read: (...args: Args) => AsyncIterable<Uint8Array>) =>
-    async function* (...args: Args): AsyncIterable<Uint8Array> {
-      await wake();
-      yield* read(...args);
-    };
-
   const ifResting =
     <Args extends unknown[], Result>(
       call: Call<Args, Result>,
@@ -109,8 +105,9 @@ export function createRestingEngine(
     }
   }
 
-  // Every member is listed, so that the compiler asks what a new one does while the thread rests.
   return {
+    ...forwardReads(() => thread, wake),
+    // The rest is listed, so that the compiler asks what a new member does while the thread rests.
     name: thread.name,
     setProviders: thread.setProviders,
     setSendLimit: thread.setSendLimit,
@@ -142,17 +139,6 @@ export function createRestingEngine(
     collectGarbage: ifResting(thread.collectGarbage, () => ({ blocks: 0, bytes: 0 })),
     reclaim: ifResting(thread.reclaim, () => ({ leftInKubo: false })),
 
-    block: after(wake, thread.block),
-    peek: after(wake, thread.peek),
-    sortedPage: after(wake, thread.sortedPage),
-    findObject: after(wake, thread.findObject),
-    listObjects: after(wake, thread.listObjects),
-    ls: after(wake, thread.ls),
-    cat: streamed(thread.cat),
-    catEach: streamed(thread.catEach),
-    car: streamed(thread.car),
-    blockBatch: streamed(thread.blockBatch),
-    exportCar: streamed(thread.exportCar),
     verify: after(wake, thread.verify),
     challenge: after(wake, thread.challenge),
     prove: after(wake, thread.prove),

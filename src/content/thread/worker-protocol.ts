@@ -12,11 +12,9 @@ import type {
   BlockPlace,
   CopyTo,
   Damage,
-  FolderOrder,
   PeekedFile,
   PinStatus,
   Provider,
-  SortedPage,
   StoredItem,
 } from '../api.ts';
 import type { ImportProfile } from '../formats/import-profile.ts';
@@ -30,7 +28,7 @@ export type Subject<Name extends keyof ByteStreams | 'ls'> = Parameters<ContentS
 type PortReads = {
   [Name in keyof ByteStreams | 'ls']: (
     subject: Subject<Name>,
-    timeoutMs: Ms,
+    timeoutMs: Ms | undefined,
     port: MessagePort,
   ) => Promise<void>;
 };
@@ -46,13 +44,12 @@ export interface StreamOperations extends PortReads {
     base?: CidText,
   ): Promise<StoredItem[]>;
   /** A block of `lentBytesMin` or more has a buffer of its own. */
-  block(where: BlockPlace, timeoutMs: Ms): Promise<Uint8Array>;
+  block(where: BlockPlace, timeoutMs?: Ms): Promise<Uint8Array>;
   /** Takes such a buffer back. */
   reuse(buffer: ArrayBuffer): void;
   /** Takes the replies to the thread's `questions`. */
   answers(replies: readonly Reply[]): void;
-  peek(where: { cid: CidText; path: string }, timeoutMs: Ms): Promise<PeekedFile | null>;
-  sortedPage(folder: BlockPlace, order: FolderOrder, timeoutMs: Ms): Promise<SortedPage>;
+  peek(where: { cid: CidText; path: string }, timeoutMs?: Ms): Promise<PeekedFile | null>;
 }
 
 /** The calls that the content thread serves. */

@@ -22,7 +22,7 @@ import { filesOf, multipartType } from './multipart.ts';
 import { malformed, type OptionRules, type Options, off, unsupported } from './options.ts';
 import { mapped } from './streams.ts';
 
-type Deps = Pick<Agent, 'block' | 'pinset'>;
+type Deps = Pick<Agent, 'reads' | 'pinset'>;
 
 /** The options of `add` that kubo and ipfs-cluster share. */
 export const addRules: OptionRules = {

@@ -39,7 +39,7 @@ function redirect(asked: PrivateRequest, prefix: string): unknown {
 }
 
 export function createPrivateGateway(
-  agent: Pick<Agent, 'block' | 'pinset' | 'query'>,
+  agent: Pick<Agent, 'reads' | 'pinset' | 'query'>,
 ): (asked: PrivateRequest) => Promise<unknown> {
   const serve = createGateway(createPinnedBlocks(agent), readersOf(agent));
   const { references } = agent.pinset;

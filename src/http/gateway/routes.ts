@@ -31,7 +31,7 @@ const common = {
   },
 } as const;
 
-export function createGatewayRoutes(agent: Pick<Agent, 'block' | 'pinset' | 'query'>): Route[] {
+export function createGatewayRoutes(agent: Pick<Agent, 'reads' | 'pinset' | 'query'>): Route[] {
   let gateway: Promise<(asked: PrivateRequest) => Promise<unknown>> | null = null;
   async function serve(asked: PrivateRequest): Promise<unknown> {
     gateway ??= import('./private-gateway.ts').then((module) => module.createPrivateGateway(agent));

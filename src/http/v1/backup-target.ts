@@ -26,7 +26,7 @@ const wantedBlock = z.strictObject({
 const state = { 200: { description: 'Committed and applied', schema: 'BackupState' } } as const;
 
 export function createBackupTargetRoutes(
-  agent: Pick<Agent, 'pinset' | 'monitoring' | 'blockBatch'>,
+  agent: Pick<Agent, 'pinset' | 'monitoring' | 'reads'>,
 ): Route[] {
   const { backups } = agent.pinset;
   const stateNow = () => ({ backup: agent.monitoring().backups.status() });
@@ -71,7 +71,7 @@ export function createBackupTargetRoutes(
       handle: ({ body }, { reply }) =>
         reply
           .header('content-type', carType)
-          .send(Readable.from(swept(agent.blockBatch(body.blocks)), { objectMode: false })),
+          .send(Readable.from(swept(agent.reads.blockBatch(body.blocks)), { objectMode: false })),
     }),
     route({
       operationId: 'recordBackup',

@@ -46,7 +46,7 @@ import { reading, whenGone, whole } from '../server/request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../server/route.ts';
 import { folderArchive } from './folder-archive.ts';
 
-type Deps = Pick<Agent, 'cat' | 'catEach' | 'ls' | 'peek' | 'pinset'>;
+type Deps = Pick<Agent, 'reads' | 'pinset'>;
 
 const fileType = 'application/octet-stream';
 const tarType = 'application/x-tar';
@@ -268,7 +268,7 @@ async function get(
   if (!isList && !isInName && isNotModified(request.headers, [placeTag]))
     return notModified(placeTag);
   const reader = readersOf(agent)(exchange);
-  const peeked = isList || request.method === 'HEAD' ? null : await agent.peek(cid, path);
+  const peeked = isList || request.method === 'HEAD' ? null : await agent.reads.peek(cid, path);
   let etag = placeTag;
   if (!isList && isInName) {
     // The entry's own CID outlasts edits of other files. Releases before 0.5 gave `placeTag`.
@@ -278,7 +278,7 @@ async function get(
   }
   const items: readonly Listing[] = peeked
     ? [peeked.file]
-    : await agent.ls(cid, path, { signal: reader.signal, onGrown: reader.reserveListing });
+    : await agent.reads.ls(cid, path, { signal: reader.signal, onGrown: reader.reserveListing });
   const bodyBytes = isList ? 0 : items.reduce((sum, { bytes }) => sum + bytes, 0);
   reader.reserve(bodyBytes);
   const listing: Sent<'ContentListing'> = { cid, path, items };
@@ -292,10 +292,16 @@ async function get(
     if (mode !== undefined) reply.header(attributeHeaders.mode, mode.toString(8));
     if (mtime !== undefined) reply.header(attributeHeaders.mtime, mtime);
     const file = { etag, type: only.symlink ? symlinkType : mediaTypeOf(path), size: only.bytes };
-    return sendBytes(exchange, file, peeked?.content ?? ((span) => agent.cat(cid, path, span)));
+    return sendBytes(
+      exchange,
+      file,
+      peeked?.content ?? ((span) => agent.reads.cat(cid, path, { span })),
+    );
   }
   reply.header('etag', etag).header('content-type', tarType);
-  return reply.send(request.method === 'HEAD' ? null : folderArchive(agent, { cid, path }, items));
+  return reply.send(
+    request.method === 'HEAD' ? null : folderArchive(agent.reads, { cid, path }, items),
+  );
 }
 
 export function createContentRoutes(agent: Deps): Route[] {

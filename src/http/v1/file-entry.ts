@@ -115,7 +115,7 @@ async function sortedPageOf(
   blocks: PinnedBlocks,
   order: FolderOrder,
 ) {
-  const page = await agent.sortedPage({ cid, root: blocks.root }, order);
+  const page = await agent.reads.sortedPage({ cid, root: blocks.root }, order);
   const children = page.entries.map((child) => ({
     ...child,
     cid: parseCid(child.cid, 'an entry'),
@@ -138,7 +138,7 @@ interface Asked extends Page, Reading {
   readonly contains?: string | undefined;
 }
 
-export type EntryDeps = Pick<Agent, 'block' | 'pinset' | 'query' | 'sortedPage'>;
+export type EntryDeps = Pick<Agent, 'reads' | 'pinset' | 'query'>;
 
 export type DescribeEntry = (asked: Asked, exchange: Exchange) => Promise<Sent<'FileEntry'>>;
 

@@ -8,15 +8,14 @@
  */
 import type { Readable } from 'node:stream';
 import { present } from '../../base/assert.ts';
-import type { ListedFile, Listing } from '../../content/api.ts';
+import type { ContentReads, ListedFile, Listing } from '../../content/api.ts';
 import { withSafeMode } from '../../content/formats/attributes.ts';
 import { writeTar } from '../../content/formats/tar-folder.ts';
-import type { Agent } from '../agent.ts';
 
 const smallBytesMax = 1024 * 1024;
 const runItemsMax = 1000;
 
-type Reads = Pick<Agent, 'cat' | 'catEach'>;
+type Reads = Pick<ContentReads, 'cat' | 'catEach'>;
 
 const isSmall = (item: Listing): item is Listing & ListedFile =>
   item.type === 'file' && item.cid !== undefined && item.bytes <= smallBytesMax;
@@ -33,11 +32,11 @@ function* runsOf(items: readonly Listing[]): Generator<Listing[]> {
   yield run;
 }
 
-async function* withSmallFiles(agent: Reads, items: readonly Listing[]) {
+async function* withSmallFiles(reads: Reads, items: readonly Listing[]) {
   for (const run of runsOf(items)) {
     const files = run.filter(isSmall).map(({ cid, bytes }) => ({ cid, bytes }));
     let at = 0;
-    for await (const whole of files.length > 0 ? agent.catEach(files) : []) {
+    for await (const whole of files.length > 0 ? reads.catEach(files) : []) {
       let item = present(run[at++], 'a listed file');
       for (; !isSmall(item); item = present(run[at++], 'a listed file'))
         yield { ...item, whole: null };
@@ -49,14 +48,14 @@ async function* withSmallFiles(agent: Reads, items: readonly Listing[]) {
 
 /** `items` is the listing of `folder`. */
 export function folderArchive(
-  agent: Reads,
+  reads: Reads,
   folder: { readonly cid: string; readonly path: string },
   items: readonly Listing[],
 ): Readable {
-  return writeTar(withSmallFiles(agent, items), ({ whole, cid, path }) => {
+  return writeTar(withSmallFiles(reads, items), ({ whole, cid, path }) => {
     if (whole !== null) return whole;
     // Resolving each path from the root would decode the whole folder once per file.
-    if (cid) return agent.cat(cid, '');
-    return agent.cat(folder.cid, folder.path === '' ? path : `${folder.path}/${path}`);
+    if (cid) return reads.cat(cid, '');
+    return reads.cat(folder.cid, folder.path === '' ? path : `${folder.path}/${path}`);
   });
 }

@@ -2,11 +2,12 @@
  * Lets concurrent reads of buckets share their work. Every read still waits for a confirmation by
  * the leader that began after it, so it sees every acknowledged write.
  */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { NameRecord } from '../../catalog/names.ts';
-import type { FoundObject } from '../../content/api.ts';
+import type { ContentReads, FoundObject } from '../../content/api.ts';
 import type { ObjectPage } from '../../content/formats/objects/list-objects.ts';
 import { createBatcher } from '../../system/batcher.ts';
 import { atMost } from '../../system/deadline.ts';
@@ -20,18 +21,15 @@ const objectBytesMax = 32 * 1024;
 const keptMs: Ms = 10_000;
 const pagesAheadMax = 4;
 
-type ReadDeps = Pick<
-  PinsetDeps,
-  'query' | 'freshness' | 'readIndex' | 'findObject' | 'listObjects'
->;
+type ReadDeps = Pick<PinsetDeps, 'query' | 'freshness' | 'readIndex' | 'reads'>;
 
 export interface SharedReads {
   /** Sees every write that was acknowledged before the call. */
   readonly latest: (name: string) => Promise<NameRecord | null>;
   /** The state that `latest` last gave, unless this node has applied an entry since. */
   readonly likelyRoot: (name: string) => CidText | undefined;
-  readonly objectAt: PinsetDeps['findObject'];
-  readonly pageOf: PinsetDeps['listObjects'];
+  readonly objectAt: ContentReads['findObject'];
+  readonly pageOf: ContentReads['listObjects'];
 }
 
 function createLatest(deps: ReadDeps): Pick<SharedReads, 'latest' | 'likelyRoot'> {
@@ -82,7 +80,7 @@ function createObjectCache(deps: ReadDeps): SharedReads['objectAt'] {
     const id = `${place.root} ${place.wantsBytes} ${place.key}`;
     const known = kept.get(id);
     if (known !== undefined) return known;
-    const found = await deps.findObject(place);
+    const found = await deps.reads.findObject(place);
     if (found !== null) kept.set(id, found);
     return found;
   };
@@ -99,10 +97,10 @@ function createPages(deps: ReadDeps): SharedReads['pageOf'] {
     const idOf = (after: string): string => JSON.stringify([root, { ...query, after }]);
     const early = ahead.get(idOf(query.after));
     ahead.delete(idOf(query.after));
-    const page = (await early) ?? (await deps.listObjects(root, query));
+    const page = (await early) ?? (await deps.reads.listObjects(root, query));
     // Many clients want only the first page. Unused pages stay, and so limit the wasted reads.
     if (page.next === null || query.after === '' || ahead.size === pagesAheadMax) return page;
-    const next = deps.listObjects(root, { ...query, after: page.next }).catch(() => null);
+    const next = deps.reads.listObjects(root, { ...query, after: page.next }).catch(() => null);
     ahead.set(idOf(page.next), next);
     // The call must leave for the content thread before this page is encoded.
     await nextTurn();

@@ -24,7 +24,7 @@ const treeBytesMax = 2 ** 50;
 type TreeEdits = Parameters<EditCalls['tree.apply']>[0];
 
 export async function applyToTree(
-  deps: Pick<PinsetDeps, 'block'>,
+  deps: Pick<PinsetDeps, 'reads'>,
   { name, base: baseText, edits, quota }: TreeEdits,
 ): Promise<AppliedTree> {
   if (edits.length === 0) return { root: null, blocks: [], hasLoss: false, refusals: [] };

@@ -84,7 +84,7 @@ function isUnchanged(now: Found, old: Found | undefined): boolean {
 
 /** `versions` are newest first. For the top folder all of them are returned. */
 export async function pathHistoryOf<Version extends { readonly cid: CidText }>(
-  deps: Pick<PinsetDeps, 'block'>,
+  deps: Pick<PinsetDeps, 'reads'>,
   versions: readonly Version[],
   path: string,
   signal: AbortSignal,

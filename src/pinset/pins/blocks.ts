@@ -32,7 +32,7 @@ export interface PinnedBlocks extends Blocks {
 }
 
 export function createPinnedBlocks(
-  deps: Pick<PinsetDeps, 'query' | 'block'>,
+  deps: Pick<PinsetDeps, 'query' | 'reads'>,
 ): (...asked: Parameters<OpenBlocks>) => Promise<PinnedBlocks> {
   const pinOf = new LRUCache<BlockKey, CidText>({
     maxSize: rememberedMax,
@@ -49,7 +49,7 @@ export function createPinnedBlocks(
     for (const root of [cid, pinOf.get(blockKey(start))])
       if (root !== undefined && (await isPinned(root))) return root;
     if (inlineBytes(start) !== null) return null;
-    await deps.block({ cid, root: null }).catch((thrown: unknown) => {
+    await deps.reads.block({ cid, root: null }).catch((thrown: unknown) => {
       if (!(thrown instanceof AgentError) || thrown.code !== 'not-found') throw thrown;
       throw new AgentError('not-found', `${start} is not pinned; only pinned content is served`);
     });
@@ -63,7 +63,7 @@ export function createPinnedBlocks(
       root,
       load: async (cid) => {
         await pace();
-        return inlineBytes(cid) ?? deps.block({ cid: cidText(cid), root });
+        return inlineBytes(cid) ?? deps.reads.block({ cid: cidText(cid), root });
       },
       rememberLinks: (cid, bytes) => {
         if (root === null) return;

@@ -38,7 +38,7 @@ export interface PublicContent {
   close(): void;
 }
 
-type Deps = ShareDeps & Pick<PinsetDeps, 'block'>;
+type Deps = ShareDeps & Pick<PinsetDeps, 'reads'>;
 
 export function createPublicContent(deps: Deps): PublicContent {
   const cached = createCatalogCache<boolean>(deps);
@@ -49,7 +49,7 @@ export function createPublicContent(deps: Deps): PublicContent {
     sizeCalculation: (block) => block.length + entryOverheadBytes,
   });
   const fetchBlock = async (cid: CID, root: CidText): Promise<Uint8Array> =>
-    inlineBytes(cid) ?? deps.block({ cid: cidText(cid), root });
+    inlineBytes(cid) ?? deps.reads.block({ cid: cidText(cid), root });
   const index = createBlockIndex(fetchBlock);
   let listing: Promise<unknown> | null = null;
   let listed = { appliedIndex: -1, atMs: 0 };

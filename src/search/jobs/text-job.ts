@@ -92,7 +92,7 @@ async function writeEntries(
 
   function read({ path, type, bytes, cid: own }: Listing): Promise<FileText> | null {
     if (type !== 'file') return null;
-    const open = (span?: Span) => content.cat(own ?? cid, own === undefined ? path : '', span);
+    const open = (span?: Span) => content.cat(own ?? cid, own === undefined ? path : '', { span });
     return extractor.extract({ name: path || name, bytes, read: open });
   }
 

@@ -1,16 +1,12 @@
 /** Reads only those parts of a version's tree that a layer needs. */
 import type { CidText } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
-import type { BlockPlace, Listing, Span } from '../../content/api.ts';
+import type { ContentReads, Listing } from '../../content/api.ts';
 import { cidText, inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
 import type { Tree } from '../../content/formats/tree-diff.ts';
 import { layerBytesMax, pathBytes } from '../plan/layers.ts';
 
-export interface ContentSource {
-  ls(cid: CidText, path: string): Promise<readonly Listing[]>;
-  cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
-  block(where: BlockPlace): Promise<Uint8Array>;
-}
+export type ContentSource = Pick<ContentReads, 'ls' | 'cat' | 'block'>;
 
 const treeOf = (content: ContentSource, root: CidText): Tree => ({
   root: parseCid(root, 'cid'),

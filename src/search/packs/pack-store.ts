@@ -5,7 +5,7 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
-import type { AddEntry, AddedItem, Span } from '../../content/api.ts';
+import type { AddEntry, AddedItem, ContentReads } from '../../content/api.ts';
 import type { Plan } from '../../node/replica/commit.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
@@ -14,8 +14,7 @@ import { encodePack, packBytesMax } from './format.ts';
 
 type StoredPack = AddedItem & { readonly commands: readonly SimpleCommand[] };
 
-export interface PackContent {
-  cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
+export interface PackContent extends Pick<ContentReads, 'cat'> {
   add(
     entries: AsyncIterable<AddEntry>,
     options: Copies & {
@@ -49,7 +48,7 @@ const withoutMetadata = (cid: CidText): SimpleCommand => ({
 export function createPackStore(content: PackContent, stop: AbortSignal): PackStore {
   async function readAll(cid: CidText, onProgress: () => void): Promise<Uint8Array> {
     const pieces: Uint8Array[] = [];
-    for await (const piece of content.cat(cid, '', { offset: 0, length: packBytesMax })) {
+    for await (const piece of content.cat(cid, '', { span: { offset: 0, length: packBytesMax } })) {
       pieces.push(piece);
       onProgress();
     }

@@ -41,7 +41,7 @@ async function setUp() {
   const { agent } = node;
   const { home, write, run } = scratchHome();
   agent.engine = engine;
-  agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
+  agent.reads.block = (where) => engine.block(where, { timeoutMs: 1000 });
   const url = `http://127.0.0.1:${(await node.port.listen()).port}`;
   const cli = (...words: string[]) => run(words, { BELLWETHER_URL: url, BELLWETHER_TOKEN: token });
   async function json(...words: string[]) {

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { present } from '../../../src/base/assert.ts';
 import type { ContentEngine } from '../../../src/content/api.ts';
 import { readCar } from '../../../src/content/formats/car-file.ts';
 import { blockKey } from '../../../src/content/formats/cid-text.ts';
@@ -98,7 +97,7 @@ describe('a block list that omits blocks', () => {
     const node = await openShort(true);
     await expect.poll(() => statusOf(node)).toMatchObject({ state: 'unavailable' });
     expect(node.damage).toMatchObject([{ what: 'block' }]);
-    expect(await wholeRoots(present(node.engine.exportCar, 'export')([cid], soon))).toEqual([]);
+    expect(await wholeRoots(node.engine.exportCar([cid], soon))).toEqual([]);
     const source = await place.openHere('b');
     await add(source.engine);
     meet(node, source);
@@ -135,7 +134,7 @@ describe.each([
     block: ({ engine }) => engine.block({ cid: `${file.cid}`, root: null }, soon),
     car: ({ engine }) => readAll(engine.car(cid, soon)),
     ls: ({ engine }) => engine.ls(cid, '', soon),
-    export: ({ engine }) => readAll(present(engine.exportCar, 'export')([cid], soon)),
+    export: ({ engine }) => readAll(engine.exportCar([cid], soon)),
     prove: ({ engine }) => engine.prove(cid, 1, 'nonce'),
     verify: ({ engine }) => engine.verify(cid),
     'a member': (_node, { engine }) => readAll(engine.cat(cid, 'b', soon)),

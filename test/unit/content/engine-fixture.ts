@@ -91,17 +91,17 @@ function engineOf(
     add: service.add,
     addCar: service.addCar,
     unclaimAdded: service.unclaimAdded,
-    block: (where, { timeoutMs }) => service.block(where, { timeoutMs, signal }),
-    cat: (cid, path, { timeoutMs, span }) =>
-      service.cat({ cid, path, span }, { timeoutMs, signal }),
-    peek: (cid, path, { timeoutMs }) => service.peek({ cid, path }, { timeoutMs, signal }),
-    catEach: (files, { timeoutMs }) => service.catEach(files, { timeoutMs, signal }),
-    blockBatch: (wanted, { timeoutMs }) => service.blockBatch(wanted, { timeoutMs, signal }),
-    car: (cid, { timeoutMs }) => service.car(cid, { timeoutMs, signal }),
-    exportCar: (cids, { timeoutMs }) => service.exportCar(cids, { timeoutMs, signal }),
+    block: (where, read) => service.block(where, { ...read, signal }),
+    cat: (cid, path, { span, ...read } = {}) =>
+      service.cat({ cid, path, span }, { ...read, signal }),
+    peek: (cid, path, read) => service.peek({ cid, path }, { ...read, signal }),
+    catEach: (files, read) => service.catEach(files, { ...read, signal }),
+    blockBatch: (wanted, read) => service.blockBatch(wanted, { ...read, signal }),
+    car: (cid, read) => service.car(cid, { ...read, signal }),
+    exportCar: (cids, read) => service.exportCar(cids, { ...read, signal }),
     ls: (cid, path, read) =>
       listingOf((onPage) =>
-        service.ls({ cid, path }, { ...read, signal: read.signal ?? signal }, onPage),
+        service.ls({ cid, path }, { ...read, signal: read?.signal ?? signal }, onPage),
       ),
     pin: (cid) => service.pin([cid]),
     unpin: service.unpin,
@@ -123,8 +123,7 @@ function engineOf(
     findObject: service.findObject,
     listObjects: service.listObjects,
     distinctBytes: service.distinctBytes,
-    sortedPage: (folder, order, { timeoutMs }) =>
-      service.sortedPage(folder, order, { timeoutMs, signal }),
+    sortedPage: service.sortedPage,
     retry: async (cid) => service.retry(cid),
     collectGarbage: service.collectGarbage,
     reclaim: service.reclaim,

@@ -87,7 +87,7 @@ describe.each(Object.entries(cases))('a write with %s', (_, { path = 'new', ...o
     const refusal = await door(opened, await opened.targetOf(one.token), path);
     if (one.refused === undefined) {
       expect(refusal).toBeNull();
-      expect(await text(agent.cat(`${root()}`, path))).toBe(content);
+      expect(await text(agent.reads.cat(`${root()}`, path))).toBe(content);
       return;
     }
     expect(refusal).toMatch(one.refused);

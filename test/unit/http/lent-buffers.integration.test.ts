@@ -18,7 +18,7 @@ const blocksEach = 12;
 async function setUp() {
   const { agent, gateway, publish } = gatewayOf();
   const blocks: Uint8Array[] = [];
-  agent.block = async (where) => {
+  agent.reads.block = async (where) => {
     const block = await engine.block(where, { timeoutMs: 1000 });
     if (block.length >= 2 ** 20) blocks.push(block);
     return block;
@@ -49,9 +49,9 @@ test('buffers go back once they are sent, and a stalled download keeps its own',
 
 test('a block that is missing after the first cuts the download', async () => {
   const { agent, download } = await setUp();
-  const { block } = agent;
+  const { block } = agent.reads;
   let left = 5;
-  agent.block = (where) =>
+  agent.reads.block = (where) =>
     left-- > 0 ? block(where) : Promise.reject(new AgentError('unavailable', 'nobody has it'));
   await expect(buffer((await download(4)).response)).rejects.toThrow('aborted');
 });

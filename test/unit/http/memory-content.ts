@@ -6,10 +6,9 @@ import { CID } from 'multiformats/cid';
 import * as raw from 'multiformats/codecs/raw';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { AgentError } from '../../../src/base/error.ts';
-import type { ContentEngine } from '../../../src/content/api.ts';
+import type { ContentEngine, ContentReads } from '../../../src/content/api.ts';
 
-/** What a test agent uses of an engine. */ import type { Agent } from '../../../src/http/agent.ts';
-
+/** What a test agent uses of an engine. */
 export type TestEngine = Pick<
   ContentEngine,
   | 'add'
@@ -43,7 +42,7 @@ function rootOf(paths: readonly string[]): string {
   return paths.every((path) => `${path}/`.startsWith(top)) ? top : '';
 }
 
-export async function peekWith(reads: Pick<Agent, 'ls' | 'cat'>, cid: string, path: string) {
+export async function peekWith(reads: Pick<ContentReads, 'ls' | 'cat'>, cid: string, path: string) {
   const [file, ...others] = await reads.ls(cid, path);
   if (file?.path !== '' || others.length > 0) return null;
   const isSmall = file.bytes <= 256 * 1024;
@@ -91,7 +90,7 @@ export function createMemoryContent(items: Map<string, Stored>): TestEngine {
     findObject: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
     listObjects: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
     distinctBytes: async () => ({ cids: [], bytes: 0 }),
-    async *cat(cid, path, { span }) {
+    async *cat(cid, path, { span } = {}) {
       const { offset, length } = span ?? { offset: 0, length: Infinity };
       const { files, single } = stored(cid);
       const whole = single ? [...files.values()][0] : files.get(path);

@@ -97,6 +97,10 @@ const local = { consistency: 'local', timeoutMs: 1000 } as const;
 const s3Seed = { current: async () => ({ id: 'seed', key: createSecretKey(Buffer.alloc(32, 1)) }) };
 const briefly = { timeoutMs: 1000 };
 
+function noBlocks(): never {
+  throw new AgentError('unavailable', 'nothing to back up here');
+}
+
 /** Real API tokens on a test agent's index. Nothing is cached. */
 export const tokenDepsOf = (agent: () => Facade): ApiTokenDeps => ({
   clock: { wallMs: Date.now, now: () => ({ monoMs: performance.now(), skippedMs: 0 }) },
@@ -311,19 +315,21 @@ export function createTestAgent(options: TestAgentOptions = {}): TestAgent {
     query: async (name, args) => ({ value: queries[name](bench.db, args), ...agent.freshness() }),
     replication: () => null,
     waitForCopies: () => Promise.reject(new AgentError('not-built', 'no copies here')),
-    block: (where) => agent.engine.block(where, briefly),
-    cat: (cid, path, span) => agent.engine.cat(cid, path, { ...briefly, span }),
-    blockBatch: () => {
-      throw new AgentError('unavailable', 'nothing to back up here');
+    reads: {
+      block: (where) => agent.engine.block(where, briefly),
+      cat: (cid, path, how) => agent.engine.cat(cid, path, { ...briefly, ...how }),
+      blockBatch: noBlocks,
+      car: noBlocks,
+      exportCar: noBlocks,
+      catEach: (files) => agent.engine.catEach(files, briefly),
+      // Through the agent's own reads, which a test may replace.
+      peek: (cid, path) => peekWith(agent.reads, cid, path),
+      ls: (cid, path) => agent.engine.ls(cid, path, briefly),
+      sortedPage: (folder, order) => agent.engine.sortedPage(folder, order, briefly),
+      findObject: (place) => agent.engine.findObject(place, briefly),
+      listObjects: (root, query) => agent.engine.listObjects(root, query, briefly),
+      distinctBytes: (cids) => agent.engine.distinctBytes(cids),
     },
-    catEach: (files) => agent.engine.catEach(files, briefly),
-    // Through the agent's own reads, which a test may replace.
-    peek: (cid, path) => peekWith(agent, cid, path),
-    ls: (cid, path) => agent.engine.ls(cid, path, briefly),
-    sortedPage: (folder, order) => agent.engine.sortedPage(folder, order, briefly),
-    findObject: (place) => agent.engine.findObject(place, briefly.timeoutMs),
-    listObjects: (root, query) => agent.engine.listObjects(root, query, briefly.timeoutMs),
-    distinctBytes: (cids) => agent.engine.distinctBytes(cids),
     member: async (name) =>
       name === 'master-1' ? ({ name, peerId: 'peer-1' } as MemberDetail) : null,
     operations: createFakeOperations(() => agent.answer),

@@ -90,6 +90,9 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     car: () => {
       throw new AgentError('not-built', 'the fake has no blocks');
     },
+    exportCar: () => {
+      throw new AgentError('not-built', 'the fake has no blocks');
+    },
     ls: () => Promise.resolve([]),
     pin: (cid) => {
       asked.push(`pin ${cid}`);

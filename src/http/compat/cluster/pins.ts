@@ -34,7 +34,7 @@ import {
 } from '../users-pins.ts';
 import { copiesMax, expiryOf, pinJson, pinRules, policyIn, statesIn, statusJson } from './json.ts';
 
-type Deps = Pick<Agent, 'block' | 'pinset' | 'status' | 'member'>;
+type Deps = Pick<Agent, 'reads' | 'pinset' | 'status' | 'member'>;
 
 const pageSize = 500;
 const noContent = 204;

@@ -14,7 +14,7 @@ import { sendLines } from '../streams.ts';
 import { type Call, type RpcCommand, some } from './command.ts';
 import { targetOf } from './paths.ts';
 
-type Deps = Pick<Agent, 'block' | 'pinset'>;
+type Deps = Pick<Agent, 'reads' | 'pinset'>;
 
 /** A pin by CID has no size before its first copy. Until then, only uploads may keep its blocks. */
 async function pinWithoutCopy({ pinset }: Deps): Promise<string | null> {
@@ -24,7 +24,7 @@ async function pinWithoutCopy({ pinset }: Deps): Promise<string | null> {
 }
 
 const isInCopy = (agent: Deps, cid: CID): Promise<boolean> =>
-  agent.block({ cid: cidText(cid), root: null }).then(
+  agent.reads.block({ cid: cidText(cid), root: null }).then(
     () => true,
     (thrown: unknown) =>
       asAgentError(thrown).code === 'not-found' ? false : Promise.reject(thrown),

@@ -29,7 +29,7 @@ import { type Call, one, type RpcCommand } from './command.ts';
 import { startOf, targetOf } from './paths.ts';
 import { byteHeaders } from './reads.ts';
 
-type Deps = Pick<Agent, 'block' | 'pinset'>;
+type Deps = Pick<Agent, 'reads' | 'pinset'>;
 
 const blockBytesMax = 2 * 1024 * 1024;
 const blocksMax = 10_000;

@@ -18,7 +18,7 @@ import { type Call, one, type RpcCommand, some } from './command.ts';
 import { startOf, targetOf } from './paths.ts';
 import { byteHeaders } from './reads.ts';
 
-type Deps = Pick<Agent, 'block' | 'pinset'>;
+type Deps = Pick<Agent, 'reads' | 'pinset'>;
 
 const formatCharactersMax = 1024;
 

@@ -113,7 +113,7 @@ async function read(agent: MfsDeps, call: Call) {
   const length = Math.min(count, size - offset);
   reader.reserve(length);
   async function* bytes(): AsyncGenerator<Uint8Array> {
-    if (length > 0) yield* agent.cat(cidText(node.cid), '', { offset, length });
+    if (length > 0) yield* agent.reads.cat(cidText(node.cid), '', { span: { offset, length } });
   }
   return sendPieces(call.reply, bytes(), byteHeaders);
 }

@@ -68,7 +68,7 @@ async function write(agent: MfsDeps, call: Call, path: string): Promise<void> {
   await withFiles(call, async (files) => {
     const { value: first } = await files.next();
     if (!first?.content) throw failure('the data to write is not a file');
-    const old: Overlay['old'] = (span) => agent.cat(cid ?? '', '', span);
+    const old: Overlay['old'] = (span) => agent.reads.cat(cid ?? '', '', { span });
     const file = overlaid({ size, old, offset, count, data: first.content });
     const expectedCid = truncates ? undefined : cid;
     await edit(agent, call, [

@@ -24,7 +24,7 @@ import type { Exchange } from '../../server/route.ts';
 import type { Call } from './command.ts';
 import { targetOf } from './paths.ts';
 
-export type MfsDeps = Pick<Agent, 'block' | 'cat' | 'pinset' | 'query'>;
+export type MfsDeps = Pick<Agent, 'reads' | 'pinset' | 'query'>;
 
 export const mfsName = 'mfs';
 
@@ -144,7 +144,7 @@ async function emptyFolder(): Promise<MfsNode> {
   return nodeOf(cid, async () => block);
 }
 
-export function rootAt(agent: Pick<MfsDeps, 'block'>, text: string): Promise<MfsNode> {
+export function rootAt(agent: Pick<MfsDeps, 'reads'>, text: string): Promise<MfsNode> {
   const cid = parseCid(text, 'cid');
   return nodeOf(cid, blockLoader(agent, cid));
 }

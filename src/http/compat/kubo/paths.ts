@@ -9,7 +9,7 @@ import { timeoutMsDefault } from '../../../pinset/api.ts';
 import { blockLoader } from '../../../pinset/references.ts';
 import type { Agent } from '../../agent.ts';
 
-type Deps = Pick<Agent, 'block' | 'pinset'>;
+type Deps = Pick<Agent, 'reads' | 'pinset'>;
 type Pinset = Agent['pinset'];
 
 const ipnsPrefix = /^(\/ipns\/|ipns:\/\/)/;

@@ -9,7 +9,7 @@ import { type Call, type RpcCommand, some } from './command.ts';
 import { admitWalk } from './dags.ts';
 import { immutablePath, startOf, targetOf } from './paths.ts';
 
-type Deps = Pick<Agent, 'block' | 'pinset'>;
+type Deps = Pick<Agent, 'reads' | 'pinset'>;
 
 interface Row {
   readonly Cid: string;

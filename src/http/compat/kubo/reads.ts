@@ -18,7 +18,7 @@ import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '..
 import { type Call, one, type RpcCommand, some } from './command.ts';
 import { lastNameOf, targetOf } from './paths.ts';
 
-type Deps = Pick<Agent, 'block' | 'cat' | 'pinset'>;
+type Deps = Pick<Agent, 'reads' | 'pinset'>;
 
 /** Stored bytes are untrusted, so a browser must not sniff or run them. */
 export const byteHeaders = {
@@ -58,7 +58,7 @@ async function cat(agent: Deps, call: Call) {
   const total = spans.reduce((sum, { length }) => sum + length, 0);
   reader.reserve(total);
   async function* bytes(): AsyncGenerator<Uint8Array> {
-    for (const { cid, ...span } of spans) yield* agent.cat(cid, '', span);
+    for (const { cid, ...span } of spans) yield* agent.reads.cat(cid, '', { span });
   }
   return sendPieces(call.reply, bytes(), { ...byteHeaders, 'x-content-length': total });
 }
@@ -133,7 +133,7 @@ async function get(agent: Deps, call: Call) {
     throw new AgentError('bad-request', `an archive can't have an entry ${JSON.stringify(name)}`);
   // `ipfs get` refuses a folder's name that ends in a slash.
   const naming = { name, folderSuffix: '' };
-  const bytes = isBare ? agent.cat(cidText(cid), '') : tarOf(cid, load, reader.share, naming);
+  const bytes = isBare ? agent.reads.cat(cidText(cid), '') : tarOf(cid, load, reader.share, naming);
   // Clients draw their progress from it.
   const length =
     entry.type === 'directory' ? treeOf(cid, await load(cid), load).size : sizeOf(entry);

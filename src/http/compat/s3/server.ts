@@ -148,7 +148,7 @@ function createResponder(agent: Agent, buckets: Buckets, { host, names, onBug }:
       async *read(cid, span) {
         await reserveSoon(readersOf(agent)(exchange), span.length);
         endWhenRefused(reply.raw, () => tokens.callerOfKey(caller.id));
-        yield* agent.cat(cid, '', span);
+        yield* agent.reads.cat(cid, '', { span });
       },
     };
     if (isChange) {

@@ -114,7 +114,7 @@ test('the files of a folder are read by their own CIDs, not by path', async () =
   const { home, write, run, agent } = await commandLine();
   const file = cidIn(await run(['add', write('f', 'own')]));
   const folder = 'bafybeihhiihkflzjn7kwekoz5fg2oztbsfodxtfcvjtc5hrbpbkk6r4pgy';
-  agent.ls = async () => [{ path: 'a', type: 'file' as const, bytes: 3, cid: file }];
+  agent.reads.ls = async () => [{ path: 'a', type: 'file' as const, bytes: 3, cid: file }];
   await run(['get', folder, '-o', '~/out']);
   expect(readFileSync(`${home}/out/a`, 'utf8')).toBe('own');
 });

@@ -30,7 +30,7 @@ async function setUp() {
   // No time passes between two edits.
   agent.clusterWallMs = () =>
     queries['names.get'](bench.db, { name: 'home' })?.versions[0].atMs ?? 0;
-  agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
+  agent.reads.block = (where) => engine.block(where, { timeoutMs: 1000 });
   agent.search = ((search) => () => ({ ...search, isEnabled: false }))(agent.search());
   const url = `http://127.0.0.1:${(await port.listen()).port}`;
   const cli = (...words: string[]) => run(words, { BELLWETHER_URL: url, BELLWETHER_TOKEN: token });
@@ -55,7 +55,7 @@ async function setUp() {
     };
   }
   const current = () => queries['names.get'](bench.db, { name: 'home' })?.versions[0].cid ?? '';
-  const read = (path: string) => text(agent.cat(current(), path));
+  const read = (path: string) => text(agent.reads.cat(current(), path));
   const pins = () => queries['pins.list'](bench.db, {}).pins;
   const local = (path: string): string => join(home, path);
   return { ...node, url, write, local, cli, json, putFile, current, read, pins };

@@ -60,8 +60,8 @@ test('a version whose blocks are lost is listed, and does not count as a removal
   const { agent, cid, write, json, sync } = await setUp();
   write('app/b');
   await sync();
-  const { block } = agent;
-  agent.block = (where) =>
+  const { block } = agent.reads;
+  agent.reads.block = (where) =>
     where.cid === cid ? Promise.reject(new AgentError('not-found', 'it is lost')) : block(where);
   expect((await json('name', 'history', 'app/docs')).versions).toMatchObject([
     { atPath: { changes: null, error: null } },

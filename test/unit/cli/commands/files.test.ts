@@ -82,7 +82,8 @@ test('the total counts once what names and pins share', async () => {
   const family = await client.listFiles({ tree: true, contains: 'FAM' });
   expect([family.total, Math.floor(family.bytes / 1000)]).toEqual([2, 300]);
 
-  agent.distinctBytes = () => Promise.reject(new AgentError('unavailable', 'content is down'));
+  agent.reads.distinctBytes = () =>
+    Promise.reject(new AgentError('unavailable', 'content is down'));
   expect(Math.floor(((await json('du')).bytes - before) / 1000)).toBe(950);
 });
 
@@ -154,7 +155,7 @@ test('a folder is listed and measured alike by the agent, and by the command if 
     expect((await cli('du', 'pics/img_9.jpg')).out).toMatch(/300 B {2}pics\/img_9.jpg\n/);
   }
   await check();
-  agent.sortedPage = () => Promise.reject(new AgentError('too-large', 'too many entries'));
+  agent.reads.sortedPage = () => Promise.reject(new AgentError('too-large', 'too many entries'));
   await check();
 });
 

@@ -16,7 +16,7 @@ export async function useStoredName() {
     const { agent, port } = nodeOf();
     const { home, write, run } = scratchHome();
     useEngine(agent, engine);
-    agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
+    agent.reads.block = (where) => engine.block(where, { timeoutMs: 1000 });
     const url = `http://127.0.0.1:${(await port.listen()).port}`;
     const cliOf =
       (given: string) =>

@@ -22,7 +22,7 @@ async function setUp(storing = engine) {
   const { agent } = node;
   const { home, write, run } = scratchHome();
   agent.engine = storing;
-  agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
+  agent.reads.block = (where) => engine.block(where, { timeoutMs: 1000 });
   const url = `http://127.0.0.1:${(await node.port.listen()).port}`;
   const folder = join(home, 'site');
   const cli = (...words: string[]) => run(words, { BELLWETHER_URL: url, BELLWETHER_TOKEN: token });
@@ -140,7 +140,7 @@ test('it sends everything if the last version is lost', async () => {
   write('site/same.bin', bytesOf(5, 10_000));
   await sync();
   write('site/new.txt');
-  agent.block = () => Promise.reject(new AgentError('unavailable', 'nobody has it'));
+  agent.reads.block = () => Promise.reject(new AgentError('unavailable', 'nobody has it'));
   const { changes, bytesSent } = await sync();
   expect([changes, bytesSent > 10_000]).toEqual([null, true]);
 });

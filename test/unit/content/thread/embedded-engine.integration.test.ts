@@ -219,7 +219,7 @@ test('blocks of which a pin could be made are told, until a pin needs them or th
 });
 
 const exported = (engine: ContentEngine, cids: readonly string[]) =>
-  present(engine.exportCar, 'the export')(cids, { timeoutMs: 60_000 });
+  engine.exportCar(cids, { timeoutMs: 60_000 });
 
 test('an export has all blocks of its pins, also of those that are removed meanwhile', async () => {
   const { engine } = await place.open('a');

@@ -53,7 +53,7 @@ async function setUp(shardSplitThresholdBytes = 100_000) {
     const value = pinned.has((args as { cid: string }).cid) ? {} : null;
     return { value: value as never, appliedIndex: 1, staleMs: 0 };
   };
-  agent.block = async (where) => {
+  agent.reads.block = async (where) => {
     if (where.root === null) throw new AgentError('not-found', 'this node holds nothing');
     fetched.push(where.cid);
     return blocks.get(where.cid) ?? Promise.reject(new AgentError('unavailable', 'nobody has it'));

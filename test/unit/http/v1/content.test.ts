@@ -318,7 +318,7 @@ describe('over HTTP', () => {
     const files = new Map(names.map((name) => [name, Buffer.from('abc')]));
     agent.stored.set(cid, { files, folders: [], single });
     let read = 0;
-    agent.cat = async function* () {
+    agent.reads.cat = async function* () {
       read += 1;
       yield Buffer.from('abc');
     };
@@ -478,8 +478,8 @@ describe('over HTTP', () => {
     const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
     let given = 0;
     let ended = false;
-    agent.ls = async () => [{ path: '', type: 'file', bytes: 1e9 }];
-    agent.cat = async function* () {
+    agent.reads.ls = async () => [{ path: '', type: 'file', bytes: 1e9 }];
+    agent.reads.cat = async function* () {
       try {
         for (; given < 1e9; given += 65_536) yield Buffer.alloc(65_536);
       } finally {

@@ -24,10 +24,12 @@ function createFollower() {
         appliedIndex: state.applied,
       };
     },
-    findObject: async (place: { key: string; wantsBytes: boolean }) => {
-      state.finds += 1;
-      const bytes = new Uint8Array(place.key === 'large' ? 100_000 : 10);
-      return { object: place, bytes: place.wantsBytes ? bytes : null };
+    reads: {
+      findObject: async (place: { key: string; wantsBytes: boolean }) => {
+        state.finds += 1;
+        const bytes = new Uint8Array(place.key === 'large' ? 100_000 : 10);
+        return { object: place, bytes: place.wantsBytes ? bytes : null };
+      },
     },
   } as never);
   async function nextRound() {
@@ -94,11 +96,13 @@ test('a read begins before its confirmation, but answers from the confirmed stat
 function createLister(failing = '') {
   const asked: string[] = [];
   const { pageOf } = createSharedReads({
-    listObjects: async (root: string, { after }: { after: string }) => {
-      const id = `${root}:${after}`;
-      asked.push(id);
-      if (id === failing && asked.indexOf(id) === asked.length - 1) throw new Error('no holder');
-      return { objects: [], prefixes: [id], next: `${after}x` };
+    reads: {
+      listObjects: async (root: string, { after }: { after: string }) => {
+        const id = `${root}:${after}`;
+        asked.push(id);
+        if (id === failing && asked.indexOf(id) === asked.length - 1) throw new Error('no holder');
+        return { objects: [], prefixes: [id], next: `${after}x` };
+      },
     },
   } as never);
   const list = async (root: string, after: string) =>

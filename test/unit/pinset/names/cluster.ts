@@ -20,7 +20,7 @@ export function useNodes() {
     const { time, meanwhile, pinOf, pin } = agent;
     agent.verifiedCopiesOf = (cid) => (verified.has(cid) ? 2 : 0);
     agent.pin = async (cid) => ({ ...(await pin(cid)), allocations: ['x', 'y'] });
-    agent.block = async ({ cid }) =>
+    agent.reads.block = async ({ cid }) =>
       blocks.get(cid) ?? Promise.reject(new AgentError('not-found', `no block ${cid}`));
 
     async function call(method: Method, url: string, payload?: object, headers = {}) {

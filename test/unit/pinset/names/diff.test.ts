@@ -62,8 +62,8 @@ test('of a large sharded folder it reads only the shards that differ', async () 
   await set('site', (await store(files, 0)).root);
   await set('site', (await store({ ...files, f7: 'other' }, 0)).root);
   const read = new Set<string>();
-  const { block } = agent;
-  agent.block = (where) => block(where).finally(() => read.add(where.cid));
+  const { block } = agent.reads;
+  agent.reads.block = (where) => block(where).finally(() => read.add(where.cid));
   expect((await call('GET', diff)).body.changes).toEqual([{ path: 'f7', change: 'changed' }]);
   expect(read.size).toBeLessThanOrEqual(6);
 });

@@ -29,7 +29,7 @@ function setUp({ isLegacy = false } = {}) {
   const record = (name = 'home') => queries['names.get'](bench.db, { name });
   // No time passes between two edits.
   agent.clusterWallMs = () => record()?.versions[0].atMs ?? 0;
-  agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
+  agent.reads.block = (where) => engine.block(where, { timeoutMs: 1000 });
   agent.search = ((search) => () => ({ ...search, isEnabled: false }))(agent.search());
   if (isLegacy) Object.assign(agent, { features: featuresOf('0.4.0') });
   const put = (path: string, body: string, how = {}, caller = owner) =>
@@ -37,7 +37,7 @@ function setUp({ isLegacy = false } = {}) {
       { type: 'put', path, content: { file: Readable.from([Buffer.from(body)]) } },
     ]);
   const current = (name = 'home') => record(name)?.versions[0].cid ?? '';
-  const read = (path: string) => text(agent.cat(current(), path));
+  const read = (path: string) => text(agent.reads.cat(current(), path));
   const pins = () => queries['pins.list'](bench.db, {}).pins.map(({ cid }) => cid);
   return { ...node, record, put, current, read, pins };
 }

@@ -13,7 +13,7 @@ export function useRpc(engine: ContentEngine) {
     const node = nodeOf();
     const { agent } = node;
     useEngine(agent, engine);
-    agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
+    agent.reads.block = (where) => engine.block(where, { timeoutMs: 1000 });
     agent.search = ((search) => () => ({ ...search, isEnabled: false }))(agent.search());
     const onBug = (bug: unknown): never => expect.fail(String(bug));
     const options = { host: '127.0.0.1', port: 0, names: [], version: '0.4.0', onBug };

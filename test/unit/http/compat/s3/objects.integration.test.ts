@@ -42,7 +42,7 @@ test.each([0, 11, 200_000, 2_500_000])(
       ChecksumCRC32: put.ChecksumCRC32 ?? 'missing',
       Metadata: { colour: 'blue', cid: await cidOfFile(Body) },
     });
-    const asFile = await Array.fromAsync(agent.cat(`${root()}`, Key));
+    const asFile = await Array.fromAsync(agent.reads.cat(`${root()}`, Key));
     expect(Body.equals(Buffer.concat(asFile))).toBe(true);
     const { Contents } = await sdk.send(new aws.ListObjectsV2Command({ Bucket }));
     expect(Contents).toMatchObject([{ Key, Size: size, ETag: put.ETag }]);

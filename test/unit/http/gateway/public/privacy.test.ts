@@ -25,8 +25,8 @@ async function withSecret() {
   await node.publish('site', site.root);
   const secret = CID.parse(hidden.cids['docs/secret.txt'] ?? '');
   const read: string[] = [];
-  const { block } = node.agent;
-  node.agent.block = (where) => {
+  const { block } = node.agent.reads;
+  node.agent.reads.block = (where) => {
     read.push(where.cid);
     return block(where);
   };

@@ -111,9 +111,9 @@ describe('the link', () => {
     const parts = Array.from({ length: 80 }, (_, at) => `${at}`.padEnd(256 * 1024));
     await set('large', (await store({ 'file.txt': parts.join('') })).root);
     const { id, urlPath } = await share('@large/file.txt');
-    const { block } = agent;
+    const { block } = agent.reads;
     let loads = 0;
-    agent.block = async (where) => {
+    agent.reads.block = async (where) => {
       if (++loads === 2) await call('DELETE', `/v1/shares/${id}`);
       return block(where);
     };

@@ -47,9 +47,9 @@ test('a request that hangs keeps only its own visitor waiting, until it leaves',
   });
   const { root, cids } = await store({ slow: 'slow', fast: 'fast' });
   await publish('site', root);
-  const { block } = agent;
+  const { block } = agent.reads;
   const hanging = Promise.withResolvers<void>();
-  agent.block = (where) =>
+  agent.reads.block = (where) =>
     where.cid === cids.slow ? new Promise(() => hanging.resolve()) : block(where);
   const port = await gateway.listen();
   const ask = (visitor: string, file: string) =>
