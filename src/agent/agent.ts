@@ -208,7 +208,12 @@ export function createAgent(config: Config, options: AgentOptions = {}): Running
   const { gateways } = config.content;
   const dir = join(context.folder.path, 'ipfs-network', 'records');
   const service = createNetworkService({ ...config.ipfsNetwork, dir });
-  const network = { ...config.ipfsNetwork, service, url: config.gateway.url };
+  const network = {
+    ...config.ipfsNetwork,
+    service,
+    url: config.gateway.url,
+    logger: context.logger,
+  };
   const onBug = context.onFailure;
   const { loops, ...pinset } = createPinset(facade, { gateways, network, onBug });
   state.loopFindings = loops.findings;

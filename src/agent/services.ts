@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { rowFileOf } from '../content/stores/embedded/block-rows.ts';
+import { createFetchLog } from '../content/transfer/network/fetch-log.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
 import { createGossipedFigures } from '../monitoring/figures.ts';
@@ -270,7 +271,7 @@ function featuresOf({ folder, onFailure }: Context, services: Services): Feature
 function replicationOf(context: Context, services: Services): Replication {
   const node = started(services.node);
   const { maintenanceState } = started(services.maintenance);
-  return createReplication({
+  const replication = createReplication({
     ...commonOf(context),
     node,
     daemons: services.daemons,
@@ -287,6 +288,8 @@ function replicationOf(context: Context, services: Services): Replication {
       context.state.kuboDown = link.state === 'down' ? link.why : null;
     },
   });
+  if (context.config.ipfsNetwork.fetch) replication.onPinChange(createFetchLog(context.logger));
+  return replication;
 }
 
 function searchOf(context: Context, services: Services): Search {

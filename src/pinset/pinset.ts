@@ -4,6 +4,7 @@
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Logger } from 'pino';
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
@@ -71,6 +72,7 @@ export interface PinsetOptions {
     readonly announce: boolean;
     readonly fetch: boolean;
     readonly url: string | null;
+    readonly logger: Logger;
   };
   /** Gets the loops' internal errors. Others, such as a lost leadership, pass by themselves. */
   readonly onBug: (what: string, error: unknown) => void;

@@ -359,6 +359,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       return pins.filter(({ state }) => state === 'pinned').map(({ cid }) => cid);
     },
     tasks: tasks.list,
+    onPinChange: engine.onPinChange,
     finishAdds: () => tasks.finish('add', finishAddsMs),
     provider: () => (engineRuns(engine) ? engine.provider() : null),
     contentGone: () => isStoring(node.certificate().role) && everRan && !engineRuns(engine),

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -116,6 +116,13 @@ export async function privacy(dir: string): Promise<void> {
   assert.match(await errorOf(theirs, 'worker-1'), /no provider has.*ipfsNetwork\.fetch/);
   await agents.cli('pin', 'add', theirs, ...onlyOn('master-1'), '--wait');
   assert.equal(await agents.cli('cat', `${theirs}/a`), 'theirs');
+  // kubo prints a CIDv0, and the log has the pin's CIDv1.
+  const { cid: fetched } = await agents.client.getPin({ cid: theirs });
+  await eventually(agents, 'the log has the announcement and the search', () => {
+    const log = readFileSync(agents.node('master-1').logFile, 'utf8');
+    const lines = [`${open.pin}.*announced to the IPFS`, `${fetched}.*complete after a search`];
+    return lines.every((line) => new RegExp(line).test(log));
+  });
   assert.deepEqual([connections, agents.networkPids('worker-1')], [0, []]);
   const { stdout: listening } = await execa('ss', ['--listening', '--tcp', '--udp', '--processes']);
   const listens = (pid: number | null): boolean => listening.includes(`pid=${pid},`);

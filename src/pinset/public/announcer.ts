@@ -3,6 +3,8 @@
  * Repeats are harmless, so every node with the setting does this, without a leader and without
  * stored state. A child process does the work, and this loop only keeps the list.
  */
+
+import type { Logger } from 'pino';
 import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
@@ -43,6 +45,7 @@ interface Network {
   readonly service: Pick<NetworkService, 'call' | 'callWith'>;
   /** `gateway.url` */
   readonly url: string;
+  readonly logger: Pick<Logger, 'debug' | 'info' | 'warn'>;
 }
 
 /** A root, or the IPNS record of a name that points to it. */
@@ -69,7 +72,7 @@ export function createAnnouncer(
   network: Network,
   wallMs: () => Ms,
 ): Announcer {
-  const { service, url } = network;
+  const { service, url, logger } = network;
   /** By CID, and by `@NAME`. */
   let entries = new Map<string, Entry>();
   let unlisted = new Set<string>();
@@ -114,6 +117,7 @@ export function createAnnouncer(
   async function check(): Promise<void> {
     const problemOf = (work: Promise<void>) => work.then(() => null, errorText);
     const wasFailing = Boolean(ofDht ?? ofGateway);
+    const isFirst = ofDht === undefined;
     isChecking = true;
     [ofDht, ofGateway] = await Promise.all([
       problemOf(service.call('reach')),
@@ -122,6 +126,10 @@ export function createAnnouncer(
     isChecking = false;
     const isFailing = (ofDht ?? ofGateway) !== null;
     checkMs = wallMs() + (isFailing ? checkEveryMs.failing : checkEveryMs.working);
+    if (isFailing && !wasFailing)
+      logger.warn({ detail: ofDht ?? ofGateway }, "this node can't announce to the IPFS network");
+    else if (!isFailing && (isFirst || wasFailing))
+      logger.info('this node can announce to the IPFS network');
     if (wasFailing && !isFailing)
       for (const entry of entries.values()) entry.tryMs = Math.min(entry.tryMs, entry.dueMs);
     startDue();
@@ -137,6 +145,7 @@ export function createAnnouncer(
   async function announce(entry: Entry): Promise<void> {
     const { cid, record } = entry;
     const { signal } = entry.dropped;
+    const facts = { cid, ipns: record?.id };
     try {
       if (!(await isStillPublic(entry))) return;
       if (wallMs() - entry.storedMs >= repeatMs) {
@@ -155,6 +164,8 @@ export function createAnnouncer(
           entry.confirmedMs = -Infinity;
           throw thrown;
         });
+      const isNews = entry.confirmedMs === -Infinity || entry.failures > 0;
+      logger[isNews ? 'info' : 'debug'](facts, 'announced to the IPFS network');
       const dueMs = entry.storedMs + repeatMs;
       const confirmedMs = entry.storedMs;
       Object.assign(entry, { confirmedMs, dueMs, tryMs: dueMs, failures: 0, error: null });
@@ -162,6 +173,9 @@ export function createAnnouncer(
       if (signal.aborted) return;
       entry.failures += 1;
       entry.error = errorText(thrown);
+      // A failed check has been logged, and explains the failures of all entries.
+      const level = entry.failures === 1 && !(ofDht ?? ofGateway) ? 'warn' : 'debug';
+      logger[level]({ ...facts, detail: entry.error }, 'an announcement failed, and is retried');
       entry.tryMs = wallMs() + backoffMs(retry, entry.failures);
       checkMs = Math.min(checkMs, wallMs() + checkEveryMs.failing);
     }

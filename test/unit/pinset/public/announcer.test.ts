@@ -1,5 +1,6 @@
 /** What the announcer hands to the network and when, on a real catalog and a clock of its own. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import pino from 'pino';
 import { expect, test } from 'vitest';
 import type { NetworkService } from '../../../../src/content/transfer/network/network-service.ts';
 import { createAnnouncer } from '../../../../src/pinset/public/announcer.ts';
@@ -32,7 +33,10 @@ function setUp() {
         .finally(() => signal.removeEventListener('abort', cancel));
     });
   const service = { call, callWith } as Pick<NetworkService, 'call' | 'callWith'>;
-  const announcer = createAnnouncer(node.agent, { service, url }, () => Date.now() + state.aheadMs);
+  const logged: object[] = [];
+  const logger = pino({}, { write: (line) => logged.push(JSON.parse(line)) });
+  const network = { service, url, logger };
+  const announcer = createAnnouncer(node.agent, network, () => Date.now() + state.aheadMs);
 
   /** The catalog and the network answer without I/O. */
   async function roundAfter(ms = 0): Promise<void> {
@@ -47,7 +51,18 @@ function setUp() {
     return root;
   }
   const codes = (): string[] => announcer.findings().map(({ code }) => code);
-  return { ...node, announcer, provided, cancelled, failing, state, roundAfter, publish, codes };
+  return {
+    ...node,
+    announcer,
+    provided,
+    cancelled,
+    failing,
+    state,
+    roundAfter,
+    publish,
+    codes,
+    logged,
+  };
 }
 
 test('a root is announced once, again after 12 hours, and no more once it is private', async () => {
@@ -159,4 +174,24 @@ test('failures make a round overdue, and a record lapses after a day', async () 
   await roundAfter(10 * hourMs);
   expect(announcer.stateOf({ cid })).toEqual({ announced: false, why: 'no peer' });
   expect(codes()).toEqual(['dht-unreachable']);
+});
+
+test('the log tells each change once, and no repeat', async () => {
+  const { failing, roundAfter, publish, logged } = setUp();
+  const cid = await publish('one');
+  async function twoRounds(): Promise<object[]> {
+    await roundAfter(13 * hourMs);
+    await roundAfter(13 * hourMs);
+    return logged.splice(0);
+  }
+  failing.reach = 'no peer';
+  failing.provide = 'not stored';
+  expect(await twoRounds()).toMatchObject([{ level: 40, detail: 'no peer' }]);
+  delete failing.reach;
+  expect(await twoRounds()).toMatchObject([
+    { level: 30, msg: 'this node can announce to the IPFS network' },
+    { level: 40, cid, detail: 'not stored' },
+  ]);
+  delete failing.provide;
+  expect(await twoRounds()).toMatchObject([{ cid, msg: 'announced to the IPFS network' }]);
 });
