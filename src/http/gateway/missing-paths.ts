@@ -5,13 +5,13 @@
  */
 import { unescape as percentDecoded } from 'node:querystring';
 import { sizeOf } from '../../content/formats/file-bytes.ts';
-import { sitePathOf } from '../../pinset/public/path-pattern.ts';
+import { sitePathOf } from '../../content/formats/site/path-pattern.ts';
 import {
   isRedirection,
   locationOf,
   type Outcome,
   outcomesOf,
-} from '../../pinset/public/redirects-file.ts';
+} from '../../content/formats/site/redirects-file.ts';
 import { started } from '../server/byte-range.ts';
 import { bytesOf, fileAt, sendFile, typeOf } from './file-responses.ts';
 import { type Found, partsOf, urlPathOf } from './response.ts';

@@ -1,9 +1,9 @@
 /** What all responses of the gateways share: the resolved request, and its caching headers. */
 import type { CID } from 'multiformats/cid';
 import type { PathWalk } from '../../content/formats/resolve-path.ts';
+import type { SiteHeaders } from '../../content/formats/site/headers-file.ts';
+import type { Redirect } from '../../content/formats/site/redirects-file.ts';
 import type { Blocks, OpenBlocks } from '../../pinset/pins/blocks.ts';
-import type { SiteHeaders } from '../../pinset/public/headers-file.ts';
-import type { Redirect } from '../../pinset/public/redirects-file.ts';
 import { isNotModified } from '../server/read-conditions.ts';
 import type { Reader } from '../server/readers.ts';
 import type { Exchange } from '../server/route.ts';

@@ -1,10 +1,10 @@
 /** Applies a site's own files to a request at its origin: finds its rules, and sets its headers. */
 import { LRUCache } from 'lru-cache';
 import { inlineBytes } from '../../content/formats/cid-text.ts';
+import { headersAt } from '../../content/formats/site/headers-file.ts';
+import { sitePathOf } from '../../content/formats/site/path-pattern.ts';
+import { readSiteRules, type SiteRules } from '../../content/formats/site/site-rules.ts';
 import type { Blocks } from '../../pinset/pins/blocks.ts';
-import { headersAt } from '../../pinset/public/headers-file.ts';
-import { sitePathOf } from '../../pinset/public/path-pattern.ts';
-import { readSiteRules, type SiteRules } from '../../pinset/public/site-rules.ts';
 import { createCompressor } from './compression.ts';
 import { type GatewayRequest, partsOf, type Site } from './response.ts';
 

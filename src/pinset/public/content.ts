@@ -14,8 +14,8 @@ import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { type Fresh, localRead, type PinsetDeps } from '../api.ts';
 import { createCatalogCache } from '../catalog-cache.ts';
 import { type Blocks, type OpenBlocks, pinCidCharactersMax } from '../pins/blocks.ts';
+import { createShareFinder, type FindShare, type ShareDeps } from '../shares/shared-content.ts';
 import { createBlockIndex } from './block-index.ts';
-import { createShareFinder, type FindShare, type ShareDeps } from './shared-content.ts';
 
 const indexWaitMs: Ms = 5000;
 /** The roots are listed again this often, so that a walk that has failed is repeated. */

@@ -35,7 +35,7 @@ export const publicRoots = async (deps: PinsetDeps): Promise<PublicRoots> =>
 
 /** Names the lines of a site's `_redirects` and `_headers` that the gateway does not honour. */
 export async function siteWarnings(deps: PinsetDeps, cid: CidText): Promise<string[]> {
-  const { readSiteRules } = await import('./site-rules.ts');
+  const { readSiteRules } = await import('../../content/formats/site/site-rules.ts');
   const root = parseCid(cid, 'cid');
   const reading = readSiteRules(root, blockLoader(deps, root));
   try {

@@ -11,6 +11,13 @@ import { attributeFields } from '../../../src/content/formats/attributes.ts';
 import { readNames } from '../../../src/content/formats/entry-path.ts';
 import { codecOf, transcode } from '../../../src/content/formats/ipld-codecs.ts';
 import { decodeEntryNode } from '../../../src/content/formats/objects/object-node.ts';
+import { headersAt, parseHeaders } from '../../../src/content/formats/site/headers-file.ts';
+import { sitePathOf } from '../../../src/content/formats/site/path-pattern.ts';
+import {
+  locationOf,
+  outcomesOf,
+  parseRedirects,
+} from '../../../src/content/formats/site/redirects-file.ts';
 import { readTar } from '../../../src/content/formats/tar-folder.ts';
 import { ipnsIdOf } from '../../../src/content/ipns/ipns-id.ts';
 import { readNameKey, verifyRecord } from '../../../src/content/ipns/records.ts';
@@ -23,13 +30,6 @@ import { pathOfUri } from '../../../src/http/gateway/uri-path.ts';
 import { isTooDeep, lossOf } from '../../../src/http/server/json-body.ts';
 import { rangesMax, spansOf } from '../../../src/http/server/ranges.ts';
 import { createHttpServer } from '../../../src/http/server/server.ts';
-import { headersAt, parseHeaders } from '../../../src/pinset/public/headers-file.ts';
-import { sitePathOf } from '../../../src/pinset/public/path-pattern.ts';
-import {
-  locationOf,
-  outcomesOf,
-  parseRedirects,
-} from '../../../src/pinset/public/redirects-file.ts';
 import { pinTargetOf } from '../../../src/pinset/references.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import { decodeText } from '../../../src/search/extract/decode-text.ts';

@@ -11,8 +11,8 @@ import { type ShareRow, shareIdOf, shareRows } from '../../wire/share.ts';
 import { type Fresh, latestRead, localRead, type PinsetDeps, type Reading } from '../api.ts';
 import { createCatalogCache } from '../catalog-cache.ts';
 import type { OpenBlocks } from '../pins/blocks.ts';
-import { hasEnded } from '../shares/rules.ts';
-import { shareClockMs } from '../shares/shares.ts';
+import { hasEnded } from './rules.ts';
+import { shareClockMs } from './shares.ts';
 
 /** Long enough for an election. */
 const confirmMsMax: Ms = 5000;

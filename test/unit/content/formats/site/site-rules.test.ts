@@ -1,12 +1,12 @@
 /** What the lines of `_redirects` and `_headers` mean, and which of them are not honoured. */
 import { expect, test } from 'vitest';
-import { headersAt, parseHeaders } from '../../../../src/pinset/public/headers-file.ts';
-import { sitePathOf } from '../../../../src/pinset/public/path-pattern.ts';
+import { headersAt, parseHeaders } from '../../../../../src/content/formats/site/headers-file.ts';
+import { sitePathOf } from '../../../../../src/content/formats/site/path-pattern.ts';
 import {
   locationOf,
   outcomesOf,
   parseRedirects,
-} from '../../../../src/pinset/public/redirects-file.ts';
+} from '../../../../../src/content/formats/site/redirects-file.ts';
 
 test.each([
   ['/blog* /news:splat', '/blog-2020', '/news-2020'],

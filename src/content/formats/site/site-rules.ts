@@ -1,12 +1,12 @@
 /** Reads the `_redirects` and `_headers` of a site, for the gateway and for whoever publishes. */
 import { buffer } from 'node:stream/consumers';
 import type { CID } from 'multiformats/cid';
-import { AgentError } from '../../base/error.ts';
-import type { BlockLoader } from '../../content/formats/car-file.ts';
-import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
-import { createReadMemory } from '../../content/formats/read-memory.ts';
-import { loadEntry, walkPath } from '../../content/formats/resolve-path.ts';
-import { savedText } from '../../system/saved-text.ts';
+import { AgentError } from '../../../base/error.ts';
+import { savedText } from '../../../system/saved-text.ts';
+import type { BlockLoader } from '../car-file.ts';
+import { fileBytes, sizeOf } from '../file-bytes.ts';
+import { createReadMemory } from '../read-memory.ts';
+import { loadEntry, walkPath } from '../resolve-path.ts';
 import { type HeaderRule, parseHeaders } from './headers-file.ts';
 import { parseRedirects, type Redirect } from './redirects-file.ts';
 import type { RuleFile } from './rule-file.ts';
