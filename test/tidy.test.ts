@@ -13,25 +13,37 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const pureLayers: Record<string, readonly string[]> = {
   base: [],
   wire: ['base'],
-  consensus: ['base', 'wire'],
+  wording: ['base', 'wire'],
+  consensus: ['base', 'wire', 'wording'],
   catalog: ['base', 'wire', 'consensus'],
   'node/trust/rules': ['base', 'wire'],
-  'health/rules': ['base', 'wire', 'daemons/supervise'],
-  'replication/plan': ['base', 'wire', 'catalog'],
+  'health/rules': ['base', 'wire', 'wording', 'daemons/supervise'],
+  'replication/plan': ['base', 'wire', 'wording', 'catalog'],
   'replication/machine': ['base', 'wire', 'catalog'],
   'replication/holder': ['base', 'wire', 'catalog', 'replication/machine'],
   'replication/leader': ['base', 'wire', 'catalog', 'replication/machine', 'replication/plan'],
-  'daemons/supervise': ['base', 'wire'],
+  'daemons/supervise': ['base', 'wire', 'wording'],
   'search/plan': ['base', 'wire', 'search'],
   edits: ['base', 'wire', 'catalog', 'replication/machine', 'replication/plan', 'search/plan'],
-  'monitoring/rules': ['base', 'wire'],
+  'monitoring/rules': ['base', 'wire', 'wording'],
 };
 const pure = Object.keys(pureLayers);
-const belowNode = ['base', 'wire', 'system', 'consensus', 'catalog', 'store', 'mesh', 'content'];
+const belowNode = [
+  'base',
+  'wire',
+  'wording',
+  'system',
+  'consensus',
+  'catalog',
+  'store',
+  'mesh',
+  'content',
+];
 const features = ['daemons', 'node', 'health', 'replication', 'operations', 'search', 'monitoring'];
 const belowDoors = [
   'base',
   'wire',
+  'wording',
   'system',
   'catalog',
   'mesh',
@@ -49,7 +61,7 @@ const layers: Record<string, readonly string[]> = {
   mesh: ['base', 'wire', 'system'],
   store: ['base', 'wire', 'system', 'consensus', 'catalog'],
   content: ['base', 'wire', 'system', 'mesh/pnet', 'daemons'],
-  daemons: ['base', 'wire', 'system'],
+  daemons: ['base', 'wire', 'wording', 'system'],
   node: [...belowNode, 'daemons'],
   health: [...belowNode, 'daemons', 'node'],
   replication: [...belowNode, 'daemons', 'node', 'health'],
@@ -65,6 +77,7 @@ const layers: Record<string, readonly string[]> = {
   cli: [
     'base',
     'wire',
+    'wording',
     'system',
     'content/formats',
     ...features,

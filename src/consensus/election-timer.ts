@@ -4,7 +4,7 @@
  */
 
 import type { Ms } from '../base/brand.ts';
-import type { StateReason } from '../wire/election-text.ts';
+import type { StateReason } from '../wording/election-text.ts';
 import { rankTimeoutOf, vetoWakeMs } from './ballot.ts';
 import { setState, startPreVote, tally } from './election.ts';
 import { onLeaderLost } from './forward.ts';

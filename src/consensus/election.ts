@@ -9,7 +9,7 @@
 import { assert } from '../base/assert.ts';
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '../wire/consensus-message.ts';
-import type { StateReason } from '../wire/election-text.ts';
+import type { StateReason } from '../wording/election-text.ts';
 import {
   castAdvanceVote,
   countAdvanceVotes,

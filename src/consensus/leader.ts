@@ -8,7 +8,7 @@ import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { encode as encodeCbor } from '../wire/cbor.ts';
 import type { AppendReply, HeartbeatReply } from '../wire/consensus-message.ts';
-import type { StateReason } from '../wire/election-text.ts';
+import type { StateReason } from '../wording/election-text.ts';
 import type { Campaign } from './ballot.ts';
 import { driveChanges, onOwnCommit } from './conf-change.ts';
 import { becomeFollower, setState } from './election.ts';

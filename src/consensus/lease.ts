@@ -9,7 +9,7 @@
 
 import type { Ms } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
-import type { ActingReason } from '../wire/election-text.ts';
+import type { ActingReason } from '../wording/election-text.ts';
 import type { LeaderState } from './leader-state.ts';
 import { reached } from './quorum.ts';
 import type { RaftState } from './state.ts';

@@ -9,8 +9,8 @@
 import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
 import { type Message, type PreVote, protocolVersion } from '../wire/consensus-message.ts';
-import type { Obstacle } from '../wire/election-text.ts';
 import type { Certificate } from '../wire/member.ts';
+import type { Obstacle } from '../wording/election-text.ts';
 import { type AdvanceVote, recall } from './advance-vote.ts';
 import type { ConsensusOptions, HardState, LocalConditions, NodeState } from './api.ts';
 import type { Campaign } from './ballot.ts';

@@ -7,7 +7,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeDurably } from '../system/durable-file.ts';
 import { readStored } from '../system/stored-file.ts';
-import { knownHomeFile, repositoryLost } from '../wire/daemon-text.ts';
+import { knownHomeFile, repositoryLost } from '../wire/daemon-repository.ts';
 import type { DaemonAdapter } from './api.ts';
 import { CauseError } from './cause.ts';
 import { homeDirOf } from './daemon-context.ts';

@@ -3,7 +3,7 @@ import type { PeerId } from '../base/brand.ts';
 import type { Node } from '../node/node.ts';
 import { adoptionHoldOf } from '../replication/leader/adoption-hold.ts';
 import type { Query } from '../replication/machine/catalog-calls.ts';
-import { obstacles } from '../wire/rebalance-text.ts';
+import { obstacles } from '../wording/rebalance-text.ts';
 
 /** null unless pins that came from an ipfs-cluster keep the rebalancer waiting. */
 export async function adoptionHoldText(

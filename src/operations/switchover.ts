@@ -7,9 +7,9 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { Node } from '../node/node.ts';
-import { obstacleText } from '../wire/election-text.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { type Electable, electableSchema } from '../wire/operation-message.ts';
+import { obstacleText } from '../wording/election-text.ts';
 import type { Candidate, SwitchoverAnswer } from './api.ts';
 
 const askTimeoutMs: Ms = 1000;

@@ -17,11 +17,11 @@ import { isStoring } from '../replication/plan/observed.ts';
 import { createMutex } from '../system/mutex.ts';
 import { pagesOf } from '../system/pages.ts';
 import type { Answer } from '../wire/answers/answer.ts';
-import { unknownCopyText } from '../wire/copy-text.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
+import { unknownCopyText } from '../wording/copy-text.ts';
 import { adoptionHoldText } from './rebalance-hold.ts';
 import { type Arrival, createArrivalEstimate, type Newcomer } from './what-if-add.ts';
 import {

@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { createBatcher } from '../system/batcher.ts';
-import { unknownCopyText } from '../wire/copy-text.ts';
 import type { CopiesAnswer } from '../wire/node-message.ts';
+import { unknownCopyText } from '../wording/copy-text.ts';
 
 /** How long the holders may delay their answer to the first question. */
 const firstWaitMs: Ms = 200;

@@ -9,8 +9,8 @@ import type { Configuration } from '../consensus/api.ts';
 import { spareVoters } from '../health/failure-tolerance.ts';
 import type { MemberState } from '../health/rules/watched-member.ts';
 import type { Answer } from '../wire/answers/answer.ts';
-import type { degradedReasonText } from '../wire/health-text.ts';
-import type { CodeOf } from '../wire/phrases.ts';
+import type { degradedReasonText } from '../wording/health-text.ts';
+import type { CodeOf } from '../wording/phrases.ts';
 
 /**
  * - `store-failed`: the disk refuses writes, or the data folder is gone.

@@ -1,7 +1,6 @@
 /** The built-in alert rules with their defaults. Their names are public and stored in the log. */
 
 import type { Ms } from '../base/brand.ts';
-import { phrasesOf, spaced } from './phrases.ts';
 
 /** In ascending order. */
 export const severities = ['info', 'warning', 'critical'] as const;
@@ -121,27 +120,6 @@ export type AlertRules = Readonly<Record<RuleName, AlertRule>>;
 
 export const ruleDefinitions: Readonly<Record<RuleName, RuleDefinition>> = definitions;
 export const ruleNames = Object.keys(definitions) as RuleName[];
-
-/** A rule's heading for people. Its name is for commands and settings. */
-export const ruleTitle = phrasesOf<RuleName>(
-  {
-    'no-leader': 'No leader',
-    'member-failed': 'Member down',
-    'no-failure-tolerance': 'No voter to spare',
-    'under-replicated': 'Too few copies',
-    disk: 'Disk nearly full',
-    memory: 'Memory nearly used up',
-    cpu: 'Processor overloaded',
-    'daemon-down': 'Daemon down',
-    'lotus-behind': 'Lotus behind the chain',
-    'follower-out-of-sync': 'Follower out of sync',
-    'certificate-expiring': 'Certificate expires soon',
-    'ipns-expiring': 'IPNS record expires soon',
-    'backup-stale': 'No recent backup',
-    'storage-damage': 'Damaged storage',
-  },
-  spaced,
-);
 
 /** An object with one value for each rule. */
 export const perRule = <T>(make: (name: RuleName) => T): Record<RuleName, T> =>

@@ -8,14 +8,14 @@ import { stripVTControlCharacters } from 'node:util';
 import type { Command } from 'commander';
 import type { Daemon, DaemonLogs } from '../../client/index.ts';
 import { waitingOf } from '../../daemons/api.ts';
+import { daemonTypes } from '../../wire/enums.ts';
 import {
   daemonCauseText,
   daemonHeldText,
   daemonStateLabel,
   daemonStateText,
   daemonTitle,
-} from '../../wire/daemon-text.ts';
-import { daemonTypes } from '../../wire/enums.ts';
+} from '../../wording/daemon-text.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { waitMs, wholeNumber } from '../option-values.ts';

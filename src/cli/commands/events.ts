@@ -4,7 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { errorText } from '../../base/error.ts';
 import type { AgentEvent, EventPage } from '../../client/index.ts';
-import { type EventNames, eventText } from '../../wire/event-text.ts';
+import { type EventNames, eventText } from '../../wording/event-text.ts';
 import { explained } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';

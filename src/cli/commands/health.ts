@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Member, MemberDetail, Resources } from '../../client/index.ts';
-import { daemonStateLabel, daemonTitle } from '../../wire/daemon-text.ts';
+import { daemonStateLabel, daemonTitle } from '../../wording/daemon-text.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { ageOf, filledTables, sizeOf, tableOf } from '../table.ts';

@@ -3,9 +3,9 @@
 import type { Command } from 'commander';
 import { plural } from '../../base/words.ts';
 import type { Status } from '../../client/index.ts';
-import { ruleTitle } from '../../wire/alert-rules.ts';
-import { daemonStateLabel, daemonTitle } from '../../wire/daemon-text.ts';
-import { alertText, notableEvents } from '../../wire/event-text.ts';
+import { ruleTitle } from '../../wording/alert-text.ts';
+import { daemonStateLabel, daemonTitle } from '../../wording/daemon-text.ts';
+import { alertText, notableEvents } from '../../wording/event-text.ts';
 import type { Act, Context } from '../command.ts';
 import { incidentsText } from '../incident-text.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';

@@ -3,9 +3,9 @@
 import type { Command } from 'commander';
 import { listOf, plural, spanOf } from '../../base/words.ts';
 import type { CollectedGarbage, Member, NodeUsage, Status, Usage } from '../../client/index.ts';
-import { daemonsText } from '../../wire/daemon-text.ts';
 import { termsOf } from '../../wire/pin-rule.ts';
-import { rebalanceText } from '../../wire/rebalance-text.ts';
+import { daemonsText } from '../../wording/daemon-text.ts';
+import { rebalanceText } from '../../wording/rebalance-text.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Client, ElectionReport, TermReport } from '../../client/index.ts';
-import { voteRefusalText, whyNotSentence, whyNotText } from '../../wire/election-text.ts';
+import { voteRefusalText, whyNotSentence, whyNotText } from '../../wording/election-text.ts';
 import type { Act, Context } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { wrapped } from '../terminal.ts';

@@ -12,7 +12,7 @@ import {
   type Status,
   type Trust,
 } from '../../client/index.ts';
-import { degradedReasonText } from '../../wire/health-text.ts';
+import { degradedReasonText } from '../../wording/health-text.ts';
 import { explained } from '../client/failure.ts';
 import type { Finding } from './machine.ts';
 import { fine, problem } from './machine.ts';

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { copyDurably } from '../../system/durable-file.ts';
 import { readStored } from '../../system/stored-file.ts';
-import { repositoryDamaged } from '../../wire/daemon-text.ts';
+import { repositoryDamaged } from '../../wire/daemon-repository.ts';
 import type { Exit } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import { madeByAgent } from '../repo-init.ts';

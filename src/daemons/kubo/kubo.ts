@@ -13,7 +13,7 @@ import { asAgentError, errorText, systemCode } from '../../base/error.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { sqliteCode } from '../../system/sqlite.ts';
-import { repositoryLost } from '../../wire/daemon-text.ts';
+import { repositoryLost } from '../../wire/daemon-repository.ts';
 import type { Role } from '../../wire/member.ts';
 import {
   type DaemonAdapter,

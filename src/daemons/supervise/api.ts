@@ -9,9 +9,9 @@
  */
 
 import type { Ms } from '../../base/brand.ts';
-import type { DaemonCause, daemonStartText, daemonStopText } from '../../wire/daemon-text.ts';
 import type { DaemonState } from '../../wire/enums.ts';
-import type { CodeOf } from '../../wire/phrases.ts';
+import type { DaemonCause, daemonStartText, daemonStopText } from '../../wording/daemon-text.ts';
+import type { CodeOf } from '../../wording/phrases.ts';
 
 /** The operator's desired state. `stopped` persists across restarts and is never healed. */
 export type Desired = 'started' | 'stopped';

@@ -4,7 +4,7 @@
  * components, capped at `criticalSlack` above its worst critical component, so that a good network
  * cannot hide an unwritable store.
  */
-import type { HealthReasonCode } from '../../wire/health-text.ts';
+import type { HealthReasonCode } from '../../wording/health-text.ts';
 
 /** The points that each problem deducts from its component. */
 export const deductions = {

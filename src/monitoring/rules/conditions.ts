@@ -7,10 +7,10 @@
 import type { Ms } from '../../base/brand.ts';
 import { plural, spanOf } from '../../base/words.ts';
 import type { AlertRules, RuleName } from '../../wire/alert-rules.ts';
-import { unknownCopyText } from '../../wire/copy-text.ts';
-import { daemonStateText, daemonTitle } from '../../wire/daemon-text.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
-import { degradedReasonText } from '../../wire/health-text.ts';
+import { unknownCopyText } from '../../wording/copy-text.ts';
+import { daemonStateText, daemonTitle } from '../../wording/daemon-text.ts';
+import { degradedReasonText } from '../../wording/health-text.ts';
 
 export interface MemberFacts {
   readonly name: string;

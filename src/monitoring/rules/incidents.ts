@@ -11,17 +11,12 @@ import type { Ms } from '../../base/brand.ts';
 import { listOf, plural, spanOf } from '../../base/words.ts';
 import { type Severity, severities } from '../../wire/alert-rules.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
-import {
-  daemonStateText,
-  daemonTitle,
-  knownHomeFile,
-  repositoryDamaged,
-  repositoryLost,
-} from '../../wire/daemon-text.ts';
-import { alertText } from '../../wire/event-text.ts';
+import { knownHomeFile, repositoryDamaged, repositoryLost } from '../../wire/daemon-repository.ts';
 import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
-import { capitalized } from '../../wire/phrases.ts';
+import { daemonStateText, daemonTitle } from '../../wording/daemon-text.ts';
+import { alertText } from '../../wording/event-text.ts';
+import { capitalized } from '../../wording/phrases.ts';
 import { type Clocks, clockIncidents } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
 

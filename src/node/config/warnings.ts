@@ -5,9 +5,9 @@
 
 import type { DaemonsOptions } from '../../daemons/options.ts';
 import type { EngineName } from '../../wire/enums.ts';
-import type { warningTitle } from '../../wire/health-text.ts';
 import type { Certificate } from '../../wire/member.ts';
-import type { CodeOf } from '../../wire/phrases.ts';
+import type { warningTitle } from '../../wording/health-text.ts';
+import type { CodeOf } from '../../wording/phrases.ts';
 import type { Config } from './config.ts';
 import { runsFederation } from './engine.ts';
 

@@ -6,7 +6,7 @@ import { write, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { styleText } from 'node:util';
 import pino, { type Logger } from 'pino';
-import { eventText } from '../../wire/event-text.ts';
+import { eventText } from '../../wording/event-text.ts';
 import type { Config } from '../config/config.ts';
 import type { EventLog } from './event-log.ts';
 

@@ -13,7 +13,7 @@ import { spareVoters } from '../../health/failure-tolerance.ts';
 import type { Node } from '../../node/node.ts';
 import { within } from '../../system/deadline.ts';
 import { timeText } from '../../system/time-text.ts';
-import { obstacleText } from '../../wire/election-text.ts';
+import { obstacleText } from '../../wording/election-text.ts';
 import type { ForcedEpoch, Recovery, RecoveryPlan } from './api.ts';
 import { type BackupDeps, openBackup, pinsInCatalog } from './backup.ts';
 

@@ -3,10 +3,10 @@
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { withoutCode } from '../../base/error.ts';
 import { listOf, plural, sizeOf, spanOf } from '../../base/words.ts';
-import { unknownCopyText } from '../../wire/copy-text.ts';
 import { shownStatusOf } from '../../wire/network-status.ts';
-import type { CodeOf } from '../../wire/phrases.ts';
 import { fits } from '../../wire/pin-rule.ts';
+import { unknownCopyText } from '../../wording/copy-text.ts';
+import type { CodeOf } from '../../wording/phrases.ts';
 import type { Exclusion, ExclusionCode } from './action.ts';
 import { causeOf, type UnknownCause } from './copy-state.ts';
 import { wantedCopiesOf } from './desired-copies.ts';

@@ -6,7 +6,7 @@
 
 import type { CidText, PeerId } from '../../base/brand.ts';
 import { plural } from '../../base/words.ts';
-import { unknownCopyText } from '../../wire/copy-text.ts';
+import { unknownCopyText } from '../../wording/copy-text.ts';
 
 export interface SafetyReason {
   readonly code:

@@ -9,9 +9,9 @@ import {
   outcomeText,
   requestText,
   withShortCids,
-} from '../../../src/wire/audit-text.ts';
-import { callerText } from '../../../src/wire/event-sentences.ts';
-import { keyExamples, keyExports } from '../../../src/wire/s3-key-text.ts';
+} from '../../../src/wording/audit-text.ts';
+import { callerText } from '../../../src/wording/event-sentences.ts';
+import { keyExamples, keyExports } from '../../../src/wording/s3-key-text.ts';
 import { act, keepToken, tokenFields } from '../actions.tsx';
 import { get, send, storedToken, urlOf } from '../api.ts';
 import { moment } from '../format.ts';

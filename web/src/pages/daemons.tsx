@@ -8,7 +8,7 @@ import {
   daemonStateLabel,
   daemonStateText,
   daemonsText,
-} from '../../../src/wire/daemon-text.ts';
+} from '../../../src/wording/daemon-text.ts';
 import { act } from '../actions.tsx';
 import { get, send, urlOf } from '../api.ts';
 import { count, moment, size } from '../format.ts';

@@ -1,7 +1,7 @@
 /** This node's events as a timeline, a page at a time, with a filter. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { type AnyEvent, eventText, isRoutine } from '../../../src/wire/event-text.ts';
+import { type AnyEvent, eventText, isRoutine } from '../../../src/wording/event-text.ts';
 import { count } from '../format.ts';
 import { Card, Loaded } from '../parts/layout.tsx';
 import { Timeline, useEvents } from '../parts/timeline.tsx';

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { DrainState } from '../../../src/operations/api.ts';
 import type { MemberDetail, MemberRow, StatusPage } from '../../../src/status/status-document.ts';
-import { daemonTitle } from '../../../src/wire/daemon-text.ts';
+import { daemonTitle } from '../../../src/wording/daemon-text.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { count, duration, plural, size } from '../format.ts';

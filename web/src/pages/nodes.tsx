@@ -3,7 +3,7 @@ import type { VNode } from 'preact';
 import type { NodeUsage, Usage } from '../../../src/client/generated/types.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
-import { rebalanceText } from '../../../src/wire/rebalance-text.ts';
+import { rebalanceText } from '../../../src/wording/rebalance-text.ts';
 import { count, duration, size, unknown } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Badge, Card, Meter, Table } from '../parts/layout.tsx';

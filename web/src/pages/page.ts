@@ -2,7 +2,7 @@
 
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
-import { degradedReasonText } from '../../../src/wire/health-text.ts';
+import { degradedReasonText } from '../../../src/wording/health-text.ts';
 import type { Live } from '../live.ts';
 import type { Params } from '../route.ts';
 

@@ -5,7 +5,7 @@ import { useRef } from 'preact/hooks';
 import type { FileEntry } from '../../../src/client/generated/types.ts';
 import type { FileHits, Hit } from '../../../src/search/api.ts';
 import { searchModes } from '../../../src/wire/enums.ts';
-import { capitalized } from '../../../src/wire/phrases.ts';
+import { capitalized } from '../../../src/wording/phrases.ts';
 import { urlOf } from '../api.ts';
 import { plural, shortCid } from '../format.ts';
 import { useLive } from '../live.ts';

@@ -2,8 +2,8 @@
 
 import type { VNode } from 'preact';
 import type { MemberRow } from '../../../src/status/status-document.ts';
-import { daemonStateLabel, daemonTitle } from '../../../src/wire/daemon-text.ts';
-import { alarmLabel } from '../../../src/wire/health-text.ts';
+import { daemonStateLabel, daemonTitle } from '../../../src/wording/daemon-text.ts';
+import { alarmLabel } from '../../../src/wording/health-text.ts';
 import { unknown } from '../format.ts';
 import { linkTo } from '../route.ts';
 import { Badge, type Tone } from './layout.tsx';

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import type { Share, ShareCreated, ShareList } from '../../../src/client/generated/types.ts';
-import { callerText } from '../../../src/wire/event-sentences.ts';
+import { callerText } from '../../../src/wording/event-sentences.ts';
 import { act, inform } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment } from '../format.ts';

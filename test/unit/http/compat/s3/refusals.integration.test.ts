@@ -1,7 +1,7 @@
 /** Requests that must be refused with S3's own error, and leave the bucket as it was. */
 import { hash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { changeText } from '../../../../../src/wire/audit-text.ts';
+import { changeText } from '../../../../../src/wording/audit-text.ts';
 import {
   amzTimeOf,
   type S3Sending,

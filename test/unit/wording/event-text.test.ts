@@ -1,6 +1,6 @@
 /** Events and alerts in words name their machine, and pins by their names. */
 import { expect, test } from 'vitest';
-import { alertText, eventText, notableEvents } from '../../../src/wire/event-text.ts';
+import { alertText, eventText, notableEvents } from '../../../src/wording/event-text.ts';
 
 const peer = `12D3KooW${'a'.repeat(44)}`;
 const cid = `bafy${'b'.repeat(55)}`;

@@ -1,5 +1,5 @@
 /** The codes of elections in words, for commands, events and the dashboard. */
-import type { VoteCode } from './consensus-message.ts';
+import type { VoteCode } from '../wire/consensus-message.ts';
 import { type CodeOf, phrasesOf } from './phrases.ts';
 
 /** What keeps a node from leading now. */

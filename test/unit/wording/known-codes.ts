@@ -1,11 +1,11 @@
 /** Every code that has words, for tests that look for one in a text meant for people. */
-import { ruleTitle } from '../../../src/wire/alert-rules.ts';
-import * as copies from '../../../src/wire/copy-text.ts';
-import * as daemons from '../../../src/wire/daemon-text.ts';
-import * as elections from '../../../src/wire/election-text.ts';
-import * as events from '../../../src/wire/event-sentences.ts';
-import * as health from '../../../src/wire/health-text.ts';
-import type { Phrases } from '../../../src/wire/phrases.ts';
+import { ruleTitle } from '../../../src/wording/alert-text.ts';
+import * as copies from '../../../src/wording/copy-text.ts';
+import * as daemons from '../../../src/wording/daemon-text.ts';
+import * as elections from '../../../src/wording/election-text.ts';
+import * as events from '../../../src/wording/event-sentences.ts';
+import * as health from '../../../src/wording/health-text.ts';
+import type { Phrases } from '../../../src/wording/phrases.ts';
 
 export const tables = Object.entries({
   ...copies,

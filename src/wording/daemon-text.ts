@@ -1,5 +1,5 @@
 /** The names and states of daemons in words. Both may come from a newer member. */
-import type { DaemonState } from './enums.ts';
+import type { DaemonState } from '../wire/enums.ts';
 import { type CodeOf, phrasesOf, spaced } from './phrases.ts';
 
 export const daemonTitles = {
@@ -83,10 +83,3 @@ export const daemonHeldText = phrasesOf({
   paused: 'the cluster is paused',
   draining: 'the node is draining',
 });
-
-/** A failure's detail may begin with one of these, by which other members recognise it. */
-export const repositoryLost = 'its repository is gone';
-export const repositoryDamaged = 'its repository is damaged';
-
-/** The file in `daemons/TYPE/` that records which repository the daemon last ran on. */
-export const knownHomeFile = 'known-home';

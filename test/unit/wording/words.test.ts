@@ -5,11 +5,11 @@ import { z } from 'zod';
 import { operations } from '../../../src/client/generated/operations.ts';
 import type { Action } from '../../../src/replication/plan/action.ts';
 import { AgentEvent } from '../../../src/wire/answers/events.ts';
-import { changeText, outcomeText, requestText } from '../../../src/wire/audit-text.ts';
-import { planReasonText } from '../../../src/wire/copy-text.ts';
-import { whyNotSentence, whyNotText } from '../../../src/wire/election-text.ts';
-import { sentences } from '../../../src/wire/event-sentences.ts';
-import type { CodeOf } from '../../../src/wire/phrases.ts';
+import { changeText, outcomeText, requestText } from '../../../src/wording/audit-text.ts';
+import { planReasonText } from '../../../src/wording/copy-text.ts';
+import { whyNotSentence, whyNotText } from '../../../src/wording/election-text.ts';
+import { sentences } from '../../../src/wording/event-sentences.ts';
+import type { CodeOf } from '../../../src/wording/phrases.ts';
 import { codesIn, tables } from './known-codes.ts';
 
 test.each(tables)('%s has words for each of its codes', (_name, textOf) => {

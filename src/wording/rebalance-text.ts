@@ -1,6 +1,6 @@
 /** Puts the state of rebalancing into words, for `status` and the dashboard. */
 import { sizeOf, spanOf } from '../base/words.ts';
-import type { Rebalance } from './node-message.ts';
+import type { Rebalance } from '../wire/node-message.ts';
 
 /** What rebalancing waits for, as the end of a sentence. */
 export const obstacles: Readonly<Record<string, string>> = {

@@ -1,7 +1,7 @@
 /** The sentence, cause and level of every type of event. A type without them does not compile. */
 import { listOf, plural } from '../base/words.ts';
-import { ruleTitle } from './alert-rules.ts';
-import type { EventData } from './answers/events.ts';
+import type { EventData } from '../wire/answers/events.ts';
+import { ruleTitle } from './alert-text.ts';
 import { planReasonText } from './copy-text.ts';
 import {
   daemonCauseText,
