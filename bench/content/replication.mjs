@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { addParts } from '../../src/cli/demo/content.ts';
 import { copiesOn, mastersVote, pageOf, pinOf, until } from '../../src/cli/demo/wait.ts';
-import { treeOf } from '../../src/cli/local-tree.ts';
+import { localTreeOf } from '../../src/cli/local-tree.ts';
 import { startFive } from '../harness/cluster.mjs';
 import { median, rounded, row } from '../harness/figures.mjs';
 import { metricsOf } from '../harness/metrics.mjs';
@@ -41,7 +41,7 @@ function delayP99(before, after) {
 
 async function oneRound({ cluster, leader }, round) {
   const path = makeFiles(join(cluster.dir, `files-${round}`));
-  const tree = await treeOf(path);
+  const tree = await localTreeOf(path);
   const others = new Set(
     cluster.nodes.map(({ name }) => name).filter((name) => name !== leader.name),
   );

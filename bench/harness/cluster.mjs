@@ -10,7 +10,7 @@ import {
   pageOf,
   settleVoters,
   until,
-  votersOf,
+  votersKnownTo,
 } from '../../src/cli/demo/wait.ts';
 import { demoTiming } from '../../src/cli/demo/workspace.ts';
 import { ExitError } from '../../src/cli/exit-code.ts';
@@ -101,7 +101,7 @@ export async function startCluster(say, config = { logLevel: 'warn' }) {
   const node = cluster.node(leader.name);
   await until('all members', 60_000, () => allThere(cluster, node));
   await until(`${voterCount} voters`, 60_000, async () => {
-    const voters = await votersOf(node);
+    const voters = await votersKnownTo(node);
     return voters?.length === voterCount ? true : null;
   });
   return { ...started, node, electionMs };

@@ -3,7 +3,7 @@
 // voter answers and beats back, a learner only listens.
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { actingLeader, until, votersOf } from '../../src/cli/demo/wait.ts';
+import { actingLeader, until, votersKnownTo } from '../../src/cli/demo/wait.ts';
 import { startFive } from '../harness/cluster.mjs';
 import { cpuSecondsOf, threadSecondsOf } from '../harness/cpu-time.mjs';
 import { rounded, row } from '../harness/figures.mjs';
@@ -47,7 +47,7 @@ function costBetween(pid, from, to) {
 async function settled(cluster, settleMs) {
   await wait(settleMs);
   const leader = await until('a leader', 10_000, () => actingLeader(cluster));
-  const voters = await votersOf(cluster.node(leader.name));
+  const voters = await votersKnownTo(cluster.node(leader.name));
   return { leader: leader.name, voters: voters ?? [] };
 }
 

@@ -18,11 +18,11 @@ import { createFileLists } from '../../src/search/local/file-lists.ts';
 import { createPackFeed } from '../../src/search/local/pack-feed.ts';
 import { createVectorSpaces } from '../../src/search/local/vector-spaces.ts';
 import { loadUsearch } from '../../src/search/native/load.ts';
-import { createClient } from '../../src/search/opensearch/client.ts';
+import { createOpenSearchClient } from '../../src/search/opensearch/client.ts';
 import { createEngine } from '../../src/search/opensearch/engine.ts';
 import { decodePack } from '../../src/search/packs/format.ts';
 import { collectionOf, idOf, putRow } from '../../src/search/plan/rows.ts';
-import { bytesOf, floatsOf } from '../../src/search/plan/vectors.ts';
+import { bytesOfVector, floatsOf } from '../../src/search/plan/vectors.ts';
 import { cacheFolder } from '../../src/system/home.ts';
 import { createOpenSearch } from '../../test/opensearch/server.ts';
 import { createMemoryPacks } from '../../test/search-conformance/fixture.ts';
@@ -42,7 +42,7 @@ async function embedAll(embedder, texts) {
   if (existsSync(file)) return JSON.parse(readFileSync(file, 'utf8'));
   const vectors = [];
   for (const text of texts)
-    vectors.push(bytesOf((await embedder.embed([text]))[0]).toString('base64'));
+    vectors.push(bytesOfVector((await embedder.embed([text]))[0]).toString('base64'));
   writeFileSync(file, JSON.stringify(vectors));
   return vectors;
 }
@@ -114,7 +114,7 @@ const engines = {
     const { catalogPath, toIndex } = catalogOf(dir, 'rows', groups);
     const server = await createOpenSearch();
     const { opensearch } = indexSchema.parse({ opensearch: { url: server.url, shards: 2 } });
-    const client = createClient(opensearch);
+    const client = createOpenSearchClient(opensearch);
     const { signal } = new AbortController();
     const engine = { ...createEngine(client, { ...opensearch, epoch: 'bench' }), signal };
     try {

@@ -7,7 +7,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import { unreachable } from '../base/assert.ts';
 import type { Command, CommandOf, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { IndexWrite, IndexWrites } from '../wire/index-write.ts';
-import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
+import { type ApplyContext, done, refused, versionConflict } from './apply-context.ts';
 import { applyEditClaim, applyEditFence, applyEditSettle } from './apply-edits.ts';
 import {
   applyAuthority,
@@ -41,7 +41,7 @@ function applyFederation(
 ): CommandResult {
   const { tables, index } = context;
   const known = tables.federation.get(1);
-  if (known !== null) return conflict(context, 'the federation', known.at_index);
+  if (known !== null) return versionConflict(context, 'the federation', known.at_index);
   tables.federation.put({ one: 1, secret, at_index: index }, null);
   return done(context, index);
 }

@@ -28,7 +28,11 @@ export function refused(context: ApplyContext, code: ErrorCode, detail: string):
 }
 
 /** The result of a failed compare-and-set. It carries the current version (0 if absent). */
-export function conflict(context: ApplyContext, what: string, version: number): CommandResult {
+export function versionConflict(
+  context: ApplyContext,
+  what: string,
+  version: number,
+): CommandResult {
   const detail = version === 0 ? `${what} does not exist` : `${what} is at version ${version}`;
   return { ok: false, index: context.index, code: 'conflict', detail, version };
 }

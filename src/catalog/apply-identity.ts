@@ -5,7 +5,7 @@
  */
 import { present } from '../base/assert.ts';
 import type { CommandOf, CommandResult } from '../wire/command.ts';
-import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
+import { type ApplyContext, done, refused, versionConflict } from './apply-context.ts';
 import { tokenRefusal } from './query-identity.ts';
 import type { CertificateRow, TokenRow } from './schema.ts';
 
@@ -16,7 +16,7 @@ export function applyTokenPut(
   const { tables, limits, index } = context;
   const { id, hash, grant, expiresAtMs } = command;
   const known = tables.tokens.get(id);
-  if (known !== null) return conflict(context, `token ${id}`, known.made_index);
+  if (known !== null) return versionConflict(context, `token ${id}`, known.made_index);
   const unused = { used_by: null, used_at_ms: null };
   tables.tokens.put(
     { id, hash, grant_text: grant, expires_at_ms: expiresAtMs, made_index: index, ...unused },
@@ -104,7 +104,7 @@ export function applyCertificate(
   const { peer, generation, certificate } = command;
   const newest = tables.certificates.select('ORDER BY generation DESC, peer LIMIT 1').get();
   const highest = (newest as CertificateRow | undefined)?.generation ?? 1;
-  if (generation <= highest) return conflict(context, 'the newest certificate', highest);
+  if (generation <= highest) return versionConflict(context, 'the newest certificate', highest);
   const known = tables.certificates.get(peer);
   tables.certificates.put({ peer, generation, certificate, at_index: index }, known);
   if (known === null) tables.counters.add('certificates', 1);

@@ -6,7 +6,7 @@ import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';
 import type { CommandOf, CommandResult } from '../wire/command.ts';
 import type { IndexWrite } from '../wire/index-write.ts';
 import { isReserved, kindOf, prefixOf } from '../wire/reserved-keys.ts';
-import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
+import { type ApplyContext, done, expected, refused, versionConflict } from './apply-context.ts';
 import { rowsInPack } from './packs.ts';
 import type { IndexRow } from './schema.ts';
 
@@ -39,7 +39,7 @@ function put(context: ApplyContext, { index: type, key, value, expectedVersion }
   if (!absent) {
     const old = tables.index.get(type, key);
     if (!expected(expectedVersion, old?.version ?? 0))
-      return conflict(context, `${type} ${key}`, old?.version ?? 0);
+      return versionConflict(context, `${type} ${key}`, old?.version ?? 0);
     tables.index.put(row, old);
     if (old !== null) tables.changes.note(old);
     // Only the row of a pack counts by its value.
@@ -58,7 +58,7 @@ export function applyIndexRemove(context: ApplyContext, command: Remove): Comman
   if (type === 'replication_state') return derived(context);
   const old = tables.index.get(type, key);
   if (!expected(expectedVersion, old?.version ?? 0))
-    return conflict(context, `${type} ${key}`, old?.version ?? 0);
+    return versionConflict(context, `${type} ${key}`, old?.version ?? 0);
   if (old === null) return refused(context, 'not-found', `no ${type} ${key}`);
   drop(context, old);
   return done(context, null);

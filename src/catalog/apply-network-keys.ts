@@ -5,7 +5,7 @@
  */
 import type { CommandOf, CommandResult } from '../wire/command.ts';
 import { networkKeyFingerprint, networkKeysMax } from '../wire/network-key.ts';
-import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
+import { type ApplyContext, done, refused, versionConflict } from './apply-context.ts';
 import type { NetworkKeyRow } from './schema.ts';
 
 /** Returns a copy, because callers change rows while they iterate. */
@@ -30,7 +30,7 @@ export function applyNetworkKeyAdd(
     return refused(context, 'overloaded', `${rows.length} keys are accepted: retire the old ones`);
   const sent = rows.find(({ state }) => state === 'sending');
   if (sent !== undefined && sent.key !== current)
-    return conflict(context, `the key that is sent (${sent.fingerprint})`, sent.at_index);
+    return versionConflict(context, `the key that is sent (${sent.fingerprint})`, sent.at_index);
   const first = networkKeyFingerprint(current);
   if (first === fingerprint || rows.some((row) => row.fingerprint === fingerprint))
     return refused(context, 'conflict', `the key ${fingerprint} is there already`);

@@ -12,7 +12,7 @@
  */
 import type { CommandOf, CommandResult } from '../wire/command.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
-import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
+import { type ApplyContext, done, expected, refused, versionConflict } from './apply-context.ts';
 import { dropAddedMetadata, queueIndexedPin } from './apply-index.ts';
 import { isOver } from './apply-operations.ts';
 import { labelsText, parseLabels, replacesLabel } from './pin-labels.ts';
@@ -30,7 +30,7 @@ export function applyPinPut(context: ApplyContext, asked: PinPut): CommandResult
   if (command.min > command.max)
     return refused(context, 'bad-request', `min ${command.min} is above max ${command.max}`);
   if (!expected(command.expectedVersion, old?.version ?? 0))
-    return conflict(context, `pin ${cid}`, old?.version ?? 0);
+    return versionConflict(context, `pin ${cid}`, old?.version ?? 0);
   const row: PinRow = {
     cid,
     name: command.name,
@@ -76,7 +76,7 @@ export function applyPinRemove(context: ApplyContext, command: CommandOf<'pin.rm
   const { tables, index } = context;
   const old = tables.pins.get(command.cid);
   if (!expected(command.expectedVersion, old?.version ?? 0))
-    return conflict(context, `pin ${command.cid}`, old?.version ?? 0);
+    return versionConflict(context, `pin ${command.cid}`, old?.version ?? 0);
   if (old === null) return refused(context, 'not-found', `no pin ${command.cid}`);
   count(context, old, -1);
   tables.pins.remove(old);
@@ -102,9 +102,9 @@ export function applyAllocation(
 ): CommandResult {
   const { tables, index } = context;
   const old = tables.pins.get(command.cid);
-  if (old === null) return conflict(context, `pin ${command.cid}`, 0);
+  if (old === null) return versionConflict(context, `pin ${command.cid}`, 0);
   if (old.allocation_version !== command.expectedVersion)
-    return conflict(context, `the allocation of ${command.cid}`, old.allocation_version);
+    return versionConflict(context, `the allocation of ${command.cid}`, old.allocation_version);
   const peers = [...new Set(command.peers)].sort();
   const problem = allocationProblem(context, old, peers, command.reliesOn);
   if (problem !== null) return refused(context, 'bad-request', problem);

@@ -6,7 +6,7 @@
 import { encode as encodeCbor } from '../wire/cbor.ts';
 import type { CommandOf, CommandResult } from '../wire/command.ts';
 import type { Configuration } from '../wire/configuration.ts';
-import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
+import { type ApplyContext, done, refused, versionConflict } from './apply-context.ts';
 import { stopScope } from './apply-operations.ts';
 import type { BallotRow, MemberRow, TakeoverRow } from './schema.ts';
 import type { Tables } from './tables.ts';
@@ -20,7 +20,7 @@ export function applyBallot(
   if (!Number.isSafeInteger(term) || Number(term) < 0)
     return refused(context, 'bad-request', 'a ballot needs a term, a whole number');
   const known = tables.ballots.get(Number(term));
-  if (known !== null) return conflict(context, `the ballot of term ${term}`, known.at_index);
+  if (known !== null) return versionConflict(context, `the ballot of term ${term}`, known.at_index);
   const ballot = encodeCbor(command.ballot);
   tables.ballots.put({ term: Number(term), at_index: index, at_ms: atMs, ballot }, null);
   tables.counters.add('ballots', 1);

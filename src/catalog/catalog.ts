@@ -13,7 +13,7 @@ import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
 import type { LogIndex, PeerId, SessionId } from '../base/brand.ts';
 import { asAgentError, type ErrorCode } from '../base/error.ts';
-import { applyAdds, partsOf } from '../wire/adds-command.ts';
+import { applyAdds, simpleCommandsOf } from '../wire/adds-command.ts';
 import {
   type Command,
   type CommandResult,
@@ -27,7 +27,7 @@ import type { Entry } from '../wire/entry.ts';
 import { type IndexWrites, readIndexWrites } from '../wire/index-write.ts';
 import type { AppliedResult, Catalog } from './api.ts';
 import { createApplyCommand } from './apply-command.ts';
-import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
+import { type ApplyContext, done, refused, versionConflict } from './apply-context.ts';
 import { applyConfiguration } from './apply-records.ts';
 import { emptyDigest } from './digest.ts';
 import type { Meta } from './dump.ts';
@@ -185,11 +185,12 @@ const routineTypes = /^(pin|allocation|index|edit|ballot|session)\./;
 /** Whether the entry concerns more than pins, the shared index and elections. */
 function isControl(decoded: Decoded): boolean {
   if (decoded.type !== 'command') return decoded.type !== 'writes';
-  return partsOf(decoded.envelope.command).some(({ type }) => !routineTypes.test(type));
+  return simpleCommandsOf(decoded.envelope.command).some(({ type }) => !routineTypes.test(type));
 }
 
 const isEdit = (decoded: Decoded): boolean =>
-  decoded.type === 'command' && partsOf(decoded.envelope.command)[0]?.type === 'edit.claim';
+  decoded.type === 'command' &&
+  simpleCommandsOf(decoded.envelope.command)[0]?.type === 'edit.claim';
 
 function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimits) {
   const sessions = createSessions(tables, limits);
@@ -253,7 +254,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
       answerKeyed(context, key, () =>
         changed === null
           ? applyCommand.command(context, { type: 'batch', commands })
-          : conflict(context, `pin ${changed}`, index),
+          : versionConflict(context, `pin ${changed}`, index),
       ),
     );
     return done(context, index, value);

@@ -46,7 +46,7 @@ import {
 } from './query-index.ts';
 import { monitoringChanged, pinsGrouped } from './query-monitoring.ts';
 import { placementsMovable } from './query-movable.ts';
-import { operations } from './query-operations.ts';
+import { operationRecords } from './query-operations.ts';
 import {
   allocationsForPeer,
   allocationsPick,
@@ -136,7 +136,7 @@ const table = {
   'public.list': publicList,
   'monitoring.changed': monitoringChanged,
   'ballots.get': ballotsGet,
-  operations,
+  operations: operationRecords,
   'tokens.list': tokensList,
   'tokens.refusal': tokensRefusal,
   'revocations.list': revocationsList,

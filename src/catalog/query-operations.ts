@@ -43,7 +43,7 @@ const pauseSql = `SELECT owner, reason, at_ms AS sinceMs, expires_at_ms AS expir
 const stoppingSql = `SELECT owner AS peer, at_index AS version, expires_at_ms - at_ms AS forMs
   FROM pauses WHERE scope = ?`;
 
-export const operations = defineQuery(z.object({}), (db): OperationRecords => {
+export const operationRecords = defineQuery(z.object({}), (db): OperationRecords => {
   const [pause = null] = rowsOf<Pause>(db, pauseSql, clusterScope);
   const [stopping = null] = rowsOf<StopReservationRow>(db, stoppingSql, stopScope);
   return { drains: rowsOf<Drain>(db, drainsSql), pause, stopping };

@@ -198,7 +198,7 @@ export function clientOf(options: ConnectionOptions, io: Io): Client {
   return connect(...urlsOf(options, io.env).map(addressOf));
 }
 
-export async function withClient<T>(
+export async function withAgentClient<T>(
   options: ConnectionOptions,
   io: Io,
   work: (client: Client) => Promise<T>,

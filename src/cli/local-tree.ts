@@ -29,7 +29,7 @@ import { intoFile, writeAtomically } from './atomic-output.ts';
 import { isExcluded, spellingsOf } from './exclude.ts';
 import { ExitError } from './exit-code.ts';
 import { draftMode, restoreAttributes, restoreMtime } from './restore-attributes.ts';
-import { openStable, unreadable } from './stable-file.ts';
+import { openStable, unreadablePath } from './stable-file.ts';
 
 export interface TreeItem extends TarItem {
   /** For a file in a folder: what changes whenever its content does. */
@@ -98,9 +98,9 @@ const shortPathMax = 85;
 const notUtf8 = 'the name is not UTF-8, so it cannot be stored; rename it, for example with convmv';
 
 /** Lists everything below `path`; throws `not found` if it does not exist. */
-export async function treeOf(path: string, filter: TreeFilter = {}): Promise<Tree> {
+export async function localTreeOf(path: string, filter: TreeFilter = {}): Promise<Tree> {
   const top = await stat(path, { bigint: true }).catch((cause: unknown) => {
-    if (!['ENOENT', 'ENOTDIR'].includes(systemCode(cause))) throw unreadable(path, cause);
+    if (!['ENOENT', 'ENOTDIR'].includes(systemCode(cause))) throw unreadablePath(path, cause);
     // Node has replaced the invalid bytes of the argument.
     if (path.includes('\ufffd')) throw new ExitError('usage', `${path}: not found, or ${notUtf8}`);
     throw new ExitError('not found', `${path}: ${systemReason(cause)}`, { cause });
@@ -157,7 +157,7 @@ function infoOf(folder: string, name: string | Buffer): Stats {
   try {
     return lstatSync(path);
   } catch (cause) {
-    throw unreadable(path.toString(), cause);
+    throw unreadablePath(path.toString(), cause);
   }
 }
 
@@ -170,7 +170,7 @@ function preservedOf(path: string): Pick<TreeItem, 'attributes' | 'symlink' | 't
     const target = readlinkSync(path, 'buffer');
     if (isUtf8(target)) return { attributes, symlink: true, target: target.toString() };
   } catch (cause) {
-    throw unreadable(path, cause);
+    throw unreadablePath(path, cause);
   }
   throw new ExitError('usage', `${path}: the link's target is not UTF-8, so it cannot be stored`);
 }
@@ -190,7 +190,7 @@ function namesIn(folder: string, below: string): (string | Buffer)[] {
     const exact = readdirSync(folder, 'buffer').sort(Buffer.compare);
     return exact.map((name) => (isUtf8(name) ? name.toString() : name));
   } catch (cause) {
-    throw unreadable(folder, cause, below === '' ? null : below);
+    throw unreadablePath(folder, cause, below === '' ? null : below);
   }
 }
 

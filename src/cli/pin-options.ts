@@ -1,7 +1,7 @@
 /** The options that the commands which make pins share. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { listOf } from '../node/config/as-typed.ts';
-import { repeated, waitMs, wholeNumber } from './option-values.ts';
+import { parseWholeNumber, repeated, waitMs } from './option-values.ts';
 
 /** An empty term, as from an unset shell variable, would remove the rule. */
 function ruleTerms(text: string, earlier?: string[]): string[] {
@@ -31,7 +31,7 @@ export const keepOption = (): Option =>
   new Option(
     '--keep <count>',
     'versions that stay pinned, up to 50 (default for a new name: 10)',
-  ).argParser(wholeNumber);
+  ).argParser(parseWholeNumber);
 
 export interface RuleFields {
   readonly on?: string[];

@@ -16,7 +16,7 @@ import type { Tree } from './local-tree.ts';
 import { repeated } from './option-values.ts';
 import { cidPlaceOf, contentAt } from './pin-name.ts';
 import { type Examined, isSecretFolder, scannedBytes, secretIn, suspectsAmong } from './secrets.ts';
-import { unreadable } from './stable-file.ts';
+import { unreadablePath } from './stable-file.ts';
 import { clean } from './table.ts';
 
 const suspectsShownMax = 20;
@@ -59,7 +59,7 @@ function secretInFile(path: string): string | null {
     const head = Buffer.allocUnsafe(scannedBytes);
     return secretIn(head.subarray(0, readSync(file, head)));
   } catch (cause) {
-    throw unreadable(path, cause);
+    throw unreadablePath(path, cause);
   } finally {
     if (file !== null) closeSync(file);
   }

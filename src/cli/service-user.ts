@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { run, tryRun } from '../system/run.ts';
+import { runExecutable, tryRun } from '../system/run.ts';
 import { ExitError } from './exit-code.ts';
 
 export interface ServiceUser {
@@ -59,5 +59,5 @@ export async function checkUser(name: string, { data, files }: UserNeeds): Promi
 
 /** For a folder that `checkUser` accepted. Links inside it are not followed. */
 export async function giveFolder({ uid, gid }: ServiceUser, data: string): Promise<void> {
-  await run('chown', ['-R', `${uid}:${gid}`, `${data}/`]);
+  await runExecutable('chown', ['-R', `${uid}:${gid}`, `${data}/`]);
 }

@@ -22,7 +22,11 @@ export interface StableFile {
 }
 
 /** `glob` leaves the entry out. A denial keeps no cause: its advice is for data folders. */
-export function unreadable(path: string, cause: unknown, glob: string | null = null): ExitError {
+export function unreadablePath(
+  path: string,
+  cause: unknown,
+  glob: string | null = null,
+): ExitError {
   const text = `${path} can't be read: ${systemReason(cause)}`;
   if (systemCode(cause) !== 'EACCES') return new ExitError('failure', text, { cause });
   return new ExitError('failure', glob ? `${text}; --exclude '${glob}' leaves it out` : text);
@@ -53,7 +57,9 @@ async function* chunksOf(file: FileHandle, expected: number, bytesMax: number) {
 /** `followLink` is false for a file that was listed in a folder, where links are left out. */
 export async function openStable(path: string, followLink: boolean): Promise<StableFile> {
   const fail = (cause: unknown): never => {
-    throw cause instanceof ExitError ? cause : unreadable(path, cause, followLink ? null : path);
+    throw cause instanceof ExitError
+      ? cause
+      : unreadablePath(path, cause, followLink ? null : path);
   };
   // Opening a pipe that has taken the file's place would block.
   const flags = constants.O_RDONLY | constants.O_NONBLOCK | (followLink ? 0 : constants.O_NOFOLLOW);

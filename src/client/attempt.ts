@@ -3,10 +3,10 @@ import type { IncomingMessage } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import type { Address } from './address.ts';
 import type { Download } from './api.ts';
-import { broken, connectionFailure, unreachable } from './connection-failure.ts';
+import { brokenConnection, connectionFailure, unreachableAgent } from './connection-failure.ts';
 import { ClientError, errorOfResponse, invalid, notAnAgent } from './error.ts';
 import type { Request } from './request.ts';
-import { type Watching, watch } from './watchdog.ts';
+import { startWatchdog, type Watching } from './watchdog.ts';
 
 const refusalBytesMax = 4 * 1024 * 1024;
 
@@ -43,7 +43,7 @@ function downloadOf(url: string, message: IncomingMessage, signal: AbortSignal):
     try {
       yield* message;
     } catch (thrown) {
-      throw signal.aborted ? signal.reason : broken(url, thrown);
+      throw signal.aborted ? signal.reason : brokenConnection(url, thrown);
     }
   }
   const text = async (): Promise<string> => (await buffer(chunks())).toString();
@@ -85,15 +85,19 @@ async function readAnswer(url: string, { operation, path }: Request, answer: Dow
 }
 
 /** Throws only what the caller's own upload stream throws. */
-export async function attempt(address: Address, request: Request, how: Attempt): Promise<Outcome> {
+export async function attemptRequest(
+  address: Address,
+  request: Request,
+  how: Attempt,
+): Promise<Outcome> {
   const { url } = address;
   const ended = new AbortController();
   const { signal } = ended;
   const abort = (): void => ended.abort(how.signal.reason);
   how.signal.addEventListener('abort', abort);
   const exchange = address.send(request, signal);
-  const unwatch = watch(address, how.watching, (failure) =>
-    ended.abort(exchange.stage() === 'connecting' ? unreachable(url, 'ETIMEDOUT') : failure),
+  const unwatch = startWatchdog(address, how.watching, (failure) =>
+    ended.abort(exchange.stage() === 'connecting' ? unreachableAgent(url, 'ETIMEDOUT') : failure),
   );
   const end = (): void => {
     unwatch();

@@ -20,10 +20,10 @@ function speaksTls(url: string): Promise<boolean> {
 const failure = (reason: FailureReason, url: string, message: string, cause: unknown) =>
   new ClientError('unavailable', message, { reason, url, cause });
 
-export const unreachable = (url: string, why: string, cause?: unknown): ClientError =>
+export const unreachableAgent = (url: string, why: string, cause?: unknown): ClientError =>
   failure('unreachable', url, `no agent answers at ${url} (${why})`, cause);
 
-export const broken = (url: string, cause: unknown): ClientError =>
+export const brokenConnection = (url: string, cause: unknown): ClientError =>
   failure('broken', url, `the connection to ${url} broke off: ${errorText(cause)}`, cause);
 
 function handshakeFailure(url: string, cause: unknown): ClientError {
@@ -33,7 +33,7 @@ function handshakeFailure(url: string, cause: unknown): ClientError {
     return failure('protocol', url, message, cause);
   }
   if (/^(ECONNRESET|EPIPE|ETIMEDOUT|EPROTO|ERR_SSL_.*)$/.test(systemCode(cause)))
-    return broken(url, cause);
+    return brokenConnection(url, cause);
   return failure(
     'certificate',
     url,
@@ -47,14 +47,15 @@ export async function connectionFailure(
   stage: Stage,
   cause: unknown,
 ): Promise<ClientError> {
-  if (stage === 'connecting') return unreachable(url, systemCode(cause) || errorText(cause), cause);
+  if (stage === 'connecting')
+    return unreachableAgent(url, systemCode(cause) || errorText(cause), cause);
   if (stage === 'handshake') return handshakeFailure(url, cause);
   // A TLS port hangs up on plain HTTP, or answers with an alert.
   if (url.startsWith('http:') && (await speaksTls(url))) {
     const message = `${url} speaks only TLS: use ${url.replace(/^http/, 'https')}`;
     return failure('protocol', url, message, cause);
   }
-  if (!systemCode(cause).startsWith('HPE_')) return broken(url, cause);
+  if (!systemCode(cause).startsWith('HPE_')) return brokenConnection(url, cause);
   const message = `what answers at ${url} is no agent: ${errorText(cause)}`;
   return failure('not-an-agent', url, message, cause);
 }

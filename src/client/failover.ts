@@ -8,7 +8,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
 import type { Address } from './address.ts';
 import type { CallOptions, ClientOptions, Liveness } from './api.ts';
-import { attempt, type Outcome } from './attempt.ts';
+import { attemptRequest, type Outcome } from './attempt.ts';
 import { ClientError, invalid } from './error.ts';
 import {
   asUnknown,
@@ -99,7 +99,7 @@ async function preflight(
   if (signal.aborted || !isStream(request.body)) return null;
   // A leecher's refusal would come after the stream is used up.
   const status = requestOf(operations.getStatus, {}, {});
-  const outcome = await attempt(address, status, { watching, signal });
+  const outcome = await attemptRequest(address, status, { watching, signal });
   if (!outcome.ok) return outcome.failure.code === 'unauthorized' ? outcome.failure : null;
   if ((outcome.value as Status | null)?.node?.role !== 'leecher') return null;
   const message = 'this node is a leecher: it is read-only';
@@ -129,7 +129,7 @@ export function createFailover(
       silentMax: isStreamed(request) ? 2 : 1,
       others: isOnce ? [] : others,
     };
-    return attempt(address, request, { watching, signal, onDownloadEnd: limit.end });
+    return attemptRequest(address, request, { watching, signal, onDownloadEnd: limit.end });
   }
 
   async function rounds(request: Request, options: CallOptions, limit: CallLimit) {

@@ -43,7 +43,7 @@ export async function probe(
 }
 
 /** Calls `giveUp` at most once. Returns the function that ends the watch. */
-export function watch(
+export function startWatchdog(
   address: Address,
   watching: Watching,
   giveUp: (failure: ClientError) => void,

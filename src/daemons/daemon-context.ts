@@ -1,7 +1,7 @@
 /** Builds the context that an adapter gets for each start of a managed daemon. */
 import { dirname, join, resolve, sep } from 'node:path';
 import type { Ms } from '../base/brand.ts';
-import { run } from '../system/run.ts';
+import { runExecutable } from '../system/run.ts';
 import type { DaemonContext, DaemonHome } from './api.ts';
 import type { DaemonOptions } from './options.ts';
 
@@ -28,6 +28,6 @@ export function createDaemonContext(parts: DaemonContextParts): DaemonContext {
     ports,
     endpointOf,
     peerIdOf,
-    run: (args, env, msMax = runMsUsual) => run(binary, args, { env, timeoutMs: msMax }),
+    run: (args, env, msMax = runMsUsual) => runExecutable(binary, args, { env, timeoutMs: msMax }),
   };
 }

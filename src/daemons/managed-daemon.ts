@@ -21,7 +21,7 @@ import { limitHitBy } from './limits.ts';
 import { createOutputLog } from './output-log.ts';
 import { createDaemonProber, withLimit } from './prober.ts';
 import { diskWork, findProcesses, oomKills } from './proc.ts';
-import { adopt, type DaemonProcess, type ProcessEnd } from './process.ts';
+import { adoptProcess, type DaemonProcess, type ProcessEnd } from './process.ts';
 import type { StartParts } from './start-process.ts';
 import { startProcess } from './start-process.ts';
 import type {
@@ -240,7 +240,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   }
 
   async function takeOver(): Promise<void> {
-    const { process: found, refused } = await adopt(runFolder);
+    const { process: found, refused } = await adoptProcess(runFolder);
     const from = (await output.tail(tailLines)).cursor;
     const kills = oomKills();
     if (ending) return;

@@ -156,7 +156,7 @@ function handle(pid: number, made: Omit<DaemonProcess, 'pid' | 'end'>): DaemonPr
 }
 
 /** Launches the daemon. Throws if the launch shell cannot be spawned. */
-export async function launch(options: LaunchOptions): Promise<DaemonProcess> {
+export async function launchProcess(options: LaunchOptions): Promise<DaemonProcess> {
   const { folder, note, env, dataKib, files, processors } = options;
   const { execa } = await import('execa');
   rmSync(join(folder, statFile), { force: true });
@@ -201,7 +201,7 @@ export async function launch(options: LaunchOptions): Promise<DaemonProcess> {
  * exited but its group survives, it is returned as ended so that the caller stops the group.
  * `refused` explains why the recorded process is not adopted.
  */
-export async function adopt(
+export async function adoptProcess(
   folder: string,
 ): Promise<{ process: DaemonProcess | null; refused: string | null }> {
   const note = readNote(folder);

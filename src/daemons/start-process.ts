@@ -14,7 +14,7 @@ import { createDaemonContext, daemonHome, homeDirOf } from './daemon-context.ts'
 import { checkHome } from './known-home.ts';
 import { limitsOf, machineOf } from './limits.ts';
 import { choosePorts } from './ports.ts';
-import { type DaemonProcess, launch, noteFor, readNote } from './process.ts';
+import { type DaemonProcess, launchProcess, noteFor, readNote } from './process.ts';
 
 const prepareMsMax: Ms = 90_000;
 
@@ -61,7 +61,7 @@ export async function startProcess(parts: StartParts, signal: AbortSignal): Prom
   if (signal.aborted) throw new CauseError('failed', 'the agent is stopping');
   const spread = daemonTypes.indexOf(adapter.type);
   const limits = limitsOf(options.limits ?? {}, machineOf(process.env), spread);
-  const process_ = await launch({
+  const process_ = await launchProcess({
     folder: runFolder,
     note: noteFor([binary, ...prepared.args], ports, wanted),
     ...limits,

@@ -29,7 +29,7 @@ import { createActingWatch } from './rules/acting-share.ts';
 import { type DaemonStats, daemonComponent } from './rules/daemon-score.ts';
 import { createFailureDetector } from './rules/failure-detector.ts';
 import { flapsForMs } from './rules/flaps.ts';
-import { type Grading, healthyFrom, regrade } from './rules/grade.ts';
+import { type Grading, healthyGradeFrom, regrade } from './rules/grade.ts';
 import { createLagWatch } from './rules/log-lag.ts';
 import { agentComponent, machineComponent } from './rules/machine-score.ts';
 import { meshComponent } from './rules/mesh-score.ts';
@@ -244,7 +244,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
 
   function healWhereNeeded(): void {
     const hangs = own?.components.find(({ name }) => name === 'mesh');
-    if (hangs === undefined || hangs.score >= healthyFrom) return;
+    if (hangs === undefined || hangs.score >= healthyGradeFrom) return;
     if (nowMs() - healedMs < healEveryMs) return;
     const why = hangs.reasons.map(({ code }) => code).join(', ');
     healMesh(why).catch((error: unknown) => deps.onFailure('the mesh was not healed', error));

@@ -161,7 +161,7 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
     rows,
     appliedIndex,
     actingTerm: () => replica.mayAct()?.term ?? null,
-    send: async (...what) => (await import('./notify/send.ts')).send(...what),
+    send: async (...what) => (await import('./notify/send.ts')).sendNotification(...what),
     event,
     trigger: () => loop.trigger(),
     onFailure,

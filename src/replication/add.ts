@@ -23,7 +23,7 @@ import { commit, idempotencyOf, type Plan } from '../node/replica/commit.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import { createBatcher } from '../system/batcher.ts';
-import { partsOf } from '../wire/adds-command.ts';
+import { simpleCommandsOf } from '../wire/adds-command.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { Rule } from '../wire/pin-rule.ts';
 import type { RelayedImport } from '../wire/relay-message.ts';
@@ -205,7 +205,7 @@ export function createAdding(deps: AddingDeps): Adding {
       const how = { idempotency: key, timeoutMs: proposeTimeoutMs, isAdd: true };
       return proposeLong(() => deps.propose({ type: 'batch', commands }, how), retry);
     };
-    const commands = [...partsOf(command)];
+    const commands = [...simpleCommandsOf(command)];
     const result = await propose(commands, idempotency);
     if (!isAllocationRefused(result)) return result;
     const plain = commands.filter(({ type }) => type !== 'allocation.set');

@@ -55,7 +55,8 @@ export const chunksMax = 400;
 /** Where no file has a word of the query, only a close meaning tells it from nonsense. */
 const unmatchedFactor = 2;
 
-export const nameOf = (path: string, pinName: string): string => path.split('/').at(-1) || pinName;
+export const fileNameOf = (path: string, pinName: string): string =>
+  path.split('/').at(-1) || pinName;
 
 /** Splits `KEY=VALUE` or `KEY`. */
 export const labelIn = (filter: string): string[] =>

@@ -10,7 +10,7 @@ import type { Embedder } from './embed/embedder.ts';
 import type { Engine, FileEngine } from './file-engine.ts';
 import type { Meaning } from './find-files.ts';
 import { rowsBelow } from './jobs/file-rows.ts';
-import { sourceOf } from './jobs/layer-rows.ts';
+import { layerSourceOf } from './jobs/layer-rows.ts';
 import type { RowReader } from './jobs/row-reader.ts';
 import type { LocalIndex } from './local/local-index.ts';
 import type { RemoteIndex } from './opensearch/remote-index.ts';
@@ -166,7 +166,7 @@ export function createQueries(deps: QueriesDeps): Queries {
     },
     text: async (query, options) => {
       const answer = await read(files, options, (index) => index.text(query));
-      const source = await sourceOf(reader, query.cid, query.path);
+      const source = await layerSourceOf(reader, query.cid, query.path);
       const partial = await rowsBelow(reader, 'partial', `${source}/`);
       const unread = partial.find(({ value }) => value.path === query.path)?.value.reason;
       return { ...answer, value: { ...answer.value, ...(unread && { unread }) } };

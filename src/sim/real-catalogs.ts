@@ -12,7 +12,7 @@ import type { AppliedResult, Catalog } from '../catalog/api.ts';
 import { openCatalog } from '../catalog/catalog.ts';
 import { emptyDigest } from '../catalog/digest.ts';
 import { statement } from '../catalog/query.ts';
-import { type OperationRecords, operations } from '../catalog/query-operations.ts';
+import { type OperationRecords, operationRecords } from '../catalog/query-operations.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { Fail } from './failure.ts';
 import type { Oracle } from './oracle.ts';
@@ -95,7 +95,7 @@ function versionOf({ db }: Replica, type: string, key: string): number {
 
 /** What of a catalog at the end of the history is not as the oracle has it, or null. */
 function difference(replica: Replica, oracle: Oracle): string | null {
-  const { drains, pause } = operations(replica.db, {}) as OperationRecords;
+  const { drains, pause } = operationRecords(replica.db, {}) as OperationRecords;
   const { drained, pausedUntilMs } = oracle.maintenance();
   const found = drains.map(({ peer }) => peer).join();
   if (found !== [...drained].sort().join()) return `drained: ${found}, not ${drained}`;

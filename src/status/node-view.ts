@@ -33,7 +33,7 @@ import { type Mode, modeOf, standsStill } from './mode.ts';
 import { createSituationReader } from './situation.ts';
 import type { MemberDetail, StatusPage } from './status-document.ts';
 import {
-  currentRecordOf,
+  currentHealthRecordOf,
   leaderRow,
   memberRow,
   type StatusInput,
@@ -321,7 +321,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       const age = recordAgeMs === null ? null : Math.round(recordAgeMs);
       return {
         ...row,
-        stale: currentRecordOf(voting(), certificate.peerId) === null,
+        stale: currentHealthRecordOf(voting(), certificate.peerId) === null,
         healthReasons: record?.reasons ?? [],
         components: record?.components ?? [],
         healthAgeMs: age,

@@ -9,7 +9,7 @@ import type { CatalogQuery } from '../store/api.ts';
 import { within } from '../system/deadline.ts';
 import { isEarly } from '../wire/certificate.ts';
 import type { StatusPage } from './status-document.ts';
-import { currentRecordOf, cutsOf, type StatusInput, votes } from './status-page.ts';
+import { currentHealthRecordOf, cutsOf, type StatusInput, votes } from './status-page.ts';
 
 /** The outlook reads every placement, so requests share one for this long. */
 const outlookMsMax: Ms = 1000;
@@ -41,7 +41,7 @@ export function createSituationReader(
     const running = page.members.filter((member) => !isDown(member));
     const holders = running.filter(({ role, draining }) => isStoring(role) && !draining);
     const hasRoom = (peer: PeerId): boolean =>
-      currentRecordOf(input, peer)?.figures?.bytes_free !== 0 &&
+      currentHealthRecordOf(input, peer)?.figures?.bytes_free !== 0 &&
       !page.replication?.unknown?.some((one) => one.peerId === peer && one.cause === 'store-down');
     const takers = holders.filter(({ peerId }) => hasRoom(peerId));
     const args = {
@@ -78,7 +78,7 @@ export function createSituationReader(
       ...member,
       isVoter: voters.has(member.name),
       canVote: voters.has(member.name) && votes(input, member.peerId),
-      record: currentRecordOf(input, member.peerId),
+      record: currentHealthRecordOf(input, member.peerId),
     }));
     full = fullStoresAfter(full, { members, replication: page.replication }, deps.monoMs());
     return {

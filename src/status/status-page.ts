@@ -73,7 +73,7 @@ export type VotingInput = Pick<
 >;
 
 /** The peer's health record; null if the peer is down or has not refreshed it in time. */
-export function currentRecordOf(input: VotingInput, peer: PeerId): MemberHealth['record'] {
+export function currentHealthRecordOf(input: VotingInput, peer: PeerId): MemberHealth['record'] {
   const { state, record, recordAgeMs } = input.healthOf(peer);
   const lastsMs = recordLastsMs(input.directory.configuration().members.length);
   return state === 'failed' || state === 'left' || (recordAgeMs ?? 0) >= lastsMs ? null : record;
@@ -109,7 +109,7 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
   const self = peerId === input.directory.self;
   const info = input.directory.infoOf(peerId);
   const { state, lastSeenMs, health, score, record, flapsForMs } = input.healthOf(peerId);
-  const used = currentRecordOf(input, peerId)?.daemons.filter(({ mode }) => mode !== 'off');
+  const used = currentHealthRecordOf(input, peerId)?.daemons.filter(({ mode }) => mode !== 'off');
   return {
     name,
     peerId,

@@ -64,7 +64,7 @@ export async function tryRun(
 }
 
 /** Returns the standard output; throws an error that names the command and the cause. */
-export async function run(
+export async function runExecutable(
   program: string,
   args: readonly string[],
   options?: RunOptions,

@@ -38,7 +38,7 @@ export function usualResult({ commands }: Add, index: LogIndex): CommandResult {
 }
 
 /** The simple commands in any command. */
-export function partsOf(command: Command): readonly SimpleCommand[] {
+export function simpleCommandsOf(command: Command): readonly SimpleCommand[] {
   if (command.type === 'adds') return command.adds.flatMap(({ commands }) => commands);
   return command.type === 'batch' ? command.commands : [command];
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { cidText, parseCid } from '../../src/content/formats/cid-text.ts';
-import { run } from '../../src/system/run.ts';
+import { runExecutable } from '../../src/system/run.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
 import { nodeBinary } from '../e2e/program.ts';
 import { embeddedBlocks } from '../e2e/stored-blocks.ts';
@@ -21,7 +21,7 @@ const v1 = (cid: string): string => cidText(parseCid(cid, 'cid'));
 async function ctlStates(url: string, cid: string): Promise<string[]> {
   const host = `/ip4/127.0.0.1/tcp/${new URL(url).port}`;
   const args = ['--host', host, '--enc', 'json', 'status', cid];
-  const text = await run(daemonBinary('ipfs-cluster-ctl'), args, { timeoutMs: 20_000 });
+  const text = await runExecutable(daemonBinary('ipfs-cluster-ctl'), args, { timeoutMs: 20_000 });
   const peers: Record<string, { status: string }> = JSON.parse(text).peer_map;
   return Object.values(peers)
     .map(({ status }) => status)
@@ -123,7 +123,7 @@ describe('agents', () => {
     await cluster.leader();
     const { url, data } = cluster.node('master-1');
     const cli = (...args: string[]) =>
-      run(nodeBinary(), [cluster.program, ...args], { timeoutMs: 60_000 });
+      runExecutable(nodeBinary(), [cluster.program, ...args], { timeoutMs: 60_000 });
     const agent = ['--url', url, '--data', data];
     const cid = await addFile(cluster, 'master-1', 'hello', { min: 3, max: 3 });
     const pinning = async (): Promise<string[]> => {

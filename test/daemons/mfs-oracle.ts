@@ -3,7 +3,7 @@ import { join, posix } from 'node:path';
 import { execa } from 'execa';
 import fc from 'fast-check';
 import { expect } from 'vitest';
-import { treeOf } from '../../src/cli/local-tree.ts';
+import { localTreeOf } from '../../src/cli/local-tree.ts';
 import { emptyCache } from '../../src/cli/sync/file-cache.ts';
 import { localDagOf } from '../../src/cli/sync/local-dag.ts';
 import { daemonBinary } from './binaries.ts';
@@ -98,7 +98,7 @@ export async function compareWithKubo(sides: Sides, seed: number, count: number)
 
   const folder = join(scratch, `seed-${seed}`);
   await kubo.ipfs('get', await kubo.ipfs('files', 'stat', '--hash', '/'), '-o', folder);
-  const listing = { folder, tree: await treeOf(folder), listedMs: 0 };
+  const listing = { folder, tree: await localTreeOf(folder), listedMs: 0 };
   const { root } = await localDagOf(listing, emptyCache, () => undefined);
   expect(await kubo.ipfs(...ours, 'files', 'stat', '--hash', '/')).toBe(`${root}`);
 }

@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path';
 import type { DaemonView } from '../../src/daemons/api.ts';
-import { adopt } from '../../src/daemons/process.ts';
+import { adoptProcess } from '../../src/daemons/process.ts';
 import { type DaemonType, daemonTypes } from '../../src/wire/enums.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 
@@ -79,7 +79,7 @@ export async function createDaemonCluster(
         if (node.running()) await cluster.signal(node.name, 'SIGKILL');
       for (const node of cluster.nodes)
         for (const type of daemonTypes) {
-          const { process } = await adopt(join(node.data, 'daemons', type));
+          const { process } = await adoptProcess(join(node.data, 'daemons', type));
           await process?.end(3000);
         }
       await cluster.stop();

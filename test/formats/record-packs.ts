@@ -8,13 +8,13 @@ import { present } from '../../src/base/assert.ts';
 import { encodePack } from '../../src/search/packs/format.ts';
 import { summaryOf } from '../../src/search/plan/packs.ts';
 import { idOf, keyOf } from '../../src/search/plan/rows.ts';
-import { bytesOf } from '../../src/search/plan/vectors.ts';
+import { bytesOfVector } from '../../src/search/plan/vectors.ts';
 
 const target = present(process.argv[2], 'the folder of the recording');
 mkdirSync(target); // a recording is never replaced
 const source = 'bafkreitest00000001';
 const file = { path: 'Köln.md', mediaType: 'text/markdown' };
-const vectorBase64 = bytesOf(Float32Array.of(0.6, 0.8)).toString('base64');
+const vectorBase64 = bytesOfVector(Float32Array.of(0.6, 0.8)).toString('base64');
 const rows = [
   {
     key: keyOf('edge', idOf(source, 0, 0)),

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { indexSchema } from '../../src/node/config/search-schema.ts';
-import { createClient } from '../../src/search/opensearch/client.ts';
+import { createOpenSearchClient } from '../../src/search/opensearch/client.ts';
 import type { Document } from '../../src/search/opensearch/documents.ts';
 import { createEngine } from '../../src/search/opensearch/engine.ts';
 import { createIndexApi, indexNameOf } from '../../src/search/opensearch/index-api.ts';
@@ -31,7 +31,7 @@ function setUp() {
   const { opensearch } = indexSchema.parse({ opensearch: { url: server.url, replicas: 0 } });
   const settings = { ...opensearch, epoch: randomBytes(16).toString('hex') };
   const name = indexNameOf(settings);
-  const client = createClient(settings);
+  const client = createOpenSearchClient(settings);
   const { signal } = new AbortController();
   const engine = { ...createEngine(client, settings, packs.read), signal };
   let backlog = createBacklog(0);

@@ -22,7 +22,7 @@ import {
   summaryOf,
 } from '../../src/search/plan/packs.ts';
 import { cidIn, idOf, putRow, removeRow } from '../../src/search/plan/rows.ts';
-import { bytesOf } from '../../src/search/plan/vectors.ts';
+import { bytesOfVector } from '../../src/search/plan/vectors.ts';
 import {
   type Command,
   type CommandResult,
@@ -180,5 +180,5 @@ export const chunk = (
     mediaType: 'text/plain',
     collection: `$bw/${model}`,
     start: 4,
-    vectorBase64: bytesOf(Float32Array.from(numbers)).toString('base64'),
+    vectorBase64: bytesOfVector(Float32Array.from(numbers)).toString('base64'),
   });

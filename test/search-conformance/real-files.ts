@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { FileQuery } from '../../src/search/api.ts';
 import { extract } from '../../src/search/extract/extract-text.ts';
-import { mediaTypeOf } from '../../src/search/extract/media-type.ts';
+import { detectMediaType } from '../../src/search/extract/media-type.ts';
 import { idOf, putRow } from '../../src/search/plan/rows.ts';
-import { bytesOf } from '../../src/search/plan/vectors.ts';
+import { bytesOfVector } from '../../src/search/plan/vectors.ts';
 import { cidOf, pin } from '../unit/catalog/log-writer.ts';
 import type { SetUp } from './fixture.ts';
 
@@ -20,7 +20,7 @@ async function indexOf(setUp: SetUp, files: Record<string, Buffer | string>) {
     const bytes = Buffer.from(content);
     const { mediaType, sections } = await extract(
       bytes,
-      await mediaTypeOf(path, bytes.subarray(0, 8192)),
+      await detectMediaType(path, bytes.subarray(0, 8192)),
     );
     await search.write(
       putRow('file', idOf(cid, number), { path, mediaType, bytes: bytes.length }),
@@ -152,7 +152,7 @@ export function testRealFiles(setUp: SetUp): void {
       mediaType: 'text/plain',
       collection: '$bw/m',
       start: 0,
-      vectorBase64: bytesOf(vector).toString('base64'),
+      vectorBase64: bytesOfVector(vector).toString('base64'),
     };
     await write(
       ...errors.map(([path = ''], i) =>

@@ -151,7 +151,7 @@ function planText(plan: Plan): string {
   );
 }
 
-export async function adopt(context: Context, url: string): Promise<void> {
+export async function adoptCluster(context: Context, url: string): Promise<void> {
   const { client, io, json, options, print } = context;
   const dryRun = options.dryRun === true;
   const how = { keep: options.keepRemoved === true, confirmMany: options.confirmMany === true };

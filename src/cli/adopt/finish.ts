@@ -81,7 +81,7 @@ function lastWords({ peers }: Adoption, requests: number): string {
   return lines.flatMap((line) => (line ? wrapped(`${line}\n`) : [])).join('');
 }
 
-export async function finish({ client, io, options, print }: Context): Promise<void> {
+export async function finishAdoption({ client, io, options, print }: Context): Promise<void> {
   const before = await client.getAdoption();
   const cids = await adoptedCids(client);
   const { members } = await client.listMembers();

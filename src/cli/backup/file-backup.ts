@@ -20,7 +20,7 @@ import { seedInBackup } from '../../wire/s3-key.ts';
 import { intoFile, writeAtomically } from '../atomic-output.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { namesIn } from '../commands/name.ts';
-import { withClient } from '../connection.ts';
+import { withAgentClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { passphraseOf } from '../passphrase.ts';
@@ -205,7 +205,9 @@ export async function makeBackup(file: string, options: Options, io: Io) {
       lacks: isBeside ? `${lacks}. ${path} stays as it was` : lacks,
     };
   };
-  return withClient(options, io, (client) => writeAtomically(path, (draft) => make(client, draft)));
+  return withAgentClient(options, io, (client) =>
+    writeAtomically(path, (draft) => make(client, draft)),
+  );
 }
 
 export async function verify(file: string, options: Options, io: Io) {

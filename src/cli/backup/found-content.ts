@@ -51,7 +51,7 @@ export async function atPath(found: Found, path: readonly string[]): Promise<Fou
   return { ...found, folders };
 }
 
-export function upload<T>(found: Found, send: SendCar<T>): Promise<T> {
+export function uploadFound<T>(found: Found, send: SendCar<T>): Promise<T> {
   const { dags, root, folders, shown, io } = found;
   return uploadDags(dags, { roots: [root.toV1()], folders, shown }, io, send);
 }
@@ -59,7 +59,7 @@ export function upload<T>(found: Found, send: SendCar<T>): Promise<T> {
 /** Stores the content. Resolves with true if its only pin is one that lasts a day. */
 export async function supply(found: Found, on: readonly string[]): Promise<boolean> {
   const { client } = found;
-  const { cids } = await upload(found, (car) => client.supplyBackupContent({ ...car, on }));
+  const { cids } = await uploadFound(found, (car) => client.supplyBackupContent({ ...car, on }));
   if (cids.length > 0) return true;
   // An interrupted restore leaves such a pin.
   const { name, expiresAt } = await client.getPin({ cid: topOf(found) });

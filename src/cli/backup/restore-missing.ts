@@ -8,7 +8,7 @@ import { ClientError } from '../../client/index.ts';
 import { wantedCid } from '../../content/formats/cid-text.ts';
 import { type Listed, type ListedPin, readList } from '../../operations/backups/snapshots.ts';
 import { withStoredDags } from '../../operations/backups/stored-dags.ts';
-import { type Outcome, withClient } from '../connection.ts';
+import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import { namedPinText, type Options } from './file-backup.ts';
@@ -48,7 +48,7 @@ const isOfPins = (thrown: unknown): thrown is Error =>
 
 export function restoreMissing(options: Options, io: Io): Promise<Outcome> {
   return withRepository(options, io, ({ repository, workspace }) =>
-    withClient(options, io, async (client) => {
+    withAgentClient(options, io, async (client) => {
       const snapshot = await snapshotOfCluster(repository, options, io);
       const sent = { pins: 0, bytes: 0 };
       const failed: { cid: string; name: string; error: string }[] = [];

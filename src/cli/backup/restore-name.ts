@@ -8,7 +8,7 @@ import { findSecrets } from '../../operations/backups/snapshot-keys.ts';
 import type { ListedName } from '../../operations/backups/snapshots.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { isConfirmed } from '../prompt.ts';
-import { atPath, type Found, type Restored, supply, topOf, upload } from './found-content.ts';
+import { atPath, type Found, type Restored, supply, topOf, uploadFound } from './found-content.ts';
 
 export const unchanged = 'is unchanged';
 
@@ -23,7 +23,7 @@ async function makeName(found: Found, listed: ListedName): Promise<NameWritten> 
   const { client } = found;
   const { name, keep, keepForMs, quotaBytes, min, max, on } = listed;
   if (on.length === 0 && keepForMs === null && quotaBytes === null)
-    return upload(found, (car) =>
+    return uploadFound(found, (car) =>
       client.addNameContent({ name, ...car, keep, min, max, expectedVersion: 0 }),
     );
   const cid = topOf(found);
@@ -53,7 +53,7 @@ async function bringBack(found: Found, listed: ListedName): Promise<Restored> {
 async function addVersion(found: Found, now: Name): Promise<Restored> {
   const { name } = now;
   const keep = now.keep < 2 && now.cid !== topOf(found) ? 2 : undefined;
-  const { cid, version, moved } = await upload(found, (car) =>
+  const { cid, version, moved } = await uploadFound(found, (car) =>
     found.client.addNameContent({ name, ...car, keep }),
   );
   const back = `is version ${version}; 'bellwether name rollback ${name}' undoes that`;

@@ -12,7 +12,7 @@ import { resolvePath } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
 import { type Listed, readList, type Snapshot } from '../../operations/backups/snapshots.ts';
 import { type StoredDags, withStoredDags } from '../../operations/backups/stored-dags.ts';
-import { type Outcome, withClient } from '../connection.ts';
+import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import type { Options } from './file-backup.ts';
 import { type Found, type Restored, supply } from './found-content.ts';
@@ -148,7 +148,7 @@ async function restoreOne(
 export function restoreOnly(options: Options, io: Io): Promise<Outcome> {
   const all = (options.only as string[]).map(wantedOf);
   return withRepository(options, io, (unlocked) =>
-    withClient(options, io, async (client) => {
+    withAgentClient(options, io, async (client) => {
       const restored = [];
       const lacking: string[] = [];
       for (const wanted of all) {

@@ -7,8 +7,8 @@ import { resolve } from 'node:path';
 import { claimRepository } from '../../operations/backups/repository.ts';
 import type { Target } from '../../operations/backups/targets/api.ts';
 import { s3Variables } from '../../operations/backups/targets/s3-requests.ts';
-import { run, tryRun } from '../../system/run.ts';
-import { localFolder, type Outcome, withClient } from '../connection.ts';
+import { runExecutable, tryRun } from '../../system/run.ts';
+import { localFolder, type Outcome, withAgentClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { foreignVariable, serviceProgramOf } from '../service-unit.ts';
@@ -68,7 +68,7 @@ async function userOf(
 ): Promise<string | null> {
   const uid = program.map((path) => statSync(path).uid).find((one) => one !== 0);
   if (uid === undefined) return null;
-  const user = (await run('id', ['-nu', String(uid)])).trim();
+  const user = (await runExecutable('id', ['-nu', String(uid)])).trim();
   for (const file of files)
     if ((await tryRun('runuser', ['-u', user, '--', 'test', '-r', file])).status !== 0)
       throw new ExitError(
@@ -102,12 +102,13 @@ export async function installSchedule(
     Object.values(files).filter((file) => file !== undefined),
   );
   return withTarget(options, io, ({ target, passphrase }) =>
-    withClient(options, io, async (client) => {
+    withAgentClient(options, io, async (client) => {
       await refuseOwnBucket(client, target, io);
       const clusterId = (await client.getStatus()).cluster.id;
       for (const name of only ?? []) await client.getName({ name });
       await claimRepository(target, { passphrase, clusterId });
-      if (user !== null && !isBucket(target)) await run('chown', ['-R', `${user}:`, target.shown]);
+      if (user !== null && !isBucket(target))
+        await runExecutable('chown', ['-R', `${user}:`, target.shown]);
       const flags = [
         ['--to', target.shown],
         ...Object.entries(files),
@@ -138,7 +139,7 @@ export async function removeSchedule(
   machine: Machine = thisMachine(),
 ): Promise<Outcome> {
   const removed = await removeJob(machine);
-  await withClient(options, io, (client) => client.deleteBackupSchedule());
+  await withAgentClient(options, io, (client) => client.deleteBackupSchedule());
   const job = removed ? 'the nightly backup is removed' : 'this machine has no nightly backup';
   return { value: { removed }, text: `${job}; the cluster expects none until the next backup\n` };
 }

@@ -5,7 +5,7 @@ import { plural, sizeOf } from '../../base/words.ts';
 import { type MadeSnapshot, makeSnapshot } from '../../operations/backups/make-snapshot.ts';
 import { claimRepository, reopenRepository } from '../../operations/backups/repository.ts';
 import { isComplete } from '../../operations/backups/snapshots.ts';
-import { type Outcome, withClient } from '../connection.ts';
+import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';
 import { withClusterSource } from './cluster-source.ts';
@@ -46,7 +46,7 @@ function outcomeOf(
 export function backUpToTarget(options: Options, io: Io): Promise<Outcome> {
   const only = onlyNamesOf(options);
   return withTarget(options, io, ({ target, passphrase, workspace }) =>
-    withClient(options, io, async (client) => {
+    withAgentClient(options, io, async (client) => {
       await refuseOwnBucket(client, target, io);
       const clusterId = (await client.getStatus()).cluster.id;
       const opener = options.existing ? reopenRepository : claimRepository;

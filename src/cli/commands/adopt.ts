@@ -58,8 +58,8 @@ export function addAdoptCommand(program: Command, act: Act): void {
         if ((url === undefined) !== (context.options.finish === true))
           throw new ExitError('usage', "give one of: a peer's URL, or --finish");
         try {
-          if (url === undefined) await (await import('../adopt/finish.ts')).finish(context);
-          else await (await import('../adopt/adopt.ts')).adopt(context, url);
+          if (url === undefined) await (await import('../adopt/finish.ts')).finishAdoption(context);
+          else await (await import('../adopt/adopt.ts')).adoptCluster(context, url);
         } catch (thrown) {
           throw await withCause(context.client, thrown);
         }

@@ -9,7 +9,7 @@ import { idInAccessKey } from '../../wire/s3-key.ts';
 import { changeText, outcomeText } from '../../wording/audit-text.ts';
 import { keyExamples, keyExports } from '../../wording/s3-key-text.ts';
 import type { Act, Context } from '../command.ts';
-import { durationMsOrNever, wholeNumber } from '../option-values.ts';
+import { durationMsOrNever, parseWholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';
 import { fitted } from '../terminal.ts';
 
@@ -138,8 +138,8 @@ export function addApiTokenCommands(program: Command, act: Act): void {
     .option(
       '-n, --last <count>',
       `how many (default: ${lastDefault}, or all with --after)`,
-      wholeNumber,
+      parseWholeNumber,
     )
-    .option('--after <seq>', 'only entries after this number', wholeNumber)
+    .option('--after <seq>', 'only entries after this number', parseWholeNumber)
     .action(act(audit));
 }

@@ -20,14 +20,14 @@ import { pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copi
 import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import {
+  localTreeOf,
   readLocalFile,
   type Tree,
   type TreeFilter,
-  treeOf,
   writeFileWhole,
   writeFolderWhole,
 } from '../local-tree.ts';
-import { keyValue, repeated, wholeNumber } from '../option-values.ts';
+import { keyValue, parseWholeNumber, repeated } from '../option-values.ts';
 import { contentAt, rootOfVersion, warnOfNewerPin, withNewestPin } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { createProgressBar } from '../progress.ts';
@@ -204,7 +204,7 @@ async function add(context: Context): Promise<void> {
   const { options } = context;
   const filter = filterOf(options);
   for (const path of paths) {
-    const tree = path === '-' ? null : await treeOf(path, filter);
+    const tree = path === '-' ? null : await localTreeOf(path, filter);
     if (options.car === true && tree?.isFolder)
       throw new ExitError('usage', `${path} is a folder, but --car takes a CAR file`);
     listed.push([path, tree]);
@@ -298,12 +298,12 @@ export function addContentCommands(program: Command, act: Act): void {
     .option(
       '--min <copies>',
       'copies that are enough (default: replication.min, or unchanged for an existing pin)',
-      wholeNumber,
+      parseWholeNumber,
     )
     .option(
       '--max <copies>',
       'copies to make (default: replication.max, or unchanged for an existing pin)',
-      wholeNumber,
+      parseWholeNumber,
     )
     .addOption(waitOption())
     .addOption(

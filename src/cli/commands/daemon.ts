@@ -18,7 +18,7 @@ import {
 } from '../../wording/daemon-text.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import { waitMs, wholeNumber } from '../option-values.ts';
+import { parseWholeNumber, waitMs } from '../option-values.ts';
 import { clean, tableOf } from '../table.ts';
 import { fieldsText } from '../terminal.ts';
 
@@ -173,7 +173,7 @@ export function addDaemonCommands(program: Command, act: Act): void {
     .command('logs')
     .description('show the latest output of a daemon')
     .argument('<daemon>', typeHelp)
-    .option('-n, --lines <count>', 'number of lines, at most 1000', wholeNumber, 100)
+    .option('-n, --lines <count>', 'number of lines, at most 1000', parseWholeNumber, 100)
     .option('-f, --follow', 'keep printing new output')
     .action(
       act(async (context) => {

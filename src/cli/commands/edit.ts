@@ -9,13 +9,13 @@ import type { AskedChange as Change } from '../../wire/edit-message.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import {
+  localTreeOf,
   readLocalFile,
   type Tree,
   type TreeFilter,
   tarOfLocalTree,
-  treeOf,
 } from '../local-tree.ts';
-import { repeated, wholeNumber } from '../option-values.ts';
+import { parseWholeNumber, repeated } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { createProgressBar } from '../progress.ts';
 import { isConfirmed } from '../prompt.ts';
@@ -128,7 +128,7 @@ async function uploadOf(context: Context, local: string, target: Place, isPublic
   // As with `cp -r`, `FOLDER/.` stands for the entries of the folder.
   const last = basename(local) === '.' ? '' : basename(resolve(local));
   const keepsWellKnown = target.path === '' && last === '';
-  const tree = local === '-' ? null : await treeOf(local, { hidden, exclude, keepsWellKnown });
+  const tree = local === '-' ? null : await localTreeOf(local, { hidden, exclude, keepsWellKnown });
   const isInto = target.isInto || (!tree?.isFolder && (await isFolderAt(context, target)));
   if (tree === null && isInto)
     throw new ExitError('usage', `standard input needs a file name, such as @${target.name}/a.txt`);
@@ -256,7 +256,7 @@ export function addEditCommands(program: Command, act: Act): void {
     program
       .command(name)
       .description(description)
-      .option('--if-version <number>', 'only if the name is at this version', wholeNumber);
+      .option('--if-version <number>', 'only if the name is at this version', parseWholeNumber);
   withSecretOption(command('put', 'upload files or folders into a name'))
     .argument('<path...>', 'local paths, or - for standard input, and then @NAME/path')
     .option('--hidden', 'include names that start with a dot (default, unless the name is public)')

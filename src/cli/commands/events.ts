@@ -8,7 +8,7 @@ import { type EventNames, eventText } from '../../wording/event-text.ts';
 import { explained } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
-import { wholeNumber } from '../option-values.ts';
+import { parseWholeNumber } from '../option-values.ts';
 import { clean } from '../table.ts';
 import { columns, labelled } from '../terminal.ts';
 
@@ -58,7 +58,7 @@ export function addEventsCommand(program: Command, act: Act): void {
     .command('events')
     .description("show the agent's latest events with their causes; with --json, one a line")
     .option('-f, --follow', 'keep printing new events')
-    .option('-n, --last <count>', 'how many past events, up to 1000', wholeNumber, 30)
+    .option('-n, --last <count>', 'how many past events, up to 1000', parseWholeNumber, 30)
     .option('--type <prefix>', 'only types that begin with this, such as member or daemon')
     .action(act(events));
 }

@@ -22,7 +22,7 @@ import {
   type Usage,
   usageOf,
 } from '../listings.ts';
-import { wholeNumber } from '../option-values.ts';
+import { parseWholeNumber } from '../option-values.ts';
 import { cidPlaceOf, contentAt, newestPlaceOf, type Place, rootOfVersion } from '../pin-name.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
@@ -169,7 +169,7 @@ export function addFileCommands(program: Command, act: Act): void {
     .option(
       '--limit <count>',
       'at most this many (default: 1000, or all entries of a folder)',
-      wholeNumber,
+      parseWholeNumber,
     )
     .action(act(ls));
   program
@@ -187,7 +187,7 @@ export function addFileCommands(program: Command, act: Act): void {
     .option(
       '--limit <count>',
       'at most this many lines before the total',
-      wholeNumber,
+      parseWholeNumber,
       largestShown,
     )
     .action(act(du));

@@ -5,7 +5,7 @@ import type { GraphEdge, IndexEntry, InputOf } from '../../client/index.ts';
 import { directions } from '../../search/api.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import { wholeNumber } from '../option-values.ts';
+import { parseWholeNumber } from '../option-values.ts';
 import { clean, tableOf } from '../table.ts';
 import { entryPages } from './index-transfer.ts';
 
@@ -95,14 +95,18 @@ export function addGraphCommands(program: Command, act: Act): void {
   walking('neighbors')
     .description('list the edges around a node')
     .argument('<node>', nodeHelp)
-    .option('--depth <steps>', 'how far to go, up to 10 (default: 1)', wholeNumber)
-    .option('--limit <count>', 'maximum number of nodes, up to 10000 (default: 1000)', wholeNumber)
+    .option('--depth <steps>', 'how far to go, up to 10 (default: 1)', parseWholeNumber)
+    .option(
+      '--limit <count>',
+      'maximum number of nodes, up to 10000 (default: 1000)',
+      parseWholeNumber,
+    )
     .action(act(neighbors));
   walking('path')
     .description('find a shortest path; without --json, exits with 3 if there is none')
     .argument('<from>', nodeHelp)
     .argument('<to>')
-    .option('--depth <steps>', 'maximum length, up to 1000 (default: 100)', wholeNumber)
+    .option('--depth <steps>', 'maximum length, up to 1000 (default: 100)', parseWholeNumber)
     .action(act(path));
   graph
     .command('export')

@@ -13,7 +13,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { readLocalFile } from '../local-tree.ts';
 import { limitsText, nameLimitsOf, withLimitOptions } from '../name-limits.ts';
-import { wholeNumber } from '../option-values.ts';
+import { parseWholeNumber } from '../option-values.ts';
 import { keepOption } from '../pin-options.ts';
 import { isConfirmed } from '../prompt.ts';
 import { guardStored, withSecretOption } from '../publish-guard.ts';
@@ -199,7 +199,11 @@ export function addNameCommands(program: Command, act: Act): void {
       .command(word)
       .description(description)
       .argument('<name>', 'lower-case letters, digits and hyphens')
-      .option('--if-version <version>', 'only if it is at this version; 0: absent', wholeNumber);
+      .option(
+        '--if-version <version>',
+        'only if it is at this version; 0: absent',
+        parseWholeNumber,
+      );
   const setting = withSecretOption(change('set', 'point a name to a CID, and pin that'))
     .argument(
       '[cid]',
@@ -221,12 +225,20 @@ export function addNameCommands(program: Command, act: Act): void {
     .command('diff')
     .description('list the paths that differ between two versions')
     .argument('<name>')
-    .option('--from <version>', 'the old version (default: the one before --to)', wholeNumber)
-    .option('--to <version>', 'the new version (default: the current)', wholeNumber)
-    .option('--limit <count>', 'maximum number of paths, up to 10000 (default: 1000)', wholeNumber)
+    .option('--from <version>', 'the old version (default: the one before --to)', parseWholeNumber)
+    .option('--to <version>', 'the new version (default: the current)', parseWholeNumber)
+    .option(
+      '--limit <count>',
+      'maximum number of paths, up to 10000 (default: 1000)',
+      parseWholeNumber,
+    )
     .action(act(diff));
   withSecretOption(change('rollback', 'point a name to an earlier CID again, as a new version'))
-    .option('--to <version>', 'a version from name history (default: the previous)', wholeNumber)
+    .option(
+      '--to <version>',
+      'a version from name history (default: the previous)',
+      parseWholeNumber,
+    )
     .action(act(rollback));
   name
     .command('import')

@@ -13,7 +13,7 @@ import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { obstacleOf, pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../copies.ts';
-import { durationMsOrNever, keyValue, repeated, wholeNumber } from '../option-values.ts';
+import { durationMsOrNever, keyValue, parseWholeNumber, repeated } from '../option-values.ts';
 import { withNewestPin, withPinResolved } from '../pin-name.ts';
 import { ruleFieldsOf, waitOption, withRuleOptions } from '../pin-options.ts';
 import { progressColumns } from '../progress.ts';
@@ -228,8 +228,8 @@ export function addPinCommands(program: Command, act: Act): void {
     .description('pin a CID, or change its policy')
     .argument('<cid>', `${cidHelp}, or a pin's name; optionally with a path`)
     .option('--name <name>', 'name of the pin')
-    .option('--min <copies>', 'copies that are enough', wholeNumber)
-    .option('--max <copies>', 'copies to make', wholeNumber)
+    .option('--min <copies>', 'copies that are enough', parseWholeNumber)
+    .option('--max <copies>', 'copies to make', parseWholeNumber)
     .option('--index', 'make its content searchable')
     .option('--public', 'let the public gateway serve it')
     .option('--no-public', 'make it private again')
@@ -305,8 +305,12 @@ export function addPinCommands(program: Command, act: Act): void {
         '- for standard input',
     )
     .option('--from-kubo', "take the recursive pins of the kubo on the agent's machine")
-    .option('--min <copies>', "copies that are enough, in place of the list's factors", wholeNumber)
-    .option('--max <copies>', "copies to make, in place of the list's factors", wholeNumber)
+    .option(
+      '--min <copies>',
+      "copies that are enough, in place of the list's factors",
+      parseWholeNumber,
+    )
+    .option('--max <copies>', "copies to make, in place of the list's factors", parseWholeNumber)
     .action(act(async (context) => (await import('../pin-import.ts')).importPins(context)));
   withFilters(
     pin.command('export').description('print the pins as JSON lines that pin import reads'),

@@ -9,7 +9,7 @@ import { errorText } from '../../base/error.ts';
 import { firstAnswering } from '../../client/connect.ts';
 import type { Client, ForcedEpoch, RecoveryPlan } from '../../client/index.ts';
 import type { Run } from '../command.ts';
-import { runAndReport, withClient, withConnection } from '../connection.ts';
+import { runAndReport, withAgentClient, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
@@ -70,7 +70,7 @@ async function begun(client: Client, forced: ForcedEpoch): Promise<void> {
 async function recover(options: Options, io: Io) {
   if (options.forceNewEpoch !== true)
     throw new ExitError('usage', 'recover: --force-new-epoch is required');
-  return withClient(options, io, async (agents) => {
+  return withAgentClient(options, io, async (agents) => {
     const client = await firstAnswering(agents);
     const plan = await client.getRecoveryPlan();
     if (!options.json) io.err(wrapped(planText(plan)));

@@ -14,7 +14,7 @@ import { apiPages } from '../client/pages.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
-import { repeated, wholeNumber } from '../option-values.ts';
+import { parseWholeNumber, repeated } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { createStatusLine } from '../progress.ts';
 import { clean, filledTables, sizeOf } from '../table.ts';
@@ -156,7 +156,7 @@ export function addSearchCommand(program: Command, act: Act): void {
     .description('find files by their words and their meaning')
     .argument('<words...>')
     .addOption(new Option('--mode <mode>', 'how to match (default: hybrid)').choices(searchModes))
-    .option('--limit <count>', 'maximum number of hits, up to 200 (default: 10)', wholeNumber)
+    .option('--limit <count>', 'maximum number of hits, up to 200 (default: 10)', parseWholeNumber)
     .option('--media-type <type>', "only this type, such as application/pdf or 'text/*'")
     .option('--label <key=value>', 'only pins with this label; repeat for each', repeated)
     .option('--in <cid>', "only files below this CID, @NAME or pin's name, optionally with a path")
@@ -171,7 +171,7 @@ export function addIndexingCommands(index: Command, act: Act): void {
   index
     .command('status')
     .description('show the progress of indexing, and what failed and why')
-    .option('--limit <count>', 'maximum number of failures, up to 1000', wholeNumber, 100)
+    .option('--limit <count>', 'maximum number of failures, up to 1000', parseWholeNumber, 100)
     .action(
       act(async ({ client, options, print }) => {
         const report = await client.getIndexing({ limit: options.limit as number });

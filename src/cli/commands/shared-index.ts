@@ -19,7 +19,7 @@ import { asMissing, type Missing } from '../client/failure.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import { durationMs, wholeNumber } from '../option-values.ts';
+import { durationMs, parseWholeNumber } from '../option-values.ts';
 import { stalenessText, tableOf } from '../table.ts';
 import { addIndexTransferCommands } from './index-transfer.ts';
 import { addIndexingCommands } from './search.ts';
@@ -159,7 +159,7 @@ export function addIndexCommands(program: Command, act: Act): void {
     .option(
       '--unless-version <version>',
       'wait until the version differs from this one; exits with 9 on timeout',
-      wholeNumber,
+      parseWholeNumber,
     )
     .action(act(get));
   index
@@ -168,7 +168,7 @@ export function addIndexCommands(program: Command, act: Act): void {
     .argument('<type>', typeHelp)
     .option('--prefix <text>', 'only keys that start with it')
     .option('--derived', 'include the rows that indexing wrote')
-    .option('--limit <count>', 'maximum number of entries, up to 1000', wholeNumber, 100)
+    .option('--limit <count>', 'maximum number of entries, up to 1000', parseWholeNumber, 100)
     .option('--after <key>', 'continue after this key')
     .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
     .action(act(list));
@@ -177,7 +177,7 @@ export function addIndexCommands(program: Command, act: Act): void {
     .description('remove an entry; exits with 3 if it does not exist')
     .argument('<type>', typeHelp)
     .argument('<key>')
-    .option('--if-version <version>', 'only if it is at this version', wholeNumber)
+    .option('--if-version <version>', 'only if it is at this version', parseWholeNumber)
     .action(
       act(async ({ client, args, options, print }) => {
         const expectedVersion = options.ifVersion as number | undefined;

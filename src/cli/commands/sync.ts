@@ -8,8 +8,8 @@ import { reportError } from '../connection.ts';
 import { unmatchedText } from '../exclude.ts';
 import { ExitError } from '../exit-code.ts';
 import { ownsProcess } from '../io.ts';
-import { type TreeFilter, treeOf } from '../local-tree.ts';
-import { durationMs, repeated, wholeNumber } from '../option-values.ts';
+import { localTreeOf, type TreeFilter } from '../local-tree.ts';
+import { durationMs, parseWholeNumber, repeated } from '../option-values.ts';
 import { keepOption, waitOption } from '../pin-options.ts';
 import { withSecretOption } from '../publish-guard.ts';
 import { withSiteOptions } from '../site-options.ts';
@@ -33,7 +33,7 @@ function listerOf({ io, options }: Context, folder: string): () => Promise<Listi
   return async () => {
     const listedMs = Date.now();
     const includes = options.gitignore === true ? await gitFilterOf(folder) : undefined;
-    const tree = await treeOf(folder, {
+    const tree = await localTreeOf(folder, {
       hidden,
       exclude,
       includes,
@@ -97,8 +97,12 @@ export function addSyncCommand(program: Command, act: Act): void {
     .option('--public', 'let the public gateway serve the name from now on');
   withSiteOptions(command)
     .addOption(keepOption())
-    .option('--min <copies>', 'copies that are enough (default: as the last version)', wholeNumber)
-    .option('--max <copies>', 'copies to make (default: as the last version)', wholeNumber)
+    .option(
+      '--min <copies>',
+      'copies that are enough (default: as the last version)',
+      parseWholeNumber,
+    )
+    .option('--max <copies>', 'copies to make (default: as the last version)', parseWholeNumber)
     .option('--hidden', 'include names that start with a dot (default: only /.well-known)')
     .option(
       '--exclude <glob>',

@@ -9,7 +9,7 @@ import { rebalanceText } from '../../wording/rebalance-text.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError, exitCodes } from '../exit-code.ts';
-import { wholeNumber } from '../option-values.ts';
+import { parseWholeNumber } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { askLine } from '../prompt.ts';
 import { sizeOf, tableOf } from '../table.ts';
@@ -160,7 +160,7 @@ export function addUpkeepCommands(program: Command, pin: Command, act: Act): voi
   program
     .command('usage')
     .description('show what each node stores and runs, when it will be full, and totals by label')
-    .option('--limit <count>', 'at most this many labels', wholeNumber, labelsShown)
+    .option('--limit <count>', 'at most this many labels', parseWholeNumber, labelsShown)
     .action(
       act(async ({ client, options, json, print }) => {
         const usage = await client.getUsage({ limit: options.limit as number });

@@ -12,7 +12,7 @@ import { readTar } from '../../content/formats/tar-folder.ts';
 import { hasCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import { readLocalFile, type Tree, treeOf } from '../local-tree.ts';
+import { localTreeOf, readLocalFile, type Tree } from '../local-tree.ts';
 import { clean } from '../table.ts';
 import { upload } from '../upload.ts';
 import type { LocalNode } from './local-cluster.ts';
@@ -33,7 +33,7 @@ export interface PinnedPart extends Part {
 
 /** What is to be added; refuses a PATH without a file in it. */
 export async function demoPartsOf(path: string, io: Pick<Io, 'err'>): Promise<Part[]> {
-  const tree = await treeOf(path);
+  const tree = await localTreeOf(path);
   if (tree.files === 0) throw new ExitError('not found', `${path}: there is no file in it`);
   for (const each of tree.skipped) io.err(`left out ${clean(each)}: a link or a device\n`);
   const name = basename(resolve(path));
@@ -43,7 +43,7 @@ export async function demoPartsOf(path: string, io: Pick<Io, 'err'>): Promise<Pa
   const parts: Part[] = [];
   for (const entry of entries.sort()) {
     const below = join(path, entry);
-    parts.push({ path: below, name: entry, tree: await treeOf(below) });
+    parts.push({ path: below, name: entry, tree: await localTreeOf(below) });
   }
   return parts.filter(({ tree: { files } }) => files > 0);
 }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { findBinary } from '../../daemons/binaries.ts';
-import { run } from '../../system/run.ts';
+import { runExecutable } from '../../system/run.ts';
 import { ExitError } from '../exit-code.ts';
 import { until } from './wait.ts';
 
@@ -33,7 +33,7 @@ export async function createForeign(): Promise<Foreign> {
   const binary = findBinary(['ipfs-cluster-service'], undefined, process.env);
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-foreign-'));
   const env = { IPFS_CLUSTER_PATH: folder };
-  await run(binary, ['init'], { env });
+  await runExecutable(binary, ['init'], { env });
   const child = execa(binary, ['daemon'], { env, stdio: 'ignore', detached: true, reject: false });
   const { nodeChildProcess: running } = child;
   const alive = (): boolean => running.exitCode === null && running.signalCode === null;

@@ -2,7 +2,7 @@
 import type { Client } from '../../client/index.ts';
 import type { Context } from '../command.ts';
 import type { Io } from '../io.ts';
-import { treeOf } from '../local-tree.ts';
+import { localTreeOf } from '../local-tree.ts';
 import { SecretsError } from '../publish-guard.ts';
 import { createSync } from '../sync/sync-folder.ts';
 
@@ -26,7 +26,7 @@ interface Files {
  */
 export async function publishFiles(client: Client, files: Files, io: Io): Promise<DemoSite | null> {
   const listedMs = Date.now();
-  const tree = await treeOf(files.path, { hidden: false });
+  const tree = await localTreeOf(files.path, { hidden: false });
   if (!tree.isFolder) return null;
   const { id } = (await client.getStatus()).cluster;
   const name = files.areOwn ? `files-${id.slice(0, 16)}` : 'docs';

@@ -61,7 +61,7 @@ export const pageOf = (node: LocalNode): Promise<Status | null> =>
   asked(() => node.client().getStatus());
 
 /** Names of the voters, as the leader knows them. */
-export async function votersOf(leader: LocalNode): Promise<string[] | null> {
+export async function votersKnownTo(leader: LocalNode): Promise<string[] | null> {
   const page = await pageOf(leader);
   return page ? page.election.voters.map(({ name }) => name) : null;
 }
@@ -89,7 +89,7 @@ export async function votersSettled(
   cluster: LocalCluster,
   leader: LocalNode,
 ): Promise<true | null> {
-  const voters = await votersOf(leader);
+  const voters = await votersKnownTo(leader);
   const living = new Set(cluster.living().map(({ name }) => name));
   if (voters === null || voters.length < votersWanted) return null;
   if (!voters.every((name) => living.has(name))) return null;
@@ -104,7 +104,7 @@ export async function allMastersVote(
   cluster: LocalCluster,
   leader: LocalNode,
 ): Promise<true | null> {
-  const voters = await votersOf(leader);
+  const voters = await votersKnownTo(leader);
   const masters = cluster.living().filter(({ role }) => role === 'master');
   return masters.every(({ name }) => voters?.includes(name)) ? true : null;
 }

@@ -8,7 +8,7 @@ import { asAgentError, errorText } from '../../base/error.ts';
 import { findBinary, installAdvice, shippedFile } from '../../daemons/binaries.ts';
 import { ownerOf, type Protocol } from '../../daemons/proc.ts';
 import { fileSystemTypeOf, freeBytesOf } from '../../system/disk-space.ts';
-import { run } from '../../system/run.ts';
+import { runExecutable } from '../../system/run.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
 import type { Io } from '../io.ts';
 
@@ -87,7 +87,7 @@ async function programFinding(type: DaemonType, env: Io['env']): Promise<Finding
     return { state: 'missing', what, detail: asAgentError(thrown).message, remedy };
   }
   try {
-    const stdout = await run(path, ['--version'], { timeoutMs: versionMsMax });
+    const stdout = await runExecutable(path, ['--version'], { timeoutMs: versionMsMax });
     const version = stdout.trim().split('\n')[0] ?? '';
     const detail = `${path}: ${version}`;
     if (!isDivergingCluster(type, version)) return fine(what, detail);

@@ -27,7 +27,11 @@ export interface Comparison {
 }
 
 /** Downloads only the folder blocks that differ, and the root blocks of changed files. */
-export async function compare(client: Client, old: string, dag: LocalDag): Promise<Comparison> {
+export async function compareWithStored(
+  client: Client,
+  old: string,
+  dag: LocalDag,
+): Promise<Comparison> {
   const stored = new Set<WalkKey>();
   const isFile = (cid: CID): boolean => dag.files.has(walkKey(cid));
   const blockOf = async (cid: CID): Promise<Uint8Array> =>

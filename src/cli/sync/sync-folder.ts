@@ -12,7 +12,7 @@ import { isConfirmed } from '../prompt.ts';
 import { guardTree } from '../publish-guard.ts';
 import { type SiteSettings, siteSettingsOf, warnOfRules } from '../site-options.ts';
 import { clean, sizeOf } from '../table.ts';
-import { type Comparison, compare, deltaCar } from './delta.ts';
+import { type Comparison, compareWithStored, deltaCar } from './delta.ts';
 import { confirmDiscard } from './edit-guard.ts';
 import { cacheFileOf, readCache, writeCache } from './file-cache.ts';
 import { type Listing, type LocalDag, localDagOf } from './local-dag.ts';
@@ -134,7 +134,7 @@ async function send(context: Context, dag: LocalDag, target: Target): Promise<Se
   }
 
   if (old === null || full) return upload(null);
-  return compare(client, old.cid, dag).then(
+  return compareWithStored(client, old.cid, dag).then(
     (comparison) =>
       upload(comparison).catch((thrown: unknown) =>
         isLost(thrown) ? uploadAll(thrown) : Promise.reject(thrown),

@@ -80,7 +80,10 @@ async function syncTree(folder: string): Promise<void> {
 const workFolder = (data: string): string => join(updateFolder(data), 'work');
 
 /** Deletes all releases but these, and what a killed run has left. */
-export async function prune(data: string, kept: readonly (string | undefined)[]): Promise<void> {
+export async function pruneReleases(
+  data: string,
+  kept: readonly (string | undefined)[],
+): Promise<void> {
   const [work, releases] = [workFolder(data), releasesFolder(data)];
   for (const folder of [work, releases]) await mkdir(folder, { recursive: true, mode: 0o700 });
   // Moved away first, so that a kill leaves no partly deleted release.

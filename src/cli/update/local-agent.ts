@@ -6,14 +6,14 @@ import type { Reason } from '../../operations/api.ts';
 import type { UpdateRequest, UpdateStatus } from '../../operations/update/api.ts';
 import { within } from '../../system/deadline.ts';
 import { nullIfMissing } from '../client/failure.ts';
-import { withClient } from '../connection.ts';
+import { withAgentClient } from '../connection.ts';
 import { processIo } from '../io.ts';
 
 const probeTimeoutMs = 5000;
 
 /** Each call finds the agent anew, since its port may change. BELLWETHER_URL does not apply. */
 const ask = <T>(data: string, call: (client: Client) => Promise<T>): Promise<T> =>
-  withClient({ data }, { ...processIo, env: {} }, call);
+  withAgentClient({ data }, { ...processIo, env: {} }, call);
 
 /** null if the agent's version has no automatic updates. */
 const statusOf = (client: Client): Promise<UpdateStatus | null> =>

@@ -21,7 +21,7 @@ import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
 import { fitted } from '../terminal.ts';
-import { install, prune } from './install.ts';
+import { install, pruneReleases } from './install.ts';
 import { dataFolderOf } from './launcher.ts';
 import { clearRejection, reportFailure, updateStatus } from './local-agent.ts';
 import {
@@ -114,7 +114,7 @@ function lock(data: string): { close(): void } {
 function pruneBeside({ data, offer, running }: Run): Promise<void> {
   const { current, previous, attempt } = readState(data) ?? {};
   const needed = [current?.id, previous?.id, attempt?.release.id, running.release ?? undefined];
-  return prune(data, [offer.id, ...needed]);
+  return pruneReleases(data, [offer.id, ...needed]);
 }
 
 const skipped = (version: string | null, why: string): Report => ({

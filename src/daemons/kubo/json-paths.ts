@@ -41,7 +41,7 @@ export const applied = (config: JsonObject, groups: readonly JsonObject[]): Json
  * Returns the changes from `before` to `wanted` that `actual` lacks because it still holds an old
  * value. `ipfs config replace` merges into the file, so it removes and resets nothing.
  */
-export function leftovers(
+export function leftoverPaths(
   before: Json | undefined,
   wanted: Json,
   actual: Json | undefined,
@@ -54,7 +54,7 @@ export function leftovers(
   if (Object.keys(before).some((name) => !Object.hasOwn(wanted, name))) return whole;
   const found = Object.entries(wanted).map(([name, value]) => ({
     name,
-    changes: leftovers(child(before, name), value, child(actual, name), [...path, name]),
+    changes: leftoverPaths(child(before, name), value, child(actual, name), [...path, name]),
   }));
   // A name with a dot, such as a DNS zone, has no path of its own.
   if (found.some(({ name, changes }) => name.includes('.') && changes.length > 0)) return whole;

@@ -20,7 +20,14 @@ import type { DaemonContext, DaemonHome } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import { addressList, firstPort } from '../listen-address.ts';
 import { madeByAgent, makeHome } from '../repo-init.ts';
-import { applied, isObject, type Json, type JsonObject, leftovers, valueAt } from './json-paths.ts';
+import {
+  applied,
+  isObject,
+  type Json,
+  type JsonObject,
+  leftoverPaths,
+  valueAt,
+} from './json-paths.ts';
 import {
   isConfined,
   isOverTcp,
@@ -285,7 +292,7 @@ async function replaceConfig(context: DaemonContext, current: JsonObject, next: 
   await writeDurably(file, JSON.stringify(next, withoutSecrets));
   await runSynced(context, ['config', 'replace', file]);
   rmSync(file);
-  for (const [path, value] of leftovers(current, next, readKuboConfig(folder) ?? {}))
+  for (const [path, value] of leftoverPaths(current, next, readKuboConfig(folder) ?? {}))
     await runSynced(context, ['config', '--json', path, JSON.stringify(value)]);
 }
 

@@ -7,13 +7,13 @@ import type { Ms } from '../../base/brand.ts';
 
 export type Grade = 'healthy' | 'degraded' | 'unhealthy';
 
-export const healthyFrom = 85;
+export const healthyGradeFrom = 85;
 export const degradedFrom = 60;
 const marginPoints = 5;
 const settleMs: Ms = 10_000;
 
 export function gradeOf(score: number): Grade {
-  if (score >= healthyFrom) return 'healthy';
+  if (score >= healthyGradeFrom) return 'healthy';
   return score >= degradedFrom ? 'degraded' : 'unhealthy';
 }
 

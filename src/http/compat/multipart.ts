@@ -80,7 +80,7 @@ async function* checked(content: Readable): AsyncGenerator<Uint8Array> {
 }
 
 /** Buffers a small part. Throws `too-large`. */
-export async function bytesOf(
+export async function partBytesOf(
   content: AsyncIterable<Uint8Array> | null,
   bytesMax: number,
   what: string,
@@ -114,7 +114,7 @@ export async function* filesOf(
         content.resume();
         yield { ...entry, content: null };
       } else if (type === symlinkType) {
-        const target = String(await bytesOf(content, targetBytesMax, 'a symbolic link'));
+        const target = String(await partBytesOf(content, targetBytesMax, 'a symbolic link'));
         yield { ...entry, content: null, link: { type: 'symbolic', target } };
       } else yield { ...entry, content: checked(content) };
     }

@@ -44,7 +44,7 @@ function bodyOf({ type }: ReceiverConfig, notification: Notification): object {
 }
 
 /** Returns the recipients of a mail that did not get it, if others did. */
-export async function send(
+export async function sendNotification(
   receiver: ReceiverConfig,
   notification: Notification,
   signal: AbortSignal,
@@ -95,7 +95,7 @@ export async function tryReceivers(
   const trials = receivers.map(async (config) => {
     const receiver = nameOf(config);
     const problem = await withDeadline(trialMsMax, receiver, (signal) =>
-      send(config, { alerts: [alert], cluster, sender }, signal),
+      sendNotification(config, { alerts: [alert], cluster, sender }, signal),
     ).then(
       (refusals) => (refusals.length > 0 ? refusalText(refusals) : null),
       (thrown: unknown) => errorText(thrown) || systemCode(thrown),

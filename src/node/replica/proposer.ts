@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Event, Outcome } from '../../consensus/api.ts';
 import { within } from '../../system/deadline.ts';
-import { type Add, addsStateVersion, fitsAdd, partsOf } from '../../wire/adds-command.ts';
+import { type Add, addsStateVersion, fitsAdd, simpleCommandsOf } from '../../wire/adds-command.ts';
 import {
   type Command,
   type CommandResult,
@@ -61,7 +61,7 @@ export interface ProposerDeps {
 }
 
 const putsPin = (command: Command): boolean =>
-  partsOf(command).some(({ type }) => type === 'pin.put');
+  simpleCommandsOf(command).some(({ type }) => type === 'pin.put');
 
 /** One session's sequence numbers. A command is sent only while its number is in the window. */
 interface Session {

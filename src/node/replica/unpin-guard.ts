@@ -7,7 +7,7 @@
 
 import type { Ms } from '../../base/brand.ts';
 import type { Objection } from '../../consensus/api.ts';
-import { partsOf } from '../../wire/adds-command.ts';
+import { simpleCommandsOf } from '../../wire/adds-command.ts';
 import { decodeEnvelope } from '../../wire/command.ts';
 
 /** The removals allowed per hour, or this share of all pins if that is more. */
@@ -26,7 +26,7 @@ function removalsIn(data: Uint8Array): number[] {
   if (!Buffer.from(data.buffer, data.byteOffset, data.length).includes(removalMark)) return [];
   try {
     const { command } = decodeEnvelope(data);
-    return partsOf(command).flatMap((one) =>
+    return simpleCommandsOf(command).flatMap((one) =>
       one.type === 'pin.rm' || one.type === 'pin.put' ? (one.ofPins ?? []) : [],
     );
   } catch {

@@ -75,7 +75,7 @@ export function shareUrlOf(address: PublicAddress | null, urlPath: string): stri
 }
 
 /** A gateway's origin as the multiaddr that IPFS nodes take for an HTTP provider. */
-export function multiaddrOf(url: URL): string {
+export function multiaddrOfUrl(url: URL): string {
   const host = bareHostOf(url);
   const isTls = url.protocol === 'https:';
   const kind = isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`;

@@ -14,7 +14,7 @@ import type { NetworkService } from '../../content/transfer/network/network-serv
 import type { Finding } from '../../health/rules/score.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
 import { type CatalogReader, localRead } from '../api.ts';
-import { multiaddrOf } from './address.ts';
+import { multiaddrOfUrl } from './address.ts';
 
 const hourMs: Ms = 3_600_000;
 const repeatMs: Ms = 12 * hourMs;
@@ -150,7 +150,7 @@ export function createAnnouncer(
       if (!(await isStillPublic(entry))) return;
       if (wallMs() - entry.storedMs >= repeatMs) {
         await (record === undefined
-          ? service.callWith({ signal }, 'provide', cid, multiaddrOf(new URL(url)))
+          ? service.callWith({ signal }, 'provide', cid, multiaddrOfUrl(new URL(url)))
           : service.callWith(
               { signal },
               'publish',

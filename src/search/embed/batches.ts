@@ -8,7 +8,7 @@ const textsMax = 256;
 const successesToGrow = 64;
 
 /** A batch that is `too-large` is halved. A single text that still is, is a `bad-request`. */
-export function createBatcher(send: Embed): Embed {
+export function createBatchedEmbed(send: Embed): Embed {
   let size = textsMax;
   let successes = 0;
   return async (texts) => {

@@ -14,7 +14,7 @@ import { cacheFolder } from '../../system/home.ts';
 import type { EmbedderStatus } from '../api.ts';
 import { chunksOf, estimateTokens, type Piece } from '../plan/chunks.ts';
 import { unitVector } from '../plan/vectors.ts';
-import { createBatcher } from './batches.ts';
+import { createBatchedEmbed } from './batches.ts';
 import type { EmbedFunctions, EmbedInput } from './embed-process.ts';
 import { type Endpoint, embedAt } from './endpoint.ts';
 import { defaultModel, type ModelSource } from './model-files.ts';
@@ -81,7 +81,7 @@ function remoteBackend(endpoint: Endpoint): Backend {
       sections.map((section) =>
         chunksOf(section, endpointTokensMax, (text) => estimateTokens(prefix + text)),
       ),
-    embed: createBatcher((texts) => embedAt(endpoint, texts, aborter.signal)),
+    embed: createBatchedEmbed((texts) => embedAt(endpoint, texts, aborter.signal)),
     isLoaded: () => true,
     stop: async () => aborter.abort(),
   };

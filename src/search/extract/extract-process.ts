@@ -3,11 +3,11 @@
  */
 import { serveParent } from '../../system/child-server.ts';
 import { extract } from './extract-text.ts';
-import { formatOf, mediaTypeOf } from './media-type.ts';
+import { detectMediaType, formatOf } from './media-type.ts';
 
 const functions = {
   identify: async (name: string, head: Uint8Array) => {
-    const mediaType = await mediaTypeOf(name, head);
+    const mediaType = await detectMediaType(name, head);
     return { mediaType, hasText: formatOf(mediaType) !== null };
   },
   extract,

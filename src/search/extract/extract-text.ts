@@ -7,8 +7,8 @@ import { cut, sectionCharactersMax } from '../plan/chunks.ts';
 import { cidPattern } from '../plan/links.ts';
 import { normalizeText } from '../plan/normalize.ts';
 import { decodeText } from './decode-text.ts';
-import { attachmentDepthMax, headBytes } from './limits.ts';
-import { type Format, formatOf, mediaTypeOf } from './media-type.ts';
+import { attachmentDepthMax, sniffedBytes } from './limits.ts';
+import { detectMediaType, type Format, formatOf } from './media-type.ts';
 import { createTextSink, type ReadAttachment, type TextSink, unreadable } from './text-sink.ts';
 
 export interface Extracted {
@@ -47,7 +47,7 @@ function attachmentReader({ depth }: Source, sink: TextSink): ReadAttachment {
   return async (name, bytes) => {
     const omit = (why: string): void =>
       sink.omit(`${name.slice(0, 100) || 'an attachment'}: ${why}`);
-    const mediaType = await mediaTypeOf(name, bytes.subarray(0, headBytes));
+    const mediaType = await detectMediaType(name, bytes.subarray(0, sniffedBytes));
     if (bytes.length === 0 || (formatOf(mediaType) === null && textlessTypes.test(mediaType)))
       return;
     if (formatOf(mediaType) === null) return omit(`no text is read from the type ${mediaType}`);
@@ -90,7 +90,7 @@ const readers: Readonly<Record<Format, readonly [string, Reader]>> = {
     },
   ],
   json: ['JSON', decoding(async () => (await import('./formats/json.ts')).readJson)],
-  xml: ['XML', decoding(async () => (await import('./formats/xml.ts')).readXml)],
+  xml: ['XML', decoding(async () => (await import('./formats/xml.ts')).readXmlText)],
   mail: ['mail', mailReader('readMail')],
   mailbox: ['mailbox', mailReader('readMailbox')],
   pdf: [

@@ -9,7 +9,7 @@ import { createChildService } from '../../system/child-service.ts';
 import { createMutex } from '../../system/mutex.ts';
 import type { ExtractFunctions } from './extract-process.ts';
 import type { Extracted } from './extract-text.ts';
-import { extractMegabytesMax, extractMsMax, headBytes } from './limits.ts';
+import { extractMegabytesMax, extractMsMax, sniffedBytes } from './limits.ts';
 
 export interface SourceFile {
   readonly name: string;
@@ -63,7 +63,7 @@ export function createExtractor(fileBytesMax: number): Extractor {
   const alone = createMutex();
 
   async function textOf(file: SourceFile, head: Buffer): Promise<FileText> {
-    const start = head.subarray(0, headBytes);
+    const start = head.subarray(0, sniffedBytes);
     const { mediaType, hasText } = await child.call('identify', file.name, start);
     const nothing = { mediaType, isPlain: false, sections: [], links: [], unread: null };
     const failed = (error: string): FileText => ({ ...nothing, error, whyNoText: null });
@@ -86,7 +86,7 @@ export function createExtractor(fileBytesMax: number): Extractor {
 
   return {
     extract: async (file) => {
-      const span = file.bytes <= smallBytesMax ? undefined : { offset: 0, length: headBytes };
+      const span = file.bytes <= smallBytesMax ? undefined : { offset: 0, length: sniffedBytes };
       const head = await bytesOf(file, span);
       return alone(() => textOf(file, head));
     },

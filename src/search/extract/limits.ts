@@ -2,7 +2,7 @@
 import type { Ms } from '../../base/brand.ts';
 
 /** The media type is decided from this many bytes. */
-export const headBytes = 8192;
+export const sniffedBytes = 8192;
 export const textCharactersMax = 16 * 1024 * 1024;
 export const linksMax = 1000;
 export const extractMsMax: Ms = 60_000;

@@ -105,7 +105,7 @@ function typeOfZip(head: Uint8Array): string {
   return folder !== undefined || isOffice ? officeTypes[folder ?? 'word'] : 'application/zip';
 }
 
-export async function mediaTypeOf(name: string, head: Uint8Array): Promise<string> {
+export async function detectMediaType(name: string, head: Uint8Array): Promise<string> {
   const named = typeOfName(name);
   const start = Buffer.from(head.subarray(0, 8)).toString('latin1');
   if (start.startsWith('%PDF-')) return 'application/pdf';

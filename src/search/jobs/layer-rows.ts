@@ -27,7 +27,11 @@ export const layersOn = async (reader: RowReader, base: CidText): Promise<CidTex
   (await rowsBelow(reader, 'base', `${base}/`)).map(({ key }) => key.split('/')[3] ?? '');
 
 /** The version whose rows hold this path of a pin. */
-export async function sourceOf(reader: RowReader, cid: CidText, path: string): Promise<CidText> {
+export async function layerSourceOf(
+  reader: RowReader,
+  cid: CidText,
+  path: string,
+): Promise<CidText> {
   let source = cid;
   for (const { base, paths } of await layersFrom(reader, cid)) {
     if (paths.includes(path)) break;

@@ -12,7 +12,7 @@ import { isPackPin } from '../../wire/reserved-keys.ts';
 import { packIn } from '../plan/packs.ts';
 import { cidIn, putRow } from '../plan/rows.ts';
 import { pinsShowing } from './layer-rows.ts';
-import { packRequest, unpin } from './pin-packs.ts';
+import { packRequest, unpinPack } from './pin-packs.ts';
 import type { RowReader } from './row-reader.ts';
 
 /** What the leader knows of a pin's copies. */
@@ -112,7 +112,7 @@ export function createPackUpkeep(deps: PackUpkeepDeps): () => Promise<boolean> {
     for (const [at, cid] of cids.entries())
       if (hasLayers && rows[at]) sources[at] ??= (await pinsShowing(reader, cid))[0] ?? null;
     const commands = pins.flatMap((pack, at) => {
-      if (!rows[at]) return jobs[at] || !namesSource(pack) ? [] : [unpin(pack)];
+      if (!rows[at]) return jobs[at] || !namesSource(pack) ? [] : [unpinPack(pack)];
       const { min, max } = sources[at] ?? pack;
       if (min === pack.min && max === pack.max) return [];
       return [pinPut(pack.cid, { min, max }, { expectedVersion: pack.version })];

@@ -21,7 +21,7 @@ export async function packRequest(reader: RowReader, source: CidText): Promise<S
 }
 
 /** It fails if a job has stored the pack again since it was read. */
-export const unpin = ({ cid, version }: Pick<PinRecord, 'cid' | 'version'>): SimpleCommand => ({
+export const unpinPack = ({ cid, version }: Pick<PinRecord, 'cid' | 'version'>): SimpleCommand => ({
   type: 'pin.rm',
   cid,
   expectedVersion: version,
@@ -43,7 +43,7 @@ export async function removePacks(
   const name = packNameOf(log.cid);
   const pages = pagesOf((after) => reader.query('pins.packs', { name, after, limit: 400 }));
   for await (const page of pages)
-    for (const pin of page.pins) if (!kept.has(pin.cid)) await log.add(unpin(pin));
+    for (const pin of page.pins) if (!kept.has(pin.cid)) await log.add(unpinPack(pin));
   await log.flush();
 }
 

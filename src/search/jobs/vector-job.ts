@@ -16,7 +16,7 @@ import {
   removeRow,
   type Values,
 } from '../plan/rows.ts';
-import { bytesOf, unitVector } from '../plan/vectors.ts';
+import { bytesOfVector, unitVector } from '../plan/vectors.ts';
 import { rowsBelow } from './file-rows.ts';
 import type { JobLog } from './job-log.ts';
 import { createPackingLog, type WritePack } from './packing-log.ts';
@@ -122,7 +122,7 @@ export async function runVectorJob(deps: VectorJobDeps, jobLog: JobLog): Promise
           ? [await vectorOf(embedder, first.text)]
           : await embedder.embed(chunks.map(({ text }) => text));
       for (const [at, { id, file, start }] of chunks.entries()) {
-        const vectorBase64 = bytesOf(vectors[at] as Float32Array).toString('base64');
+        const vectorBase64 = bytesOfVector(vectors[at] as Float32Array).toString('base64');
         await log.add(putRow('vector', id, { ...file, collection, start, vectorBase64 }));
       }
     } catch (thrown) {

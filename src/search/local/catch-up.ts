@@ -11,7 +11,7 @@ import { allPages, statement } from '../../catalog/query.ts';
 import { pinsChanged } from '../../catalog/query-pins.ts';
 import type { PackedRow } from '../plan/packs.ts';
 import { searchedRanges } from '../plan/rows.ts';
-import { inTransaction, progressOf, setProgress } from './database.ts';
+import { inTransaction, setProgress, storedProgressOf } from './database.ts';
 import { type Derive, pinType } from './derive.ts';
 
 /** What the agent has applied since the last catch-up. */
@@ -81,7 +81,7 @@ export async function catchUp(
   { fromIndex, toIndex, rows }: Changes,
   hasFiles: boolean,
 ): Promise<void> {
-  const reached = Number(progressOf(db, 'index') ?? 0);
+  const reached = Number(storedProgressOf(db, 'index') ?? 0);
   const isContinued = rows !== null && reached === fromIndex;
   const rowPages = isContinued ? pagesOfNamedRows(rows) : pagesOfDifferingRows(db, hasFiles);
   const pinPages = hasFiles ? pagesOfChangedPins(db, Math.min(reached, toIndex)) : [];

@@ -74,7 +74,7 @@ export const isDeleted = ({ dir }: IndexLocation): boolean => !existsSync(fileIn
 export const discard = ({ dir }: IndexLocation): void =>
   rmSync(dir, { recursive: true, force: true });
 
-export const progressOf = (db: DatabaseSync, name: string): unknown =>
+export const storedProgressOf = (db: DatabaseSync, name: string): unknown =>
   statement(db, 'SELECT value FROM progress WHERE name = ?').get(name)?.value;
 
 export function setProgress(db: DatabaseSync, name: string, value: string | number): void {
@@ -103,7 +103,7 @@ const isWhole = ({ dir }: IndexLocation): boolean =>
 
 function isCurrent(db: DatabaseSync, origin: string): boolean {
   try {
-    return progressOf(db, 'origin') === origin;
+    return storedProgressOf(db, 'origin') === origin;
   } catch {
     return false;
   }

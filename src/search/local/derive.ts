@@ -9,7 +9,7 @@ import { type PackedRow, packedKindOf } from '../plan/packs.ts';
 import { cidIn, keyOf } from '../plan/rows.ts';
 import { defaultCollection, dot, floatsOf, vectorIn } from '../plan/vectors.ts';
 import { indexedTermsOf } from '../plan/words.ts';
-import { setLayer } from './layers.ts';
+import { setLocalLayer } from './layers.ts';
 import type { VectorSpaces } from './vector-spaces.ts';
 
 type Value = Readonly<Record<string, unknown>>;
@@ -94,7 +94,7 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces, hasFiles: b
     const kind = kindOf(type, key);
     if (kind === 'file' || kind === 'text' || kind === 'vector') addPart(id, cidIn(key), value);
     if (kind === 'pack' && (hasFiles || value.edge)) get('INSERT INTO unread VALUES (?)', key);
-    if (kind === 'layer') setLayer(db, cidIn(key), value as Layer);
+    if (kind === 'layer') setLocalLayer(db, cidIn(key), value as Layer);
     if (kind === 'file') addWords('names', id, String(value.path));
     if (kind === 'text') addWords('texts', id, String(value.body));
     if (kind === 'vector') addChunk(id, value);
@@ -163,7 +163,7 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces, hasFiles: b
       get('DELETE FROM unread WHERE key = ?', key);
       removeRowsOf(key);
     }
-    if (now === undefined && kindOf(type, key) === 'layer') setLayer(db, cidIn(key), null);
+    if (now === undefined && kindOf(type, key) === 'layer') setLocalLayer(db, cidIn(key), null);
     if (now === undefined) return;
     const id = addSource(type, key, Number(now.version), null);
     if (type === pinType) addPin(id, key, now);

@@ -11,8 +11,8 @@ import {
   chunksMax,
   type FileLists,
   type Found,
+  fileNameOf,
   labelIn,
-  nameOf,
   rankedMin,
   sectionsMax,
 } from '../find-files.ts';
@@ -95,7 +95,7 @@ function foundIn(row: Record<string, unknown>, score: number): Found<number> {
     id: Number(row.id),
     cid: String(row.cid),
     path,
-    name: nameOf(path, pinName),
+    name: fileNameOf(path, pinName),
     pinName,
     pinAtMs: Number(row.at_ms),
     mediaType: row.type as string | null,

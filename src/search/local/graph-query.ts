@@ -7,7 +7,7 @@ import type { Direction, Edge, Neighbors, NeighborsQuery, Path, PathQuery } from
 import { pathOf } from '../plan/layers.ts';
 import { ipfsNodeOf } from '../plan/links.ts';
 import { cidIn } from '../plan/rows.ts';
-import { pinsShowing, sourcesBelow } from './layers.ts';
+import { localPinsShowing, sourcesBelow } from './layers.ts';
 
 /** A neighbourhood has at most this many edges for each node that it may have. */
 const edgesPerNodeMax = 5;
@@ -24,7 +24,7 @@ const moved = (node: string, from: CidText, to: CidText): string =>
 function shownEdges(db: DatabaseSync, key: string, edge: Edge): Edge[] {
   if (!key.startsWith(prefixOf('edge'))) return [edge];
   const source = cidIn(key);
-  const pins = pinsShowing(db, source, pathOf({ key, value: edge })) ?? [source];
+  const pins = localPinsShowing(db, source, pathOf({ key, value: edge })) ?? [source];
   return pins.map((pin) => ({
     ...edge,
     from: moved(edge.from, source, pin),

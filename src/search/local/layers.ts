@@ -26,7 +26,7 @@ const baseOf = (db: DatabaseSync, cid: CidText): CidText | undefined =>
   column(db, 'SELECT base FROM layers WHERE cid = ?', cid)[0];
 
 /** Must be called in a transaction. null removes the layer. */
-export function setLayer(db: DatabaseSync, cid: CidText, layer: Layer | null): void {
+export function setLocalLayer(db: DatabaseSync, cid: CidText, layer: Layer | null): void {
   const run = (sql: string, ...args: SQLInputValue[]): unknown => statement(db, sql).get(...args);
   const above = column(db, 'SELECT pin FROM views WHERE source = ?', cid);
   const affected = new Set([cid, ...above, baseOf(db, cid) ?? cid, layer?.base ?? cid]);
@@ -53,14 +53,18 @@ export const sourcesBelow = (db: DatabaseSync, cid: CidText): CidText[] =>
   column(db, 'SELECT source FROM views WHERE pin = ? AND depth > 0', cid);
 
 /** The version whose rows hold this path of a pin. */
-export function sourceOf(db: DatabaseSync, cid: CidText, path: string): CidText {
+export function localLayerSourceOf(db: DatabaseSync, cid: CidText, path: string): CidText {
   const sql = `SELECT source FROM views WHERE pin = ?1 AND ${isShown('?2')}
     ORDER BY depth DESC LIMIT 1`;
   return column(db, sql, cid, path)[0] ?? cid;
 }
 
 /** The pins that show a version's rows of this path; null if it is neither a layer nor a base. */
-export function pinsShowing(db: DatabaseSync, source: CidText, path: string): CidText[] | null {
+export function localPinsShowing(
+  db: DatabaseSync,
+  source: CidText,
+  path: string,
+): CidText[] | null {
   if (column(db, 'SELECT 1 FROM views WHERE source = ?1 AND pin = ?1', source).length === 0)
     return null;
   const sql = `SELECT pin FROM views CROSS JOIN pins ON pins.cid = pin

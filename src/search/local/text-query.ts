@@ -4,14 +4,14 @@ import { statement } from '../../catalog/query.ts';
 import { prefixOf } from '../../wire/reserved-keys.ts';
 import type { TextPart, TextQuery } from '../api.ts';
 import { textPartOf } from '../plan/text-part.ts';
-import { sourceOf } from './layers.ts';
+import { localLayerSourceOf } from './layers.ts';
 
 const rowsOfFile = `FROM parts CROSS JOIN sources USING (id) CROSS JOIN pins ON pins.cid = ?`;
 const ofKind = 'WHERE parts.cid = ? AND path = ? AND instr(sources.key, ?) = 1';
 
 export function readText(db: DatabaseSync, query: TextQuery): TextPart {
   const { cid, path } = query;
-  const place = [cid, sourceOf(db, cid, path), path];
+  const place = [cid, localLayerSourceOf(db, cid, path), path];
   const row = statement(db, `SELECT media_type, is_plain ${rowsOfFile} ${ofKind}`).get(
     ...place,
     prefixOf('file'),

@@ -6,7 +6,7 @@
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
 import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { statement } from '../../catalog/query.ts';
-import { bytesOf, dot, floatsOf } from '../plan/vectors.ts';
+import { bytesOfVector, dot, floatsOf } from '../plan/vectors.ts';
 import { openVectorGraph, type Space, type VectorGraph } from './vector-graph.ts';
 import { createVectorMatrix, type Usearch, type VectorMatrix } from './vector-matrix.ts';
 
@@ -107,7 +107,7 @@ export function createVectorSpaces(db: DatabaseSync, usearch: Usearch, dir: stri
       ).get(collection, vector.length);
       const space = Number(grown?.id);
       const insert = statement(db, 'INSERT INTO vectors VALUES (?, ?, ?, ?)');
-      insert.get(id, space, JSON.stringify(fields), bytesOf(vector));
+      insert.get(id, space, JSON.stringify(fields), bytesOfVector(vector));
       matrices.get(space)?.add(id, vector);
     },
     remove: (id) => {

@@ -43,7 +43,7 @@ export interface Client {
   close(): Promise<void>;
 }
 
-export const requestMsMax: Ms = 60_000;
+export const openSearchMsMax: Ms = 60_000;
 const reasonCharactersMax = 300;
 
 export function reasonOf(cause: Cause | string | undefined): string {
@@ -75,7 +75,7 @@ async function authorizationOf({ username, passwordFile }: OpenSearchConfig) {
   return `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`;
 }
 
-export function createClient(config: OpenSearchConfig): Client {
+export function createOpenSearchClient(config: OpenSearchConfig): Client {
   const base = (config.url ?? '').replace(/\/+$/, '');
   const failure = (why: string): AgentError =>
     new AgentError('unavailable', `OpenSearch at ${base}: ${why.slice(0, reasonCharactersMax)}`);
@@ -89,7 +89,7 @@ export function createClient(config: OpenSearchConfig): Client {
   }
 
   async function send<Answer>(request: Request, stop: AbortSignal): Promise<Answer> {
-    const { method, path, body, accepted = [], timeoutMs = requestMsMax } = request;
+    const { method, path, body, accepted = [], timeoutMs = openSearchMsMax } = request;
     const client = await connect();
     const authorization = await authorizationOf(config);
     const isLines = typeof body === 'string';

@@ -7,10 +7,10 @@ import { textPartOf } from '../plan/text-part.ts';
 import { openStoredResults, type StoredResults } from '../stored-results.ts';
 import type { Client } from './client.ts';
 import { fileOf } from './documents.ts';
-import { createFileLists } from './file-lists.ts';
+import { createRemoteFileLists } from './file-lists.ts';
 import { createIndexApi, type IndexApi, type IndexSettings } from './index-api.ts';
 import { audit, compare, sync } from './sync.ts';
-import { collectionsIn, findVectors } from './vector-query.ts';
+import { collectionsIn, findRemoteVectors } from './vector-query.ts';
 
 type Work<Args extends unknown[], T> = (
   index: IndexApi,
@@ -72,10 +72,10 @@ export function createEngine(
     audit: served(withUnread(audit)),
     compare: served(withUnread(compare)),
     files: served((index, results, query: FileQuery, meaning: Meaning | null) =>
-      findFiles((...asked) => createFileLists(index, results, ...asked), query, meaning),
+      findFiles((...asked) => createRemoteFileLists(index, results, ...asked), query, meaning),
     ),
     text: served(readText),
-    vectors: served((index, _, query: VectorQuery) => findVectors(index, query)),
+    vectors: served((index, _, query: VectorQuery) => findRemoteVectors(index, query)),
     collections: served((index) => collectionsIn(index)),
   };
 }

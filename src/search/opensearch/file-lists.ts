@@ -7,7 +7,7 @@ import {
   chunksMax,
   type FileLists,
   type Found,
-  nameOf,
+  fileNameOf,
   rankedMin,
   sectionsMax,
 } from '../find-files.ts';
@@ -27,7 +27,7 @@ interface Counts {
   readonly counts: { readonly buckets: readonly { readonly doc_count: number }[] };
 }
 
-export function createFileLists(
+export function createRemoteFileLists(
   index: IndexApi,
   results: Pick<StoredResults, 'pin'>,
   query: FileQuery,
@@ -53,7 +53,7 @@ export function createFileLists(
       const pin = best && passing.has(file) ? results.pin(best._source.cid) : null;
       if (best === undefined || pin === null) return [];
       const { cid, path, mediaType } = best._source;
-      const name = nameOf(path, pin.name);
+      const name = fileNameOf(path, pin.name);
       const ofPin = { pinName: pin.name, pinAtMs: pin.createdAtMs };
       return [{ id: best._id, cid, path, name, ...ofPin, mediaType, score: best._score }];
     });

@@ -17,7 +17,7 @@ import type { FileEngine } from '../file-engine.ts';
 import type { ReadPack } from '../packs/pack-store.ts';
 import { cidIn, resultKeyIn } from '../plan/rows.ts';
 import { refusedMax } from './bulk.ts';
-import { createClient, requestMsMax } from './client.ts';
+import { createOpenSearchClient, openSearchMsMax } from './client.ts';
 import type { EngineFunctions } from './engine.ts';
 import { createIndexApi, type IndexSettings, indexNameOf } from './index-api.ts';
 import { type RelayFunctions, supplyingPacks } from './pack-relay.ts';
@@ -51,7 +51,7 @@ const pollMs: Ms = 50;
 /** An idle leader notices within this time that the index is gone. */
 const checkEveryMs: Ms = 5000;
 /** By then, the last requests of the former leader have ended. */
-const firstAuditMs: Ms = requestMsMax;
+const firstAuditMs: Ms = openSearchMsMax;
 const auditEveryMs: Ms = 3_600_000;
 const retryEveryMs: Ms = 5000;
 const retriedMax = 8;
@@ -105,7 +105,7 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
     // A rebuild is one call.
     callMsMax: 7 * 24 * 3_600_000,
   });
-  const client = createClient(settings);
+  const client = createOpenSearchClient(settings);
   const stopping = new AbortController();
   const backlog = createBacklog(catalog.appliedIndex());
   /** null before the first answer. It is 0 while the index is missing or being built. */

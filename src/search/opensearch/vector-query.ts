@@ -34,7 +34,7 @@ function filterOf(collection: string, field: string, value: unknown): Dsl {
   return { match_none: {} };
 }
 
-export async function findVectors(index: IndexApi, query: VectorQuery): Promise<VectorHit[]> {
+export async function findRemoteVectors(index: IndexApi, query: VectorQuery): Promise<VectorHit[]> {
   const unit = queryVectorOf(query);
   const spaces = (await collectionsIn(index)).map(({ name, dimensions }) => ({
     collection: name,

@@ -21,7 +21,7 @@ export function unitVector(numbers: ArrayLike<number>): Float32Array | string {
 export const floatsOf = (bytes: Uint8Array): Float32Array =>
   new Float32Array(Uint8Array.prototype.slice.call(bytes).buffer);
 
-export const bytesOf = (vector: Float32Array): Buffer =>
+export const bytesOfVector = (vector: Float32Array): Buffer =>
   Buffer.from(vector.buffer, vector.byteOffset, vector.byteLength);
 
 /** The unit vector of a row's value, why it is unusable, or null if the value has none. */

@@ -11,7 +11,7 @@ import type { Limits } from '../../replication/machine/limits.ts';
 import type { Command } from '../../wire/command.ts';
 import { SimFailure } from '../failure.ts';
 import { contentPrefix } from '../oracle.ts';
-import { masters, run, until, withLeader } from '../scenarios/setup.ts';
+import { masters, runFor, runUntil, withLeader } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
@@ -86,13 +86,13 @@ function stageOf(world: World, fleet: Fleet, leader: SimNode): Stage {
       stage.waitFor(`${cid} is allocated`, () =>
         nodes.every(({ id }) => stage.allocation(cid)?.peers.includes(id)),
       );
-      run(world, 300);
+      runFor(world, 300);
       return cid;
     },
     allocation: (cid) => fleet.pins.all().get(cid)?.allocation,
-    run: (ms) => run(world, ms),
+    run: (ms) => runFor(world, ms),
     waitFor: (what, ready, msMax = waitMsMax) => {
-      if (!until(world, msMax, ready))
+      if (!runUntil(world, msMax, ready))
         throw new SimFailure(
           'liveness',
           'story',
@@ -116,7 +116,7 @@ export const staged =
         fleet.diskOf(leader).isFull = true;
         watchLeaders(fleet, prng.fork(), 100);
         try {
-          run(world, 300);
+          runFor(world, 300);
           play(stageOf(world, fleet, leader));
           return true;
         } finally {

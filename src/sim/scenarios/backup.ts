@@ -6,14 +6,14 @@ import { certificate } from '../roster.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { Backup, World } from '../world.ts';
 import type { Scenario } from './setup.ts';
-import { broken, masters, run, until, withLeader } from './setup.ts';
+import { broken, masters, runFor, runUntil, withLeader } from './setup.ts';
 
 function writeFor(world: World, ms: number, nodes: () => readonly SimNode[]): void {
   const client = createSimClient(world, 5, nodes);
   client.start();
-  run(world, ms);
+  runFor(world, ms);
   client.finish();
-  until(world, 2000, client.idle);
+  runUntil(world, 2000, client.idle);
 }
 
 /** The old cluster writes on after the backup, and goes on beside the new one. */
@@ -36,10 +36,10 @@ function restoredBesideTheOld(seed: number): boolean {
     const first = world.restore(0, certificate('r0', 'master', 0), backup);
     first.admitted = true;
     world.start(0);
-    if (!until(world, 5000, () => first.core()?.mayAct(first.now()) != null))
+    if (!runUntil(world, 5000, () => first.core()?.mayAct(first.now()) != null))
       broken(world, 'not-restored', 'the new cluster has no leader');
     writeFor(world, 300, () => [first]);
-    run(world, 1000);
+    runFor(world, 1000);
     world.settle();
     return true;
   });

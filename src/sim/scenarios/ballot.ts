@@ -5,7 +5,7 @@ import type { SimNode } from '../sim-node-api.ts';
 import { stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
 import type { Scenario } from './setup.ts';
-import { cutBothWays, masters, nodeAt, reconfigure, until, withStage } from './setup.ts';
+import { cutBothWays, masters, nodeAt, reconfigure, runUntil, withStage } from './setup.ts';
 
 const statusOf = (node: SimNode) => node.core()?.status(node.now()) ?? null;
 
@@ -51,7 +51,7 @@ function grantAfterNewVoters(seed: number): boolean {
         network.setCut(1, 0, true);
       });
     });
-    if (!until(world, 3500, () => granted && elected.leads())) return false;
+    if (!runUntil(world, 3500, () => granted && elected.leads())) return false;
     for (const { number } of nodes) if (number > 1) cutBothWays(world, 1, number, false);
     const few = [asking.id, granting.id, elected.id];
     const knowsFew = (node: SimNode): boolean => {
@@ -59,15 +59,15 @@ function grantAfterNewVoters(seed: number): boolean {
       const { voters = [], outgoing = null } = status?.configuration ?? {};
       return voters.length === few.length && outgoing === null;
     };
-    until(world, 200, () => statusOf(elected)?.acting === true);
+    runUntil(world, 200, () => statusOf(elected)?.acting === true);
     reconfigure(world, elected, { type: 'voters', voters: few }, 1000);
     const hasLearned = (): boolean =>
       knowsFew(elected) && statusOf(telling)?.appliedIndex === statusOf(elected)?.lastIndex;
-    if (!until(world, 600, hasLearned)) return false;
+    if (!runUntil(world, 600, hasLearned)) return false;
     world.end(telling.number, 'kill');
     for (const { number } of nodes) if (number !== 3) cutBothWays(world, 3, number, number !== 0);
     world.start(telling.number);
-    const learned = until(world, 2200, () => knowsFew(asking));
+    const learned = runUntil(world, 2200, () => knowsFew(asking));
     const open = learned && statusOf(asking)?.state === 'candidate';
     queue.runUntil(queue.nowMs() + 2500);
     return open;

@@ -10,7 +10,7 @@ import { certificate } from '../roster.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import type { World } from '../world.ts';
 import type { Scenario } from './setup.ts';
-import { broken, consensusStatusOf, masters, run, until, withLeader } from './setup.ts';
+import { broken, consensusStatusOf, masters, runFor, runUntil, withLeader } from './setup.ts';
 
 interface Certified {
   readonly world: World;
@@ -43,12 +43,12 @@ function withCertificates(seed: number, play: (stage: Certified) => boolean): bo
 
 /** Requires that all members accept each other. */
 function mustAgree(world: World, nodes: CertifiedNodes): void {
-  if (!until(world, timeoutMs, () => nodes.unrest() === null))
+  if (!runUntil(world, timeoutMs, () => nodes.unrest() === null))
     broken(world, 'refused', present(nodes.unrest(), 'a complaint'));
 }
 
 function finish(world: World, { underWay }: AuthorityActs): void {
-  if (!until(world, timeoutMs, () => underWay() === null))
+  if (!runUntil(world, timeoutMs, () => underWay() === null))
     broken(world, 'unfinished', present(underWay(), 'an act'));
 }
 
@@ -57,7 +57,7 @@ function renewedInTime(seed: number): boolean {
   return withCertificates(seed, ({ world, nodes }) => {
     const untilMs = world.queue.nowMs() + 2 * lifeMs;
     while (world.queue.nowMs() < untilMs) {
-      run(world, 50);
+      runFor(world, 50);
       const complaint = nodes.unrest();
       if (complaint !== null) broken(world, 'refused', complaint);
     }
@@ -72,7 +72,7 @@ function ranOut(seed: number): boolean {
       role === 'master' ? number : [],
     );
     for (const slot of masterSlots) world.end(slot, 'kill');
-    run(world, lifeMs + 1000);
+    runFor(world, lifeMs + 1000);
     const [a, b] = world.nodes.filter((node) => node.state() === 'running') as [SimNode, SimNode];
     if (nodes.credentialsOf(a).judge(b.id).certificate !== null)
       broken(world, 'expired-counts', `${a.id} hears ${b.id}, whose certificate ran out`);
@@ -87,12 +87,12 @@ function awayDuringRotation(seed: number): boolean {
   return withCertificates(seed, ({ world, nodes, acts, other }) => {
     const away = other(seed % 2 === 0 ? 'master' : 'worker');
     world.end(away.number, 'kill');
-    run(world, 500);
+    runFor(world, 500);
     acts.rotate();
     finish(world, acts);
     acts.retire(true);
     finish(world, acts);
-    run(world, 1000);
+    runFor(world, 1000);
     world.start(away.number);
     mustAgree(world, nodes);
     return nodes.credentialsOf(away).own().by !== firstKey;
@@ -105,7 +105,7 @@ function revokedKey(seed: number): boolean {
     const revoked = other('worker');
     acts.revoke(revoked);
     finish(world, acts);
-    run(world, 3000);
+    runFor(world, 3000);
     mustAgree(world, nodes);
     return !revoked.admitted;
   });
@@ -122,7 +122,7 @@ function stolenSecret(seed: number): boolean {
     acts.retire(true);
     finish(world, acts);
     // By now every node has scanned its log.
-    run(world, 1000);
+    runFor(world, 1000);
     world.start(thief.number);
     const credentials = nodes.credentialsOf(thief);
     const rights = claimsOf(thief.clusterId, inRole(member, 'master', true), 9);

@@ -17,8 +17,8 @@ import {
   consensusStatusOf,
   masters,
   otherThan,
-  run,
-  until,
+  runFor,
+  runUntil,
   withLeader,
   withStage,
 } from './setup.ts';
@@ -52,13 +52,13 @@ function gatedRestarts(seed: number): boolean {
     masters(3),
     (world) => {
       for (const node of [...world.nodes, ...world.nodes]) {
-        if (!until(world, 20_000, () => maySafelyStop(world, node)))
+        if (!runUntil(world, 20_000, () => maySafelyStop(world, node)))
           broken(world, 'never-safe', `${node.id} may not stop, and nothing is wrong`);
         restart(world, node);
         const running = world.nodes.filter((one) => one.state() === 'running');
         if (running.length < 2)
           broken(world, 'quorum-lost', `${node.id} was told to stop, and ${running.length} run`);
-        run(world, node.timing.leaseMs);
+        runFor(world, node.timing.leaseMs);
       }
       return true;
     },
@@ -72,14 +72,14 @@ function hastyRestarts(seed: number): boolean {
     seed,
     masters(3),
     (world) => {
-      run(world, 2000);
+      runFor(world, 2000);
       const { voters } = consensusStatusOf(present(acting(world), 'a leader')).configuration;
       for (const node of world.nodes) {
         restart(world, node);
-        run(world, 200);
+        runFor(world, 200);
       }
       if (acting(world) !== null) return false;
-      if (!until(world, bootMs + 5000, () => acting(world) !== null))
+      if (!runUntil(world, bootMs + 5000, () => acting(world) !== null))
         broken(world, 'not-back', 'all are back, and nobody leads');
       const after = consensusStatusOf(present(acting(world), 'a leader')).configuration.voters;
       if (after.length < voters.length) broken(world, 'voters-lost', `${after} of ${voters}`);
@@ -99,7 +99,7 @@ function standstills(seed: number): boolean {
     const { term } = consensusStatusOf(leader);
     const slow = otherThan(leader, world.nodes);
     const blames = createDetectors(world);
-    run(world, 1500);
+    runFor(world, 1500);
     // The node wakes only briefly, and stalls again while its probes are in flight.
     const rounds = [
       [700, 2],
@@ -111,9 +111,9 @@ function standstills(seed: number): boolean {
     ] as const;
     for (const [stillMs, awakeMs] of rounds) {
       slow.stop();
-      run(world, stillMs);
+      runFor(world, stillMs);
       slow.resume();
-      run(world, awakeMs);
+      runFor(world, awakeMs);
     }
     const wrong = blames.find(({ peer }) => peer !== slow.id);
     if (wrong !== undefined)

@@ -23,8 +23,8 @@ import {
   nodeAt,
   otherThan,
   reconfigure,
-  run,
-  until,
+  runFor,
+  runUntil,
   withLeader,
 } from './setup.ts';
 
@@ -58,7 +58,7 @@ function ranked(workers: number): Cast[] {
 /** Runs a configuration change to its end, and returns the outcome as a code. */
 function ask(world: World, node: SimNode, change: ConfigurationChange): string {
   const outcome = reconfigure(world, node, change);
-  until(world, 4000, () => outcome() !== 'open');
+  runUntil(world, 4000, () => outcome() !== 'open');
   return outcome();
 }
 
@@ -69,7 +69,7 @@ function pausedCluster(seed: number): boolean {
     ranked(4),
     (world) => {
       world.end(0, 'kill');
-      if (!until(world, 5000, () => acting(world) !== null)) return false;
+      if (!runUntil(world, 5000, () => acting(world) !== null)) return false;
       const leader = present(acting(world), 'a leader');
       setAllConditions(world, { paused: true });
       world.start(0);
@@ -77,7 +77,7 @@ function pausedCluster(seed: number): boolean {
       const victim = world.nodes.findLast((node) => node !== leader && node.number > 0);
       world.end(present(victim, 'a victim').number, 'kill');
       const before = votersOf(leader).join();
-      run(world, 8000);
+      runFor(world, 8000);
       if (acting(world) !== leader) broken(world, 'paused-lead', 'the lead moved while paused');
       if (votersOf(leader).join() !== before)
         broken(world, 'paused-voters', 'the voters changed while paused');
@@ -98,11 +98,11 @@ function pausedVoters(seed: number): boolean {
       // An operator leaves two voters. Without the pause, the leader would add the third.
       setAllConditions(world, { paused: true });
       if (ask(world, leader, { type: 'voters', voters }) !== 'applied') return false;
-      run(world, 4000);
+      runFor(world, 4000);
       if (votersOf(leader).includes(victim.id))
         broken(world, 'paused-voters', `${victim.id} was made a voter while paused`);
       setAllConditions(world, {});
-      return until(world, 5000, () => votersOf(leader).includes(victim.id));
+      return runUntil(world, 5000, () => votersOf(leader).includes(victim.id));
     },
     quick,
   );
@@ -111,7 +111,7 @@ function pausedVoters(seed: number): boolean {
 function drainedLeader(seed: number): boolean {
   return withLeader(seed, masters(3), (world, leader) => {
     setConditions(leader, { draining: true });
-    const moved = until(world, 2000, () => {
+    const moved = runUntil(world, 2000, () => {
       const now = acting(world);
       return now !== null && now !== leader;
     });
@@ -125,7 +125,7 @@ function allDrained(seed: number): boolean {
   return withLeader(seed, masters(3), (world) => {
     setAllConditions(world, { draining: true });
     world.end(present(acting(world), 'a leader').number, 'kill');
-    if (!until(world, 12_000, () => acting(world) !== null))
+    if (!runUntil(world, 12_000, () => acting(world) !== null))
       throw new SimFailure('liveness', 'no-last-resort', 'all are drained and nobody leads', 0);
     return true;
   });
@@ -138,11 +138,11 @@ function wanderingTrouble(seed: number): boolean {
     seed,
     masters(3),
     (world) => {
-      run(world, 4000);
+      runFor(world, 4000);
       const sinceMs = world.queue.nowMs();
       let leads = 0;
       let last: SimNode | null = null;
-      until(world, 12_000, () => {
+      runUntil(world, 12_000, () => {
         const now = acting(world);
         if (now === null || now === last) return false;
         last = now;
@@ -165,10 +165,10 @@ function commonTrouble(seed: number): boolean {
     seed,
     masters(3),
     (world) => {
-      run(world, 2000);
+      runFor(world, 2000);
       const leader = present(acting(world), 'a leader');
       setAllConditions(world, { trouble: 'content-gone' });
-      run(world, 10_000);
+      runFor(world, 10_000);
       if (acting(world) !== leader) broken(world, 'ping-pong', 'the lead moved to nobody better');
       const degraded = leader.core()?.status(leader.now()).degraded;
       if (degraded !== 'content-gone') broken(world, 'not-degraded', `it says ${degraded}`);
@@ -203,9 +203,9 @@ function silentVoters(seed: number): boolean {
     world.end(first.number, 'kill');
     world.start(first.number);
     const voters = [heir.id, silent.id];
-    if (!until(world, 4000, () => heir.leads())) return false;
+    if (!runUntil(world, 4000, () => heir.leads())) return false;
     const outcome = reconfigure(world, heir, { type: 'voters', voters }, 300);
-    until(world, 400, () => outcome() !== 'open');
+    runUntil(world, 400, () => outcome() !== 'open');
     const { outgoing } = present(heir.core(), heir.id).status(heir.now()).configuration;
     if (outgoing !== null)
       broken(world, 'joint-on-silence', `${heir.id} began a change with ${silent.id} unheard`);
@@ -242,7 +242,7 @@ function pauseInTheLog(seed: number): boolean {
     commands.forEach((command, seq) => {
       const envelope = { v: 1 as const, session, seq, atMs: 5, idempotency: null, command };
       world.clients.send(node, { type: 'propose', data: encodeEnvelope(envelope) }, { done });
-      run(world, 300);
+      runFor(world, 300);
     });
     if (codes.join() !== 'ok,ok,ok,refused')
       broken(world, 'paused-action', `of session, pin, pause, allocation: ${codes}`);

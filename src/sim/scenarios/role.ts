@@ -10,7 +10,7 @@ import {
   masters,
   otherThan,
   reconfigure,
-  until,
+  runUntil,
   withLeader,
 } from './setup.ts';
 
@@ -22,7 +22,7 @@ function leecherInPlace(seed: number): boolean {
   return withLeader(seed, masters(5), (world, leader) => {
     const peer = otherThan(leader, world.nodes);
     const answer = askRole(world, leader, peer.id);
-    if (!until(world, 4000, () => answer() === 'applied')) return false;
+    if (!runUntil(world, 4000, () => answer() === 'applied')) return false;
     const { voters, outgoing } = consensusStatusOf(leader).configuration;
     if (voters.includes(peer.id) || outgoing !== null)
       broken(world, 'leecher-votes', `${peer.id} became a leecher and is among ${voters}`);
@@ -42,10 +42,10 @@ function leecherWithOldCertificate(seed: number): boolean {
       consensusStatusOf(peer).configuration.members.some(
         (one) => one.peerId === peer.id && one.role === 'leecher',
       );
-    if (!until(world, 4000, knows)) return false;
+    if (!runUntil(world, 4000, knows)) return false;
     world.end(leader.number, 'kill');
     cutBothWays(world, peer.number, other.number, true);
-    until(world, 3000, () => consensusStatusOf(peer).state === 'candidate');
+    runUntil(world, 3000, () => consensusStatusOf(peer).state === 'candidate');
     if (consensusStatusOf(peer).state === 'candidate')
       broken(world, 'leecher-campaigns', `${peer.id} knows that it is a leecher and campaigns`);
     return true;
@@ -56,7 +56,7 @@ function leecherWithOldCertificate(seed: number): boolean {
 function leaderStays(seed: number): boolean {
   return withLeader(seed, masters(3), (world, leader) => {
     const answer = askRole(world, leader, leader.id);
-    if (!until(world, 4000, () => answer() !== 'open')) return false;
+    if (!runUntil(world, 4000, () => answer() !== 'open')) return false;
     const { voters } = consensusStatusOf(leader).configuration;
     if (answer() === 'applied' || !voters.includes(leader.id))
       broken(world, 'leader-demoted', `${leader.id} leads and made itself a leecher`);

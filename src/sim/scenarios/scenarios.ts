@@ -23,7 +23,7 @@ import {
   masters,
   nodeAt,
   otherThan,
-  until,
+  runUntil,
   withLeader,
   withStage,
 } from './setup.ts';
@@ -73,9 +73,9 @@ function lateFetch(seed: number): boolean {
       asked = true;
       network.setSlow(2, 2000);
     });
-    if (!until(world, 3000, () => asked)) return false;
+    if (!runUntil(world, 3000, () => asked)) return false;
     cutBothWays(world, 0, 1, false);
-    const followed = until(
+    const followed = runUntil(
       world,
       1900,
       () => nodeAt(world, 1).core()?.status(nodeAt(world, 1).now()).state === 'leader',
@@ -103,14 +103,14 @@ function oldEntry(seed: number): boolean {
       held = true;
       network.setCut(leader.number, 2, true);
     });
-    if (!until(world, 4000, () => held)) return false;
+    if (!runUntil(world, 4000, () => held)) return false;
     queue.runUntil(queue.nowMs() + 20);
     world.end(0, 'kill');
     world.end(1, 'kill');
     network.healAll();
     world.start(3);
     world.start(4);
-    const elected = until(world, 6000, () => acting(world) !== null);
+    const elected = runUntil(world, 6000, () => acting(world) !== null);
     queue.runUntil(queue.nowMs() + 500);
     return elected;
   });
@@ -124,7 +124,7 @@ function deafHigherRank(seed: number): boolean {
     terms: [1],
   }));
   return withStage(seed, cast, (world) => {
-    if (!until(world, 8000, () => acting(world) !== null)) return false;
+    if (!runUntil(world, 8000, () => acting(world) !== null)) return false;
     world.queue.runUntil(world.queue.nowMs() + 1000);
     const leader = present(acting(world), 'a leader').number;
     if (leader === 1) return false;
@@ -133,7 +133,7 @@ function deafHigherRank(seed: number): boolean {
     cutBothWays(world, 1, spoke, true);
     world.end(leader, 'kill');
     world.end(gone, 'kill');
-    const elected = until(world, 6000, () => acting(world) !== null);
+    const elected = runUntil(world, 6000, () => acting(world) !== null);
     if (!elected && hub !== 0)
       throw new SimFailure('liveness', 'no-leader', `n${hub} reaches a majority`, 0);
     return hub !== 0;
@@ -152,13 +152,13 @@ function quickTransfer(seed: number): boolean {
     }
     const sinceMs = queue.nowMs();
     const leading = () => others.find((node) => node.leads()) ?? null;
-    if (!until(world, 300, () => leading() !== null)) return false;
+    if (!runUntil(world, 300, () => leading() !== null)) return false;
     const first = present(leading(), 'a successor');
     const heir = otherThan(first, others);
-    until(world, 20, () => false);
+    runUntil(world, 20, () => false);
     world.leadership.excuseHandOver(1000);
     world.clients.send(first, { type: 'transfer', to: heir.id });
-    const done = until(world, 300, () => heir.leads());
+    const done = runUntil(world, 300, () => heir.leads());
     const soon = queue.nowMs() - sinceMs < 300;
     queue.runUntil(queue.nowMs() + 1000);
     return done && soon;
@@ -207,7 +207,7 @@ function readBeforeInstall(seed: number): boolean {
     world.clients.send(late, { type: 'read' }, { floor: world.log.acknowledged(), done });
     queue.runUntil(queue.nowMs() + 1000);
     late.disk.setStuck(false);
-    until(world, 2000, () => answered);
+    runUntil(world, 2000, () => answered);
     return world.tally.snapshots > 0;
   };
   return withLeader(seed, masters(3), play, { limits });

@@ -32,10 +32,11 @@ export function acting(world: World): SimNode | null {
 }
 
 /** Runs until `ready` or `limitMs` have passed. */
-export const until = (world: World, limitMs: Ms, ready: () => boolean): boolean =>
+export const runUntil = (world: World, limitMs: Ms, ready: () => boolean): boolean =>
   runWhile(world, limitMs, () => !ready(), 1);
 
-export const run = (world: World, ms: Ms): void => world.queue.runUntil(world.queue.nowMs() + ms);
+export const runFor = (world: World, ms: Ms): void =>
+  world.queue.runUntil(world.queue.nowMs() + ms);
 
 export const consensusStatusOf = (node: SimNode): Status =>
   present(node.core(), `${node.id} runs`).status(node.now());
@@ -89,7 +90,7 @@ export const withLeader = (
     seed,
     cast,
     (world) =>
-      until(world, 5000, () => acting(world) !== null) &&
+      runUntil(world, 5000, () => acting(world) !== null) &&
       play(world, present(acting(world), 'a leader')),
     more,
   );

@@ -8,9 +8,9 @@ import {
   broken,
   masters,
   otherThan,
-  run,
+  runFor,
+  runUntil,
   type Scenario,
-  until,
   withLeader,
 } from './setup.ts';
 
@@ -44,7 +44,7 @@ function beginLargeWrite(world: World, node: SimNode): () => boolean {
 
 function largeWrite(seed: number): boolean {
   return withLeader(seed, masters(3), (world, leader) => {
-    run(world, 1000);
+    runFor(world, 1000);
     for (const { number } of world.nodes) world.network.setRate(number, bytesPerMs);
     const used = new Set<string>();
     world.observer.tap((from, to, message) => {
@@ -54,7 +54,7 @@ function largeWrite(seed: number): boolean {
       used.add(link);
     });
     const isApplied = beginLargeWrite(world, otherThan(leader, world.nodes));
-    until(world, writeMsMax, () => isApplied() || acting(world) !== leader);
+    runUntil(world, writeMsMax, () => isApplied() || acting(world) !== leader);
     if (acting(world) !== leader) broken(world, 'lease-lost', `a write stopped ${leader.id}`);
     if (!isApplied()) broken(world, 'write-stuck', `no answer within ${writeMsMax} ms`);
     return true;

@@ -35,7 +35,7 @@ import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import { decodeText } from '../../../src/search/extract/decode-text.ts';
 import { extract } from '../../../src/search/extract/extract-text.ts';
 import { withPdfium } from '../../../src/search/extract/formats/pdfium.ts';
-import { mediaTypeOf } from '../../../src/search/extract/media-type.ts';
+import { detectMediaType } from '../../../src/search/extract/media-type.ts';
 import { linkTarget } from '../../../src/search/plan/links.ts';
 import { decodeJoinToken } from '../../../src/wire/join-token.ts';
 import { parseNetworkKey } from '../../../src/wire/network-key.ts';
@@ -151,7 +151,7 @@ export const fromPeople: Decoders = {
   readNameKey,
   verifyRecord: (bytes) => verifyRecord(corpusKey, bytes),
   extractText: async (bytes) => {
-    await extract(bytes, await mediaTypeOf('', bytes));
+    await extract(bytes, await detectMediaType('', bytes));
   },
   readLinks: asText((link) => linkTarget(link, { cid: 'c', path: 'a/b' }, new Set())),
   readLines: (bytes) => Readable.from(linesOf(Readable.from([bytes]), 1000)).toArray(),

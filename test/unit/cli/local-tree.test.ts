@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { expect, test } from 'vitest';
-import { treeOf } from '../../../src/cli/local-tree.ts';
+import { localTreeOf } from '../../../src/cli/local-tree.ts';
 import { upload } from '../../../src/cli/upload.ts';
 import { connect } from '../../../src/client/connect.ts';
 import { token } from '../http/test-agent.ts';
@@ -26,7 +26,7 @@ async function addWhile(what: string, change: (a: string, z: string) => void) {
   const onBytes = (): void => {
     if (reads++ === 0) change(a, z);
   };
-  const added = upload(client, path, await treeOf(path), { onBytes }).finally(client.close);
+  const added = upload(client, path, await localTreeOf(path), { onBytes }).finally(client.close);
   const error = await added.then(
     () => null,
     (thrown: Error) => thrown.message.replace(home, ''),

@@ -13,7 +13,7 @@ import {
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, expect, test } from 'vitest';
-import { treeOf } from '../../../src/cli/local-tree.ts';
+import { localTreeOf } from '../../../src/cli/local-tree.ts';
 import { stampOf } from '../../../src/cli/sync/file-table.ts';
 import { writeTar } from '../../../src/content/formats/tar-folder.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
@@ -160,7 +160,7 @@ test('a sync names the files, links and folders whose attributes have changed', 
 test("the stamps of the cache and the watch tell the flag and a folder's mode, but not its time", async () => {
   const { folder } = await setUp();
   const stamps = async (preserve: boolean) =>
-    (await treeOf(folder, { preserve })).items.map(stampOf);
+    (await localTreeOf(folder, { preserve })).items.map(stampOf);
   const first = await stamps(true);
   for (const plain of await stamps(false)) expect(first).not.toContain(plain);
   lutimesSync(join(folder, 'sub'), 0, 7);

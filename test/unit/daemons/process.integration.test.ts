@@ -18,7 +18,12 @@ import { afterEach, expect, test } from 'vitest';
 import { causeInText } from '../../../src/daemons/cause.ts';
 import { createOutputLog, outputBytesMax } from '../../../src/daemons/output-log.ts';
 import { diskWork, findProcesses, isAlive, outlives } from '../../../src/daemons/proc.ts';
-import { adopt, type DaemonProcess, launch, noteFor } from '../../../src/daemons/process.ts';
+import {
+  adoptProcess,
+  type DaemonProcess,
+  launchProcess,
+  noteFor,
+} from '../../../src/daemons/process.ts';
 import { needs } from '../../machine.ts';
 
 const started: DaemonProcess[] = [];
@@ -46,7 +51,7 @@ async function run(
     env?: Record<string, string>;
   } = {},
 ): Promise<DaemonProcess> {
-  const process = await launch({
+  const process = await launchProcess({
     folder,
     note: noteFor(['/bin/sh', '-c', script], { api: 1 }, { api: 1 }),
     env: { GREETING: 'hello', ...limits.env },
@@ -158,14 +163,14 @@ test('whoever comes later finds the same process and can end it with its childre
   const folder = folderHere();
   const mark = `sleep ${600 + Math.round(performance.now() % 1000)}`;
   const first = await run(folder, `trap '' TERM; ${mark} & while :; do sleep 1; done`);
-  const { process: found, refused } = await adopt(folder);
+  const { process: found, refused } = await adoptProcess(folder);
   expect([found?.pid, refused, found?.note.ports]).toEqual([first.pid, null, { api: 1 }]);
   await until('its child', async () => (await children(mark)) === 1);
   await found?.end(200);
   expect(found?.alive()).toBe(false);
   expect(await first.ended).toEqual({ code: null, signal: 'SIGKILL' });
   await until('the end of its child', async () => (await children(mark)) === 0);
-  expect((await adopt(folder)).process).toBeNull();
+  expect((await adoptProcess(folder)).process).toBeNull();
 });
 
 const children = async (mark: string): Promise<number> =>
@@ -221,11 +226,11 @@ test('a program whose script was killed is ended by this agent, or by the next o
     globalThis.process.kill(script.pid, 'SIGKILL');
     await script.ended;
     expect(await children(mark)).toBe(1);
-    const left = later ? (await adopt(folder)).process : script;
+    const left = later ? (await adoptProcess(folder)).process : script;
     expect([left?.pid, left?.alive()]).toEqual([script.pid, false]);
     await left?.end(20_000);
     expect(await children(mark)).toBe(0);
-    expect((await adopt(folder)).process).toBeNull();
+    expect((await adoptProcess(folder)).process).toBeNull();
   }
 });
 
@@ -234,7 +239,7 @@ test('a script that became the real program is found again as what it is now', a
   const [folder, mark] = [folderHere(), nextMark()];
   const script = await run(folder, `exec ${mark}`);
   await until('the program', async () => (await children(mark)) === 1);
-  const { process: found, refused } = await adopt(folder);
+  const { process: found, refused } = await adoptProcess(folder);
   expect([found?.pid, refused]).toEqual([script.pid, null]);
 });
 
@@ -249,7 +254,7 @@ test('a pid that now runs something else is refused and left alone', async (cont
     join(ours, 'process.json'),
     JSON.stringify(noteFor(['/bin/ipfs', 'daemon'], {}, {})),
   );
-  const { process: found, refused } = await adopt(ours);
+  const { process: found, refused } = await adoptProcess(ours);
   expect(found).toBeNull();
   expect(refused).toContain(`pid ${stranger.pid} runs /bin/sh`);
   expect(stranger.alive()).toBe(true);
@@ -262,7 +267,7 @@ test('the same pid with another start time, or after another boot, is nobody of 
   expect(isAlive({ pid: process.pid, started: '1', boot })).toBe(false);
   const note = { ...process.note, boot: 'another boot' };
   writeFileSync(join(folder, 'process.json'), JSON.stringify(note));
-  expect((await adopt(folder)).process).toBeNull();
+  expect((await adoptProcess(folder)).process).toBeNull();
 });
 
 test('limits of files and memory hold, and hitting them is a cause of its own', async () => {

@@ -10,7 +10,7 @@ import {
 } from '../../../src/replication/add.ts';
 import type { AddEvent } from '../../../src/replication/holder/api.ts';
 import { createTasks } from '../../../src/replication/tasks.ts';
-import { partsOf } from '../../../src/wire/adds-command.ts';
+import { simpleCommandsOf } from '../../../src/wire/adds-command.ts';
 import type { Command, CommandResult, Envelope } from '../../../src/wire/command.ts';
 import { createFakeEngine } from './fake-engine.ts';
 
@@ -150,7 +150,7 @@ test.each([
 });
 
 const expectsNoRow = (command: Command) =>
-  partsOf(command).some((part) => part.type === 'index.put' && part.expectedVersion === 0);
+  simpleCommandsOf(command).some((part) => part.type === 'index.put' && part.expectedVersion === 0);
 const rowIsThere = {
   ok: false,
   index: 1,

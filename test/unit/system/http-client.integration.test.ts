@@ -11,7 +11,7 @@ import { afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 import { createApiServer } from '../../../src/cli/kubernetes/api-server.ts';
 import { createDaemonClient } from '../../../src/daemons/daemon-client.ts';
-import { send } from '../../../src/monitoring/notify/send.ts';
+import { sendNotification } from '../../../src/monitoring/notify/send.ts';
 import { createOtlpTracer } from '../../../src/node/telemetry/otlp-tracer.ts';
 import { embedAt } from '../../../src/search/embed/endpoint.ts';
 import { type HttpOptions, withHttpClient } from '../../../src/system/http-client.ts';
@@ -87,7 +87,7 @@ function useProxy(): void {
 
 test("alerts, embeddings and other people's servers use the proxy, and own daemons do not", async () => {
   useProxy();
-  await send({ type: 'slack', url: `${at.plain}/hook` }, nothing, signal);
+  await sendNotification({ type: 'slack', url: `${at.plain}/hook` }, nothing, signal);
   await embedAt(
     { url: at.plain, model: 'm', apiKeyFile: null, requestMsMax: 60_000 },
     ['text'],
@@ -111,11 +111,15 @@ test('loopback and NO_PROXY are reached directly, and each redirect is routed an
 
 test("a receiver's CA file is trusted, directly and through a tunnel", async () => {
   const receiver = { type: 'webhook', url: `${at.tls}/hook` } as const;
-  await expect(send(receiver, nothing, signal)).rejects.toThrow(/certificate; .* caFile/);
-  await send({ ...receiver, caFile: at.caFile }, nothing, signal);
+  await expect(sendNotification(receiver, nothing, signal)).rejects.toThrow(
+    /certificate; .* caFile/,
+  );
+  await sendNotification({ ...receiver, caFile: at.caFile }, nothing, signal);
   useProxy();
-  await expect(send(receiver, nothing, signal)).rejects.toThrow(/certificate; .* caFile/);
-  await send({ ...receiver, caFile: at.caFile }, nothing, signal);
+  await expect(sendNotification(receiver, nothing, signal)).rejects.toThrow(
+    /certificate; .* caFile/,
+  );
+  await sendNotification({ ...receiver, caFile: at.caFile }, nothing, signal);
   expect(seen).toHaveLength(2);
   await expect.poll(() => proxyLog.match(/\): CONNECT /g)).toHaveLength(2);
 });

@@ -6,7 +6,7 @@ import type { Daemon, DaemonView } from '../../../daemons/api.ts';
 import type { ActionAnswer } from './answer-types.ts';
 import { asOf, isResponsive } from './backends.ts';
 import { type CompatDeps, nowText } from './names.ts';
-import { clusterOf } from './overview.ts';
+import { clusterOverviewOf } from './overview.ts';
 
 const actMsMax = 60_000;
 
@@ -56,7 +56,7 @@ async function act(daemon: Daemon, action: DaemonAction, force: boolean) {
     const look = await daemon.look();
     const details =
       before.type === 'ipfs_cluster_service'
-        ? clusterOf(before)
+        ? clusterOverviewOf(before)
         : {
             running: look.running,
             pid: before.pid,

@@ -4,7 +4,7 @@
  */
 
 import type { DaemonView } from '../../../daemons/api.ts';
-import { gradeOf, healthyFrom } from '../../../health/rules/grade.ts';
+import { gradeOf, healthyGradeFrom } from '../../../health/rules/grade.ts';
 import type { StatusPage } from '../../../status/status-document.ts';
 import type { Backend } from './answer-types.ts';
 import { type BackendName, type CompatDeps, daemonOf } from './names.ts';
@@ -143,7 +143,7 @@ function scoreOf(view: DaemonView, page: StatusPage): number | null {
   const told = page.daemons[view.type]?.score ?? null;
   if (view.mode === 'off') return null;
   if (view.state === 'stopped' || view.state === 'stopping') return 0;
-  return told !== null && !isResponsive(view) ? Math.min(told, healthyFrom - 1) : told;
+  return told !== null && !isResponsive(view) ? Math.min(told, healthyGradeFrom - 1) : told;
 }
 
 function healthOf(view: DaemonView, score: number | null): Health {

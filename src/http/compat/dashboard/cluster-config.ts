@@ -13,7 +13,7 @@ import { writeSource } from '../../../daemons/cluster/follow-source.ts';
 import { makeFollowHome, makeServiceHome } from '../../../daemons/cluster/home.ts';
 import { copyDurably, writeDurably } from '../../../system/durable-file.ts';
 import { readIfThere } from '../../../system/read-file.ts';
-import { run } from '../../../system/run.ts';
+import { runExecutable } from '../../../system/run.ts';
 import { isTooDeep } from '../../server/json-body.ts';
 
 const initMsMax = 30_000;
@@ -152,7 +152,7 @@ async function initialise(view: DaemonView, home: string, source: FollowSource):
   const { binary } = view;
   if (binary === null) throw new AgentError('not-found', `${view.title} is not on this machine`);
   const init = (args: readonly string[], env: Readonly<Record<string, string>>) =>
-    run(binary, args, { env, timeoutMs: initMsMax });
+    runExecutable(binary, args, { env, timeoutMs: initMsMax });
   if (view.type === 'ipfs_cluster_service') return makeServiceHome(home, init);
   await makeFollowHome(home, init);
   await writeSource(home, source.url);

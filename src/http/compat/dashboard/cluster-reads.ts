@@ -24,7 +24,7 @@ export const which = z.enum(['service', 'follow']);
 export type Which = z.infer<typeof which>;
 export const anything = z.record(z.string(), z.unknown());
 
-export const typeOf = (name: Which) =>
+export const daemonTypeOf = (name: Which) =>
   name === 'service' ? 'ipfs_cluster_service' : 'ipfs_cluster_follow';
 
 export type Read<T> = T & {
@@ -70,13 +70,13 @@ export function createClusterReads(deps: CompatDeps): ClusterReads {
     silent: T,
     ask: (client: DaemonClient, signal: AbortSignal, onPart: () => void) => Promise<T>,
   ): Promise<Read<T>> {
-    const daemon = deps.daemons.one(typeOf(name));
+    const daemon = deps.daemons.one(daemonTypeOf(name));
     const { mode, state } = daemon.view();
     const endpoint = daemon.endpoint();
     const key = `${kind} ${name}`;
     if (endpoint === null || mode === 'off' || state === 'stopped') {
       lasts.delete(key);
-      const error = `${typeOf(name)} is ${state} (${mode})`;
+      const error = `${daemonTypeOf(name)} is ${state} (${mode})`;
       return { success: false, last_check: null, ...silent, error };
     }
     const known = lasts.get(key) as Last<T> | undefined;
@@ -90,7 +90,7 @@ export function createClusterReads(deps: CompatDeps): ClusterReads {
       try {
         last.value = await withDeadline(
           kind === 'pins' ? pinsSilentMsMax : silentMsMax,
-          typeOf(name),
+          daemonTypeOf(name),
           (...how) => ask(client, ...how),
         );
         last.at = nowText();

@@ -8,8 +8,8 @@ import { createConfig, readConfig, updateConfig } from './cluster-config.ts';
 import {
   anything,
   type ClusterReads,
+  daemonTypeOf,
   pinsPageMax,
-  typeOf,
   type Which,
   which,
 } from './cluster-reads.ts';
@@ -60,7 +60,7 @@ function createReadRoutes(reads: ClusterReads): Route[] {
 }
 
 function createSettings(deps: CompatDeps): Route[] {
-  const viewOf = (name: Which) => deps.daemons.one(typeOf(name)).view();
+  const viewOf = (name: Which) => deps.daemons.one(daemonTypeOf(name)).view();
   return [
     route({
       operationId: 'compatGetClusterConfig',

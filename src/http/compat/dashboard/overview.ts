@@ -25,7 +25,7 @@ const count = (value: unknown): number =>
 /** The count is a figure; its `cluster_peers` may be the list of them. */
 const peerCountOf = (view: DaemonView): number => count(view.finding?.facts.peer_count);
 
-export function clusterOf(view: DaemonView): Cluster {
+export function clusterOverviewOf(view: DaemonView): Cluster {
   const running = statusOf(view) === 'running';
   const listening = listeningPorts();
   const port = (name: string, usual: number) => {
@@ -176,7 +176,7 @@ export function overviewOf(snapshot: Snapshot, totals: IndexTotals | null): Over
     timestamp: at,
     overall_health: tally.health,
     backends,
-    cluster: clusterOf(service),
+    cluster: clusterOverviewOf(service),
     libp2p: {
       status: libp2p.status,
       health: libp2p.health,

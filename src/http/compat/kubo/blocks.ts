@@ -20,7 +20,7 @@ import { noteSubjects } from '../../server/audit-trail.ts';
 import { writeOptionsOf } from '../../server/fields.ts';
 import { readersOf } from '../../server/readers.ts';
 import type { Exchange } from '../../server/route.ts';
-import { bytesOf } from '../multipart.ts';
+import { partBytesOf } from '../multipart.ts';
 import type { OptionRules } from '../options.ts';
 import { sendLines } from '../streams.ts';
 import { uploadOf, withFiles } from '../uploads.ts';
@@ -68,7 +68,7 @@ async function put(agent: Deps, call: Call, how: Put) {
     for await (const { content } of files) {
       if (answers.length === blocksMax)
         throw new AgentError('too-large', `the request has over ${blocksMax} blocks`);
-      const bytes = how.convert(await bytesOf(content, blockBytesMax, 'a block'));
+      const bytes = how.convert(await partBytesOf(content, blockBytesMax, 'a block'));
       const cid = CID.create(how.version, how.codec.code, await sha256.digest(bytes));
       await store(agent, cid, bytes, pins, call);
       answers.push(how.answer(cid, bytes));

@@ -6,7 +6,7 @@ import { Readable } from 'node:stream';
 import type { NameOpening } from '../../server/name-tokens.ts';
 import type { Exchange, Route } from '../../server/route.ts';
 import { command, type Kind } from '../command.ts';
-import { bytesOf } from '../multipart.ts';
+import { partBytesOf } from '../multipart.ts';
 import { malformed, type OptionRules, type Options, off, rpcPrefix } from '../options.ts';
 import { withFiles } from '../uploads.ts';
 
@@ -49,7 +49,7 @@ const common: OptionRules = {
 const linesOfBody = (exchange: Exchange): Promise<string[]> =>
   withFiles(exchange, async (files) => {
     const { value: first } = await files.next();
-    const bytes = await bytesOf(first?.content ?? null, bodyArgumentsBytesMax, 'the input');
+    const bytes = await partBytesOf(first?.content ?? null, bodyArgumentsBytesMax, 'the input');
     return String(bytes).split(/\r?\n/).filter(Boolean);
   });
 

@@ -64,7 +64,8 @@ export function declaredIn(headers: ReadonlyMap<string, string>): Checksum | nul
 export const elementOf = (algorithm: ChecksumAlgorithm): string =>
   `Checksum${algorithm.toUpperCase()}`;
 
-export const typeOf = (isComposite: boolean): string => (isComposite ? 'COMPOSITE' : 'FULL_OBJECT');
+export const checksumTypeOf = (isComposite: boolean): string =>
+  isComposite ? 'COMPOSITE' : 'FULL_OBJECT';
 
 type Maybe = Checksum | null | undefined;
 
@@ -73,7 +74,7 @@ export const partChecksumXml = (checksum: Maybe): XmlFields =>
 
 export const checksumXml = (checksum: Maybe): XmlFields =>
   checksum
-    ? { ...partChecksumXml(checksum), ChecksumType: typeOf(checksum.value.includes('-')) }
+    ? { ...partChecksumXml(checksum), ChecksumType: checksumTypeOf(checksum.value.includes('-')) }
     : {};
 
 export const partChecksumHeaders = (checksum: Maybe): Record<string, string> =>
@@ -81,7 +82,7 @@ export const partChecksumHeaders = (checksum: Maybe): Record<string, string> =>
 
 export const checksumHeaders = (checksum: Maybe): Record<string, string> => ({
   ...partChecksumHeaders(checksum),
-  ...(checksum && { [`${checksumPrefix}type`]: typeOf(checksum.value.includes('-')) }),
+  ...(checksum && { [`${checksumPrefix}type`]: checksumTypeOf(checksum.value.includes('-')) }),
 });
 
 interface Summed {

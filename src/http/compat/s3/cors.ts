@@ -5,14 +5,15 @@ import type { CorsRule } from '../../../wire/cors-rules.ts';
 import { S3Error } from '../../../wire/s3-error.ts';
 import { type Handler, noContent, xmlAnswer } from './call.ts';
 import type { S3Request } from './request.ts';
-import { childrenOf, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
+import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
 
 const rulesMax = 100;
 const xmlBytesMax = 64 * 1024;
 const methods = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
 
 function ruleOf(element: XmlElement): CorsRule {
-  const all = (name: string): string[] => childrenOf(element, name).map(({ text }) => text.trim());
+  const all = (name: string): string[] =>
+    childrenNamed(element, name).map(({ text }) => text.trim());
   const maxAge = textOf(element, 'MaxAgeSeconds')?.trim();
   if (maxAge !== undefined && !/^\d{1,9}$/.test(maxAge))
     throw malformedXml('MaxAgeSeconds takes a whole number');
@@ -38,7 +39,7 @@ function ruleOf(element: XmlElement): CorsRule {
 
 export const putCors: Handler = async ({ buckets, caller, bucket, payload }) => {
   const root = await readXml(payload, 'CORSConfiguration', xmlBytesMax);
-  const rules = root === null ? [] : childrenOf(root, 'CORSRule').map(ruleOf);
+  const rules = root === null ? [] : childrenNamed(root, 'CORSRule').map(ruleOf);
   if (rules.length === 0 || rules.length > rulesMax)
     throw malformedXml(`it takes 1 to ${rulesMax} rules`);
   await buckets.setCors(caller, bucket, rules);

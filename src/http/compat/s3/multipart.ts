@@ -15,13 +15,13 @@ import {
   algorithmOf,
   checksumOfParts,
   checksumPrefix,
+  checksumTypeOf,
   checksumXml,
   declaredIn,
   elementOf,
   isCrc,
   partChecksumHeaders,
   partChecksumXml,
-  typeOf,
 } from './checksums.ts';
 import { etagsIn, writeConditionsOf } from './conditions.ts';
 import { storedHeadersOf } from './object-headers.ts';
@@ -30,7 +30,7 @@ import { lengthOfBody } from './object-writes.ts';
 import { digesting } from './payload.ts';
 import { numberIn } from './request.ts';
 import { escapedPath } from './signature.ts';
-import { childrenOf, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
+import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
 
 const listedMax = 1000;
 const completionBytesMax = 4 * 1024 * 1024;
@@ -51,9 +51,9 @@ function checksumKindOf({ headers }: Call): UploadRow['checksum'] {
   const named = headers.get(`${checksumPrefix}algorithm`);
   if (named === undefined) return null;
   const algorithm = algorithmOf(named);
-  const type = headers.get(`${checksumPrefix}type`) ?? typeOf(algorithm !== 'crc64nvme');
-  if (type === typeOf(true) || (type === typeOf(false) && isCrc(algorithm)))
-    return { algorithm, isComposite: type === typeOf(true) };
+  const type = headers.get(`${checksumPrefix}type`) ?? checksumTypeOf(algorithm !== 'crc64nvme');
+  if (type === checksumTypeOf(true) || (type === checksumTypeOf(false) && isCrc(algorithm)))
+    return { algorithm, isComposite: type === checksumTypeOf(true) };
   throw new S3Error('InvalidRequest', `the checksum ${algorithm} can't have the type ${type}`);
 }
 
@@ -69,7 +69,7 @@ export const createUpload: Handler = async (call) => {
   const answer = xmlAnswer('InitiateMultipartUploadResult', fields);
   const headers = checksum && {
     [`${checksumPrefix}algorithm`]: checksum.algorithm.toUpperCase(),
-    [`${checksumPrefix}type`]: typeOf(checksum.isComposite),
+    [`${checksumPrefix}type`]: checksumTypeOf(checksum.isComposite),
   };
   return { ...answer, headers: { ...answer.headers, ...headers } };
 };
@@ -159,7 +159,7 @@ export const completeUpload: Handler = async (call) => {
   const { buckets, caller, bucket, key, payload, signal } = call;
   const conditions = writeConditionsOf(call);
   const root = await readXml(payload, 'CompleteMultipartUpload', completionBytesMax);
-  const parts = root === null ? [] : childrenOf(root, 'Part').map(listedPartOf);
+  const parts = root === null ? [] : childrenNamed(root, 'Part').map(listedPartOf);
   if (parts.length === 0) throw malformedXml('it lists no part');
   const { etag, checksum } = await buckets.completeUpload(caller, {
     ...uploadOf(call),
@@ -196,7 +196,7 @@ export const listParts: Handler = async (call) => {
     Owner: owner,
     StorageClass: 'STANDARD',
     ChecksumAlgorithm: upload.checksum?.algorithm.toUpperCase(),
-    ChecksumType: upload.checksum && typeOf(upload.checksum.isComposite),
+    ChecksumType: upload.checksum && checksumTypeOf(upload.checksum.isComposite),
     PartNumberMarker: after,
     NextPartNumberMarker: page.at(-1)?.number ?? after,
     MaxParts: limit,

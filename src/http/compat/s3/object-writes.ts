@@ -10,7 +10,7 @@ import { writeConditionsOf } from './conditions.ts';
 import { storedHeadersOf } from './object-headers.ts';
 import { checkVersionId, copySourceOf, storedHeadersIn } from './object-reads.ts';
 import { digesting, type Payload } from './payload.ts';
-import { childrenOf, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
+import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
 
 const emptyEtag = hash('md5', '', 'hex');
 const deletedMax = 1000;
@@ -141,7 +141,7 @@ function deletionOf(element: XmlElement) {
 
 export const deleteObjects: Handler = async ({ buckets, caller, bucket, payload, subjects }) => {
   const root = await readXml(payload, 'Delete', deleteXmlBytesMax);
-  const asked = root === null ? [] : childrenOf(root, 'Object').map(deletionOf);
+  const asked = root === null ? [] : childrenNamed(root, 'Object').map(deletionOf);
   if (root === null || asked.length === 0 || asked.length > deletedMax)
     throw malformedXml(`Delete takes 1 to ${deletedMax} objects`);
   const deleted = asked.flatMap(({ item, refusal }) => (refusal === null ? item : []));

@@ -23,11 +23,11 @@ export interface XmlElement {
 export const malformedXml = (why: string): S3Error =>
   new S3Error('MalformedXML', `the XML is not valid: ${why}`);
 
-export const childrenOf = ({ children }: XmlElement, name: string): XmlElement[] =>
+export const childrenNamed = ({ children }: XmlElement, name: string): XmlElement[] =>
   children.filter((child) => child.name === name);
 
 export function textOf(parent: XmlElement, name: string): string | undefined {
-  const [only, further] = childrenOf(parent, name);
+  const [only, further] = childrenNamed(parent, name);
   if (further === undefined && !only?.children.length) return only?.text;
   throw malformedXml(`${parent.name} takes one ${name}, with text`);
 }

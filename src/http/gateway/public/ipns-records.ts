@@ -16,7 +16,9 @@ const pollMs: Ms = 100;
 
 export type SendRecord = (exchange: Exchange, key: string) => Promise<unknown>;
 
-export function createRecords(publicName: (id: string) => Promise<NameRecord | null>): SendRecord {
+export function createRecordSender(
+  publicName: (id: string) => Promise<NameRecord | null>,
+): SendRecord {
   async function recordOf(id: string) {
     for (const endMs = performance.now() + signedMsMax; ; await wait(pollMs)) {
       const name = await publicName(id);

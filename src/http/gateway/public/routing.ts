@@ -9,7 +9,7 @@ import { ProblemError, wrongField } from '../../../base/problem-error.ts';
 import { cidOf } from '../../../content/formats/cid-reference.ts';
 import { wantedCid } from '../../../content/formats/cid-text.ts';
 import { ipnsIdOf } from '../../../content/ipns/ipns-id.ts';
-import { multiaddrOf } from '../../../pinset/public/address.ts';
+import { multiaddrOfUrl } from '../../../pinset/public/address.ts';
 import type { PublicContent } from '../../../pinset/public/content.ts';
 import type { Exchange } from '../../server/route.ts';
 import { formatTypes } from '../formats.ts';
@@ -35,7 +35,7 @@ interface Peer {
 function providerOf({ request }: Exchange): Peer {
   const url = URL.parse(`${request.protocol}://${request.host}`);
   if (url === null) throw wrongField('Host', request.host, 'It takes a host and a port');
-  const address = multiaddrOf(url);
+  const address = multiaddrOfUrl(url);
   const id = base58btc.baseEncode(Buffer.concat([sha256Prefix, hash('sha256', address, 'buffer')]));
   return { Schema: 'peer', ID: id, Addrs: [address], Protocols: ['transport-ipfs-gateway-http'] };
 }

@@ -29,7 +29,7 @@ import {
 import { type Gateway, namesOf, sandbox, startOf } from '../gateway.ts';
 import { type Mount, partsOf } from '../response.ts';
 import { pathOfUri } from '../uri-path.ts';
-import { createRecords, type SendRecord } from './ipns-records.ts';
+import { createRecordSender, type SendRecord } from './ipns-records.ts';
 
 const cachingOfCids = {
   cacheControl: 'public, max-age=29030400, immutable',
@@ -83,7 +83,7 @@ export function createSites(
   serve: Gateway,
   domain: string | null,
 ): Sites {
-  const sendRecord = createRecords(nameOf);
+  const sendRecord = createRecordSender(nameOf);
 
   /** What a host is the origin of, or null if it is a shared one. */
   async function originOf(host: string): Promise<Pick<Place, 'space' | 'id' | 'record'> | null> {

@@ -1,14 +1,16 @@
 /** Reads the title, the visible text and the links of HTML. */
 import { addCollapsed, type Separator, type TextSink } from '../text-sink.ts';
-import { type MarkupHandler, namesOf, readMarkup } from './markup.ts';
+import { type MarkupHandler, nameSetOf, readMarkup } from './markup.ts';
 
-const paragraphs = namesOf(`p h1 h2 h3 h4 h5 h6 title pre blockquote table ul ol dl hr section
+const paragraphs = nameSetOf(`p h1 h2 h3 h4 h5 h6 title pre blockquote table ul ol dl hr section
   article aside header footer nav main figure form fieldset details`);
-const lines = namesOf('br div li tr dt dd caption figcaption address summary option legend center');
+const lines = nameSetOf(
+  'br div li tr dt dd caption figcaption address summary option legend center',
+);
 /** These may begin or end inside a word. Every other tag separates words. */
-const inline = namesOf(`b i u s em strong span font mark small big tt code kbd samp var abbr cite
+const inline = nameSetOf(`b i u s em strong span font mark small big tt code kbd samp var abbr cite
   dfn strike ins wbr nobr bdi bdo ruby rb`);
-const hidden = namesOf('script style template rp');
+const hidden = nameSetOf('script style template rp');
 
 export const isHtmlElement = (name: string): boolean =>
   [paragraphs, lines, inline].some((names) => names.has(name)) ||

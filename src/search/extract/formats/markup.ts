@@ -96,4 +96,4 @@ export function readMarkup(syntax: 'html' | 'xml', text: string, handler: Markup
 }
 
 /** A set of the names that a text lists. */
-export const namesOf = (list: string): ReadonlySet<string> => new Set(list.trim().split(/\s+/));
+export const nameSetOf = (list: string): ReadonlySet<string> => new Set(list.trim().split(/\s+/));

@@ -1,7 +1,7 @@
 /** Reads Word and PowerPoint documents (docx, pptx), and what all Office Open XML has in common. */
 import { posix } from 'node:path';
 import { addLine, type ReadAttachment, type Separator, type TextSink } from '../text-sink.ts';
-import { type MarkupHandler, namesOf } from './markup.ts';
+import { type MarkupHandler, nameSetOf } from './markup.ts';
 import { resolvePart, type ZipParts } from './zip-parts.ts';
 
 /** Where the text of a document goes, and that of the files in it. */
@@ -29,7 +29,7 @@ export async function relationshipsOf(parts: ZipParts, part: string): Promise<Re
 }
 
 /** A second form of the same content, text that was moved away, and readings of CJK text. */
-const skipped = namesOf('Fallback moveFrom rPh rt fld');
+const skipped = nameSetOf('Fallback moveFrom rPh rt fld');
 const separators = new Map<string, Separator>([
   ['p', '\n'],
   ['br', '\n'],
@@ -41,10 +41,10 @@ const separators = new Map<string, Separator>([
   ['endnoteReference', ' '],
 ]);
 /** The parts with more text that a part may refer to. */
-const attached = namesOf(`header footer footnotes endnotes comments notesSlide diagramData chart
+const attached = nameSetOf(`header footer footnotes endnotes comments notesSlide diagramData chart
   drawing`);
 /** Whole files in a document: text in another format, documents, and objects of other programs. */
-const embedded = namesOf('aFChunk package oleObject');
+const embedded = nameSetOf('aFChunk package oleObject');
 
 /** Word, PowerPoint, comments and drawings all keep text in `t`, within paragraphs `p`. */
 function textHandler(sink: TextSink): MarkupHandler {

@@ -1,15 +1,15 @@
 /** Reads OpenDocument texts, spreadsheets and presentations (odt, ods, odp). */
 import { addCollapsed, addLine, createTextSink, type TextSink, unreadable } from '../text-sink.ts';
-import { type MarkupHandler, namesOf } from './markup.ts';
+import { type MarkupHandler, nameSetOf } from './markup.ts';
 import type { ZipParts } from './zip-parts.ts';
 
-const paragraphs = namesOf('p h title desc');
+const paragraphs = nameSetOf('p h title desc');
 /** Deleted text, the marks of notes, and fields that only hold a placeholder. */
-const skipped = namesOf(
+const skipped = nameSetOf(
   'tracked-changes note-citation ruby-text binary-data page-number page-count',
 );
-const asides = namesOf('note annotation');
-const spaces = namesOf('s tab line-break');
+const asides = nameSetOf('note annotation');
+const spaces = nameSetOf('s tab line-break');
 
 function textHandler(sink: TextSink): MarkupHandler {
   let skipDepth = 0;

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { charsetOf, decodeAs } from '../decode-text.ts';
 import { createTextSink, type Separator, type TextSink, unreadable } from '../text-sink.ts';
-import { namesOf } from './markup.ts';
+import { nameSetOf } from './markup.ts';
 
 interface Group {
   isHidden: boolean;
@@ -16,10 +16,10 @@ interface Group {
 
 const groupsMax = 10_000;
 
-const hiddenGroups = namesOf(`fonttbl colortbl stylesheet info pict objdata listtable revtbl
+const hiddenGroups = nameSetOf(`fonttbl colortbl stylesheet info pict objdata listtable revtbl
   listoverridetable nonshppict shprslt sn sv deleted xe tc`);
 /** `\*` marks a group that a reader may skip. These have text. */
-const asides = namesOf('footnote annotation shpinst shptxt header footer');
+const asides = nameSetOf('footnote annotation shpinst shptxt header footer');
 const separators = new Map<string, Separator>([
   ...['par', 'sect', 'page', '\n', '\r'].map((word) => [word, '\n\n'] as const),
   ...['line', 'row', 'nestrow'].map((word) => [word, '\n'] as const),

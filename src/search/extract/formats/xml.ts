@@ -4,7 +4,7 @@ import { readMarkup } from './markup.ts';
 
 const namesMax = 1000;
 
-export function readXml(xml: string, sink: TextSink): void {
+export function readXmlText(xml: string, sink: TextSink): void {
   const names = new Set<string>();
   /** The elements and attributes of a drawing are only its geometry. */
   let isDrawing = false;

@@ -12,7 +12,7 @@ import {
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { treeOf } from '../../../../src/cli/local-tree.ts';
+import { localTreeOf } from '../../../../src/cli/local-tree.ts';
 import { deltaCar } from '../../../../src/cli/sync/delta.ts';
 import { emptyCache, readCache, writeCache } from '../../../../src/cli/sync/file-cache.ts';
 import { localDagOf } from '../../../../src/cli/sync/local-dag.ts';
@@ -22,7 +22,11 @@ function setUp() {
   const { home, write } = scratchHome();
   const folder = join(home, 'site');
   const cacheFile = join(home, 'cache.json');
-  const list = async (listedMs = Infinity) => ({ folder, tree: await treeOf(folder), listedMs });
+  const list = async (listedMs = Infinity) => ({
+    folder,
+    tree: await localTreeOf(folder),
+    listedMs,
+  });
   async function hash(listedMs?: number) {
     const dag = await localDagOf(await list(listedMs), await readCache(cacheFile), () => undefined);
     await writeCache(cacheFile, dag.cache);
@@ -88,7 +92,7 @@ test.each([false, true])('with preserve=%s, no change gets a cached folder', asy
     () => rmSync(at('d/b')),
   ]) {
     change();
-    const listing = { folder, tree: await treeOf(folder, { preserve }), listedMs: Infinity };
+    const listing = { folder, tree: await localTreeOf(folder, { preserve }), listedMs: Infinity };
     const cached = await localDagOf(listing, cache, () => undefined);
     const fresh = await localDagOf(listing, emptyCache, () => undefined);
     expect([cached.root, cached.folderBlocks]).toEqual([fresh.root, fresh.folderBlocks]);

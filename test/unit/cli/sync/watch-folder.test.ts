@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { present } from '../../../../src/base/assert.ts';
 import type { TreeItem } from '../../../../src/cli/local-tree.ts';
-import { treeOf } from '../../../../src/cli/local-tree.ts';
-import { unreadable } from '../../../../src/cli/stable-file.ts';
+import { localTreeOf } from '../../../../src/cli/local-tree.ts';
+import { unreadablePath } from '../../../../src/cli/stable-file.ts';
 import { emptyCache } from '../../../../src/cli/sync/file-cache.ts';
 import { finderIn } from '../../../../src/cli/sync/file-table.ts';
 import { type LocalDag, localDagOf } from '../../../../src/cli/sync/local-dag.ts';
@@ -37,7 +37,7 @@ function setUp(...paths: string[]) {
       restMs: 2000,
       allowsLoss: false,
       stored: { outline: async () => stored.outline, filesAt: async () => new Map() },
-      list: async () => ({ folder, tree: await treeOf(folder), listedMs: 0 }),
+      list: async () => ({ folder, tree: await localTreeOf(folder), listedMs: 0 }),
       sync: async ({ tree, confirm }) => {
         await confirm?.();
         stored.outline = outlineOf(tree.items);
@@ -162,6 +162,6 @@ test('a build that begins while the files are read is not synced', async () => {
 
 test('an entry that may not be read gets the advice to exclude it, and no other', () => {
   const denied = Object.assign(new Error('denied'), { code: 'EACCES', path: 'dist/lost+found' });
-  const { message, cause } = unreadable('dist/lost+found', denied, 'lost+found');
+  const { message, cause } = unreadablePath('dist/lost+found', denied, 'lost+found');
   expect([message, cause]).toEqual([expect.stringContaining("--exclude 'lost+found'"), undefined]);
 });

@@ -11,7 +11,7 @@ import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { DaemonContext } from '../../../../src/daemons/api.ts';
 import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
-import { leftovers } from '../../../../src/daemons/kubo/json-paths.ts';
+import { leftoverPaths } from '../../../../src/daemons/kubo/json-paths.ts';
 import { createKubo } from '../../../../src/daemons/kubo/kubo.ts';
 import { takeStock } from '../../../../src/daemons/kubo/kubo-rpc.ts';
 import { onCards } from '../../mesh/network.ts';
@@ -340,7 +340,7 @@ test.each([
 test('what `config replace` leaves in the file is set by its path', () => {
   const before = { DNS: { Resolvers: { '.': 'auto' } }, Routing: { Type: 'none' }, A: 1 };
   const wanted = { DNS: { Resolvers: {} }, Routing: { Type: null }, A: 2, Unknown: 1 };
-  expect(leftovers(before, wanted, { ...before, A: 2 })).toEqual([
+  expect(leftoverPaths(before, wanted, { ...before, A: 2 })).toEqual([
     ['DNS.Resolvers', {}],
     ['Routing.Type', null],
   ]);

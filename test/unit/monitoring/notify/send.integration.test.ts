@@ -8,7 +8,7 @@ import { json, text } from 'node:stream/consumers';
 import { SMTPServer, type SMTPServerOptions } from 'smtp-server';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Notification } from '../../../../src/monitoring/notify/message.ts';
-import { send } from '../../../../src/monitoring/notify/send.ts';
+import { sendNotification } from '../../../../src/monitoring/notify/send.ts';
 import type { ReceiverConfig } from '../../../../src/node/config/monitoring-schema.ts';
 import { createCa } from '../../../certificates.ts';
 import { serve } from '../../../http-server.ts';
@@ -50,12 +50,12 @@ test('a webhook gets the alerts, with a password or a token', async () => {
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const secretFile = join(dir, 'token');
   writeFileSync(secretFile, 'token\r\n');
-  await send(
+  await sendNotification(
     { type: 'webhook', url: `${url.replace('//', '//me:p%40%@')}/a?b` },
     notification,
     signal,
   );
-  await send({ type: 'webhook', url, secretFile }, notification, signal);
+  await sendNotification({ type: 'webhook', url, secretFile }, notification, signal);
   expect(got).toEqual([
     { url: '/a?b', authorization: `Basic ${btoa('me:p@%')}`, body: notification },
     { url: '/', authorization: 'Bearer token', body: notification },
@@ -64,14 +64,14 @@ test('a webhook gets the alerts, with a password or a token', async () => {
 
 test('Slack gets text without markup', async () => {
   const { got, url } = await receiver();
-  await send({ type: 'slack', url }, notification, signal);
+  await sendNotification({ type: 'slack', url }, notification, signal);
   const line = /\[FIRING\] disk on w1 .*: &lt;!channel&gt; is full$/;
   expect(got[0]?.body).toMatchObject({ text: expect.stringMatching(line) });
 });
 
 test.each([302, 404, 500])('status %i is a failure that shows no secret', async (status) => {
   const { got, url } = await receiver(status);
-  const sent = send({ type: 'webhook', url: `${url}/secret` }, notification, signal);
+  const sent = sendNotification({ type: 'webhook', url: `${url}/secret` }, notification, signal);
   await expect(sent).rejects.toThrow(new Error(`HTTP status ${status}`));
   expect(got).toHaveLength(1);
 });
@@ -101,7 +101,7 @@ async function mailServer(options: SMTPServerOptions) {
   const mail = (login: string, more: Partial<ReceiverConfig> = {}) => {
     const url = `${login}@127.0.0.1:${(listener.address() as AddressInfo).port}`;
     const addresses = { from: 'agent@example.org', to: ['a@example.org'] };
-    return send({ type: 'email', url, ...addresses, ...more }, notification, signal);
+    return sendNotification({ type: 'email', url, ...addresses, ...more }, notification, signal);
   };
   return { mails, mail };
 }

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { extract } from '../../../../src/search/extract/extract-text.ts';
-import { mediaTypeOf } from '../../../../src/search/extract/media-type.ts';
+import { detectMediaType } from '../../../../src/search/extract/media-type.ts';
 import { pdfOf } from '../pdf.ts';
 
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
 
 async function read(name: string, content: Buffer | string) {
   const bytes = Buffer.from(content);
-  const type = await mediaTypeOf(name, bytes.subarray(0, 8192));
+  const type = await detectMediaType(name, bytes.subarray(0, 8192));
   const { sections, links } = await extract(bytes, type);
   return { type, text: sections.join('').replace(/\s+/g, ' '), links };
 }
@@ -76,7 +76,7 @@ test.each([
   ['blob', Buffer.from([0, 0, 0, 0, 1, 2, 3, 0]), 'application/octet-stream'],
   ['empty.md', Buffer.alloc(0), 'text/markdown'],
 ])('the media type of %s', async (name, head, type) => {
-  expect(await mediaTypeOf(name, head)).toBe(type);
+  expect(await detectMediaType(name, head)).toBe(type);
 });
 
 test.each([

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { extract } from '../../../../src/search/extract/extract-text.ts';
-import { mediaTypeOf } from '../../../../src/search/extract/media-type.ts';
+import { detectMediaType } from '../../../../src/search/extract/media-type.ts';
 
 const folder = join(import.meta.dirname, '../../../fixtures/search/made-by-tools');
 const report = [
@@ -24,7 +24,7 @@ test.each([
 ])('%s gives its text, with and without its name', async (file, passages) => {
   const bytes = readFileSync(join(folder, file));
   for (const name of [file, '']) {
-    const { sections } = await extract(bytes, await mediaTypeOf(name, bytes.subarray(0, 8192)));
+    const { sections } = await extract(bytes, await detectMediaType(name, bytes.subarray(0, 8192)));
     const text = sections.join('').replace(/\s+/g, ' ');
     for (const passage of passages) expect(text).toContain(passage);
   }
@@ -36,7 +36,7 @@ test.each([
 ])('a mailbox with %s in its separators gives the same text', async (_, change) => {
   const textOf = async (text: string) => {
     const bytes = Buffer.from(text);
-    return (await extract(bytes, await mediaTypeOf('', bytes.subarray(0, 8192)))).sections;
+    return (await extract(bytes, await detectMediaType('', bytes.subarray(0, 8192)))).sections;
   };
   const original = readFileSync(join(folder, 'py.mbox'), 'utf8');
   expect(await textOf(original.replace(/^From .*/gm, change))).toEqual(await textOf(original));
@@ -51,7 +51,7 @@ test.each([
   const original = readFileSync(join(folder, '../mbox-separators', name), 'utf8');
   for (const end of ['\n', '\r\n', '\r']) {
     const bytes = Buffer.from(original.replace(/\r?\n/g, end));
-    const { sections } = await extract(bytes, await mediaTypeOf(name, bytes));
+    const { sections } = await extract(bytes, await detectMediaType(name, bytes));
     const bodies = sections.join('').match(/^(?!\w+: ).+/gm);
     expect(bodies).toEqual(words.map((word) => `The ${word} invoice.`));
   }

@@ -1,7 +1,7 @@
 /** Files with other files in them, and what is said about a part that is not read. */
 import { expect, test } from 'vitest';
 import { extract } from '../../../../src/search/extract/extract-text.ts';
-import { mediaTypeOf } from '../../../../src/search/extract/media-type.ts';
+import { detectMediaType } from '../../../../src/search/extract/media-type.ts';
 import { pdfOf, pdfWith, pdfWithPages } from '../pdf.ts';
 import { docx, relation, zipOf } from './zip.ts';
 
@@ -9,7 +9,7 @@ async function read(name: string, content: Buffer | string) {
   const bytes = Buffer.from(content);
   const { sections, unread } = await extract(
     bytes,
-    await mediaTypeOf(name, bytes.subarray(0, 8192)),
+    await detectMediaType(name, bytes.subarray(0, 8192)),
   );
   return { text: sections.join(''), unread };
 }

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { indexSchema } from '../../../../src/node/config/search-schema.ts';
 import { createEmbedder } from '../../../../src/search/embed/embedder.ts';
 import { collectionOf, idOf, putRow } from '../../../../src/search/plan/rows.ts';
-import { bytesOf } from '../../../../src/search/plan/vectors.ts';
+import { bytesOfVector } from '../../../../src/search/plan/vectors.ts';
 import { cidOf, pin } from '../../catalog/log-writer.ts';
 import { setUp } from './index-fixture.ts';
 
@@ -36,7 +36,7 @@ test('the default mode finds a known file first 95 times in 100, and nothing for
   await write(pin(cid));
   for (const [number, [path = '', body = '']] of rows.entries()) {
     const file = { path, mediaType: 'text/plain' };
-    const vectorBase64 = bytesOf(await embed(body)).toString('base64');
+    const vectorBase64 = bytesOfVector(await embed(body)).toString('base64');
     await write(
       putRow('file', idOf(cid, number), { ...file, bytes: body.length }),
       putRow('text', idOf(cid, number, 0), { ...file, body }),

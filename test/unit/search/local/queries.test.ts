@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import * as usearch from '#native/usearch';
 import { createPrng } from '../../../../src/base/prng.ts';
 import type { VectorQuery } from '../../../../src/search/api.ts';
-import { bytesOf } from '../../../../src/search/plan/vectors.ts';
+import { bytesOfVector } from '../../../../src/search/plan/vectors.ts';
 import { chunk, file, named } from '../../../search-conformance/fixture.ts';
 import { cidOf, put } from '../../catalog/log-writer.ts';
 import { setUp } from './index-fixture.ts';
@@ -56,7 +56,7 @@ test.each([usearch, null])(
     const { vectors, write, totals } = setUp(native);
     await write(
       vector('a', { vector: [2, 0], tags: ['x', 'y'], meta: { year: 2020 }, ok: true }),
-      vector('b', { vectorBase64: bytesOf(Float32Array.of(3, 4)).toString('base64'), ok: 1 }),
+      vector('b', { vectorBase64: bytesOfVector(Float32Array.of(3, 4)).toString('base64'), ok: 1 }),
       vector('c', { vector: [1, 0, 0], collection: 'other' }),
       vector('plain', { note: 'no vector' }),
       ...[
@@ -65,7 +65,9 @@ test.each([usearch, null])(
         ['1', 2],
         [1, 2, 3],
       ].map((bad, at) => vector(`bad${at}`, { vector: bad })),
-      vector('nan', { vectorBase64: bytesOf(Float32Array.of(Number.NaN, 1)).toString('base64') }),
+      vector('nan', {
+        vectorBase64: bytesOfVector(Float32Array.of(Number.NaN, 1)).toString('base64'),
+      }),
     );
     expect(vectors([1, 0])).toMatchObject([
       { key: 'a', score: 1, value: { vector: [2, 0] } },

@@ -2,7 +2,7 @@
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { indexSchema } from '../../../../src/node/config/search-schema.ts';
-import { createClient } from '../../../../src/search/opensearch/client.ts';
+import { createOpenSearchClient } from '../../../../src/search/opensearch/client.ts';
 import type { Document } from '../../../../src/search/opensearch/documents.ts';
 import { createIndexApi, type Write } from '../../../../src/search/opensearch/index-api.ts';
 import { serve } from '../../../http-server.ts';
@@ -30,7 +30,7 @@ async function open(statusOf: (bytes: number) => number) {
     response.end(JSON.stringify({ found: false, items }));
   });
   const settings = { ...indexSchema.parse({}).opensearch, url: server.url, epoch: 'e' };
-  const client = createClient(settings);
+  const client = createOpenSearchClient(settings);
   onTestFinished(async () => void (await Promise.all([client.close(), server.close()])));
   return {
     index: createIndexApi(client, settings, new AbortController().signal),

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { indexIssues, indexSchema } from '../../../../src/node/config/search-schema.ts';
-import { createClient } from '../../../../src/search/opensearch/client.ts';
+import { createOpenSearchClient } from '../../../../src/search/opensearch/client.ts';
 import { createIndexApi } from '../../../../src/search/opensearch/index-api.ts';
 
 async function indexAt(listener: RequestListener, more = {}) {
@@ -15,7 +15,7 @@ async function indexAt(listener: RequestListener, more = {}) {
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/behind/proxy/`;
   const { opensearch } = indexSchema.parse({ opensearch: { url, ...more } });
-  const client = createClient(opensearch);
+  const client = createOpenSearchClient(opensearch);
   onTestFinished(async () => {
     await client.close();
     server.close().closeAllConnections();
