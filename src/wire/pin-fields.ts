@@ -19,7 +19,9 @@ export const pinName = z
     `Names that begin with ${prefixOf('pack')} are reserved for the agents`,
   );
 
-const copies = z.int().min(1).max(100);
+/** The most copies that a pin can ask for. Towards ipfs-cluster it stands for "every peer". */
+export const copiesMax = 100;
+const copies = z.int().min(1).max(copiesMax);
 export const expiresInMs = z.int().min(1).max(expiresInMsMax);
 
 /** A field that is left out keeps its value in an existing pin. */

@@ -2,8 +2,9 @@
 import { join } from 'node:path';
 import type { Client } from '../../client/index.ts';
 import { identityIn, readServiceFile } from '../../daemons/cluster/home.ts';
-import { copiesMax, everywhere, isPart } from '../../replication/adoption/their-pins.ts';
+import { everywhere, isPart } from '../../replication/adoption/their-pins.ts';
 import { homeFolder } from '../../system/home.ts';
+import { copiesMax } from '../../wire/pin-fields.ts';
 import type { Io } from '../io.ts';
 import type { TheirCluster } from './their-cluster.ts';
 

@@ -12,6 +12,7 @@ import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { versionReferenceOf } from '../../content/formats/name-reference.ts';
 import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { briefly } from '../../wire/decode-checked.ts';
+import { copiesMax } from '../../wire/pin-fields.ts';
 import { ruleSchema } from '../../wire/pin-rule.ts';
 
 /** An item of `POST /v1/pins/batch`. An existing pin keeps the fields that are left out. */
@@ -28,7 +29,6 @@ export interface ListedPin {
 /** `blank` is an empty line or a comment. `skipped` is a valid line that needs no pin. */
 export type PinLine = ListedPin | 'blank' | 'skipped';
 
-const copiesMax = 100;
 /** ipfs-cluster's values for "on every peer" and "never expires". */
 const everywhere = -1;
 const never = '0001-01-01T00:00:00Z';

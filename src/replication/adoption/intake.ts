@@ -18,11 +18,11 @@ import { type Copies, type PinPolicy, pinPut } from '../../catalog/pin-request.t
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
 import type { Command, SimpleCommand } from '../../wire/command.ts';
+import { copiesMax } from '../../wire/pin-fields.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { firstAllocation } from '../plan/first-allocation.ts';
 import {
   adoptedPolicyOf,
-  copiesMax,
   digestsOf,
   entriesOf,
   isDirect,

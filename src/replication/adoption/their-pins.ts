@@ -8,13 +8,12 @@ import { dateLabel } from '../../catalog/pin-date.ts';
 import { type Copies, copiesOf, type PinPolicy } from '../../catalog/pin-request.ts';
 import { cidText, pinnableCid, rawCode, wantedCid } from '../../content/formats/cid-text.ts';
 import { type ClusterAllocation, isOurs, markName } from '../../daemons/cluster/rest.ts';
+import { copiesMax } from '../../wire/pin-fields.ts';
 import { labelsOf, metadataIn, piecesOf } from './metadata-labels.ts';
 
 export type TheirPin = ClusterAllocation;
 
 export const everywhere = -1;
-/** Our highest maximum stands for "every peer". */
-export const copiesMax = 100;
 /** Holds the CID of a direct pin. */
 export const directLabel = 'ipfs-cluster.direct';
 

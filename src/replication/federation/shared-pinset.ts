@@ -19,6 +19,7 @@ import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
 import { removalsAllowed } from '../../node/replica/unpin-guard.ts';
 import { takeOver } from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
+import { copiesMax } from '../../wire/pin-fields.ts';
 import {
   batchCommandsOf,
   followsRemoval,
@@ -27,7 +28,6 @@ import {
   sharedPinRemoval,
 } from '../adoption/intake.ts';
 import {
-  copiesMax,
   digestsOf,
   everywhere,
   isPart,

@@ -7,12 +7,11 @@ import type { ShownPin, StoredPin } from '../../../pinset/pins/listing.ts';
 import * as labelling from '../../../replication/adoption/metadata-labels.ts';
 import type { MemberRow } from '../../../status/status-document.ts';
 import type { PinFields } from '../../../wire/pin-fields.ts';
+import { copiesMax } from '../../../wire/pin-fields.ts';
 import type { OptionRules, Options } from '../options.ts';
 import type { ListedPin } from '../users-pins.ts';
 
 const everywhere = -1;
-/** Our highest maximum stands for "every peer". */
-export const copiesMax = 100;
 const never = '0001-01-01T00:00:00Z';
 
 /** ipfs-cluster's own words. It sends them with status 500. */

@@ -13,6 +13,7 @@ import { blockLoader } from '../../../pinset/references.ts';
 import type { MemberRow } from '../../../status/status-document.ts';
 import { pagesOf } from '../../../system/pages.ts';
 import type { PinFields } from '../../../wire/pin-fields.ts';
+import { copiesMax } from '../../../wire/pin-fields.ts';
 import { isTag } from '../../../wire/pin-rule.ts';
 import type { Agent } from '../../agent.ts';
 import { writeOptionsOf } from '../../server/fields.ts';
@@ -32,7 +33,7 @@ import {
   unpinAll,
   updatedFields,
 } from '../users-pins.ts';
-import { copiesMax, expiryOf, pinJson, pinRules, policyIn, statesIn, statusJson } from './json.ts';
+import { expiryOf, pinJson, pinRules, policyIn, statesIn, statusJson } from './json.ts';
 
 type Deps = Pick<Agent, 'reads' | 'pinset' | 'status' | 'member'>;
 
