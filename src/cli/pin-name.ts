@@ -92,7 +92,7 @@ async function onlyPlaceOf(client: Client, text: string, isEnding: boolean): Pro
   throw new ExitError('conflict', `${total} pins are named ${name}; give a CID:${rows.join('')}`);
 }
 
-/** Of several pins with the name, takes the newest and says so. */
+/** Takes the newest of several pins with the name, and says so. */
 export async function newestPlaceOf({ client, io }: Asker, text: string): Promise<Place | null> {
   const named = await pinsNamed(client, text);
   if (named === null) return null;

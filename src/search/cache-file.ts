@@ -8,7 +8,7 @@ import { readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { freeBytesOf } from '../system/disk-space.ts';
 
-/** Those that killed writers left, and those of running ones, which `writeCached` allows for. */
+/** Removes the drafts of killed writers and of running ones, which `writeCached` allows for. */
 async function removeDrafts(path: string): Promise<void> {
   for (const name of await readdir(dirname(path)))
     if (name.startsWith(`${basename(path)}.`) && name.endsWith('.part'))

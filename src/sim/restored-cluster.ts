@@ -18,7 +18,7 @@ const burnMs: Ms = 5000;
 const strikesMax = 4;
 const againMs: Ms = 300;
 const joinTries = 40;
-/** Of so many messages one also reaches a machine of the other cluster. */
+/** One message in this many also reaches a machine of the other cluster. */
 const messagesPerMisdelivery = 50;
 
 /** Takes a backup `inMs` from now, of any node that runs then. */

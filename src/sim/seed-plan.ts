@@ -72,7 +72,7 @@ const weathers: readonly NetworkWeather[] = [
 /** Small clusters more often: they are cheap to run, and three is where most goes wrong. */
 const votingCounts = [1, 2, 3, 3, 3, 3, 4, 5, 5, 6, 7];
 
-/** Of the other seeds one in twelve has this end, one that, and most have none. */
+/** Each act ends one in twelve of the seeds that keep their majority. */
 const otherActs = ['restored-cluster', 'passing-years'] as const;
 
 function roleOf(prng: Prng, number: number, witness: boolean): Role {

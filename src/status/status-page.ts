@@ -160,7 +160,7 @@ export const whyMute = (input: VotingInput, peer: PeerId): string | null =>
 
 /** Whether a voter takes part in decisions, as far as this node knows. The leader knows most. */
 export function votes(input: VotingInput, peer: PeerId): boolean {
-  // It answers probes and its gossip may arrive, but no consensus frame passes.
+  // Such a member answers probes and its gossip may arrive, but no consensus frame passes.
   if (input.clocks.differences().some((one) => one.peer === peer && one.isRefused)) return false;
   return canVote({
     state: input.healthOf(peer).state,

@@ -15,7 +15,10 @@ export const endingOf = (cid: CidText): string => cid.slice(-endingCharacters);
 
 /** What the snapshot has, once it is taken. */
 export const heldSnapshotSchema = z.object({
-  index: z.int().min(0).describe('Its log entry. The copies of pins removed after it are held'),
+  index: z
+    .int()
+    .min(0)
+    .describe('The log entry of the snapshot. Copies of pins removed later are held'),
   states: z
     .array(z.string().length(endingCharacters))
     .max(heldStatesMax)

@@ -144,7 +144,7 @@ function storedText(parts: readonly Part[], pins: readonly Pin[], site: DemoSite
 /** Waits for the index, and returns a search and the commands to try. */
 async function searchText(stage: Stage, parts: readonly Part[], areOwn: boolean): Promise<string> {
   const words = areOwn ? searchWordsOf(parts) : manualQuestion;
-  // That node's model is then loaded when the walk-through searches.
+  // The viewer's model is then loaded when the walk-through searches.
   const node = viewerOf(stage, stage.leader).name;
   const found = await searchWhenReady(stage, { words, node, areOwn, files: filesIn(parts) });
   const leader = await steadyLeader(stage, 'indexing');

@@ -18,12 +18,12 @@ import { programs } from './machine.ts';
 
 export interface Install {
   readonly type: DaemonType;
-  /** Its folder, where there is one. */
+  /** The daemon's folder, where there is one. */
   readonly folder: string | null;
   readonly processes: readonly { readonly pid: number; readonly command: string }[];
   /** The systemd system units that start it. */
   readonly units: readonly string[];
-  /** Its API address according to its files or environment, or null. */
+  /** The daemon's API address according to its files or environment, or null. */
   readonly url: string | null;
   readonly needsAuth: boolean;
 }
@@ -65,7 +65,7 @@ const kinds: Readonly<Record<DaemonType, Kind>> = {
     word: 'daemon',
     usualUrl: 'http://127.0.0.1:9094',
   },
-  // Its API is on a socket unless its environment says otherwise.
+  // A follower's API is on a socket unless its environment says otherwise.
   ipfs_cluster_follow: {
     variable: 'IPFS_CLUSTER_PATH',
     flags: ['--config', '-c'],

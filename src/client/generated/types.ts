@@ -2219,7 +2219,7 @@ export interface Operations {
       id: string;
       body: {
         snapshot: {
-          /** Its log entry. The copies of pins removed after it are held */
+          /** The log entry of the snapshot. Copies of pins removed later are held */
           index: number;
           /** The last 8 characters of each CID that an edit has made; those leave no tombstone */
           states: string[];
@@ -2243,7 +2243,7 @@ export interface Operations {
           cid: string;
           /** The pin that it belongs to */
           root: string;
-          /** Its size at most, as far as that is known */
+          /** The largest size of the block, as far as that is known */
           bytes: number;
         }[];
       };
@@ -2278,7 +2278,7 @@ export interface Operations {
     input: Record<string, never>;
     answer: BackupState;
   };
-  /** Those of the CIDs that are pinned, and of which no node has a whole copy */
+  /** The given CIDs that are pinned, and of which no node has a whole copy */
   findPinsWithoutCopy: {
     input: {
       body: {
@@ -2794,7 +2794,7 @@ export interface Member {
   dialable: boolean | null;
   notDialledBy: string[];
   incarnation: number | null;
-  /** Of the daemons that it uses, by type; null unless its report is current */
+  /** The state of each daemon in use, by type; null unless its report is current */
   daemonStates: {
     [k: string]: string;
   } | null;
@@ -2953,7 +2953,7 @@ export interface MemberList {
   staleMs: number | null;
 }
 export interface MemberDetail extends Member {
-  /** It is down or its record is overdue, so the figures describe the past */
+  /** The member is down or its record is overdue, so the figures describe the past */
   stale: boolean;
   healthReasons: HealthReason[];
   components: HealthComponent[];
@@ -3229,7 +3229,7 @@ export interface NameWritten {
   cid: string;
   /** The log index of the move to this CID */
   version: number;
-  /** Its IPNS name, once it has been public or was given a key */
+  /** The IPNS name, once the name has been public or was given a key */
   ipns: string | null;
   /** A restore left the key out, so no new records are signed */
   ipnsKeyMissing: boolean;
@@ -3272,7 +3272,7 @@ export interface Name {
   cid: string;
   /** The log index of the move to this CID */
   version: number;
-  /** Its IPNS name, once it has been public or was given a key */
+  /** The IPNS name, once the name has been public or was given a key */
   ipns: string | null;
   /** A restore left the key out, so no new records are signed */
   ipnsKeyMissing: boolean;
@@ -3329,7 +3329,7 @@ export interface NameRemoved {
   name: string;
   index: number;
   unpinned: string[];
-  /** Its last version */
+  /** The last version of the name */
   cid: string;
   /** Whether its CID is public: by any name, or as a pin */
   cidPublic: boolean;
@@ -3546,7 +3546,7 @@ export interface ExtractedText {
   mediaType: string;
   /** The file itself is UTF-8 text */
   isPlain: boolean;
-  /** Of the whole text */
+  /** The length of the whole text */
   characters: number;
   text: string;
   nextOffset: number | null;
@@ -3912,7 +3912,7 @@ export interface NodeUsage {
   /** Shared blocks count once; null if it did not answer */
   bytesStored: number | null;
   bytesFree: number | null;
-  /** Its growth over the last week; null for a new node */
+  /** The growth of the store over the last week; null for a new node */
   bytesPerDay: number | null;
   /** At that pace; null if that is never, or not known */
   fullInMs: number | null;
@@ -4007,14 +4007,14 @@ export interface Drain {
   name: string;
   peerId: string;
   draining: boolean;
-  /** It does not lead, and no pin depends on its copies */
+  /** The node does not lead, and no pin depends on its copies */
   drained: boolean;
   leads: boolean;
   owner: string | null;
   reason: string | null;
   since: string | null;
   pinsAtRisk: number | null;
-  /** Its pins whose rules match too few other nodes */
+  /** The pins on the node whose rules match too few other nodes */
   pinsBound?: number;
   allocated: number | null;
 }
@@ -4037,7 +4037,7 @@ export interface SafeToStop {
     code: string;
     detail: string;
   }[];
-  /** Its pins whose rules match too few other nodes */
+  /** The pins on the node whose rules match too few other nodes */
   pinsBound?: number;
 }
 export interface RecoveryPlan {

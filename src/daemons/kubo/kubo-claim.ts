@@ -42,7 +42,7 @@ export async function claimKubo(
     await change('files/mkdir', node, 'parents');
     names = await claimants();
   }
-  // Of two that claimed it at the same time, the first by name keeps it.
+  // If two nodes claimed the kubo at the same time, the first by name keeps it.
   const [owner = node] = names;
   if (owner !== node && names.includes(node)) await change('files/rm', node, 'recursive');
   return owner;

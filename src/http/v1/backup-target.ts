@@ -21,7 +21,7 @@ const only = z.array(nameField).max(1000).nullable().describe('The names that it
 const wantedBlock = z.strictObject({
   cid,
   root: cid.describe('The pin that it belongs to'),
-  bytes: z.int().min(0).describe('Its size at most, as far as that is known'),
+  bytes: z.int().min(0).describe('The largest size of the block, as far as that is known'),
 });
 const state = { 200: { description: 'Committed and applied', schema: 'BackupState' } } as const;
 
@@ -112,7 +112,7 @@ export function createBackupTargetRoutes(
       operationId: 'findPinsWithoutCopy',
       method: 'POST',
       url: '/v1/backup/lacking',
-      summary: 'Those of the CIDs that are pinned, and of which no node has a whole copy',
+      summary: 'The given CIDs that are pinned, and of which no node has a whole copy',
       access: 'write',
       body: z.strictObject({ cids: z.array(cid).max(100) }),
       answers: { 200: { description: 'In the order given', schema: 'BackupCids' } },

@@ -26,7 +26,7 @@ const catalogLastsMs: Ms = 2000;
 export interface MemberDisk {
   readonly name: string;
   readonly freeBytes: number;
-  /** Its `content.reserveBytes`. */
+  /** The member's `content.reserveBytes`. */
   readonly reserveBytes: number;
   /** The age of these numbers. */
   readonly ageMs: Ms;

@@ -30,7 +30,7 @@ export interface IndexerDeps {
   readonly self: PeerId;
   readonly reader: RowReader;
   readonly content: ContentSource & {
-    /** Those of the CIDs that are stored here completely. */
+    /** Returns the CIDs that are stored here completely. */
     held(cids: readonly CidText[]): Promise<readonly CidText[]>;
   };
   readonly packs: PackReader;
@@ -67,7 +67,7 @@ const retries: Backoff = { firstMs: 2000, maxMs: 120_000 };
 /** Thrown when results cannot be committed now. The job itself is not at fault. */
 class Interrupted extends Error {}
 
-/** These come with an election or a stop, and the next round repeats the work. */
+/** These errors come with an election or a stop, and the next round repeats the work. */
 export const passingCodes: ReadonlySet<ErrorCode> = new Set([
   'not-leader',
   'no-quorum',

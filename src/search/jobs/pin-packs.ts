@@ -20,7 +20,7 @@ export async function packRequest(reader: RowReader, source: CidText): Promise<S
   return queued ? [] : [putRow('queue', source, {}, 0)];
 }
 
-/** It fails if a job has stored the pack again since it was read. */
+/** The command fails if a job has stored the pack again since it was read. */
 export const unpinPack = ({ cid, version }: Pick<PinRecord, 'cid' | 'version'>): SimpleCommand => ({
   type: 'pin.rm',
   cid,

@@ -97,7 +97,7 @@ export async function runRemovalJob(deps: RemovalDeps, log: JobLog): Promise<voi
     return log.finish(removeRow('pin', keyOf('pin', cid)), ...(await setLayer(reader, cid, null)));
   }
   if (!marker.value.hasText) {
-    // It was being indexed again, so its rows are incomplete. They go when no layer is left on it.
+    // The pin was being indexed again, so its rows are incomplete. They go with its last layer.
     const pins = await pinsShowing(reader, cid);
     return log.finish(...pins.map((pin) => putRow('queue', pin.cid, { rebuild: true })));
   }

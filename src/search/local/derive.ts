@@ -153,7 +153,7 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces, hasFiles: b
     const isFromPack = typeof known?.pack === 'string';
     if (isFromPack ? now === undefined : now?.version === known?.version) return;
     if (now === undefined && packedKindOf(key) !== null && awaitsPack(cidIn(key))) {
-      // It stays searchable until its pack has been fetched.
+      // The pin stays searchable until its pack has been fetched.
       get('UPDATE sources SET pack = ? WHERE id = ?', cidIn(key), Number(known?.id));
       get('INSERT OR IGNORE INTO moving VALUES (?)', cidIn(key));
       return;
@@ -174,7 +174,7 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces, hasFiles: b
     if (get('DELETE FROM unread WHERE key = ? RETURNING 1', pack) === undefined) return;
     const sql = 'SELECT version FROM index_rows WHERE type = ? AND key = ?';
     const version = get(sql, indexingKinds.pack, pack)?.version;
-    // Its rows must not displace those that have replaced it.
+    // The rows of a replaced pack must not displace the newer ones.
     if (version === undefined) return;
     for (const { key, value } of rows) {
       const kind = packedKindOf(key);

@@ -13,7 +13,7 @@ import type { StoredResults } from '../stored-results.ts';
 export interface Document {
   /** `CID/KIND/NUMBERS`, so that ids sort by pin. */
   readonly id: string;
-  /** It differs whenever the document does. */
+  /** The stamp differs whenever the document does. */
   readonly stamp: string;
   readonly kind: ResultKind | 'pin';
   readonly cid: CidText;
@@ -21,7 +21,7 @@ export interface Document {
   /** See `fileOf`. */
   readonly file: string;
   readonly mediaType: string | null;
-  /** Those of its pin. See `labelTermOf`. */
+  /** The labels of the file's pin. See `labelTermOf`. */
   readonly labels: readonly string[];
   /** A section, a path, or a pin's name and labels. */
   readonly body?: string;

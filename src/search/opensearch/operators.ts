@@ -9,7 +9,7 @@ import type { Dsl, IndexApi } from './index-api.ts';
 
 export interface FileCondition {
   readonly filter: Dsl;
-  /** Of files that match `filter`, those that meet the rest of the condition. */
+  /** Takes files that match `filter`, and returns those that meet the rest of the condition. */
   passing(files: readonly string[]): Promise<Set<string>>;
 }
 

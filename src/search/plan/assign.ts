@@ -20,7 +20,7 @@ export interface Indexer {
   readonly peer: PeerId;
   /** The model that it can embed with now, or null. */
   readonly model: string | null;
-  /** It stores results in packs. */
+  /** The node stores results in packs. */
   readonly packs?: boolean | undefined;
 }
 

@@ -26,7 +26,7 @@ const fitsInLayer = (paths: readonly string[]): boolean =>
 export interface Below {
   /** The indexed version that the new one was compared with. */
   readonly cid: CidText;
-  /** Its own layer, then that of its base, and so on. */
+  /** The version's own layer, then that of its base, and so on. */
   readonly layers: readonly Layer[];
 }
 

@@ -25,14 +25,14 @@ export interface ParsedQuery {
   readonly excluded: readonly Requirement[];
   /** The query without its operators, to be embedded. */
   readonly prose: string;
-  /** It has nothing but identifiers, which have no meaning to compare. */
+  /** The query has nothing but identifiers, which have no meaning to compare. */
   readonly isOnlyIdentifiers: boolean;
 }
 
 const clausesMax = 64;
 const literalsMax = 8;
 
-/** They match nearly every English text, which costs time and says nothing. */
+/** Stop words match nearly every English text, which costs time and says nothing. */
 export const stopWords: ReadonlySet<string> = new Set(
   `a an and are as at be by for from has have how in is it of on or that the to was what when
   with`.split(/\s+/),

@@ -56,14 +56,14 @@ export interface Values {
     readonly model: string | null;
     /** The log has no rows of it that belong into a pack. */
     readonly isPacked?: boolean;
-    /** It is being rebuilt, so it must not take the results of another version. */
+    /** The pin's index is being rebuilt, so it must not take the results of another version. */
     readonly isWhole?: boolean;
-    /** Its pin is gone, and layers still need its rows. This is the hash of the paths removed. */
+    /** The pin is gone, and layers still need its rows. This is the hash of the paths removed. */
     readonly kept?: string;
   };
   /** `paths` has all that was added, changed or removed, with every entry of such a folder. */
   layer: { readonly base: CidText; readonly paths: readonly string[] };
-  /** Its id is `BASE/LAYER`. */
+  /** The row's id is `BASE/LAYER`. */
   base: Record<string, never>;
   pack: { readonly [Kind in PackedKind]?: PackedRange } & {
     /** The pin's own media type, if it is a file whose row is in this pack. */

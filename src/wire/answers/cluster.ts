@@ -30,7 +30,7 @@ export const Member = z.object({
   daemonStates: z
     .record(text, text)
     .nullable()
-    .describe('Of the daemons that it uses, by type; null unless its report is current'),
+    .describe('The state of each daemon in use, by type; null unless its report is current'),
 });
 export const MemberList = z.object({ members: z.array(Member), ...freshness });
 
@@ -62,7 +62,9 @@ const daemon = z.object({
 });
 /** The member's row, and its last health record with its age. */
 export const MemberDetail = Member.extend({
-  stale: flag.describe('It is down or its record is overdue, so the figures describe the past'),
+  stale: flag.describe(
+    'The member is down or its record is overdue, so the figures describe the past',
+  ),
   healthReasons: z.array(HealthReason),
   components: z.array(HealthComponent),
   healthAgeMs: number.nullable(),

@@ -25,7 +25,7 @@ const fields = {
   name: text,
   cid: text,
   version: int.describe('The log index of the move to this CID'),
-  ipns: text.nullable().describe('Its IPNS name, once it has been public or was given a key'),
+  ipns: text.nullable().describe('The IPNS name, once the name has been public or was given a key'),
   ipnsKeyMissing: flag.describe('A restore left the key out, so no new records are signed'),
   public: flag.describe('Whether the public gateway serves its current version'),
   cidPublic,
@@ -107,7 +107,7 @@ export const NameRemoved = z.object({
   name: text,
   index: int,
   unpinned: texts,
-  cid: text.describe('Its last version'),
+  cid: text.describe('The last version of the name'),
   cidPublic,
   ipns: text.nullable().describe('The IPNS name whose secret key was deleted with it'),
 });

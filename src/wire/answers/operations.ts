@@ -27,13 +27,15 @@ export const Transfer = Leadership.extend({
   candidates: z.array(Candidate),
 });
 
-const pinsBound = int.optional().describe('Its pins whose rules match too few other nodes');
+const pinsBound = int
+  .optional()
+  .describe('The pins on the node whose rules match too few other nodes');
 
 export const Drain = z.object({
   name: text,
   peerId: text,
   draining: flag,
-  drained: flag.describe('It does not lead, and no pin depends on its copies'),
+  drained: flag.describe('The node does not lead, and no pin depends on its copies'),
   leads: flag,
   owner: text.nullable(),
   reason: text.nullable(),

@@ -49,7 +49,7 @@ export const FileHits = z.object({
 export const ExtractedText = z.object({
   mediaType: text,
   isPlain: flag.describe('The file itself is UTF-8 text'),
-  characters: int.describe('Of the whole text'),
+  characters: int.describe('The length of the whole text'),
   text,
   nextOffset: int.nullable(),
   unread: text.optional().describe('Why a part of the file was not read'),

@@ -12,7 +12,9 @@ export const NodeUsage = z.object({
   pins: int.describe('The pins that are allocated to it'),
   bytesStored: number.nullable().describe('Shared blocks count once; null if it did not answer'),
   bytesFree: number.nullable(),
-  bytesPerDay: number.nullable().describe('Its growth over the last week; null for a new node'),
+  bytesPerDay: number
+    .nullable()
+    .describe('The growth of the store over the last week; null for a new node'),
   fullInMs: number.nullable().describe('At that pace; null if that is never, or not known'),
 });
 

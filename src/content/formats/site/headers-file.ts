@@ -147,7 +147,7 @@ export function parseHeaders(text: string): RuleFile<HeaderRule> {
   return { rules, problems: [...excessOf(headerLines), ...problems, ...lossesOf(headerLines)] };
 }
 
-/** Of several matching rules with one header the last counts. Headers beyond 16 KiB are dropped. */
+/** The last matching rule for a header counts. Headers beyond 16 KiB are dropped. */
 export function headersAt(rules: readonly HeaderRule[], path: SitePath): SiteHeaders {
   const matching = rules.filter((rule) => capturesOf(rule.path, path) !== null);
   const all = new Map(matching.flatMap(({ headers }) => [...headers]));

@@ -22,7 +22,7 @@ const resolveMsMax: Ms = 30_000;
 const announceMsMax: Ms = 300_000;
 /** A peer does not acknowledge a provider record, and may store it a moment later. */
 const confirmAfterMs: readonly Ms[] = [0, 500, 2000];
-/** Of so many IPNS records the newest is taken, as in kubo. */
+/** A lookup takes the newest of this many IPNS records, as in kubo. */
 const recordsEnough = 16;
 
 /** The library has its own release of multiformats. */

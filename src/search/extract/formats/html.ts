@@ -7,7 +7,7 @@ const paragraphs = nameSetOf(`p h1 h2 h3 h4 h5 h6 title pre blockquote table ul 
 const lines = nameSetOf(
   'br div li tr dt dd caption figcaption address summary option legend center',
 );
-/** These may begin or end inside a word. Every other tag separates words. */
+/** Inline tags may begin or end inside a word. Every other tag separates words. */
 const inline = nameSetOf(`b i u s em strong span font mark small big tt code kbd samp var abbr cite
   dfn strike ins wbr nobr bdi bdo ruby rb`);
 const hidden = nameSetOf('script style template rp');

@@ -63,7 +63,7 @@ export async function readMail(
     'Reply-To': addresses(replyTo),
     Date: date?.replace(/T.*/, ''),
   }).filter(([, value]) => value);
-  // It is named like a mail, but is none.
+  // The file is named like a mail, but is none.
   if (headers.length === 0 && html === undefined && mail.attachments.length === 0)
     return sink.add(decodeText(bytes).text);
   for (const [name, value] of headers) addLine(sink, `${name}: ${value}`);

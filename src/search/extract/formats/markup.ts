@@ -59,7 +59,7 @@ export function createMarkupReader(syntax: 'html' | 'xml', handler: MarkupHandle
       },
       onattribend: () => {
         if (attribute.startsWith('xmlns')) return;
-        // Of `id` and `r:id`, which refers to another part of a document, the latter is kept.
+        // `r:id`, which refers to another part of a document, takes precedence over `id`.
         if (attribute.includes(':')) attributes[localOf(attribute)] = value;
         else attributes[attribute] ??= value;
       },

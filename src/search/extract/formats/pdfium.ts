@@ -19,7 +19,7 @@ export interface Pdfium extends WrappedPdfiumModule {
   textOf(fill: Fill, encoding?: 'utf16le' | 'utf8'): string;
 }
 
-/** Its memory never shrinks, so an instance that has grown beyond this is not used again. */
+/** PDFium's memory never shrinks, so an instance that has grown beyond this is not used again. */
 const keptBytesMax = 128 * 1024 * 1024;
 
 async function load(): Promise<Pdfium> {
