@@ -60,6 +60,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
       services.view,
       services.maintenance,
       { ...services.features, stopsInBackground: true },
+      services.content,
       services.replication,
       contentEngine(context, services),
       maintenanceRounds(services),
@@ -112,20 +113,23 @@ function daemons({ state, options }: Context, services: Services): Part {
 }
 
 /** Content starts in the background, so that it delays neither joining nor elections. */
-function contentEngine({ onFailure }: Context, { replication }: Services): Part {
+function contentEngine({ onFailure }: Context, { content, replication }: Services): Part {
   let starting: Promise<void> | undefined;
   return {
     start: () => {
-      starting = started(replication)
+      starting = started(content)
         .start()
+        .finally(started(replication).start)
         .catch((error: unknown) => onFailure('content did not start', error));
     },
     stop: async () => {
       await starting;
-      await replication
-        .current()
-        ?.stop()
-        .catch((error: unknown) => onFailure('content did not stop cleanly', error));
+      try {
+        await replication.current()?.stop();
+        await content.current()?.stop();
+      } catch (error) {
+        onFailure('content did not stop cleanly', error);
+      }
     },
   };
 }

@@ -20,29 +20,29 @@ const notJoined: Readiness = {
 export function createFacade(context: Context, services: Services): Facade {
   const { config, events } = context;
   const { joined, node, view, health, replication, daemons, access } = services;
-  const content = (): Replication => joined(replication);
+  const copies = (): Replication => joined(replication);
   const runningView = (): NodeView | null => (context.stopping.aborted ? null : view.current());
   return {
     search: () => joined(services.search),
     monitoring: () => joined(services.monitoring),
     whatIf: () => joined(services.whatIf),
-    stores: content,
+    stores: copies,
     copiesDefault: config.replication,
     features: {
       has: async (feature) => joined(services.features).has(feature),
       require: async (feature) => joined(services.features).require(feature),
     },
-    add: async (entries, how, plan) => content().add(entries, how, plan),
-    addCar: async (car, how, plan) => content().addCar(car, how, plan),
-    waitForCopies: async (wanted) => content().waitForCopies(wanted),
+    add: async (entries, how, plan) => copies().add(entries, how, plan),
+    addCar: async (car, how, plan) => copies().addCar(car, how, plan),
+    waitForCopies: async (wanted) => copies().waitForCopies(wanted),
     editPorts: () => editPortsOf(context, services),
     passEdits: async (to, request, timeoutMs) => passEdits(joined(node), to, request, timeoutMs),
-    reads: forwardReads(() => content().reads),
+    reads: forwardReads(() => joined(services.content).reads),
     pin: async (cid) => {
-      const pin = await content().pin(cid);
+      const pin = await copies().pin(cid);
       return { ...pin, followerCopies: await daemons.followerCopies(pin) };
     },
-    pins: async (after, limit) => content().pins(after, limit),
+    pins: async (after, limit) => copies().pins(after, limit),
     tasks: () => replication.current()?.tasks() ?? [],
     replication: () => replication.current()?.summary() ?? null,
     token: context.folder.token,
@@ -101,7 +101,7 @@ export function createFacade(context: Context, services: Services): Facade {
     recovery: createRecovery({
       node: () => joined(node),
       view: () => joined(view),
-      blocks: content,
+      content: () => joined(services.content),
       clock: context.clock,
       onFailure: context.onFailure,
       onNewEpoch: context.options.onNewEpoch ?? null,

@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import type { NodeContent } from '../content/api.ts';
 import { rowFileOf } from '../content/stores/embedded/block-rows.ts';
 import { createFetchLog } from '../content/transfer/network/fetch-log.ts';
 import type { HealthWatch } from '../health/api.ts';
@@ -36,6 +37,7 @@ import { leaderlessReason } from '../status/mode.ts';
 import { createNodeView, type NodeView } from '../status/node-view.ts';
 import type { Command } from '../wire/command.ts';
 import { firstRecordMs } from '../wire/gossip-pace.ts';
+import { createNodeContent } from './content/node-content.ts';
 import type { Context } from './context.ts';
 import { createService, type Part, type Service, started } from './parts.ts';
 
@@ -52,6 +54,7 @@ export interface Services {
   readonly features: Service<FeatureGate>;
   /** The version to which this node returns if the trial of its update fails. */
   readonly fallback: () => string | null;
+  readonly content: Service<NodeContent>;
   readonly replication: Service<Replication>;
   readonly search: Service<Search>;
   readonly whatIf: Service<WhatIf>;
@@ -90,7 +93,7 @@ export function createServices(context: Context): Services {
       health: () => services.health.current(),
       node: node.current,
       statusUrl: () => state.statusUrl,
-      car: (cid) => joined(services.replication).car(cid),
+      car: (cid) => joined(services.content).engine.car(cid),
     }),
     access: createAccessServices({
       ...commonOf(context),
@@ -111,6 +114,7 @@ export function createServices(context: Context): Services {
       () => featuresOf(context, services),
       (features) => features.stop(),
     ),
+    content: createService(() => contentOf(context, services)),
     replication: createService(() => replicationOf(context, services)),
     search: createService(
       () => searchOf(context, services),
@@ -166,7 +170,7 @@ function createAnnouncer(context: Context, services: () => Services): Services['
       timer = setTimeout(now, firstAtMs - performance.now());
       return;
     }
-    const provider = services().replication.current()?.provider() ?? null;
+    const provider = services().content.current()?.provider() ?? null;
     const fallback = services().fallback();
     announce(node, { provider, fallback, statusUrl: context.state.statusUrl }, context.onFailure);
     timer = setTimeout(now, announceAgainMs(node.directory.configuration().members.length));
@@ -178,20 +182,21 @@ function healthOf(context: Context, services: Services): HealthWatch {
   const { config, clock, events } = context;
   const { daemons } = services;
   const node = started(services.node);
+  const content = services.content.current;
   const replication = services.replication.current;
   return startHealth({
     ...commonOf(context),
     node,
     dataFolder: context.folder.path,
     contentUp: () =>
-      node.certificate().role === 'witness' || (replication()?.provider() ?? null) !== null,
+      node.certificate().role === 'witness' || (content()?.provider() ?? null) !== null,
     contentFailed: () => !context.stopping.aborted && (replication()?.contentGone() ?? false),
-    storeConditions: () => replication()?.conditions() ?? null,
+    storeConditions: () => content()?.conditions() ?? null,
     fileFindings: () => [
       ...(services.search.current()?.findings() ?? []),
       ...context.state.loopFindings(),
       ...context.files.of({
-        content: replication()?.conditions() ?? null,
+        content: content()?.conditions() ?? null,
         lacksCaKey: node.certificate().role === 'master' && node.custody.secret() === null,
         isCutOff:
           node.directory.configuration().members.length > 1 &&
@@ -234,7 +239,7 @@ function viewOf(context: Context, services: Services): NodeView {
     alerts: () => services.monitoring.current()?.knownAlerts() ?? [],
     backup: () => services.monitoring.current()?.backups.status() ?? null,
     events: context.events.newest,
-    holdsContent: () => (replication.current()?.provider() ?? null) !== null,
+    holdsContent: () => (services.content.current()?.provider() ?? null) !== null,
     maintenanceState: () => services.maintenance.current()?.maintenanceState ?? null,
   });
 }
@@ -268,25 +273,37 @@ function featuresOf({ folder, onFailure }: Context, services: Services): Feature
   return features;
 }
 
+function contentOf(context: Context, services: Services): NodeContent {
+  const node = started(services.node);
+  return createNodeContent({
+    ...commonOf(context),
+    node,
+    daemons: services.daemons,
+    health: started(services.health),
+    features: started(services.features),
+    report: engineEvents(node.refusalLog, context.event),
+    onEngine: (event) => services.replication.current()?.onEngine(event),
+    onProvider: services.announcer.now,
+    onKubo: (link) => {
+      context.state.kuboDown = link.state === 'down' ? link.why : null;
+      services.replication.current()?.onKubo(link.state === 'up');
+    },
+  });
+}
+
 function replicationOf(context: Context, services: Services): Replication {
   const node = started(services.node);
   const { maintenanceState } = started(services.maintenance);
   const replication = createReplication({
     ...commonOf(context),
     node,
-    daemons: services.daemons,
+    content: started(services.content),
     incarnation: node.mesh.incarnation,
     health: started(services.health),
-    features: started(services.features),
     paused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,
     isStopReserved: maintenanceState.isStopReserved,
-    onEngine: engineEvents(node.refusalLog, context.event),
     trace: (text, data) => context.logger.debug(data, text),
-    onProvider: services.announcer.now,
-    onKubo: (link) => {
-      context.state.kuboDown = link.state === 'down' ? link.why : null;
-    },
   });
   if (context.config.ipfsNetwork.fetch) replication.onPinChange(createFetchLog(context.logger));
   return replication;
@@ -303,7 +320,7 @@ function searchOf(context: Context, services: Services): Search {
     catalogDir: folder.catalogDir,
     reserveBytes: config.content.reserveBytes,
     health: started(services.health),
-    content: { ...started(services.replication), ...started(services.replication).reads },
+    content: { ...started(services.replication), ...started(services.content).reads },
     features: started(services.features),
     isPaused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,

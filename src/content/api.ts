@@ -4,7 +4,7 @@
  * with its own host, and the node gossips that host's key and addresses.
  */
 
-import type { CidText, EpochId, LogIndex, Ms } from '../base/brand.ts';
+import type { CidText, EpochId, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Remote } from '../system/call-protocol.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { CopySize } from '../wire/node-message.ts';
@@ -472,4 +472,37 @@ export interface ContentEngine extends ContentReads, Remote<PlainOperations> {
    */
   unpin(cid: CidText): Promise<void>;
   onPinChange(listener: (status: PinStatus) => void): void;
+}
+
+export interface StoreConditions {
+  /** The members whose content connection has gone silent. */
+  readonly silentPeers: readonly PeerId[];
+  /** kubo's garbage collection has been running for a long time. */
+  readonly isCollecting: boolean;
+  /** Describes a needed block that is damaged and not repaired yet. */
+  readonly unrepaired: string | null;
+  /** The last error of a store that fails every write. */
+  readonly unwritable: string | null;
+  /** The bytes a second that pass the send limit. */
+  readonly sending: number;
+  /** Why the engine has ended or did not start; null while it runs. */
+  readonly deathCause: string | null;
+}
+
+/** The engine as an agent runs it. */
+export interface NodeContent {
+  /** Refuses calls while it doesn't run. */
+  readonly engine: ContentEngine;
+  /** Each read waits for `ready`. */
+  readonly reads: ContentReads;
+  /** Rejects if the engine's first start fails. The engine then retries by itself. */
+  start(): Promise<void>;
+  stop(): Promise<void>;
+  /** Waits for the first start, or for a restart that is due in a moment. */
+  ready(): Promise<void>;
+  /** Where this node's content host listens; null while it doesn't run. */
+  provider(): Provider | null;
+  /** The first start has ended, and the engine doesn't run. */
+  hasFailed(): boolean;
+  conditions(): StoreConditions;
 }

@@ -1,7 +1,7 @@
 /** The replication module's interface. */
 
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
-import type { ContentReads, Provider } from '../content/api.ts';
+import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import type { EndUpload, Prepare } from '../wire/edit-protocol.ts';
 import type { CopyStatus, GapsAnswer, TakersAnswer } from '../wire/node-message.ts';
@@ -11,15 +11,17 @@ import type { StopImpact } from './leader/api.ts';
 import type { PinReport } from './pin-reports.ts';
 import type { Rules } from './rules.ts';
 import type { NodeSendLimit } from './send-limit.ts';
-import type { StoreConditions } from './store-conditions.ts';
 import type { Task } from './tasks.ts';
 import type { Upkeep } from './upkeep.ts';
 
 export interface Replication {
-  start(): Promise<void>;
+  /** Call it when the engine's first start has ended, even if that failed. */
+  start(): void;
   stop(): Promise<void>;
   /** Entries were applied here. */
   onApplied(): void;
+  onEngine(event: EngineEvent): void;
+  onKubo(isUp: boolean): void;
   readonly add: Adding['add'];
   readonly addCar: Adding['addCar'];
   readonly waitForCopies: WaitForCopies;
@@ -30,12 +32,8 @@ export interface Replication {
   endUpload(upload: EndUpload): Promise<unknown>;
   readonly taggedMembers: Rules['members'];
   readonly upkeep: Upkeep['ask'];
-  readonly reads: ContentReads;
-  readonly car: ContentReads['car'];
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
-  /** The blocks of these pins as a CAR, as far as they can be had; for a backup. */
-  blocks(cids: readonly CidText[]): Promise<AsyncIterable<Uint8Array>>;
   /** The CIDs that are stored here completely. */
   held(cids: readonly CidText[]): Promise<CidText[]>;
   tasks(): Task[];
@@ -45,11 +43,8 @@ export interface Replication {
   /** For the status document; null until the leader has sent a summary. */
   summary(): ReplicationSummary | null;
   readonly sendLimit: Pick<NodeSendLimit, 'appliesTo' | 'turn'>;
-  /** Where this node's content host listens; null while it doesn't run. */
-  provider(): Provider | null;
   /** This node should hold content, and its engine does not run. */
   contentGone(): boolean;
-  conditions(): StoreConditions;
   /** The summary has no free bytes only because the store has not been measured. */
   isRoomUnknown(): boolean;
   /** Whether this node holds copies, or may. */

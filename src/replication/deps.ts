@@ -1,14 +1,10 @@
 /** What the replication module needs from the agent. */
 import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
-import type { Provider } from '../content/api.ts';
-import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
-import type { ReportedEvent } from '../content/thread/embedded-engine.ts';
-import type { Daemons } from '../daemons/local-daemons.ts';
+import type { NodeContent } from '../content/api.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
-import type { Features } from '../node/features.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { EmitEvent } from '../wire/event.ts';
@@ -23,30 +19,24 @@ export interface ReplicationDeps {
     | 'leadership'
     | 'stores'
     | 'peers'
-    | 'trust'
-    | 'networkKeys'
     | 'member'
     | 'certificate'
   >;
   readonly config: Config;
-  readonly daemons: Pick<Daemons, 'one'>;
+  readonly content: Omit<NodeContent, 'start' | 'stop' | 'reads'>;
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
-  readonly folder: Pick<DataFolder, 'contentDir' | 'catalogDir'>;
+  readonly folder: Pick<DataFolder, 'contentDir'>;
   /** Identifies this process among the node's starts. */
   readonly incarnation: number;
   readonly health: Pick<HealthWatch, 'of' | 'flaps'>;
-  readonly features: Features;
   /** No automatic action may be carried out now. */
   readonly paused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   /** Whether some member has the turn to stop. */
   readonly isStopReserved: () => boolean;
   readonly event: EmitEvent;
-  readonly onEngine: (event: ReportedEvent) => void;
   /** Writes a log line at `debug`. */
   readonly trace: (type: string, data: Record<string, unknown>) => void;
-  readonly onKubo: (link: KuboLink) => void;
-  readonly onProvider: (provider: Provider) => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }

@@ -1,19 +1,12 @@
 /**
- * Wires together a node's content engine, the holder and the leader, and the requests that peers
- * send to them. The engine starts after the node has joined, and requests from peers are refused
- * until then.
+ * Wires together a node's holder and leader, and the requests that peers send to them. They start
+ * after the content engine, and requests from peers are refused until then.
  */
 
 import type { Ms, PeerId } from '../base/brand.ts';
-import { AgentError, asAgentError } from '../base/error.ts';
-import type { ContentEngine, MemberFacts } from '../content/api.ts';
-import { forwardReads } from '../content/forward-reads.ts';
-import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
+import { asAgentError } from '../base/error.ts';
 import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
-import { leaderKnown } from '../node/replica/leadership.ts';
-import { withFetchSpans } from '../node/telemetry/fetch-tracing.ts';
-import { within } from '../system/deadline.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import { crowdFactor } from '../wire/gossip-pace.ts';
 import type { Summary } from '../wire/node-message.ts';
@@ -26,7 +19,6 @@ import { createHolderDriver } from './drivers/holder-driver.ts';
 import { createLeaderDriver } from './drivers/leader-driver.ts';
 import { createPeerRequests } from './drivers/peer-requests.ts';
 import { reportLastsMs } from './machine/report-timing.ts';
-import { createNodeEngine } from './node-engine.ts';
 import { createOrders } from './orders.ts';
 import { updatePeerRows } from './peer-rows.ts';
 import { createPinReports } from './pin-reports.ts';
@@ -35,14 +27,11 @@ import { createUploadRelay } from './relay/relay.ts';
 import { createRules } from './rules.ts';
 import { createNodeSendLimit } from './send-limit.ts';
 import { createSizeRecorder } from './size-recorder.ts';
-import { createStoreConditions } from './store-conditions.ts';
 import { createTakerList, type TakerListDeps } from './taker-list.ts';
 import { createTasks } from './tasks.ts';
 import { createContentUpkeep } from './upkeep.ts';
 
 const finishAddsMs: Ms = 2000;
-const startTimeoutMs: Ms = 30_000;
-const restartWaitMsMax: Ms = 2000;
 
 interface LeaderSummary {
   /** null clears the cache, after a change of leader. */
@@ -67,41 +56,22 @@ export function createLeaderSummary(nowMs: () => Ms, members: () => number): Lea
 }
 
 export function createReplication(deps: ReplicationDeps): Replication {
-  const { node, config, clock, metrics } = deps;
+  const { node, config, clock, metrics, content } = deps;
+  const { engine } = content;
   const { self, mesh, replica, directory, leadership } = node;
   const wallMs = (): Ms => clock.wallMs();
   const leads = (): boolean => leadership.view().state === 'leader';
   const { propose } = replica.proposer;
   const query = createCachedQuery(node.stores.catalog);
-  const conditions = createStoreConditions(directory);
   const hostsOf = (members: readonly PeerId[]): string[] =>
     directory.providers((peer) => members.includes(peer)).map(({ peerId }) => peerId);
-  const members: MemberFacts = {
-    // Uncached, or reads would displace the answers that the loops keep.
-    networkTermsOf: async (cid) => {
-      const terms = await query('pins.networkTerms', { cid });
-      const place = terms?.peers.indexOf(self) ?? -1;
-      return terms === null || place < 0 ? null : { place, origins: terms.origins };
-    },
-    holdersOf: async (cid) =>
-      hostsOf((await node.stores.catalog.query('pins.get', { cid })).value?.allocation.peers ?? []),
-    isRunning: async (host) =>
-      directory
-        .providers((peer) => deps.health.of(peer).state === 'alive')
-        .some(({ peerId }) => peerId === host),
-  };
-  const engine = withFetchSpans(createNodeEngine({ ...deps, members, onKubo }, onEngine));
   const sendLimit = createNodeSendLimit(deps, engine);
   const tasks = createTasks(wallMs);
   const leaderSummary = createLeaderSummary(
     () => clock.now().monoMs,
     () => directory.configuration().members.length,
   );
-  let starting: Promise<void> | null = null;
-  let everRan = false;
   let nonEditIndex = -1;
-  /** Set while the engine is about to start again. Resolves when it has, or has failed to. */
-  let restart: PromiseWithResolvers<void> | null = null;
 
   const orders = createOrders({
     self,
@@ -210,11 +180,6 @@ export function createReplication(deps: ReplicationDeps): Replication {
     askLeader: requests.copies,
   });
 
-  function updateProviders(): void {
-    sendLimit.update();
-    engine.setProviders(directory.providers((peer) => node.trust.judge(peer).refusal === null));
-  }
-
   function onLeader(): void {
     leader.follow();
     leaderSummary.note(null);
@@ -222,64 +187,30 @@ export function createReplication(deps: ReplicationDeps): Replication {
     peerRows.trigger();
   }
 
-  /** A store that reopens after damage is back in a moment, so requests wait for it. */
-  function noteRestart(event: EngineEvent): void {
-    if (event.type !== 'content-died' && event.type !== 'content-restarted') return;
-    restart?.resolve();
-    const isSoon = event.type === 'content-died' && event.restartInMs <= restartWaitMsMax;
-    restart = isSoon ? Promise.withResolvers() : null;
-  }
-
   function onEngine(event: EngineEvent): void {
-    conditions.note(event);
-    noteRestart(event);
-    if (event.type === 'content-silent' || event.type === 'content-collecting') return;
-    if (event.type === 'content-unwritable' || event.type === 'content-sending') return;
     if (event.type === 'content-abandoned') holder.post({ type: 'blocks-abandoned' });
-    else if (event.type === 'content-rehashed') holder.post({ type: 'rehash-advanced' });
-    else if (event.type !== 'content-unrepaired') deps.onEngine(event);
+    if (event.type === 'content-rehashed') holder.post({ type: 'rehash-advanced' });
     if (event.type === 'content-restarted') holder.post({ type: 'store-restarted' });
     if (event.type === 'content-damage' && event.damage.what === 'block')
       holder.post({ type: 'damage' });
-    if ('provider' in event) deps.onProvider(event.provider);
   }
 
-  function onKubo(link: KuboLink): void {
-    deps.onKubo(link);
-    if (engine.name !== 'embedded') holder.post({ type: 'store-link', isUp: link.state === 'up' });
+  function onKubo(isUp: boolean): void {
+    if (engine.name !== 'embedded') holder.post({ type: 'store-link', isUp });
   }
 
-  /** Rejects if the engine's first start fails. The engine retries, and the rest waits for it. */
-  async function startAll(): Promise<void> {
-    if (engine.name !== 'embedded') holder.post({ type: 'store-link', isUp: false });
-    const [first] = await Promise.allSettled([engine.start()]);
-    // From here on an engine that does not run is one that failed.
-    everRan = true;
-    if (first.status === 'fulfilled') deps.onProvider(engine.provider());
+  function start(): void {
+    sendLimit.start();
     requests.serve();
     upkeep.serve();
     relay.serve();
-    directory.onChange(() => {
-      updateProviders();
-      peerRows.trigger();
-    });
-    updateProviders();
+    directory.onChange(() => peerRows.trigger());
     leadership.onChange(onLeader);
     leader.follow();
     holder.start();
     peerRows.start();
     sizes.start();
     rules.start();
-    sendLimit.start();
-    if (first.status === 'rejected') throw first.reason;
-  }
-
-  /** Waits for the engine, which starts and restarts in the background. */
-  async function started(): Promise<void> {
-    if (engineRuns(engine)) return;
-    if (starting === null) throw new AgentError('unavailable', 'content is not running');
-    await within(startTimeoutMs, 'content is starting', starting);
-    if (restart !== null) await within(startTimeoutMs, 'content is restarting', restart.promise);
   }
 
   /** Without a machine there is no report to judge by, only the role and the allocations. */
@@ -302,7 +233,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     const usage = holder.usage();
     if (counts === null || usage === null) return null;
     const limit = config.content.sendBytesPerSecond;
-    const sending = { bytesPerSecond: conditions.now().sending, limitBytesPerSecond: limit };
+    const sending = { bytesPerSecond: content.conditions().sending, limitBytesPerSecond: limit };
     return {
       ...counts,
       ...(limit > 0 && { sending }),
@@ -318,18 +249,18 @@ export function createReplication(deps: ReplicationDeps): Replication {
     };
   }
 
+  // kubo counts as down until it has answered.
+  onKubo(false);
+
   return {
-    start: () => {
-      starting ??= leaderKnown(leadership).then(startAll);
-      return starting;
-    },
+    start,
     stop: async () => {
       leader.stop();
       sendLimit.stop();
       await Promise.all([peerRows.stop(), sizes.stop(), rules.stop(), holder.stop()]);
-      await engine.stop();
-      restart?.resolve();
     },
+    onEngine,
+    onKubo,
     onApplied: () => {
       const before = nonEditIndex;
       nonEditIndex = node.stores.catalog.nonEditIndex();
@@ -337,46 +268,30 @@ export function createReplication(deps: ReplicationDeps): Replication {
       holder.post(event);
       leader.post(event);
     },
-    add: (entries, options, plan) => started().then(() => adding.add(entries, options, plan)),
-    addCar: (car, options, plan) => started().then(() => adding.addCar(car, options, plan)),
+    add: (entries, options, plan) => content.ready().then(() => adding.add(entries, options, plan)),
+    addCar: (car, options, plan) => content.ready().then(() => adding.addCar(car, options, plan)),
     waitForCopies: createCopyWaits(requests.copies, deps.paused),
     takers: createTakerList(takerSource),
-    prepare: (request) => started().then(() => holder.request('prepare', request)),
+    prepare: (request) => content.ready().then(() => holder.request('prepare', request)),
     endUpload: (upload) => holder.request('endUpload', upload),
     sendLimit,
     taggedMembers: rules.members,
     upkeep: upkeep.ask,
-    reads: forwardReads(() => engine, started),
-    car: engine.car,
     pin: reports.pin,
     pins: reports.pins,
-    blocks: async (cids) => {
-      await started();
-      return engine.exportCar(cids);
-    },
     held: async (cids) => {
-      const pins = engineRuns(engine) ? await engine.pinsOf(cids) : [];
+      const pins = content.provider() !== null ? await engine.pinsOf(cids) : [];
       return pins.filter(({ state }) => state === 'pinned').map(({ cid }) => cid);
     },
     tasks: tasks.list,
     onPinChange: engine.onPinChange,
     finishAdds: () => tasks.finish('add', finishAddsMs),
-    provider: () => (engineRuns(engine) ? engine.provider() : null),
-    contentGone: () => isStoring(node.certificate().role) && everRan && !engineRuns(engine),
-    conditions: conditions.now,
+    contentGone: () => isStoring(node.certificate().role) && content.hasFailed(),
     isRoomUnknown: () => holder.usage()?.isRoomUnknown === true,
     holdsCopies: async () =>
-      engineRuns(engine) ? (await engine.pins(null, 1)).length > 0 : everRan,
+      content.provider() !== null ? (await engine.pins(null, 1)).length > 0 : content.hasFailed(),
     holding,
     gaps: requests.gaps,
     summary,
   };
-}
-
-function engineRuns(engine: Pick<ContentEngine, 'provider'>): boolean {
-  try {
-    return engine.provider() !== null;
-  } catch {
-    return false; // a stopped engine throws
-  }
 }

@@ -9,7 +9,6 @@ const checkMs: Ms = 1000;
 export interface NodeSendLimit {
   start(): void;
   stop(): void;
-  update(): void;
   appliesTo(peer: PeerId): boolean;
   /** Resolves when blocks of this size may go to the member through the mesh. */
   turn(peer: PeerId, bytes: number): Promise<void>;
@@ -35,10 +34,11 @@ export function createNodeSendLimit(
 
   return {
     start: () => {
+      directory.onChange(update);
+      update();
       timer = setInterval(update, checkMs).unref();
     },
     stop: () => clearInterval(timer),
-    update,
     appliesTo,
     turn: async (peer, bytes) => {
       if (bytes === 0 || !appliesTo(peer)) return;

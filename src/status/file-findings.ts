@@ -2,11 +2,11 @@
 import { sep } from 'node:path';
 import type { Ms } from '../base/brand.ts';
 import { systemCode } from '../base/error.ts';
+import type { StoreConditions } from '../content/api.ts';
 import type { Finding } from '../health/rules/score.ts';
 import { fileFailureOf } from '../node/datadir/remedies.ts';
 import { secretFile } from '../node/trust/credentials.ts';
 import type { RefusalReport } from '../node/trust/refusal-log.ts';
-import type { StoreConditions } from '../replication/store-conditions.ts';
 
 /** Work that fails is tried again within this time, so a failure that is older has ended. */
 const failureLastsMs: Ms = 300_000;

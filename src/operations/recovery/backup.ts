@@ -10,8 +10,8 @@ import type { Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { NodeContent } from '../../content/api.ts';
 import type { Node } from '../../node/node.ts';
-import type { Replication } from '../../replication/api.ts';
 import type { CatalogStore } from '../../store/api.ts';
 import { type BackupHeader, encodeBackup } from '../../store/backup-file.ts';
 import { pagesOf } from '../../system/pages.ts';
@@ -23,8 +23,8 @@ const readTimeoutMs: Ms = 3000;
 const triesMax = 3;
 
 export interface BackupDeps {
-  /** Throws `unavailable` until replication has started. */
-  readonly blocks: () => Pick<Replication, 'blocks'>;
+  /** Throws `unavailable` before the agent has joined. */
+  readonly content: () => Pick<NodeContent, 'ready' | 'engine'>;
   readonly node: () => Pick<Node, 'replica' | 'stores' | 'member' | 'certificate'>;
   readonly clock: Clock;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -68,7 +68,9 @@ export async function pinsInCatalog(catalog: Pick<CatalogStore, 'query'>): Promi
 
 async function blocksOf(deps: BackupDeps): Promise<AsyncIterable<Uint8Array>> {
   const pins = await pinsInCatalog(deps.node().stores.catalog);
-  return deps.blocks().blocks(pins.map(({ cid }) => cid));
+  const content = deps.content();
+  await content.ready();
+  return content.engine.exportCar(pins.map(({ cid }) => cid));
 }
 
 export async function openBackup(

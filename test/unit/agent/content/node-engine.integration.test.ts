@@ -3,10 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { type Config, loadConfig } from '../../../src/node/config/config.ts';
-import { createNodeEngine, type NodeEngineDeps } from '../../../src/replication/node-engine.ts';
-import { freePorts } from '../../e2e/ports.ts';
-import { allFeatures } from '../features.ts';
+import {
+  createNodeEngine,
+  type NodeEngineDeps,
+} from '../../../../src/agent/content/node-engine.ts';
+import { type Config, loadConfig } from '../../../../src/node/config/config.ts';
+import { freePorts } from '../../../e2e/ports.ts';
+import { allFeatures } from '../../features.ts';
 
 /** An engine as the configuration wants it, with these settings of content. */
 async function openEngine(content: Partial<Config['content']>, events: string[] = []) {

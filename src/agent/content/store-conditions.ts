@@ -1,22 +1,9 @@
 /** Keeps what the content thread has said about its own condition, for health and status. */
-import type { PeerId } from '../base/brand.ts';
-import type { EngineEvent } from '../content/thread/embedded-engine.ts';
-import type { Directory } from '../node/replica/peer-directory.ts';
 
-export interface StoreConditions {
-  /** The members whose content connection has gone silent. */
-  readonly silentPeers: readonly PeerId[];
-  /** kubo's garbage collection has been running for a long time. */
-  readonly isCollecting: boolean;
-  /** Describes a needed block that is damaged and not repaired yet. */
-  readonly unrepaired: string | null;
-  /** The last error of a store that fails every write. */
-  readonly unwritable: string | null;
-  /** The bytes a second that pass the send limit. */
-  readonly sending: number;
-  /** Why the engine has ended or did not start; null while it runs. */
-  readonly deathCause: string | null;
-}
+import type { PeerId } from '../../base/brand.ts';
+import type { StoreConditions } from '../../content/api.ts';
+import type { EngineEvent } from '../../content/thread/embedded-engine.ts';
+import type { Directory } from '../../node/replica/peer-directory.ts';
 
 export function createStoreConditions(directory: Directory): {
   note(event: EngineEvent): void;

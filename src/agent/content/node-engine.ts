@@ -1,25 +1,27 @@
 /** Creates this node's content engine from its configuration, and links it to its kubo. */
 
 import { join } from 'node:path';
-import type { CidText, Ms } from '../base/brand.ts';
-import type { ContentEngine, MemberFacts } from '../content/api.ts';
-import type { KuboOptions } from '../content/stores/kubo/kubo-link.ts';
-import type { EmbeddedOptions } from '../content/stores/options.ts';
-import { createEmbeddedEngine, type EngineDeps } from '../content/thread/embedded-engine.ts';
-import { createRestingEngine } from '../content/thread/resting-engine.ts';
-import { recover } from '../daemons/cluster/rest.ts';
-import { withClient } from '../daemons/daemon-client.ts';
-import { pinNamePrefix } from '../daemons/kubo/agent-pins.ts';
-import type { Claim } from '../daemons/kubo/kubo-claim.ts';
-import type { Daemons } from '../daemons/local-daemons.ts';
-import type { Config } from '../node/config/config.ts';
-import { contentWarnings } from '../node/config/warnings.ts';
-import { listenOf } from '../node/membership/membership.ts';
-import { databaseRoom } from '../node/replica/snapshot-transfer.ts';
-import { withDeadline } from '../system/deadline.ts';
-import { createMutex } from '../system/mutex.ts';
-import { createReconcileLoop } from '../system/reconcile-loop.ts';
-import type { ReplicationDeps } from './deps.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import type { ContentEngine, MemberFacts } from '../../content/api.ts';
+import type { KuboLink, KuboOptions } from '../../content/stores/kubo/kubo-link.ts';
+import type { EmbeddedOptions } from '../../content/stores/options.ts';
+import { createEmbeddedEngine, type EngineDeps } from '../../content/thread/embedded-engine.ts';
+import { createRestingEngine } from '../../content/thread/resting-engine.ts';
+import { recover } from '../../daemons/cluster/rest.ts';
+import { withClient } from '../../daemons/daemon-client.ts';
+import { pinNamePrefix } from '../../daemons/kubo/agent-pins.ts';
+import type { Claim } from '../../daemons/kubo/kubo-claim.ts';
+import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { Config } from '../../node/config/config.ts';
+import { contentWarnings } from '../../node/config/warnings.ts';
+import type { Features } from '../../node/features.ts';
+import { listenOf } from '../../node/membership/membership.ts';
+import type { Node } from '../../node/node.ts';
+import { databaseRoom } from '../../node/replica/snapshot-transfer.ts';
+import { withDeadline } from '../../system/deadline.ts';
+import { createMutex } from '../../system/mutex.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { Context } from '../context.ts';
 import { createKuboWatch, kuboStarting } from './kubo-watch.ts';
 
 const settingsCheckMs = 2000;
@@ -61,15 +63,11 @@ function createPeerRecovery(daemons: Pick<Daemons, 'one'>) {
   };
 }
 
-export interface NodeEngineDeps
-  extends Pick<
-    ReplicationDeps,
-    'config' | 'daemons' | 'folder' | 'event' | 'onKubo' | 'onFailure' | 'features'
-  > {
-  readonly node: Pick<
-    ReplicationDeps['node'],
-    'networkKeys' | 'member' | 'directory' | 'certificate'
-  >;
+export interface NodeEngineDeps extends Pick<Context, 'config' | 'folder' | 'event' | 'onFailure'> {
+  readonly node: Pick<Node, 'networkKeys' | 'member' | 'directory' | 'certificate'>;
+  readonly daemons: Pick<Daemons, 'one'>;
+  readonly features: Features;
+  readonly onKubo: (link: KuboLink) => void;
   readonly members: MemberFacts;
 }
 

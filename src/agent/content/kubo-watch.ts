@@ -2,15 +2,15 @@
  * Tells the content engine whether and where this machine's kubo answers. It follows the daemon's
  * state and not single probes, so that one slow answer does not make every copy unavailable.
  */
-import type { Ms } from '../base/brand.ts';
-import { errorText } from '../base/error.ts';
-import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
-import type { Daemon } from '../daemons/api.ts';
-import type { Endpoint } from '../daemons/daemon-client.ts';
-import { withClient } from '../daemons/daemon-client.ts';
-import { type Claim, claimKubo } from '../daemons/kubo/kubo-claim.ts';
-import { withDeadline } from '../system/deadline.ts';
-import { createReconcileLoop } from '../system/reconcile-loop.ts';
+import type { Ms } from '../../base/brand.ts';
+import { errorText } from '../../base/error.ts';
+import type { KuboLink } from '../../content/stores/kubo/kubo-link.ts';
+import type { Daemon } from '../../daemons/api.ts';
+import type { Endpoint } from '../../daemons/daemon-client.ts';
+import { withClient } from '../../daemons/daemon-client.ts';
+import { type Claim, claimKubo } from '../../daemons/kubo/kubo-claim.ts';
+import { withDeadline } from '../../system/deadline.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 
 const roundMs: Ms = 250;
 const claimEveryMs: Ms = 5000;
