@@ -37,7 +37,16 @@ export function sourceOf(load: (cid: CID) => Promise<Uint8Array>): Source {
 }
 
 /** In a sharded directory each name follows a prefix, so none starts with U+FEFF. */
-const isSharded = ({ unixfs }: Directory): boolean => unixfs.type === 'hamt-sharded-directory';
+export const isSharded = ({ unixfs }: Directory): boolean =>
+  unixfs.type === 'hamt-sharded-directory';
+
+/** The length of that prefix, which is the whole name of a link to an inner shard. */
+export const bucketDigitsOf = (fanout: bigint): number => (fanout - 1n).toString(16).length;
+
+export function badShard(cid: CID, why?: string): AgentError {
+  const text = `block ${cid} is not a valid shard of a folder`;
+  return new AgentError('bad-request', why === undefined ? text : `${text}: ${why}`);
+}
 
 const nameTag = 0x12;
 
@@ -81,15 +90,13 @@ async function* shardedChildren(
   depth: number,
   onLink?: () => void,
 ): AsyncGenerator<Child> {
-  const refuse = (why: string): AgentError =>
-    new AgentError('bad-request', `block ${shard.cid} is not a valid shard of a folder: ${why}`);
+  const refuse = (why: string): AgentError => badShard(shard.cid, why);
   if (shard.type !== 'directory' || shard.unixfs.fanout === undefined) throw refuse('no fanout');
   if (seen.has(walkKey(shard.cid))) throw refuse('it occurs twice');
   if (depth > shardDepthMax) throw refuse(`it is more than ${shardDepthMax} levels deep`);
   if (seen.add(walkKey(shard.cid)).size > shardsMax)
     throw new AgentError('too-large', `a folder has more than ${shardsMax} shards`);
-  // A link to an inner shard is named by its bucket alone.
-  const { length } = (shard.unixfs.fanout - 1n).toString(16);
+  const length = bucketDigitsOf(shard.unixfs.fanout);
   const inner = shard.node.Links.filter(({ Name = '' }) => Name.length <= length).reverse();
   const loading: Promise<UnixFSEntry>[] = [];
   for (const { Hash: cid, Name = '', Tsize: bytes } of shard.node.Links) {
@@ -113,6 +120,13 @@ export async function* childrenOf(directory: Directory, source: Source): AsyncIt
     : await flatChildren(directory, source);
 }
 
+type Link = Directory['node']['Links'][number];
+
+const withLinks = (folder: Directory, Links: Link[]): Directory => ({
+  ...folder,
+  node: { ...folder.node, Links },
+});
+
 /**
  * The entries after the first `offset`. `starts` holds how many entries precede each link of a
  * sharded folder's root, as far as earlier calls got. Earlier shards are not read again.
@@ -132,10 +146,7 @@ export async function* childrenAfter(
     starts.findLastIndex((start) => start <= offset),
   );
   let passed = starts[link] ?? 0;
-  const rest = {
-    ...directory,
-    node: { ...directory.node, Links: directory.node.Links.slice(link) },
-  };
+  const rest = withLinks(directory, directory.node.Links.slice(link));
   const onLink = (): void => {
     starts[link] = passed;
     link += 1;
@@ -154,13 +165,6 @@ export interface Side {
   readonly onChild: (child: Child) => void;
 }
 
-type Link = Directory['node']['Links'][number];
-
-const withLinks = (folder: Directory, Links: Link[]): Directory => ({
-  ...folder,
-  node: { ...folder.node, Links },
-});
-
 const isAlike = (a: Directory, b: Directory): boolean =>
   isSharded(a) && isSharded(b) && a.unixfs.fanout === b.unixfs.fanout;
 
@@ -177,11 +181,11 @@ export async function readApart(first: Side, second: Side): Promise<void> {
   async function below(side: Side, { Hash }: Link): Promise<Side> {
     const folder = await exporter(Hash, side.source);
     if (folder.type === 'directory' && isAlike(folder, side.folder)) return { ...side, folder };
-    throw new AgentError('bad-request', `block ${Hash} is not a valid shard of a folder`);
+    throw badShard(Hash);
   }
 
   async function readShards(a: Side, b: Side, depth: number): Promise<void> {
-    const { length } = ((a.folder.unixfs.fanout ?? 1n) - 1n).toString(16);
+    const length = bucketDigitsOf(a.folder.unixfs.fanout ?? 1n);
     const unpaired = new Map(b.folder.node.Links.map((link) => [link.Name, link]));
     const own: Link[] = [];
     const pairs: [Link, Link][] = [];

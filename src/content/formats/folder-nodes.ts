@@ -9,7 +9,7 @@ import type { BlockLoader } from './car-file.ts';
 import { dagPbCode, rawCode } from './cid-text.ts';
 import { cidOfWalkKey, type WalkKey, walkKey } from './dag-walk.ts';
 import { sizeOf } from './file-bytes.ts';
-import { childrenOf, sourceOf } from './folder-entries.ts';
+import { badShard, bucketDigitsOf, childrenOf, isSharded, sourceOf } from './folder-entries.ts';
 import type { Pace } from './pace.ts';
 import { loadEntry } from './resolve-path.ts';
 import {
@@ -82,7 +82,7 @@ const rawHead = String.fromCharCode(1, rawCode);
 const compact = ({ name, cid, bytes }: Link): CompactEntry => ({
   name,
   key: nameKeyOf(name),
-  cid,
+  cid: walkKeyOfWritten(cid),
   linkBytes: bytes,
   isSized: cid.startsWith(rawHead) && Boolean(bytes),
 });
@@ -97,20 +97,13 @@ function folderOf(children: Link[], shards: WalkKey[] | null): FolderNode {
   };
 }
 
-const badShard = (key: WalkKey, why: string): AgentError =>
-  new AgentError(
-    'bad-request',
-    `block ${cidOfWalkKey(key)} is not a valid shard of a folder: ${why}`,
-  );
-
 function shardOf(links: readonly Link[], bucketDigits: number): FolderNode {
   const children: Link[] = [];
   const shards: WalkKey[] = [];
   // A link to an inner shard is named by its bucket alone.
-  for (const { name, cid: written, bytes } of links) {
-    const cid = walkKeyOfWritten(written);
+  for (const { name, cid, bytes } of links) {
     if (name.length > bucketDigits) children.push({ name: name.slice(bucketDigits), cid, bytes });
-    else shards.push(cid);
+    else shards.push(walkKeyOfWritten(cid));
   }
   return folderOf(children, shards);
 }
@@ -120,40 +113,29 @@ function decodeUsualShard(block: Uint8Array | null | undefined): FolderNode | nu
   return links ? shardOf(links, 2) : null;
 }
 
-function decodeUsualFolder(block: Uint8Array | null): FolderNode | null {
-  const links = block && usualFolderLinks(block);
-  if (links === null) return null;
-  const children = links.map(({ name, cid, bytes }) => ({
-    name,
-    cid: walkKeyOfWritten(cid),
-    bytes,
-  }));
-  return folderOf(children, null);
-}
-
 export function createNodeReader(kept: KeptNodes, source: NodeSource, pace: Pace): NodeReader {
   const { load, peek } = source;
 
   async function readAny(key: WalkKey): Promise<FolderNode> {
     const cid = cidOfWalkKey(key);
     const block = cid.code === dagPbCode ? await load(cid) : null;
-    const usual = decodeUsualFolder(block);
-    if (usual !== null) return usual;
+    const usual = block && usualFolderLinks(block);
+    if (usual !== null) return folderOf(usual, null);
     const entry = await loadEntry(cid, async (one) => (one.equals(cid) && block) || load(one));
     if (entry.type !== 'directory') return { ...folderOf([], null), fileBytes: sizeOf(entry) };
-    const { type, fanout } = entry.unixfs;
-    if (type !== 'hamt-sharded-directory') {
+    if (!isSharded(entry)) {
       const children = await Array.fromAsync(childrenOf(entry, sourceOf(load)));
       return folderOf(
         children.map((child) => ({ ...child, cid: walkKey(child.cid) })),
         null,
       );
     }
-    if (fanout === undefined) throw badShard(key, 'no fanout');
+    const { fanout } = entry.unixfs;
+    if (fanout === undefined) throw badShard(cid, 'no fanout');
     const links = entry.node.Links.map(({ Name: name = '', Hash, Tsize: bytes }) => {
       return { name, cid: walkKey(Hash), bytes };
     });
-    return shardOf(links, (fanout - 1n).toString(16).length);
+    return shardOf(links, bucketDigitsOf(fanout));
   }
 
   const readShard = async (key: WalkKey): Promise<FolderNode> =>
@@ -198,8 +180,8 @@ export function createNodeReader(kept: KeptNodes, source: NodeSource, pace: Pace
         for (const node of nodes) {
           const key = level[at] as WalkKey;
           at += 1;
-          if (!node.isShard) throw badShard(key, 'no fanout');
-          if (seen.has(key)) throw badShard(key, 'it occurs twice');
+          if (!node.isShard) throw badShard(cidOfWalkKey(key), 'no fanout');
+          if (seen.has(key)) throw badShard(cidOfWalkKey(key), 'it occurs twice');
           seen.add(key);
           for (const shard of node.shards) below.push(shard);
           if (seen.size + below.length > shardsMax)

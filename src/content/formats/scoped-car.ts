@@ -2,12 +2,14 @@
  * Writes the CAR of a trustless gateway response: the blocks that prove the path, then those of the
  * requested scope, depth first. A client can therefore verify each block as it arrives.
  */
+
 import { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
 import { type BlockLoader, carHeader, sectionHead } from './car-file.ts';
 import { dagPbCode, inlineBytes } from './cid-text.ts';
 import { writtenLinksOf } from './dag.ts';
 import { type WalkKey, walkKey } from './dag-walk.ts';
+import { bucketDigitsOf } from './folder-entries.ts';
 import { createPace } from './pace.ts';
 import { aheadBlockBytes, mustResize, type ReadShare } from './read-memory.ts';
 import { loadEntry } from './resolve-path.ts';
@@ -49,8 +51,7 @@ async function entitySteps(step: Step, load: BlockLoader, { bytes }: CarScope): 
   if (entry.type !== 'file' && entry.type !== 'directory') return [];
   const { unixfs, node } = entry;
   if (unixfs.type === 'hamt-sharded-directory') {
-    // A link to an inner shard is named by its bucket alone.
-    const { length } = ((unixfs.fanout ?? 256n) - 1n).toString(16);
+    const length = bucketDigitsOf(unixfs.fanout ?? 256n);
     return node.Links.flatMap(({ Name, Hash }) => (Name?.length === length ? stepOf(Hash) : []));
   }
   if (entry.type === 'directory') return [];

@@ -8,7 +8,7 @@ import { type Attributes, attributeFields, attributesOfEntry } from '../attribut
 import type { BlockLoader } from '../car-file.ts';
 import { dagPbCode, rawCode } from '../cid-text.ts';
 import { cidOfWalkKey, type WalkKey, walkKey } from '../dag-walk.ts';
-import { childrenOf, linksIn, sourceOf } from '../folder-entries.ts';
+import { childrenOf, isSharded, linksIn, sourceOf } from '../folder-entries.ts';
 import { exactName } from '../link-names.ts';
 import { createPace } from '../pace.ts';
 import { loadEntry, readError } from '../resolve-path.ts';
@@ -90,7 +90,7 @@ async function decode(cid: CID, load: BlockLoader): Promise<FolderBlock | null> 
   if (entry.type !== 'directory') return null;
   const { unixfs } = entry;
   const attributes = attributesOfEntry(entry) ?? {};
-  const isShard = unixfs.fanout === BigInt(fanout) && unixfs.type === 'hamt-sharded-directory';
+  const isShard = unixfs.fanout === BigInt(fanout) && isSharded(entry);
   const isOneBlock = isShard || unixfs.type === 'directory';
   const children = isOneBlock
     ? linksIn(Buffer.from(block.buffer, block.byteOffset, block.length), entry, exactName)

@@ -3,8 +3,10 @@
  * the same entries has, but of a sharded folder only the shards on the way are read and written.
  * The importer can only build a folder from all of its entries.
  */
+
 import { murmur364 } from '@multiformats/murmur3';
 import { AgentError } from '../../../base/error.ts';
+import { badShard } from '../folder-entries.ts';
 import { nameBytes } from '../link-names.ts';
 import { type WrittenLink as Link, linkBytes } from '../usual-links.ts';
 import {
@@ -56,7 +58,7 @@ async function shardAt(blocks: FolderBlocks, link: Link): Promise<readonly Link[
   const { cid } = targetOfLink(link);
   const block = await blocks.read(cid);
   if (block?.isShard) return block.links;
-  throw new AgentError('bad-request', `block ${cid} is not a valid shard of a folder`);
+  throw badShard(cid);
 }
 
 export async function findEntry(
