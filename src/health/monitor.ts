@@ -117,6 +117,10 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     keepsLink: (peer) =>
       watched.length <= handfulSize + 1 ||
       mesh.links().some(({ peerId, wanted }) => wanted && peerId === peer),
+    hasOwnWitnesses: (peer) => {
+      const { voters } = directory.configuration();
+      return voters.length > 1 && voters.includes(peer) && !voters.includes(self);
+    },
     prng: createPrng(randomInt(2 ** 48 - 1)),
     nowMs: startedMs,
   });

@@ -84,6 +84,8 @@ export interface DetectorOptions {
   readonly own: () => Beat;
   /** Whether the mesh opens this link again after it has closed. @default true */
   readonly keepsLink?: (peer: PeerId) => boolean;
+  /** Whether a few other nodes are sure to see this member's failure. @default false */
+  readonly hasOwnWitnesses?: (peer: PeerId) => boolean;
   readonly prng: Prng;
   readonly rules?: DetectorRules;
   readonly nowMs: Ms;
@@ -124,6 +126,8 @@ export const detectorRules: DetectorRules = {
 /** Up to this many members, every observer probes without delay. */
 const witnessesUsual = 10;
 const witnessMsMax: Ms = 2500;
+/** How long a member's own witnesses have to report, and how much wider the others then spread. */
+const deferral = { ms: 5000, spread: 8 };
 /** A new member has this long to finish its start and to publish its first health record. */
 const startMsMax: Ms = 60_000;
 /**
@@ -186,12 +190,18 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   const witnessAtMs = (fromMs: Ms): Ms =>
     fromMs + doubt.stretch(witnessWaitMs(rules, members.size, prng));
 
-  function accuse(member: Member, why: string, nowMs: Ms): void {
+  /** All have a link to the leader. With slow gossip, every one of them would publish. */
+  function deferralMs(peer: PeerId): Ms {
+    if (members.size <= pushedMembersMax || !options.hasOwnWitnesses?.(peer)) return 0;
+    return deferral.ms + deferral.spread * witnessWaitMs(rules, members.size, prng);
+  }
+
+  function accuse(peer: PeerId, member: Member, why: string, nowMs: Ms): void {
     if (member.state === 'left' || member.accused || nowMs < member.relinksUntilMs) return;
     member.accused = true;
     member.clearedAbove = member.beat + 1;
     member.why = why;
-    member.publishAtMs = nowMs;
+    member.publishAtMs = nowMs + deferralMs(peer);
   }
 
   /** One accuser more than the required confirmations is enough. */
@@ -336,7 +346,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     doubt.fade(nowMs);
     for (const { peer, why } of probes.overdue(nowMs)) {
       const member = members.get(peer);
-      if (member !== undefined) accuse(member, why, nowMs);
+      if (member !== undefined) accuse(peer, member, why, nowMs);
     }
     let nextMs = Number.POSITIVE_INFINITY;
     for (const [peer, member] of members) {
@@ -386,7 +396,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
       const member = verdict === null ? undefined : members.get(verdict.peer);
       if (verdict === null || member === undefined) return;
       if (verdict.reached) noteRunning(verdict.peer, member, nowMs);
-      else accuse(member, verdict.why, nowMs);
+      else accuse(verdict.peer, member, verdict.why, nowMs);
     },
     nextWakeMs: () => wakeMs,
     view: (peer) => members.get(peer) ?? null,

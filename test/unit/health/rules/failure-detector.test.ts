@@ -470,3 +470,24 @@ describe('a member that only another node has a link to, and accuses', () => {
     expect(stateAt(111_000)).toBe('alive');
   });
 });
+
+test.each([
+  { more: 10, hasWitnesses: true, isDeferred: false },
+  { more: 100, hasWitnesses: false, isDeferred: false },
+  { more: 100, hasWitnesses: true, isDeferred: true },
+])('a large cluster leaves the first report to the own witnesses of a member: %j', (given) => {
+  const own = () => ({ incarnation: 1, beat: 1 });
+  const options = { self: 'me', own, prng: createPrng(4), nowMs: 0 };
+  const detector = createFailureDetector({ ...options, hasOwnWitnesses: () => given.hasWitnesses });
+  detector.setMembers(['me', 'x', ...namesOf(given.more)], 0);
+  detector.link('x', true, 0);
+  detector.link('x', false, 0);
+  const run = (fromMs: number, toMs: number) => {
+    for (let nowMs = fromMs; nowMs < toMs; nowMs += 50)
+      for (const action of detector.step(nowMs))
+        if (action.type === 'probe') detector.result({ ...action, type: 'no-link' }, nowMs);
+    return [detector.view('x')?.state, detector.accusations().length];
+  };
+  expect(run(0, 5000)).toEqual(['failed', given.isDeferred ? 0 : 1]);
+  expect(run(5000, 30_000)).toEqual(['failed', 1]);
+});
