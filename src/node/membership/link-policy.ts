@@ -12,7 +12,7 @@
  * picked by at most three others, and gossip has short paths however few nodes store content.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
-import type { Mesh, MeshPeer } from '../../mesh/api.ts';
+import type { Mesh, MeshLink, MeshPeer } from '../../mesh/api.ts';
 import type { Leadership } from '../replica/leadership.ts';
 import type { Directory } from '../replica/peer-directory.ts';
 
@@ -20,6 +20,8 @@ import type { Directory } from '../replica/peer-directory.ts';
 const fullMeshMax = 16;
 /** Each such interval without a leader widens the search. */
 const widenEveryMs: Ms = 5000;
+/** Voters that a node reaches are probably only slow, so it waits this many times as long. */
+const intervalsBesideVoters = 12;
 /** The extra members after the first interval. The number doubles with each further one. */
 const furtherFirst = 4;
 /** A newcomer that has found no leader in this many intervals links to any members. */
@@ -78,12 +80,22 @@ export function linkTargets(
   });
 }
 
+/** Whether a member of a large cluster has a link to a voter, or as a voter to a majority. */
+function reachesVoters(directory: Directory, links: readonly MeshLink[]): boolean {
+  const { members, voters } = directory.configuration();
+  if (members.length <= fullMeshMax || !directory.isMember(directory.self)) return false;
+  const linked = links.filter(({ peerId, connected }) => connected && voters.includes(peerId));
+  return voters.includes(directory.self)
+    ? linked.length + 1 > voters.length / 2
+    : linked.length > 0;
+}
+
 /**
  * Updates the mesh at most once per event-loop tick, and only on a change. Returns the function
  * that stops the search timer.
  */
 export function keepLinks(parts: {
-  readonly mesh: Pick<Mesh, 'setPeers'>;
+  readonly mesh: Pick<Mesh, 'setPeers' | 'links'>;
   readonly directory: Directory;
   readonly leadership: Pick<Leadership, 'view' | 'onChange'>;
 }): () => void {
@@ -91,6 +103,7 @@ export function keepLinks(parts: {
   let due = false;
   let lastTargets = '';
   let pauses = 0;
+  let intervals = 0;
   let timer: NodeJS.Timeout | null = null;
   const update = (): void => {
     due = false;
@@ -109,11 +122,14 @@ export function keepLinks(parts: {
     if (timer !== null) clearInterval(timer);
     timer = null;
     pauses = 0;
+    intervals = 0;
   };
   const watchLeader = (): void => {
     if (leadership.view().leader !== null) end();
     else
       timer ??= setInterval(() => {
+        intervals += 1;
+        if (intervals % intervalsBesideVoters > 0 && reachesVoters(directory, mesh.links())) return;
         pauses += 1;
         soon();
       }, widenEveryMs).unref();

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { createPrng } from '../../../../src/base/prng.ts';
-import type { MeshPeer } from '../../../../src/mesh/api.ts';
+import type { MeshLink, MeshPeer } from '../../../../src/mesh/api.ts';
 import { chooseNeighbours } from '../../../../src/mesh/neighbours.ts';
 import { keepLinks, linkTargets } from '../../../../src/node/membership/link-policy.ts';
 import { createLeadership } from '../../../../src/node/replica/leadership.ts';
@@ -94,6 +94,7 @@ test('it looks further while no leader is known, and no more once there is one',
       directory,
       leadership,
       mesh: {
+        links: () => [],
         setPeers: (peers) => {
           told = peers;
         },
@@ -110,6 +111,30 @@ test('it looks further while no leader is known, and no more once there is one',
     expect(votersIn(told)).toEqual(['w1', 'w2', 'w3']);
     end();
     expect(vi.getTimerCount()).toBe(0);
+  } finally {
+    vi.useRealTimers();
+  }
+});
+
+test.each([
+  { self: 'w0', reached: ['w9'], seconds: 5 },
+  { self: 'w0', reached: ['w2'], seconds: 60 },
+  { self: 'w1', reached: ['w2'], seconds: 5 },
+  { self: 'w1', reached: ['w2', 'w3'], seconds: 60 },
+])('$self with links to $reached looks further after $seconds s', ({ self, reached, seconds }) => {
+  vi.useFakeTimers();
+  try {
+    const voters = ['w1', 'w2', 'w3', 'w4', 'w5'];
+    const directory = directoryOf({ workers: 40, leechers: 3 }, voters, self);
+    const clock = { now: () => ({ monoMs: 0, skippedMs: 0 }), wallMs: () => 0 };
+    const links = () => reached.map((peerId) => ({ peerId, connected: true }) as MeshLink);
+    const mesh = { links, setPeers: vi.fn() };
+    const end = keepLinks({ directory, leadership: createLeadership(self, clock), mesh });
+    vi.advanceTimersByTime(seconds * 1000 - 10);
+    expect(mesh.setPeers).not.toHaveBeenCalled();
+    vi.advanceTimersByTime(20);
+    expect(votersIn(mesh.setPeers.mock.calls[0]?.[0]).length).toBeGreaterThan(5);
+    end();
   } finally {
     vi.useRealTimers();
   }
