@@ -1,6 +1,6 @@
 // How a cluster grows. BENCH_SCALE=5,25 picks the sizes, and --only one of the two parts:
 // - join: up to 25 agents start together, first ours and then those of release 0.4.0 (join-cost.mjs).
-// - sizes: 5, 25 and 100 agents. Each voter and the first leecher has a process, and the others share
+// - sizes: 5, 25 and 100 agents. Each voter and the first leecher has a process, and the rest share
 //   three. It measures the join, the cost of resting, and after kill -9 of the leader how long it
 //   takes until all follow the same new one and call the killed one failed. --rounds gives the kills.
 import { fork, spawnSync } from 'node:child_process';
@@ -22,7 +22,7 @@ import { joinCost } from './join-cost.mjs';
 export const secondsUsual = 60;
 const sharedProcesses = 3;
 /**
- * The first members that may vote get the votes. In a shared process, each of their heartbeats would
+ * The first members that may vote get the votes. In a shared process, their heartbeats would
  * wait for the work of thirty other agents. SCALE_VOTERS_ALONE=1 measures that case.
  */
 const votersAlone = Number(process.env.SCALE_VOTERS_ALONE ?? 7);
@@ -58,12 +58,19 @@ const counted = {
   ],
 };
 
+/** Each of thirty agents would take the shared loop's work for its own, and sample it often. */
+const restingSampler = {
+  file: 'node/telemetry/loop-lag.ts',
+  find: 'const busyShare = 0.25;',
+  replace: 'const busyShare = 1;',
+};
+
 function bundle(dir) {
   const args = [
     '--outdir',
     dir,
     '--bug',
-    JSON.stringify(counted),
+    JSON.stringify({ ...counted, edits: [...counted.edits, restingSampler] }),
     '--entry',
     'bench/members/scale-agents.ts',
   ];
