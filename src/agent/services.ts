@@ -275,7 +275,7 @@ function featuresOf({ folder, onFailure }: Context, services: Services): Feature
 
 function contentOf(context: Context, services: Services): NodeContent {
   const node = started(services.node);
-  return createNodeContent({
+  const content = createNodeContent({
     ...commonOf(context),
     node,
     daemons: services.daemons,
@@ -289,12 +289,14 @@ function contentOf(context: Context, services: Services): NodeContent {
       services.replication.current()?.onKubo(link.state === 'up');
     },
   });
+  if (context.config.ipfsNetwork.fetch) content.engine.onPinChange(createFetchLog(context.logger));
+  return content;
 }
 
 function replicationOf(context: Context, services: Services): Replication {
   const node = started(services.node);
   const { maintenanceState } = started(services.maintenance);
-  const replication = createReplication({
+  return createReplication({
     ...commonOf(context),
     node,
     content: started(services.content),
@@ -305,8 +307,6 @@ function replicationOf(context: Context, services: Services): Replication {
     isStopReserved: maintenanceState.isStopReserved,
     trace: (text, data) => context.logger.debug(data, text),
   });
-  if (context.config.ipfsNetwork.fetch) replication.onPinChange(createFetchLog(context.logger));
-  return replication;
 }
 
 function searchOf(context: Context, services: Services): Search {

@@ -37,7 +37,6 @@ export interface Replication {
   /** The CIDs that are stored here completely. */
   held(cids: readonly CidText[]): Promise<CidText[]>;
   tasks(): Task[];
-  readonly onPinChange: ContentEngine['onPinChange'];
   /** Waits a moment for the adds that are running now. Returns how many of them still run. */
   finishAdds(): Promise<number>;
   /** For the status document; null until the leader has sent a summary. */

@@ -284,7 +284,6 @@ export function createReplication(deps: ReplicationDeps): Replication {
       return pins.filter(({ state }) => state === 'pinned').map(({ cid }) => cid);
     },
     tasks: tasks.list,
-    onPinChange: engine.onPinChange,
     finishAdds: () => tasks.finish('add', finishAddsMs),
     contentGone: () => isStoring(node.certificate().role) && content.hasFailed(),
     isRoomUnknown: () => holder.usage()?.isRoomUnknown === true,
