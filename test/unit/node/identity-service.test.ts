@@ -74,7 +74,7 @@ async function comeBack(authority: AuthorityPair): Promise<string[]> {
     },
     directory: { configuration: () => ({ members: [{ peerId: 'm1', role: 'master' }] }) },
     membership: { greet: async () => undefined },
-    stores: { catalog: { appliedIndex: () => 0 } },
+    stores: { catalog: { appliedIndex: () => 0, controlIndex: () => 0 } },
     event: (type: string) => {
       done.push(type);
       if (type === 'own-certificate-renewed') resolve();
