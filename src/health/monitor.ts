@@ -14,7 +14,7 @@ import { handfulSize } from '../mesh/neighbours.ts';
 import type { Node } from '../node/node.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { encodeGossip } from '../wire/gossip.ts';
-import { firstRecordMs } from '../wire/gossip-pace.ts';
+import { crowdFactor, firstRecordMs } from '../wire/gossip-pace.ts';
 import {
   detailCharactersMax,
   type HealthGossip,
@@ -91,6 +91,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const startedMs = nowMs();
   const records = createRecordTable<HealthGossip>();
   let beat = 0;
+  let ticks = 0;
   let own: NodeScore | null = null;
   let grading: Grading | null = null;
   let resources: Resources | null = null;
@@ -305,6 +306,13 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     if (due !== null) publisher.soon(due === 'news');
   }
 
+  /** In a large cluster a new grade waits anyway. Only elections need a fresh score. */
+  function tickIfDue(): void {
+    ticks += 1;
+    const votes = directory.configuration().voters.includes(self);
+    if (votes || ticks % Math.floor(crowdFactor(watched.length)) === 0) tick();
+  }
+
   function setMembers(): void {
     const { members } = directory.configuration();
     if (members === watched) return;
@@ -355,7 +363,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       setMembers();
       directory.onChange(setMembers);
       node.networkKeys.onReport(() => publisher.soon());
-      measureTimer = setInterval(tick, measureEveryMs);
+      measureTimer = setInterval(tickIfDue, measureEveryMs);
       tick();
     },
     stop: async () => {

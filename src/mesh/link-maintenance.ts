@@ -17,7 +17,7 @@ const pingTimeoutMs: Ms = 4000;
 const lateMsMax: Ms = 250;
 /** With more links than this they are measured in rotation; a leader has links to most members. */
 const measuredMax = 16;
-/** On a minor link, the side with the larger id pings only once in this many rounds. */
+/** A minor link is pinged once in this many rounds, and by the smaller id whenever it is quiet. */
 const minorRounds = 6;
 /** Unanswered pings in a row until silent connections are given up. */
 const silentRoundsMax = 2;
@@ -85,7 +85,8 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
   }
 
   function isDue(peer: PeerId): boolean {
-    if (deps.self < peer || deps.isMinor?.(peer) !== true) return true;
+    if (deps.isMinor?.(peer) !== true) return true;
+    if (deps.self < peer && quietMsOf(peer) >= roundMs) return true;
     const state = links.state(peer);
     const isUsual = !silent.has(peer) && state?.rttMs !== null && state?.connections.length === 1;
     return !isUsual || roundsRun % minorRounds === 0;

@@ -98,8 +98,8 @@ interface DetectorRules extends ProbeRules {
   /** With this many other accusers a suspicion lasts `suspectMsMin`, whatever the local health. */
   readonly confirmations: number;
   /**
-   * A member that was never heard is marked failed after this, times the multiplier. A large cluster
-   * allows longer, because its records take several exchanges to arrive.
+   * A member that was never heard is marked failed after this, times the multiplier. A large
+   * cluster allows longer, because its records take several exchanges to arrive.
    */
   readonly unheardMs: Ms;
   /**
@@ -128,6 +128,8 @@ const witnessesUsual = 10;
 const witnessMsMax: Ms = 2500;
 /** How long a member's own witnesses have to report, and how much wider the others then spread. */
 const deferral = { ms: 5000, spread: 8 };
+/** A large cluster probes only links that have been quiet for long. They then need no ping. */
+const quietRoundsMax = 4;
 /** A new member has this long to finish its start and to publish its first health record. */
 const startMsMax: Ms = 60_000;
 /**
@@ -328,8 +330,8 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     const probed = (member: Member): boolean => member.wasLinked && member.state !== 'left';
     const those = (chosen: (member: Member) => boolean): PeerId[] =>
       [...members].filter(([, one]) => chosen(one)).map(([peer]) => peer);
-    const quiet = () =>
-      those((one) => probed(one) && sinceHeardMs(one, nowMs) >= rules.probeEveryMs);
+    const quietMs = rules.probeEveryMs * Math.min(quietRoundsMax, crowdFactor(members.size));
+    const quiet = () => those((one) => probed(one) && sinceHeardMs(one, nowMs) >= quietMs);
     const helpers = () => those((one) => one.linked && one.state === 'alive');
     const targetOf = (peer: PeerId) => {
       const member = members.get(peer);

@@ -177,13 +177,14 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
       ? `no backup has completed since the timer was installed ${age} ago`
       : `the last complete backup is ${age} old`;
   });
+  const judges = Object.entries<RecordCheck>(recordChecks);
   for (const member of facts.members) {
     const { name, record } = member;
     // A silent member has an alert of its own.
     const isDown = member.state === 'failed' || member.state === 'left';
     const lost = overdue.find(({ node, cause }) => node === name && cause !== 'silent' && !isDown);
     check('member-failed', name, () => failureOf(member));
-    for (const [rule, judge] of Object.entries<RecordCheck>(recordChecks))
+    for (const [rule, judge] of judges)
       check(rule as RuleName, name, (limit) => {
         if (rule === 'storage-damage' && lost !== undefined) return lostText(lost);
         return record && judge(record, limit, facts.wallMs);

@@ -52,8 +52,9 @@ export function createNameUpkeep(deps: PinsetDeps, options: UpkeepOptions): Name
   }
 
   async function sign(): Promise<void> {
+    if (deps.role !== 'master') return;
     const { acting, leader } = deps.leader();
-    if (deps.role !== 'master' || (!acting && leader?.role !== 'worker')) return;
+    if (!acting && leader?.role !== 'worker') return;
     const due = (await allNames()).filter((name) => isDue(name, Date.now()));
     for (const { name } of due) {
       if (paused.sign.has(name)) continue;

@@ -154,11 +154,15 @@ test('only the smaller id closes a surplus connection, and only an idle one', as
 });
 
 test.each([
-  ['smaller', 12, 'a'],
-  ['larger', 3, 'z'],
-])('on a minor link, the %s id pings in %i of 12 rounds', async (_, pings, self) => {
-  const connections = [{ streams: [gossiping] }];
-  const { pinged, upkeep } = build({ self, connections, answers: true, isMinor: true });
-  for (let i = 0; i < 12; i++) await upkeep.round();
-  expect(pinged).toHaveLength(pings);
-});
+  [9000, 'smaller', 12, 'a'],
+  [9000, 'larger', 3, 'z'],
+  [2000, 'smaller', 3, 'a'],
+])(
+  'on a minor link, quiet for %i ms, the %s id pings %i times',
+  async (quietMs, _, pings, self) => {
+    const connections = [{ streams: [gossiping] }];
+    const { pinged, upkeep } = build({ self, connections, quietMs, answers: true, isMinor: true });
+    for (let i = 0; i < 12; i++) await upkeep.round();
+    expect(pinged).toHaveLength(pings);
+  },
+);
