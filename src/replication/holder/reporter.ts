@@ -201,7 +201,7 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
       if (listing !== null) hurried.raise();
     },
     leaderChanged: () => {
-      firstDelayMs = firstReportMs(context.members(), context.prng.float());
+      firstDelayMs = firstReportMs(context.members(), context.prng.float(), context.holdsContent());
       hurried.raise();
     },
   };

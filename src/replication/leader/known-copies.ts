@@ -15,7 +15,7 @@ import {
   isVerified,
 } from '../plan/copy-state.ts';
 import { explainCopies } from '../plan/explain-copies.ts';
-import type { ListedCopy, NodeView } from '../plan/observed.ts';
+import { isStoring, type ListedCopy, type NodeView } from '../plan/observed.ts';
 import { type Cluster, clusterOf, pinCopiesOf } from '../plan/pin-copies.ts';
 import type { LeaderContext } from './api.ts';
 
@@ -103,7 +103,7 @@ export function* knownCopies(
   const answered = clusterOf(nodes, cluster);
   return {
     leads: true,
-    gathering: views.some(({ state }) => state === 'suspect'),
+    gathering: views.some(({ role, state }) => isStoring(role) && state === 'suspect'),
     pins: pins.map((pin) => describe(context, pin, answered)),
   };
 }

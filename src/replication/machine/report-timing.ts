@@ -18,12 +18,18 @@ export const reportPeriodMs = (members: number): Ms =>
  */
 export const reportLastsMs = (members: number): Ms => failedReports * reportPeriodMs(members);
 
-/** No node reports in this part of the period, in which the members learn of the new leader. */
-const settlingShare = 0.125;
+/**
+ * When the nodes first report to a new leader, in periods. The members learn of it before that, and
+ * it plans without waiting for the leechers.
+ */
+const holdersWindow = { from: 0.125, to: 0.5 };
+const leechersWindow = { from: 0.5, to: 1.5 };
 
 /**
  * The delay of the first report to a new leader, with `chance` from 0 to 1. Most nodes have no link
  * to it, and all their handshakes at once would overload it while it settles.
  */
-export const firstReportMs = (members: number, chance: number): Ms =>
-  (reportPeriodMs(members) - reportMsUsual) * (settlingShare + chance * (0.5 - settlingShare));
+export function firstReportMs(members: number, chance: number, holdsContent: boolean): Ms {
+  const { from, to } = holdsContent ? holdersWindow : leechersWindow;
+  return (reportPeriodMs(members) - reportMsUsual) * (from + chance * (to - from));
+}

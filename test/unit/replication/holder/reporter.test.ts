@@ -1,12 +1,18 @@
 /** What a node reports to the leader, and when. */
 import { expect, test } from 'vitest';
-import { firstReportMs } from '../../../../src/replication/machine/report-timing.ts';
+import { firstReportMs, reportLastsMs } from '../../../../src/replication/machine/report-timing.ts';
 import { pinRecord } from '../pin-catalog.ts';
 import { startHolder } from './test-holder.ts';
 
 test('a small cluster reports to a new leader at once, a large one within half a period', () => {
-  expect([0, 0.5, 1].map((chance) => firstReportMs(10, chance))).toEqual([0, 0, 0]);
-  expect([0, 0.5, 1].map((chance) => firstReportMs(100, chance))).toEqual([2250, 5625, 9000]);
+  expect([0, 0.5, 1].map((chance) => firstReportMs(10, chance, true))).toEqual([0, 0, 0]);
+  expect([0, 0.5, 1].map((chance) => firstReportMs(100, chance, true))).toEqual([2250, 5625, 9000]);
+});
+
+test('leechers report after the holders, and before the leader would call them failed', () => {
+  expect(firstReportMs(10, 1, false)).toBe(0);
+  expect(firstReportMs(100, 0, false)).toBe(firstReportMs(100, 1, true));
+  expect(firstReportMs(100, 1, false)).toBeLessThan(reportLastsMs(100) / 2);
 });
 
 /** How many of 20 nodes have reported to a new leader after this time. */
