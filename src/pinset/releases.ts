@@ -74,20 +74,38 @@ async function countForSearch(deps: PinsetDeps, { versions }: NameRecord): Promi
 const countByAge = (deps: PinsetDeps, record: NameRecord): number =>
   unexpiredCount(record, Math.min(Date.now(), deps.reachedWallMs()));
 
+/**
+ * The guard against mass removals does not count content that is this new, if it has this many
+ * successors already. A watched folder would otherwise use up the allowance, and then be refused.
+ */
+const churn = { ageMsMax: 3_600_000, successorsMin: 10 };
+
+async function churnOf(deps: PinsetDeps, { versions }: NameRecord): Promise<Set<LogIndex>> {
+  const found = new Set<LogIndex>();
+  for (const { cid, version } of versions.slice(churn.successorsMin)) {
+    const { value: pin } = await deps.query('pins.get', { cid }, localRead);
+    if (pin !== null && deps.clusterWallMs() - pin.createdAtMs < churn.ageMsMax) found.add(version);
+  }
+  return found;
+}
+
 async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | null): Promise<void> {
   const { versions } = record;
   const wanted = Math.min(keptCount(record), countByAge(deps, record));
   const keep = Math.max(wanted, await countForSearch(deps, record));
-  const surplus = versions.slice(keep).map(({ cid }) => pinNow(deps, cid));
-  const kept = versions.slice(0, versionsNeeded(keep, current, await Promise.all(surplus)));
-  if (kept.length === versions.length) return;
-  await changeVersions(deps, record, async (now) => {
-    const { keep: count, keepForMs } = record.settings;
-    if (now.settings.keep !== count || now.settings.keepForMs !== keepForMs) return [];
-    const gone = new Set(versions.slice(kept.length).map(({ version }) => version));
-    const left = now.versions.filter(({ version }) => !gone.has(version));
-    return planVersionRelease(deps, now, { kept: left, confirmMany: false });
-  });
+  const surplus = await Promise.all(versions.slice(keep).map(({ cid }) => pinNow(deps, cid)));
+  const unneeded = versions.slice(versionsNeeded(keep, current, surplus));
+  if (unneeded.length === 0) return;
+  const uncounted = await churnOf(deps, record);
+  const byChurn = Map.groupBy(unneeded, ({ version }) => uncounted.has(version));
+  for (const [confirmMany, released] of byChurn)
+    await changeVersions(deps, record, async (now) => {
+      const { keep: count, keepForMs } = record.settings;
+      if (now.settings.keep !== count || now.settings.keepForMs !== keepForMs) return [];
+      const gone = new Set(released.map(({ version }) => version));
+      const left = now.versions.filter(({ version }) => !gone.has(version));
+      return planVersionRelease(deps, now, { kept: left, confirmMany });
+    });
 }
 
 async function heldOf(deps: PinsetDeps, { cid, version }: NameVersion): Promise<Held> {

@@ -14,3 +14,4 @@ afterAll(cluster.stop);
 describe('adopted requests', async () => void (await import('./shared/adopted-requests.ts')));
 describe("kubo's files", async () => void (await import('./shared/kubo-files.ts')));
 describe('share links', async () => void (await import('./shared/share-links.ts')));
+describe('frequent versions', async () => void (await import('./shared/frequent-versions.ts')));

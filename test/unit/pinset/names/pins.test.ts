@@ -174,6 +174,21 @@ test('the guard against mass removals delays releases, and asks before a name go
   expect(await pinnedOf(a)).toEqual([]);
 });
 
+test.each([
+  [10, 'new', 0],
+  [13, 'an hour old', 3_600_000],
+])('the guard keeps %i of 13 versions that are %s', async (left, _, laterMs) => {
+  const { agent, call, set, verified, pinnedOf } = setUp();
+  const others = Array.from({ length: 100 }, (_, at) => nobodysCid(10 + at));
+  await call('POST', '/v1/pins/batch', { pin: others });
+  await call('POST', '/v1/pins/batch', { unpin: others });
+  const cids = Array.from({ length: 13 }, (_, at) => nobodysCid(200 + at));
+  for (const cid of cids) await set('site', cid, 2);
+  agent.clusterWallMs = () => Number(agent.pinOf(nobodysCid(212))?.createdAtMs) + laterMs;
+  for (const cid of cids) verified.add(cid);
+  expect(await pinnedOf(...cids)).toEqual(cids.slice(-left));
+});
+
 test('a pinning request for a name holds the CID that the name had then', async () => {
   const { call, set, pinOf } = setUp();
   await set('site', a);
