@@ -8,6 +8,7 @@ import { isName, isNameReference } from '../content/formats/name-reference.ts';
 import { nullIfMissing } from './client/failure.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
+import { warnIfStale } from './staleness.ts';
 import { clean } from './table.ts';
 
 type Asker = Pick<Context, 'client' | 'io'>;
@@ -33,11 +34,14 @@ export function readAt<T>({ cid, name }: Place, read: (root: string) => Promise<
 
 /** The CID of the version that a reference means. Throws `not-found`. */
 export async function rootOfVersion(
-  client: Client,
+  { client, io }: Asker,
   { name, version }: VersionReference,
 ): Promise<string> {
-  if (version === undefined) return (await client.getName({ name })).cid;
-  return (await client.getFile({ cid: `@${name}:${version}`, limit: 1 })).cid;
+  if (version !== undefined)
+    return (await client.getFile({ cid: `@${name}:${version}`, limit: 1 })).cid;
+  const { cid, staleMs } = await client.getName({ name });
+  warnIfStale({ io }, [staleMs]);
+  return cid;
 }
 
 /** null if the text is no CID. */

@@ -45,6 +45,7 @@ export async function createProgram(io: Io, exit: Run, word = ''): Promise<Comma
     command.configureOutput({
       writeOut: io.out,
       writeErr: io.err,
+      outputError: (text, write) => write(wrapped(text)),
       getOutHelpWidth: helpColumns,
       getErrHelpWidth: helpColumns,
     });

@@ -5,7 +5,7 @@ import { stalenessText } from './table.ts';
 /** A replica older than this causes a warning; the node may have been cut off for days. */
 const staleMsMax = 5000;
 
-export function warnIfStale({ io }: Context, ages: readonly (number | null)[]): void {
+export function warnIfStale({ io }: Pick<Context, 'io'>, ages: readonly (number | null)[]): void {
   const oldestMs = Math.max(...ages.map((ms) => ms ?? Number.POSITIVE_INFINITY));
   if (oldestMs <= staleMsMax) return;
   const age = stalenessText(Number.isFinite(oldestMs) ? oldestMs : null);

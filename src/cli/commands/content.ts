@@ -240,7 +240,7 @@ async function get({
 }: Context): Promise<void> {
   const named = versionReferenceOf(what);
   const source = named
-    ? (await rootOfVersion(client, named)) + named.path
+    ? (await rootOfVersion({ client, io }, named)) + named.path
     : await withNewestPin({ client, io }, what);
   const { cid, spelling, names } = cidReferenceOf(source);
   const isCar = options.car === true;

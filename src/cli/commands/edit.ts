@@ -201,7 +201,8 @@ function mkdir(context: Context): Promise<void> {
 }
 
 /** A target that was written as a folder is one afterwards. */
-const folderFor = ({ path, isInto }: Place): Change[] => (isInto ? [{ type: 'mkdir', path }] : []);
+const folderFor = ({ path, isInto }: Place): Change[] =>
+  isInto && path !== '' ? [{ type: 'mkdir', path }] : [];
 
 function move(context: Context): Promise<void> {
   const [sources, target] = withTarget(context);

@@ -24,26 +24,28 @@ import {
 } from '../listings.ts';
 import { parseWholeNumber } from '../option-values.ts';
 import { cidPlaceOf, contentAt, newestPlaceOf, type Place, rootOfVersion } from '../pin-name.ts';
+import { warnIfStale } from '../staleness.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
 const largestShown = 20;
 const targetHelp = "a CID, @NAME[:VERSION] or a pin's name, optionally with a path: photos/2019";
 
 /** A pin's own name may begin with `@` too, so only an existing name is replaced. */
-async function placeInName(client: Client, text: string): Promise<Place | null> {
+async function placeInName(context: Context, text: string): Promise<Place | null> {
   const reference = asVersionReference(text);
   if (reference === null) return null;
   const { name, version, path } = reference;
-  const found = await client.getName({ name }).catch(asMissing);
+  const found = await context.client.getName({ name }).catch(asMissing);
   if (!('cid' in found)) return null;
-  if (version !== undefined) return cidPlaceOf((await rootOfVersion(client, reference)) + path);
+  if (version !== undefined) return cidPlaceOf((await rootOfVersion(context, reference)) + path);
+  warnIfStale(context, [found.staleMs]);
   const place = cidPlaceOf(found.cid + path);
   return place && { ...place, name };
 }
 
 async function placeOf(context: Context, text: string): Promise<Place> {
   const place =
-    (await placeInName(context.client, text)) ??
+    (await placeInName(context, text)) ??
     cidPlaceOf(text) ??
     (await newestPlaceOf(context, text).catch((thrown: unknown) => {
       // A token for one name may not list pins, and its name does not exist before the first write.

@@ -6,11 +6,13 @@ import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { byName } from '../../base/name-order.ts';
 import { systemReason } from '../../base/system-reason.ts';
+import { plural } from '../../base/words.ts';
 import type { Client, InputOf, Name, NameWritten } from '../../client/index.ts';
 import { asMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
+import { versionsAdvice } from '../help-texts.ts';
 import { readLocalFile } from '../local-tree.ts';
 import { limitsText, nameLimitsOf, withLimitOptions } from '../name-limits.ts';
 import { parseWholeNumber } from '../option-values.ts';
@@ -39,7 +41,11 @@ interface Options {
 }
 
 /** Takes `@NAME` too. */
-const nameIn = ({ args: [name = ''] }: Context): string => name.replace(/^@/, '');
+function nameIn({ args: [text = ''] }: Context): string {
+  if (/^@[^/]+\/./.test(text))
+    throw new ExitError('usage', `this command takes a whole name, not ${text}. ${versionsAdvice}`);
+  return text.replace(/^@/, '');
+}
 
 const stillPublicText = (cid: string): string =>
   `${cid} is PUBLIC all the same, as a pin or by another name; 'bellwether public' shows which, ` +
@@ -79,7 +85,8 @@ async function set(context: Context): Promise<void> {
     await guardStored(context, body.cid);
   const done = await client.putName({ name: nameIn(context), expectedVersion, body });
   warnOfRules(context, done);
-  print(done, () => movedText(context, done) + limitsText(done));
+  const kept = context.io.screen && keep ? `it keeps ${plural(keep, 'version')}\n` : '';
+  print(done, () => movedText(context, done) + kept + limitsText(done));
 }
 
 async function rollback(context: Context): Promise<void> {
@@ -92,7 +99,9 @@ async function rollback(context: Context): Promise<void> {
   }
   const done = await context.client.rollbackName({ name, expectedVersion, body: { to } });
   warnOfRules(context, done);
-  context.print(done, () => movedText(context, done));
+  const source = to === undefined ? 'the previous version' : `version ${to}`;
+  const did = context.io.screen && done.moved ? `brought back the files of ${source}\n` : '';
+  context.print(done, () => did + movedText(context, done));
 }
 
 /** All names, and how stale each page of them was. */

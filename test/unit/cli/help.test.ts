@@ -54,3 +54,13 @@ test('the reference explains each option in place', () => {
   const page = readFileSync(new URL('../../../docs/cli.md', import.meta.url), 'utf8');
   expect(page).not.toContain('as above');
 });
+
+test.each(['backup --help', 'restore --help', 'name rollback papers --to yesterday'])(
+  '%s fits a terminal of 80 columns',
+  async (line) => {
+    const { out, err } = await scratchHome().run(line.split(' '), {}, { columns: 80 });
+    const lines = (out + err).split('\n');
+    expect(lines.length).toBeGreaterThan(3);
+    expect(lines.filter(({ length }) => length > 80)).toEqual([]);
+  },
+);

@@ -1,0 +1,36 @@
+/** What the commands on a name tell a person. */
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { useStoredName } from './stored-name.ts';
+
+const setUp = await useStoredName();
+
+test('a rollback and a new count of versions say what they did', async () => {
+  const { cli, onTerminal } = await setUp();
+  await cli('name', 'set', 'app', '@app/docs');
+  expect((await onTerminal('name', 'rollback', 'app')).out).toMatch(
+    /^brought back the files of the previous version\n@app is now at version \d+\n$/,
+  );
+  const { out } = await onTerminal('name', 'set', 'app', '--keep', '3');
+  expect(out).toContain('it keeps 3 versions\n');
+});
+
+test('a rollback of one file is refused with the command that does it', async () => {
+  const { code, err } = await (await setUp()).cli('name', 'rollback', '@app/docs/a.txt');
+  expect([code, err]).toEqual([2, expect.stringContaining('bellwether cp @NAME:VERSION/path')]);
+});
+
+test("a read of a name warns if the node's copy of the log is old", async () => {
+  const { cli, agent, home } = await setUp();
+  expect((await cli('ls', '@app')).err).toBe('');
+  const { query } = agent;
+  agent.query = async (...asked) => ({ ...(await query(...asked)), staleMs: 60_000 });
+  for (const words of [
+    ['ls', '@app'],
+    ['get', '@app/docs/a.txt', '-o', join(home, 'a.txt')],
+  ])
+    expect(await cli(...words)).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('newer changes may be missing'),
+    });
+});
