@@ -185,13 +185,23 @@ export function createEdits(
     return edit;
   }
 
+  /**
+   * A node that replays its log, as after a power cut, has not yet applied the cluster's release.
+   * The way of release 0.4 knows no key and no deadline, so it could repeat an edit much later.
+   */
+  async function needsLegacy(name: string, timeoutMs: Ms): Promise<boolean> {
+    if (await deps.features.has('edit-entries')) return false;
+    await deps.query('names.get', { name }, latestRead(Math.min(timeoutMs, logMsMax)));
+    return !(await deps.features.has('edit-entries'));
+  }
+
   async function make(
     caller: Rights,
     change: NameEdit,
     changes: readonly FileChange[],
   ): Promise<EditOutcome> {
     const { name, timeoutMs = timeoutMsDefault, signal = stop } = change;
-    const isLegacy = !(await deps.features.has('edit-entries'));
+    const isLegacy = await needsLegacy(name, timeoutMs);
     const keeper = isLegacy
       ? keepInPins(deps, signal)
       : keepOnLeases(deps, machine, { timeoutMs, signal });

@@ -425,3 +425,20 @@ test('a failure names the node, and not its peer id', async () => {
   agent.query = () => Promise.reject(new AgentError('unavailable', `not connected to ${peer}`));
   expect(await putFile('a', 'one')).toMatchObject({ detail: 'not connected to nas' });
 });
+
+test('a node that has not applied the release of its cluster yet honours a key', async () => {
+  const { agent, putFile, json } = await setUp();
+  const keyed = { 'idempotency-key': 'once' };
+  await putFile('a.txt', 'first', keyed);
+  await putFile('a.txt', 'second');
+  const [{ cid }] = await json('name', 'ls');
+  let isBehind = true;
+  const { query, features } = agent;
+  agent.features = { ...features, has: async (feature) => !isBehind && features.has(feature) };
+  agent.query = (name, args, how) => {
+    isBehind &&= how.consistency !== 'linearizable';
+    return query(name, args, how);
+  };
+  expect((await putFile('a.txt', 'first', keyed)).status).toBe(200);
+  expect(await json('name', 'ls')).toMatchObject([{ cid }]);
+});
