@@ -32,11 +32,12 @@ export function checkNameCount(names: number): void {
 /** Whether a name with `count` versions may get one more. */
 export function checkVersionCount(name: string, count: number, isVerified: boolean): void {
   if (count < (isVerified ? versionsMax.verified : versionsMax.unverified)) return;
-  const cause =
-    'The leader releases none while the current one lacks its copies, while the cluster is ' +
-    'paused, or after many removals in one hour';
-  const remedy = isVerified ? '' : '. It can still be pointed to content that has its copies';
-  throw new AgentError('conflict', `name ${name} has ${count} versions. ${cause}${remedy}`);
+  const remedy = isVerified
+    ? ''
+    : 'Old ones go once the current one is verified; point it to content that has its copies. ';
+  const delays =
+    'The leader releases none while the cluster is paused, or after many removals in one hour';
+  throw new AgentError('conflict', `name ${name} has ${count} versions. ${remedy}${delays}`);
 }
 
 export function checkUnfollowed(name: string, { follow }: NameSettings): void {
