@@ -37,6 +37,11 @@ export const keepLinkedMs: Ms = 10_000;
 const idleMsMin: Ms = requestMsMax;
 /** Fetches wait this long for a new caller. One of release 0.4 dials only at its next round. */
 const callMsMax: Ms = keepLinkedMs + 2000;
+/**
+ * Unless a fetch waits, a provider is asked to call only after this many dials. One that has just
+ * died still counts as running, and every host would publish a record for it.
+ */
+const upkeepDialsMax = 4;
 /** A host that has looked nothing up for this long needs its callers no more. */
 const restMs: Ms = 3_600_000;
 
@@ -64,6 +69,10 @@ interface Link extends Listed {
   lastError: string | null;
   /** Since when this host lists it as a caller. */
   calledMs: Ms | null;
+  /** A fetch waits for the dial that is under way. */
+  isAwaited?: boolean;
+  /** Failed dials in a row while it counted as running. */
+  failuresWhileRunning?: number;
 }
 
 export interface ProviderLinks {
@@ -157,13 +166,18 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   async function askToCall(peerId: string, link: Link): Promise<void> {
     if (isFullMesh() || !link.isSource || link.calledMs !== null || host.connected(peerId)) return;
     const isRunning = await deps.members.isRunning(peerId).catch(() => false);
-    if (isRunning && callers().length < callersMax) setCalled(link, monoMs());
+    link.failuresWhileRunning = isRunning ? (link.failuresWhileRunning ?? 0) + 1 : 0;
+    if (!isRunning || callers().length >= callersMax) return;
+    if (link.isAwaited || link.failuresWhileRunning >= upkeepDialsMax) setCalled(link, monoMs());
+    // The next fetch must dial, to ask for the call.
+    else link.notBeforeMs = 0;
   }
 
   async function dial(peerId: string, link: Link): Promise<void> {
     try {
       await lanes.run(() => host.dial(peerId, link.addresses, dialTimeoutMs));
       link.failures = 0;
+      link.failuresWhileRunning = 0;
       link.lastError = null;
       setCalled(link, null);
     } catch (thrown) {
@@ -176,6 +190,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
       await askToCall(peerId, link);
     } finally {
       link.dialing = false;
+      link.isAwaited = false;
       deps.onSettled();
     }
   }
@@ -200,7 +215,12 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
 
   function connect(among: readonly string[] = sources): void {
     wantedMs = monoMs();
-    for (const peerId of among) if (links.get(peerId)?.isSource) open(peerId);
+    for (const peerId of among) {
+      const link = links.get(peerId);
+      if (!link?.isSource) continue;
+      open(peerId);
+      link.isAwaited = link.dialing;
+    }
   }
 
   /** The providers that this host stays linked with while it fetches nothing. */

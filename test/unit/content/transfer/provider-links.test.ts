@@ -109,6 +109,22 @@ test('a running provider that cannot be dialled is asked to call, until the host
   expect(world.onCallers).toHaveBeenCalledTimes(2);
 });
 
+test('a hub that cannot be dialled is asked to call for a fetch, or once it has not died', async () => {
+  const { world, links } = setUp(pairs(20));
+  async function callersAfter(step: () => void) {
+    step();
+    await nextTurn();
+    return links.callers();
+  }
+  expect(await callersAfter(links.keepLinked)).toEqual([]);
+  expect(await callersAfter(() => links.connect(['10-0']))).toEqual(['10-0']);
+  world.down.add('5-0');
+  for (const callers of [['10-0'], ['10-0'], ['10-0', '5-1']]) {
+    world.nowMs += 10_000;
+    expect(await callersAfter(links.keepLinked)).toEqual(callers);
+  }
+});
+
 test('a caller that can be dialled after all is no longer listed', async () => {
   const { world, links } = setUp([at('5', 1)], { isOnDemand: true });
   links.connect();
