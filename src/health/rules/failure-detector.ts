@@ -192,10 +192,17 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   const witnessAtMs = (fromMs: Ms): Ms =>
     fromMs + doubt.stretch(witnessWaitMs(rules, members.size, prng));
 
-  /** All have a link to the leader. With slow gossip, every one of them would publish. */
-  function deferralMs(peer: PeerId): Ms {
-    if (members.size <= pushedMembersMax || !options.hasOwnWitnesses?.(peer)) return 0;
-    return deferral.ms + deferral.spread * witnessWaitMs(rules, members.size, prng);
+  /** All have a link to the leader. With slow gossip, every one of them would probe and publish. */
+  const isDeferred = (peer: PeerId): boolean =>
+    members.size > pushedMembersMax && options.hasOwnWitnesses?.(peer) === true;
+
+  const deferralMs = (peer: PeerId): Ms =>
+    isDeferred(peer) ? deferral.ms + deferral.spread * witnessWaitMs(rules, members.size, prng) : 0;
+
+  /** Without a link, a probe keeps three helpers busy. */
+  function probeSoon(peer: PeerId, member: Member, fromMs: Ms): void {
+    const waitMs = !member.linked && isDeferred(peer) ? deferral.ms : 0;
+    probes.hurry(peer, witnessAtMs(fromMs + waitMs));
   }
 
   function accuse(peer: PeerId, member: Member, why: string, nowMs: Ms): void {
@@ -257,7 +264,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     if (blamed && member.state === 'alive') {
       if (!member.accused) {
         member.why = 'others do not reach it';
-        probes.hurry(peer, witnessAtMs(nowMs));
+        probeSoon(peer, member, nowMs);
       }
       move(peer, member, 'suspect', nowMs);
     } else if (!blamed && member.state !== 'alive' && mayBeAlive(member, nowMs)) {
@@ -322,8 +329,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
       if (member.state !== 'left') move(peer, member, 'left', nowMs);
     } else if (member.state === 'left' && restarted) move(peer, member, 'suspect', nowMs);
     // The record was relayed, which does not show that this node can reach the peer.
-    else if (wasDoubted && member.wasLinked && !member.linked)
-      probes.hurry(peer, witnessAtMs(nowMs));
+    else if (wasDoubted && member.wasLinked && !member.linked) probeSoon(peer, member, nowMs);
   }
 
   function startProbes(nowMs: Ms): void {
@@ -390,7 +396,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
         member.wasLinked = true;
         member.relinksUntilMs = nowMs;
         heard(peer, nowMs);
-      } else probes.hurry(peer, witnessAtMs(nowMs + rules.linkLostMs));
+      } else probeSoon(peer, member, nowMs + rules.linkLostMs);
     },
     result: (result, nowMs) => {
       const verdict = probes.result(result);

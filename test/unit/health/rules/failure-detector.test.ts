@@ -488,6 +488,7 @@ test.each([
         if (action.type === 'probe') detector.result({ ...action, type: 'no-link' }, nowMs);
     return [detector.view('x')?.state, detector.accusations().length];
   };
-  expect(run(0, 5000)).toEqual(['failed', given.isDeferred ? 0 : 1]);
-  expect(run(5000, 30_000)).toEqual(['failed', 1]);
+  expect(run(0, 5000)).toEqual(given.isDeferred ? ['alive', 0] : ['failed', 1]);
+  expect(run(5000, 10_000)).toEqual(['failed', given.isDeferred ? 0 : 1]);
+  expect(run(10_000, 35_000)).toEqual(['failed', 1]);
 });
