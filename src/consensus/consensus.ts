@@ -44,6 +44,7 @@ import {
   createLearnerState,
   learnerWakeMs,
   onFetchReply,
+  onLinkClosed,
   onNoAnswer,
   tickLearner,
 } from './learner.ts';
@@ -152,7 +153,7 @@ function dispatch(core: RaftState, event: Event): void {
       if (event.change === 'opened' && event.peer === core.leader) onLeaderKnown(core);
       // A closed link reveals a restart sooner than a timeout does.
       if (event.change === 'closed' && core.lead) noteRestart(core.lead, event.peer);
-      if (event.change === 'closed') onNoAnswer(core, event.peer);
+      if (event.change === 'closed') onLinkClosed(core, event.peer);
       answerEarly(core, event.change);
       tickElection(core);
       tickLearner(core);

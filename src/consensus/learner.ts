@@ -43,10 +43,14 @@ export interface LearnerState {
   readonly termJumpLimit: TermJumpLimit;
   /** When this node, as leader, last yielded to the later term of a non-voting member. */
   concededMs: Ms;
+  /** When the link to the leader last closed. */
+  leaderClosedMs: Ms;
 }
 
 /** A second-hand report of a leader is ignored once it is this many election timeouts old. */
 const hearsayTimeouts = 20;
+/** After this many election timeouts, the voters that a node reaches may be a minority. */
+const electionTimeoutsMax = 4;
 /** The fetch timeout doubles at most this often. */
 const vainMax = 5;
 /**
@@ -72,6 +76,7 @@ export function createLearnerState(): LearnerState {
     parkedCommit: 0,
     termJumpLimit: createTermJumpLimit(),
     concededMs: Number.NEGATIVE_INFINITY,
+    leaderClosedMs: Number.NEGATIVE_INFINITY,
   };
 }
 
@@ -112,7 +117,21 @@ export function learnerWakeMs(core: RaftState): Ms {
 
 const isLinked = ({ links }: RaftState, peer: PeerId): boolean => links.get(peer)?.open === true;
 
+/**
+ * The linked voters, while an election is probably under way. They hear its result first. Through a
+ * chain of standbys, each hop may take a whole poll.
+ */
+function electorsOf(core: RaftState): PeerId[] {
+  const { links, leader, log, now, options } = core;
+  const sinceLostMs = now.monoMs - core.learner.leaderClosedMs;
+  if (sinceLostMs > electionTimeoutsMax * options.timing.electionMsMax) return [];
+  if (leader !== null && links.get(leader)?.open !== false) return [];
+  return log.configuration.voters.filter((peer) => isLinked(core, peer) && !links.get(peer)?.apart);
+}
+
 function chooseSource(core: RaftState): PeerId | null {
+  const electors = electorsOf(core);
+  if (electors.length > 0) return core.options.prng.pick(electors);
   const { configuration } = core.log;
   const { links, learner, options } = core;
   const voting = configuration.members
@@ -249,6 +268,17 @@ export function onNoAnswer(core: RaftState, from: PeerId): void {
   if (learner.request === null || learner.source !== from) return;
   learner.request = null;
   learner.nextMs = now.monoMs + options.timing.heartbeatMs;
+}
+
+/** If it was the leader's link, a learner that waits at a standby asks a voter instead. */
+export function onLinkClosed(core: RaftState, peer: PeerId): void {
+  const { learner } = core;
+  onNoAnswer(core, peer);
+  if (peer !== core.leader || core.state !== 'learner') return;
+  learner.leaderClosedMs = core.now.monoMs;
+  const electors = electorsOf(core);
+  if (learner.source !== null && electors.length > 0 && !electors.includes(learner.source))
+    onNoAnswer(core, learner.source);
 }
 
 /**

@@ -39,6 +39,24 @@ describe('a member without a vote', () => {
     expect(cluster.node('d').catalog.map(({ text }) => text)).toEqual(['x']);
   });
 
+  test('that waits at a standby asks a voter when the link to the leader closes', () => {
+    const cluster = formed({ a: 'master', b: 'master', c: 'master', d: 'worker', e: 'leecher' });
+    for (const id of ['a', 'b', 'c', 'd'])
+      cluster.step(cluster.node(id), { type: 'local', facts: { ...goodConditions, paused: true } });
+    cluster.ask('a', { type: 'reconfigure', change: { type: 'voters', voters: ['a', 'b', 'c'] } });
+    cluster.run(3000);
+    let source = '';
+    cluster.onMessage = (from, to, { type }) => {
+      if (from === 'e' && type === 'fetch') source = to;
+    };
+    cluster.run(30_000, () => source === 'd');
+    expect(source).toBe('d');
+    cluster.losing.set('the standby', (from, to) => from === 'd' && to === 'e');
+    cluster.kill('a');
+    cluster.run(400);
+    expect(['b', 'c']).toContain(cluster.status('e').leader);
+  });
+
   test('asks the leader, too, where nobody else that it knows answers', () => {
     const cluster = formed({ a: 'master', b: 'worker', c: 'worker', d: 'leecher' });
     cluster.losing.set(
