@@ -434,7 +434,8 @@ test('a node that has not applied the release of its cluster yet honours a key',
   const [{ cid }] = await json('name', 'ls');
   let isBehind = true;
   const { query, features } = agent;
-  agent.features = { ...features, has: async (feature) => !isBehind && features.has(feature) };
+  const has: typeof features.has = async (feature) => !isBehind && features.has(feature);
+  Object.assign(agent, { features: { ...features, has } });
   agent.query = (name, args, how) => {
     isBehind &&= how.consistency !== 'linearizable';
     return query(name, args, how);
