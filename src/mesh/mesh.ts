@@ -160,6 +160,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     monoMs,
     connected: links.connected,
     dial,
+    canWait: isBystander,
     onFailed: (peer) => handlers.onLink(peer, 'redial-failed'),
   });
   const onDemand = createOnDemandLinks({
@@ -209,9 +210,18 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
   const bothVote = (peer: PeerId): boolean =>
     peers.get(self)?.votes === true && peers.get(peer)?.votes === true;
 
-  /** A member that nobody dials for us. */
+  /**
+   * Whether this is one of many non-voters, and still gets the log. Their redials of a dead leader
+   * would only compete with the election.
+   */
+  function isBystander(): boolean {
+    if (peers.size <= pushedMembersMax || peers.get(self)?.votes !== false) return false;
+    return links.peers().some((peer) => peers.get(peer)?.votes);
+  }
+
+  /** A member that nobody dials for us soon. */
   const isRemote = (peer: PeerId): boolean =>
-    peers.has(peer) && !neighbours.includes(peer) && !links.connected(peer);
+    peers.has(peer) && !links.connected(peer) && (!neighbours.includes(peer) || isBystander());
 
   /** Streams exist while a link does; for any other peer they refuse at once. */
   function linesTo(peer: PeerId): PeerStreams {

@@ -13,6 +13,8 @@ import { refill, type TokenBucket } from '../base/token-bucket.ts';
 /** Two immediate redials after a close, the second of them this much after the first failed. */
 const fastRedials = 2;
 const backoff: Backoff = { firstMs: 100, maxMs: 5000 };
+/** The first redial of a link that can wait comes as late as after this many failures. */
+const patientFailures = 6;
 /** A link that closes younger than this is flapping: it gets few immediate redials. */
 const steadyMs = 1000;
 /** A link that closes sooner gets its fast redials this often, then once per `msPerFlap`. */
@@ -34,6 +36,8 @@ export interface ReconnectorDeps {
    * comes of it.
    */
   readonly dial: (peer: PeerId, urgent: boolean) => Promise<void>;
+  /** Whether a link that has just closed can wait for its redial. @default false */
+  readonly canWait?: () => boolean;
   readonly onFailed: (peer: PeerId) => void;
 }
 
@@ -161,7 +165,10 @@ export function createReconnector(deps: ReconnectorDeps): Reconnector {
       const steady = target.openedMs !== null && deps.monoMs() - target.openedMs >= steadyMs;
       target.openedMs = null;
       refill(target.flaps, flapsBurstMax, msPerFlap, deps.monoMs());
-      if (steady || target.flaps.left >= 1) {
+      if (deps.canWait?.()) {
+        target.failures = patientFailures;
+        schedule(peer, target, redialMs(target.failures, deps.prng));
+      } else if (steady || target.flaps.left >= 1) {
         if (!steady) target.flaps.left -= 1;
         target.failures = 0;
         target.fast = fastRedials;

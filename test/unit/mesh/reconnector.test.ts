@@ -9,7 +9,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-function build(self = 'a') {
+function build(self = 'a', canWait = false) {
   const connected = new Set<string>();
   const dials: { peer: string; atMs: number; urgent: boolean }[] = [];
   const failed: string[] = [];
@@ -23,6 +23,7 @@ function build(self = 'a') {
     dial: async (peer, urgent) => {
       dials.push({ peer, atMs: monoMs(), urgent });
     },
+    canWait: () => canWait,
     onFailed: (peer) => failed.push(peer),
   });
   return { connected, dials, failed, reconnector };
@@ -46,6 +47,18 @@ describe('after a steady link closes', () => {
     expect(gaps[0]).toBeLessThan(500);
     expect(Math.max(...gaps)).toBeLessThanOrEqual(5001);
     expect(dials.length).toBeLessThan(30);
+  });
+
+  test('one that can wait is dialled after the election', async () => {
+    const { connected, dials, reconnector } = build('a', true);
+    connected.add('b');
+    reconnector.setTargets(['b']);
+    connected.delete('b');
+    reconnector.closed('b');
+    await vi.advanceTimersByTimeAsync(2400);
+    expect(dials).toEqual([]);
+    await vi.advanceTimersByTimeAsync(2600);
+    expect(dials).toMatchObject([{ peer: 'b', urgent: false }]);
   });
 
   test('a connection that came meanwhile is no failure, whatever the dial says', async () => {
