@@ -6,6 +6,7 @@
 import { createAgent } from '../../src/agent/agent.ts';
 import type { Agent } from '../../src/http/agent.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
+import { machineMonoMs } from '../../src/system/system-clock.ts';
 
 export interface Planned {
   readonly name: string;
@@ -29,6 +30,8 @@ export interface Sample {
   readonly name: string;
   readonly leader: string | null;
   readonly acting: boolean;
+  /** When its leader or its acting last changed, by the machine's monotonic clock. */
+  readonly changedMs: number;
   readonly members: number;
   /** Its links in the mesh. */
   readonly links: number;
@@ -51,6 +54,7 @@ export type AgentMessage =
 
 const counters = globalThis as unknown as { gossipBytes?: number };
 const agents = new Map<string, Agent>();
+const changedMs = new Map<string, number>();
 const failures = new Map<string, number>();
 /** By `AGENT MEMBER`. Asking the agent would build its whole status. */
 const states = new Map<string, string>();
@@ -80,6 +84,7 @@ async function start({ name, role, data, port, seed }: Planned): Promise<void> {
   agent.onEvent(({ type, data }) => {
     const [, state] = /^member-(alive|suspect|failed|left)$/.exec(type) ?? [];
     if (state !== undefined) states.set(`${name} ${(data as { name: string }).name}`, state);
+    if (type === 'state-changed' || type === 'acting-changed') changedMs.set(name, machineMonoMs());
     if (type === 'member-failed') failures.set(name, (failures.get(name) ?? 0) + 1);
   });
   await agent.start();
@@ -94,6 +99,7 @@ function look(name: string, agent: Agent, { about, isBrief }: Look): Sample {
     name,
     leader: leader?.name ?? null,
     acting,
+    changedMs: changedMs.get(name) ?? 0,
     members: mesh === null ? 0 : mesh.members + 1,
     links: mesh?.links ?? 0,
     failures: failures.get(name) ?? 0,

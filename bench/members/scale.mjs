@@ -12,6 +12,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { until } from '../../src/cli/demo/wait.ts';
 import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
+import { machineMonoMs } from '../../src/system/system-clock.ts';
 import { programOfCommit, releasedCommits } from '../../test/upgrade/releases.ts';
 import { programOf } from '../harness/cluster.mjs';
 import { socketsOf } from '../harness/cpu-time.mjs';
@@ -188,25 +189,27 @@ async function linksOf(processes) {
 
 /** After kill -9 of the leader, which is alone in the first process: when all follow another one. */
 async function killLeader([leading, ...left], name) {
-  const killedMs = performance.now();
+  const killedMs = machineMonoMs();
   await leading.kill();
-  await until(
+  const agreedMs = await until(
     'everybody to agree',
     agreeMsMax,
     async () => {
-      const leader = agreed(await looksOf(left, null, true));
-      return leader !== null && leader !== name ? true : null;
+      const looks = await looksOf(left, null, true);
+      if ([null, name].includes(agreed(looks))) return null;
+      // A busy process answers a look up to a second late.
+      return Math.max(...looks.map(({ changedMs }) => changedMs));
     },
     100,
   );
-  const followMs = performance.now() - killedMs;
+  const followMs = agreedMs - killedMs;
   await until(
     'everybody to call it failed',
     agreeMsMax,
     async () => (await looksOf(left, name, true)).every(({ state }) => state === 'failed') || null,
     250,
   );
-  return { followMs, failedMs: performance.now() - killedMs };
+  return { followMs, failedMs: machineMonoMs() - killedMs };
 }
 
 /** The killed one comes back and is given the lead, so that it can be killed again. */
@@ -257,7 +260,7 @@ async function size(program, count, { seconds, rounds, say }) {
       'all to be members with one leader',
       startMsMax,
       async () => {
-        const looks = await looksOf(processes, null);
+        const looks = await looksOf(processes, null, started() < count);
         const inside = started() === count && looks.every(({ members }) => members === count);
         return inside && agreed(looks) === first.name ? true : null;
       },
