@@ -404,6 +404,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       return provider;
     },
     setProviders: (list) => {
+      if (isDeepStrictEqual(list, providers)) return;
       providers = list;
       if (provider === null) return; // sent when the thread is up
       call('setProviders', [list]).catch((thrown: unknown) => {
