@@ -1,5 +1,7 @@
 /** What a name promises about its edits and its copies, when nodes freeze, stop or lose blocks. */
 import { randomUUID } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { CID } from 'multiformats/cid';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
@@ -178,6 +180,36 @@ describe('an edit takes effect once or never', () => {
     await put(first, 'keyed/file', 'again');
     await must(first, `DELETE ${fileAt('keyed/file')}`, remove);
     expect(await read(first, '@keyed/file')).toBe('again');
+  });
+
+  test('a repeat through a node that has yet to replay its log is not made again', async () => {
+    const door = other(first);
+    const write = (node: NodeName, timeoutMs: number) =>
+      ask(node, `PUT ${fileAt('replayed/file')}?timeoutMs=${timeoutMs}`, {
+        body: 'old',
+        headers: { 'idempotency-key': 'before the power cut' },
+      });
+    const { cid } = (await write(first, 60_000)).json;
+    await put(first, 'replayed/file', 'new');
+    await cluster.signal(door, 'SIGKILL');
+    rmSync(join(cluster.node(door).data, 'catalog'), { recursive: true });
+    // Without a leader the node does not know which of its entries are committed.
+    for (const node of except(door)) await cluster.signal(node, 'SIGSTOP');
+    let repeating: Promise<Answer>;
+    try {
+      cluster.start(door);
+      await eventually('it answers', async () => ((await cluster.status(door)) ? null : 'no'));
+      repeating = write(door, 60_000);
+      // The repeat has arrived once a later request has timed out.
+      await ask(door, 'GET /v1/names?consistency=linearizable&timeoutMs=300');
+    } finally {
+      for (const node of except(door)) await cluster.signal(node, 'SIGCONT');
+    }
+    await repeating;
+    await control.startAll();
+    await flush('replayed');
+    expect(await read(first, '@replayed/file')).toBe('new');
+    expect((await write(door, 60_000)).json.cid).toBe(present(cid, 'the first answer'));
   });
 });
 
