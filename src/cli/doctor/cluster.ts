@@ -81,7 +81,7 @@ function refusedFindings({ trust }: Page, wallMs: number): Finding[] {
       'connections refused',
       `${total} in all, the last at ${at} from ${address} (${host}): ${detail}`,
       'a machine of this cluster needs its network.key and a certificate (token create, join); ' +
-        'anybody else has no business at this port',
+        'if this node was frozen or overloaded at that time, nothing needs to be done',
     ),
   ];
 }
