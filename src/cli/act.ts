@@ -9,6 +9,7 @@ import type { Io } from './io.ts';
 import { durationMs } from './option-values.ts';
 import { clean } from './table.ts';
 import { fitted, wrapped } from './terminal.ts';
+import { inTypedWords } from './typed-words.ts';
 import { watch, watchMsDefault } from './watch.ts';
 
 /** The commands that only read, and so can be repeated. */
@@ -40,7 +41,7 @@ export function actFor(io: Io, exit: Run): Act {
         if (repeats) exit(await watch(io, { everyMs, json }, once));
         else await once(io);
       } catch (thrown) {
-        const code = reportError(thrown, io, json);
+        const code = reportError(thrown, io, json, (detail) => inTypedWords(command, detail));
         const wasRefused = code === exitCodes['no leader'] && thrown instanceof ClientError;
         const incident = wasRefused && !json && client && (await degradedText(client));
         if (incident) io.err(wrapped(`${clean(incident)}\n`));

@@ -229,15 +229,20 @@ function messageOf(thrown: unknown): string {
   return isSystem ? `${thrown.path}: ${systemReason(thrown)}` : asAgentError(thrown).message;
 }
 
-/** Prints an error and returns its exit code. */
-export function reportError(error: unknown, io: Io, json: boolean): number {
+/** Prints an error and returns its exit code. `reword` changes only the text for a person. */
+export function reportError(
+  error: unknown,
+  io: Io,
+  json: boolean,
+  reword = (detail: string): string => detail,
+): number {
   const thrown = explained(error);
   const isExit = thrown instanceof ExitError;
   const exit = isExit ? exitCodes[thrown.exit] : exitCodeOf(asAgentError(thrown).code);
   const code = isExit ? thrown.exit.replaceAll(' ', '-') : asAgentError(thrown).code;
   const detail = `${messageOf(thrown)}${ownerText(thrown)}`;
   if (json) io.out(`${JSON.stringify({ ok: false, code, detail, exit })}\n`);
-  const text = `bellwether: ${detail.split('\n').map(clean).join('\n')}\n`;
+  const text = `bellwether: ${reword(detail).split('\n').map(clean).join('\n')}\n`;
   io.err(io.watched ? wrapped(text) : text);
   return exit;
 }

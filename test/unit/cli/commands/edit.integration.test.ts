@@ -443,3 +443,12 @@ test('a node that has not applied the release of its cluster yet honours a key',
   expect((await putFile('a.txt', 'first', keyed)).status).toBe(200);
   expect(await json('name', 'ls')).toMatchObject([{ cid }]);
 });
+
+test('an error names the path and the option as they were typed', async () => {
+  const { putFile, cli } = await setUp();
+  await putFile('a.txt', 'one');
+  for (const command of ['cat', 'ls'])
+    expect((await cli(command, '@home/b.txt')).err).toContain('@home/b.txt does not exist');
+  const { err } = await cli('name', 'set', 'home', '@home', '--keep', '200');
+  expect(err).toMatch(/^bellwether: --keep: .*50/);
+});

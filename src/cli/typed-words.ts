@@ -1,0 +1,17 @@
+/** Puts what the user typed into an agent's error, which knows only fields and CIDs. */
+import type { Command } from 'commander';
+
+const refusedField = /^(?:body|query)\.(\w+)(?=:)/;
+const missingPath = /^\w{46,}(\/.+)(?= does not exist$)/s;
+
+export function inTypedWords(command: Command, detail: string): string {
+  return detail
+    .replace(refusedField, (field, name: string) => {
+      const option = command.options.find((each) => each.attributeName() === name);
+      return option?.long !== undefined && !option.negate ? option.long : field;
+    })
+    .replace(missingPath, (place, path: string) => {
+      const [typed = place, other] = command.args.filter((word) => word.endsWith(path));
+      return other === undefined ? typed : place;
+    });
+}
