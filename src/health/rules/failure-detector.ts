@@ -163,6 +163,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   /** The number of `alive` members, kept incrementally to avoid a count per suspect. */
   let living = 0;
   let rushUntilMs = options.nowMs;
+  let newUntilMs = options.nowMs;
   let wakeMs = options.nowMs + rules.probeEveryMs;
 
   const sinceHeardMs = (member: Member, nowMs: Ms): Ms =>
@@ -225,9 +226,20 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     member.publishAtMs = enough ? witnessAtMs(nowMs + rules.probeEveryMs) : null;
   }
 
+  /**
+   * The first of many newcomers learns of the rush from the very member that the rush keeps busy.
+   * So it doubts silence on an open link, unless it has heard all members and one of them agrees.
+   */
+  function mayMissRush(peer: PeerId, member: Member): boolean {
+    if (!member.linked || member.sinceMs >= newUntilMs) return false;
+    if (accusations.of(peer, member).length === 0) return true;
+    return [...members.values()].some(({ heardMs }) => heardMs === null);
+  }
+
   function failsAtMs(peer: PeerId, member: Member): Ms {
     const hasRun = member.incarnation > 0 || accusations.showThatRan(peer);
-    const rushEndMs = Math.min(rushUntilMs, member.sinceMs + rushSuspectMs);
+    const untilMs = mayMissRush(peer, member) ? Math.max(rushUntilMs, newUntilMs) : rushUntilMs;
+    const rushEndMs = Math.min(untilMs, member.sinceMs + rushSuspectMs);
     const endMs = Math.max(suspicionEndMs(peer, member), rushEndMs);
     return hasRun ? endMs : Math.max(endMs, member.startsUntilMs);
   }
@@ -382,6 +394,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
           members.delete(peer);
           accusations.forget(peer);
         }
+      if (areJoining && members.size === 0) newUntilMs = nowMs + rushSuspectMs;
       const startsUntilMs = areJoining ? nowMs + startMsMax : nowMs;
       for (const peer of wanted)
         if (!members.has(peer)) members.set(peer, newcomer(nowMs, startsUntilMs));

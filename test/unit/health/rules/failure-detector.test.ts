@@ -384,6 +384,40 @@ describe('a member without a health record', () => {
   });
 });
 
+describe('a node that has just joined a small cluster', () => {
+  function secondsUntilFailed({ isLinked = true, isConfirmed = false, unheard = 0, fromMs = 0 }) {
+    const own = () => ({ incarnation: 1, beat: 1 });
+    const detector = createFailureDetector({ self: 'me', own, prng: createPrng(4), nowMs: 0 });
+    detector.setMembers(['me', 'x', 'other', ...namesOf(unheard)], 0, true);
+    const accused = isConfirmed ? [{ peer: 'x', ...own() }] : [];
+    detector.record('x', { ...own(), leaving: false, accused: [] }, 0);
+    detector.record('other', { ...own(), leaving: false, accused }, 0);
+    detector.link('x', true, 0);
+    detector.link('x', isLinked, 0);
+    for (let nowMs = 0; nowMs < 100_000; nowMs += 50) {
+      if (nowMs < fromMs) detector.heard('x', nowMs);
+      detector.step(nowMs);
+      if (detector.view('x')?.state === 'failed') return (nowMs - fromMs) / 1000;
+    }
+    return Infinity;
+  }
+
+  test.each([
+    ['nobody else accuses it', {}],
+    ['other members are still starting', { isConfirmed: true, unheard: 3 }],
+  ])('waits for a silent member if %s', (_, situation) => {
+    expect(secondsUntilFailed(situation)).toBe(10);
+  });
+
+  test.each([
+    ['its link has closed', { isLinked: false }],
+    ['all have started and another accuses it', { isConfirmed: true }],
+    ['the silence begins later', { fromMs: 10_000 }],
+  ])('does not wait if %s', (_, situation) => {
+    expect(secondsUntilFailed(situation)).toBeLessThan(5);
+  });
+});
+
 describe('a member whose link has closed', () => {
   /** The seconds at which it is suspected. A record arrives at 5 s, and no helper is linked to it. */
   function suspicions(keepsLink: boolean, later: { incarnation: number; beat: number }): number[] {
