@@ -112,6 +112,8 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     replication: deps.need,
     isAlive,
     cuts: () => cutsAmong(node.directory.configuration().voters, deps.health.of),
+    isBehind: (peer) =>
+      deps.health.of(peer).record?.reasons.some(({ code }) => code === 'log-behind') === true,
   });
   const proposeOptions = { idempotency: null, timeoutMs: proposeTimeoutMs };
   const networkKeys = createNetworkKeys({

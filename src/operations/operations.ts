@@ -49,6 +49,7 @@ export interface OperationsDeps {
   /** As far as this node knows: it has neither failed nor stopped. */
   readonly isAlive: (peer: PeerId) => boolean;
   readonly cuts: () => readonly Cut[];
+  readonly isBehind: (peer: PeerId) => boolean;
   readonly event: EmitEvent;
   /** The newest events of this node, oldest first. */
   readonly events: () => readonly AgentEvent[];
@@ -117,6 +118,7 @@ export function createOperations(
     propose: (command, timeoutMs) =>
       replica.proposer.propose(command, { idempotency: null, timeoutMs }),
     cuts: deps.cuts,
+    isBehind: deps.isBehind,
     leaseMs: deps.config.timing.leaseMs,
     nowMs: () => clock.now().monoMs,
     holding: (peer, waitMs) => deps.replication().holding(peer, waitMs),

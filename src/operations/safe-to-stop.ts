@@ -36,6 +36,8 @@ export interface SafetyDeps {
   readonly nowMs: () => Ms;
   readonly holding: (peer: PeerId, waitMs: Ms) => Promise<StopImpact>;
   readonly cuts: () => readonly Cut[];
+  /** Whether the member reports an old log. A few large entries can be minutes on a thin link. */
+  readonly isBehind: (peer: PeerId) => boolean;
   /** The stop reservation in the local catalog. */
   readonly reservation: () => Promise<StopReservationRow | null>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
@@ -110,7 +112,8 @@ export function createSafety(deps: SafetyDeps): Safety {
     const status = replica.status();
     const { term } = status;
     if (replica.mayAct() === null) return nobody(term);
-    const votes = quorumWithout(peer, status, { self, leaseMs, nowMs: nowMs() });
+    const progress = status.progress.filter((one) => !deps.isBehind(one.peer));
+    const votes = quorumWithout(peer, { ...status, progress }, { self, leaseMs, nowMs: nowMs() });
     const reasons = whyUnsafe({ ...votes, ...impact });
     if (!reasons.some(({ code }) => code === 'quorum')) reasons.unshift(...whyUnlinked(votes));
     return {

@@ -25,6 +25,7 @@ function alone(votes: boolean, over: object = {}) {
     replication: () => ({ holdsCopies: async () => state.copies > 0 }),
     onLeft: async () => void left.push('left'),
     cuts: () => [],
+    isBehind: () => false,
   } as unknown as OperationsDeps);
   return { state, left, operations };
 }
@@ -104,6 +105,7 @@ test('what relies on a draining node is unknown without a leader or a report', a
     maintenanceState: { read: async () => ({ drains, stopping: null }) },
     replication: () => ({ holding: async () => ({ held, allocated: 4 }) }),
     cuts: () => [],
+    isBehind: () => false,
   } as unknown as OperationsDeps);
   const unknown = { draining: true, drained: false, pinsAtRisk: null };
   expect(await drainState('w1')).toMatchObject({ ...unknown, allocated: null });
@@ -153,6 +155,7 @@ function leaderOfThree() {
       }),
     }),
     cuts: () => [],
+    isBehind: () => false,
   } as unknown as OperationsDeps);
   const ask = async (peer: string, force?: boolean) =>
     served.get('leave')?.(peer, encodeNodeMessage({ by: 'op', force }));

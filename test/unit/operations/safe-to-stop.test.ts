@@ -31,10 +31,11 @@ interface Cluster {
   readonly voters: readonly string[];
   /** What the leader has heard of the others. */
   readonly progress: readonly Partial<Status['progress'][number]>[];
+  readonly behind?: string;
 }
 
 /** A leader, alone in voting unless told otherwise, asked by the others. */
-function leader({ voters, progress }: Cluster = { voters: ['m1'], progress: [] }) {
+function leader({ voters, progress, behind }: Cluster = { voters: ['m1'], progress: [] }) {
   const { pace, pass } = paceOf();
   const proposed: string[] = [];
   let answer = async (_from: string, body: Uint8Array) => body;
@@ -64,6 +65,7 @@ function leader({ voters, progress }: Cluster = { voters: ['m1'], progress: [] }
     nowMs: () => 0,
     reservation: async () => null,
     cuts: () => [],
+    isBehind: (peer) => peer === behind,
     holding: async () => ({ held: [], allocated: 0 }),
     propose: async (command) => {
       proposed.push('peer' in command ? String(command.peer) : '');
@@ -90,6 +92,14 @@ test('a voter that answers and writes nothing is no part of the quorum that stay
   expect(await codesWhen('draining')).toEqual([]);
   for (const word of ['store-failed', 'corrupt', 'store-not-writable'])
     expect(await codesWhen(word)).toEqual(['quorum']);
+});
+
+test('a voter that reports an old log may stop, but does not count for the stop of another', async () => {
+  const heard = { match: 0, lastAckMs: 0, steadySinceMs: -10_000, cannotLead: null };
+  const progress = ['x1', 'x2'].map((peer) => ({ ...heard, peer }));
+  const { ask } = leader({ voters: ['m1', 'x1', 'x2'], progress, behind: 'x2' });
+  expect((await ask('x1')).reasons).toMatchObject([{ code: 'quorum' }]);
+  expect((await ask('x2')).reasons).toEqual([]);
 });
 
 test('a leecher may stop without a turn, so it can’t take it from the others', async () => {
