@@ -286,3 +286,28 @@ test('the links are listed with direction and round trip', async () => {
   expect(a.mesh.links()[0]).toMatchObject({ peerId: b.mesh.peerId, direction: 'out' });
   expect(b.mesh.links()[0]).toMatchObject({ peerId: a.mesh.peerId, direction: 'in' });
 });
+
+test('one of many non-voters redials at once only when it has lost its last voter', async () => {
+  const learner = await cluster.node();
+  const first = await cluster.node();
+  const last = await cluster.node();
+  const crowd = Array.from({ length: 20 }, (_, i) => {
+    return { peerId: `absent-${i}`, votes: false, addresses: [], pick: 'never' as const };
+  });
+  learner.mesh.setPeers([peerOf(learner, false), peerOf(first), peerOf(last), ...crowd]);
+  await until(() => learner.links.filter(({ change }) => change === 'opened').length === 2);
+
+  /** The dials that begin in the turn of the event loop in which the link closes. */
+  async function dialsAtStopOf(voter: typeof first) {
+    const dials = () => learner.mesh.stats().dials_total ?? 0;
+    const { promise, resolve } = Promise.withResolvers<number>();
+    vi.spyOn(learner.handlers, 'onLink').mockImplementation((_peer, change) => {
+      const before = dials();
+      if (change === 'closed') queueMicrotask(() => resolve(dials() - before));
+    });
+    await voter.mesh.stop();
+    return promise;
+  }
+  expect(await dialsAtStopOf(first)).toBe(0);
+  expect(await dialsAtStopOf(last)).toBe(1);
+});
