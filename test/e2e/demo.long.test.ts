@@ -189,7 +189,8 @@ test('for a person it prints one screen, finds what it says, and signs in on a m
   child.kill('SIGINT');
   const { code, out, err } = await result;
   expect(code).toBe(0);
-  expect(`${err}${out}`.split('\n').length).toBeLessThanOrEqual(24);
+  const printed = `${err}${out}`;
+  expect(printed.split('\n').length, printed).toBeLessThanOrEqual(24);
 }, 300_000);
 
 test('when the demo itself is killed its agents end too', async () => {

@@ -194,9 +194,8 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
         own.out(`${summary}${kubo}\nCtrl-C stops all five agents.\n`);
       }
       const signal = await stage.untilInterrupted();
-      say(`\n${signal}: ending the five agents ...`);
+      say(`\n${signal}: stopping the five agents ...`);
     });
-    say('all ended');
     return exitCodes.ok;
   } finally {
     unlock();
