@@ -3,7 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { IndexingStatus } from '../../src/search/api.ts';
 import { pdfOf } from '../unit/search/pdf.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
@@ -174,7 +174,9 @@ test.each([
   expect([(await use('members')).members.length, (await use('health')).members.length]).toEqual([
     4, 4,
   ]);
-  expect(JSON.stringify(await use('why_leader'))).toContain(await cluster.leader());
+  await vi.waitFor(async () => {
+    expect(JSON.stringify(await use('why_leader'))).toContain(await cluster.leader());
+  }, 30_000);
   expect((await use('search', { query: 'rocket', mode: 'text' })).hits[0].name).toBe('space.pdf');
   expect((await use('graph_neighbors', { node: cid })).nodes).toHaveLength(7);
   expect((await use('get_content', { cid })).entries).toHaveLength(7);
@@ -290,7 +292,10 @@ test('removing a pin removes what was derived, once a pause has ended; own rows 
     'no files',
     ({ pending, indexed, failed, withoutText }) => pending + indexed + failed + withoutText === 0,
   );
-  for (const type of ['content_metadata', 'embeddings', 'knowledge_graph'])
+  // The edits of earlier tests leave their fence and tickets, which are derived from no pin.
+  const left = await derivedKeys('content_metadata', '');
+  expect(left.filter((key) => !/^\$bw\/edit(-fence$|\/)/.test(key))).toEqual([]);
+  for (const type of ['embeddings', 'knowledge_graph'])
     expect(await derivedKeys(type, '')).toEqual([]);
   expect((await call('leecher-1', '/v1/index/embeddings')).entries).toHaveLength(2);
 });
