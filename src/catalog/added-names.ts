@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { decode } from '../wire/cbor.ts';
 import { above, reservedPrefix } from '../wire/reserved-keys.ts';
 import { defineRow } from '../wire/row.ts';
-import { defineQuery, rowsOf } from './query.ts';
+import { defineQuery, pageLimitMax, rowsOf } from './query.ts';
 
 const orphansMax = 500;
 
@@ -34,11 +34,26 @@ const isOfPinSql = `pins.cid = substr(id, 1, instr(id, '-') - 1)
 export const otherNamesSql = (start = "''"): string => `${rowsSql(start)}
   CROSS JOIN pins ON ${isOfPinSql} AND added_name(value) <> pins.name`;
 
+/** SQLite compiles every prepared statement again when a function is redefined. */
+const definedIn = new WeakSet<DatabaseSync>();
+
 export function defineAddedName(db: DatabaseSync): void {
+  if (definedIn.has(db)) return;
+  definedIn.add(db);
   db.function('added_name', { deterministic: true }, (value) =>
     String((decode(value as Uint8Array) as { name: unknown }).name),
   );
 }
+
+/** The names that these pins have besides their own. */
+export const addedNamesOthers = defineQuery(
+  z.object({ cids: z.array(z.string().max(128)).max(pageLimitMax) }),
+  (db, { cids }) => {
+    defineAddedName(db);
+    const sql = `SELECT cid, added_name(value) AS name FROM ${otherNamesSql('?1')}`;
+    return cids.flatMap((cid) => rowsOf<{ cid: string; name: string }>(db, sql, `${cid}-`));
+  },
+);
 
 /** The ids of some rows whose pin is gone. */
 export const addedNamesOrphaned = defineQuery(z.object({}), (db): string[] => {

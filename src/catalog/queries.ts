@@ -5,7 +5,7 @@
  * depend on the table's size. The exceptions are `pins.sorted` and `tree.sorted`.
  */
 
-import { addedNamesOrphaned } from './added-names.ts';
+import { addedNamesOrphaned, addedNamesOthers } from './added-names.ts';
 import { backupsHeld } from './backup-holds.ts';
 import { clusterPinsGet, clusterPinsList } from './cluster-pins.ts';
 import { holdsGet } from './holds.ts';
@@ -128,6 +128,7 @@ const table = {
   'edits.oldestTicket': editsOldestTicket,
   'leases.facts': leasesFacts,
   'addedNames.orphaned': addedNamesOrphaned,
+  'addedNames.others': addedNamesOthers,
   'tree.sorted': treeSorted,
   'tree.searched': treeSearched,
   'public.has': publicHas,

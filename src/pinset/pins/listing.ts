@@ -64,14 +64,22 @@ function hasLabel({ labels }: ShownPin, label: string): boolean {
 
 const matches = (
   pin: ShownPin,
-  { state, name, label = [], node }: PinFilter,
+  { state, label = [], node }: PinFilter,
   members: Members,
 ): boolean =>
   !isPackPin(pin) &&
   (state === undefined || hasState(pin, state, members)) &&
-  (name === undefined || pin.name.toLowerCase().includes(name.toLowerCase())) &&
   [label].flat().every((each) => hasLabel(pin, each)) &&
   (node === undefined || pin.copies.some((copy) => copy.node === node || copy.peerId === node));
+
+/** The pins that have `part` in their name, or in another name under which they were added. */
+async function namedLike(deps: PinsetDeps, pins: ShownPin[], part: string): Promise<ShownPin[]> {
+  const cids = pins.map(({ cid }) => cid);
+  const { value: others } = await deps.query('addedNames.others', { cids }, localRead);
+  const hits = [...pins, ...others].filter(({ name }) => name.toLowerCase().includes(part));
+  const found = new Set(hits.map(({ cid }) => cid));
+  return pins.filter(({ cid }) => found.has(cid));
+}
 
 /** A filtered page may be short or empty although `next` is not null. */
 export async function listPins(
@@ -80,11 +88,13 @@ export async function listPins(
 ): Promise<{ pins: ShownPin[]; next: string | null }> {
   let size = Object.keys(filter).length === 0 ? limit : scannedPageSize;
   const members = filter.state === 'outside-rule' ? await deps.stores().taggedMembers() : [];
+  const part = filter.name?.toLowerCase();
   const pins: ShownPin[] = [];
   let next = after ?? null;
   for (let pages = 0; pages < scannedPagesMax; pages++) {
     const page = await deps.pins(next, size);
-    pins.push(...page.pins.map(showGiven).filter((pin) => matches(pin, filter, members)));
+    const matching = page.pins.map(showGiven).filter((pin) => matches(pin, filter, members));
+    pins.push(...(part === undefined ? matching : await namedLike(deps, matching, part)));
     next = pins.length > limit ? (pins[limit - 1]?.cid ?? null) : page.next;
     if (next === null || pins.length >= limit) break;
     // The page had pins of packs. Larger ones reach the end of a long run of them.

@@ -182,6 +182,7 @@ test('no page reads a whole table', () => {
   const prepare = db.prepare.bind(db);
   const noting = new Proxy(db, {
     get: (target, property) => {
+      if (property === 'function') return db.function.bind(db);
       if (property !== 'prepare') return Reflect.get(target, property, target);
       return (sql: string) => {
         statements.add(sql);
@@ -194,6 +195,7 @@ test('no page reads a whole table', () => {
     'pins.get': [{ cid: cidOf(1) }],
     'pins.getMany': [{ cids: [cidOf(1)] }],
     'pins.expired': [{ atMs: 1 }],
+    'addedNames.others': [{ cids: ['c'] }],
     'pins.changed': [{ above: 1 }, { above: 1, after: `2 ${cidOf(1)}` }],
     'allocations.forPeer': [{ peer: 'p' }],
     'tombstones.get': [{ cid: cidOf(1) }],

@@ -125,11 +125,13 @@ test('equal files keep their names until their pin goes, also if they are added 
   expect(await listed()).toEqual(names);
   for (const name of names) {
     expect(await json('ls', name)).toMatchObject({ cid, name });
+    expect((await cli('pin', 'ls', '--name', name.toUpperCase())).out).toContain(cid);
     expect((await cli('pin', 'rm', name)).err).toContain('shares its pin with 2 other names');
   }
   await json('pin', 'rm', cid);
   await json('add', write('apr.txt', 'equal'));
   expect(await listed()).toEqual(['apr.txt']);
+  expect((await cli('pin', 'ls', '--name', 'jan')).out).not.toContain(cid);
   await removeOrphanedNames(agent);
   expect(queries['index.list'](agent.bench.db, addedNameRows.range).entries).toEqual([]);
 });
