@@ -59,14 +59,20 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
   const reported = new Set<string>();
   let startedMs = nowMs();
 
-  /** Records who made a pin. The state is read before and after it, as it may change meanwhile. */
-  async function classify(from: PinSources, cid: string): Promise<void> {
+  /**
+   * Records who made a pin. The state is read before and after it, as it may change meanwhile.
+   * A peer that lags also says `unpinned`, and still has the removal ahead. So a removal counts as
+   * past only for a new pin of a CID that the leader is not changing.
+   */
+  async function classify(from: PinSources, cid: string, isChanging = false): Promise<void> {
     const before = await from.stateOf(cid);
     const pin = await from.kubo.find(cid);
     if (pin === null) return;
     if (isMarked(pin) || (isIdle(before) && isIdle(await from.stateOf(cid)))) {
-      const settled = before === 'unpinned' ? await from.catalog.tombstone(cid) : null;
-      file.set(cid, { ...pin, settled });
+      const isPast = before === 'unpinned' && !isChanging;
+      const tombstone = isPast ? await from.catalog.tombstone(cid) : null;
+      const note = file.users.get(cid);
+      file.set(cid, { ...pin, settled: isPast && note ? note.settled : tombstone });
       if (before !== 'unpinned') await from.kubo.shield(cid);
     } else if (!file.users.has(cid) && !file.cluster.has(cid)) file.set(cid, 'cluster');
   }
@@ -132,7 +138,7 @@ export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsD
     },
     /** Notes a user's pin of a CID that the leader is about to change in ipfs-cluster. */
     beforeChange: async (from: PinSources, cid: string): Promise<void> => {
-      if ((await from.kubo.find(cid)) !== null) await classify(from, cid);
+      if ((await from.kubo.find(cid)) !== null) await classify(from, cid, true);
       else announced.set(cid, nowMs());
       if (!file.users.has(cid)) return;
       await from.kubo.shield(cid);

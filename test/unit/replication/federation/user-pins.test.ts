@@ -158,6 +158,22 @@ test.each([false, true])(
   },
 );
 
+test.each([plain, { name: 'renamed', direct: false }])(
+  'the pin %j survives on a peer that hears of a CID only after its removal',
+  async (pin) => {
+    const { kubo, now, from, agent } = open();
+    const pins = agent();
+    Object.assign(now, { ms: 60_000, removals: 1 });
+    kubo.set('x', plain);
+    await pins.beforeChange(from, 'x');
+    kubo.set('x', pin);
+    await pins.reconcile(from);
+    kubo.delete('x');
+    await pins.reconcile(from);
+    expect(kubo.get('x')).toEqual(pin);
+  },
+);
+
 test('a failed restore is reported once and tried again', async () => {
   const { kubo, now, failures, from, agent, cluster } = open();
   const pins = agent();
