@@ -152,12 +152,12 @@ test('a large folder comes in sorted pages, and selected pins are removed', asyn
   await follow('name ↑');
   await page.getByText('Entries 1 to 500').waitFor();
   expect(await first()).toBe('500.bin');
-  await page.getByLabel('Open an entry').fill('none');
+  await page.getByLabel('Name contains').fill('none');
   await page.keyboard.press('Enter');
-  await page.getByText('stuff/many/none does not exist').waitFor();
-  await follow('many');
-  await page.getByLabel('Open an entry').fill('250.bin');
+  await page.getByText('No name contains that.').waitFor();
+  await page.getByLabel('Name contains').fill('250');
   await page.keyboard.press('Enter');
+  await follow('250.bin');
   await page.getByRole('heading', { name: '250.bin' }).waitFor();
   await follow('Files');
   await page.getByRole('button', { name: 'Select these 2' }).click();

@@ -70,7 +70,7 @@ export function Folder({
 }: Props): VNode {
   const [ticked, setTicked] = useState<readonly string[]>([]);
   const chosen = entries.filter(({ name }) => ticked.includes(name));
-  const isAllChosen = chosen.length === entries.length;
+  const isAllChosen = chosen.length > 0 && chosen.length === entries.length;
   const toggle = (name: string): void =>
     setTicked(ticked.includes(name) ? ticked.filter((one) => one !== name) : [...ticked, name]);
   const placed = (entry: FolderEntry): Placed => ({ ...entry, path: pathIn(path, entry.name) });
@@ -110,7 +110,7 @@ export function Folder({
           <button type="submit">Open</button>
         </form>
       )}
-      {(entries.length > 1 || chosen.length > 0) && (
+      {((total ?? entries.length) > 1 || chosen.length > 0) && (
         <div class="buttons">
           {total !== undefined && <Orders params={params} of={['name', 'size']} />}
           <button
