@@ -1,6 +1,7 @@
 /** kubo's `pin ls` and `refs local`, which list the cluster's pins, or the blocks below them. */
+import { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
-import { edgesBelow, noteSeen, type Seen } from '../../../content/formats/dag-edges.ts';
+import { edgesBelow, noteSeen, type Seen, seenKey } from '../../../content/formats/dag-edges.ts';
 import { rawCidOf } from '../../../replication/adoption/their-pins.ts';
 import type { Agent } from '../../agent.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
@@ -88,13 +89,20 @@ function list(agent: Deps, call: Call) {
   return sendPieces(reply, joined(enclosed('{"Keys":{', keys, '}}\n')), jsonHeaders);
 }
 
-/** kubo stores a block by its hash, and so lists it as raw. */
+async function* storedCids(agent: Deps, signal: AbortSignal): AsyncGenerator<string> {
+  for await (const { cid, bytes } of listedPins(agent.pinset.pins)) if (bytes !== null) yield cid;
+  for await (const { cid } of blocksBelowPins(agent, signal)) yield `${cid}`;
+}
+
+/** kubo stores a block by its hash, and so lists it once, as raw. */
 async function* storedRefs(agent: Deps, call: Call): AsyncGenerator<object> {
-  const signal = admitWalk(agent, call);
-  const refOf = (cid: string): object => ({ Ref: rawCidOf(cid), Err: '' });
-  for await (const { cid, bytes } of listedPins(agent.pinset.pins))
-    if (bytes !== null) yield refOf(cid);
-  for await (const { cid } of blocksBelowPins(agent, signal)) yield refOf(`${cid}`);
+  const listed: Seen = new Map();
+  for await (const cid of storedCids(agent, admitWalk(agent, call))) {
+    const raw = CID.parse(rawCidOf(cid));
+    if (listed.has(seenKey(raw))) continue;
+    noteSeen(listed, raw, 0);
+    yield { Ref: `${raw}`, Err: '' };
+  }
 }
 
 export const localRefsCommand = (agent: Deps): RpcCommand => ({
