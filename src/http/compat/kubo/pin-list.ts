@@ -1,8 +1,8 @@
 /** kubo's `pin ls` and `refs local`, which list the cluster's pins, or the blocks below them. */
 import { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
+import { parseCid, rawCode } from '../../../content/formats/cid-text.ts';
 import { edgesBelow, noteSeen, type Seen, seenKey } from '../../../content/formats/dag-edges.ts';
-import { rawCidOf } from '../../../replication/adoption/their-pins.ts';
 import type { Agent } from '../../agent.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from '../streams.ts';
 import { findPin, type ListedPin, listedPins } from '../users-pins.ts';
@@ -89,16 +89,17 @@ function list(agent: Deps, call: Call) {
   return sendPieces(reply, joined(enclosed('{"Keys":{', keys, '}}\n')), jsonHeaders);
 }
 
-async function* storedCids(agent: Deps, signal: AbortSignal): AsyncGenerator<string> {
-  for await (const { cid, bytes } of listedPins(agent.pinset.pins)) if (bytes !== null) yield cid;
-  for await (const { cid } of blocksBelowPins(agent, signal)) yield `${cid}`;
+async function* storedCids(agent: Deps, signal: AbortSignal): AsyncGenerator<CID> {
+  for await (const { cid, bytes } of listedPins(agent.pinset.pins))
+    if (bytes !== null) yield parseCid(cid, 'cid');
+  for await (const { cid } of blocksBelowPins(agent, signal)) yield cid;
 }
 
 /** kubo stores a block by its hash, and so lists it once, as raw. */
 async function* storedRefs(agent: Deps, call: Call): AsyncGenerator<object> {
   const listed: Seen = new Map();
   for await (const cid of storedCids(agent, admitWalk(agent, call))) {
-    const raw = CID.parse(rawCidOf(cid));
+    const raw = CID.createV1(rawCode, cid.multihash);
     if (listed.has(seenKey(raw))) continue;
     noteSeen(listed, raw, 0);
     yield { Ref: `${raw}`, Err: '' };
