@@ -22,6 +22,7 @@ import { createUpkeep } from './link-maintenance.ts';
 import { countStreams, createLinks, type Links, listLinks } from './links.ts';
 import { chooseNeighbours, handfulSize } from './neighbours.ts';
 import { createNewerIncarnations } from './newer-incarnations.ts';
+import { pacerOf } from './pacer.ts';
 import { createPeerStreams, type PeerStreams } from './peer-streams.ts';
 import { createSilenceWatch } from './pnet/silence-watch.ts';
 import { bytesProtocol } from './protocols.ts';
@@ -62,6 +63,8 @@ export interface MeshOptions {
   readonly networkKey: string | (() => NetworkKeys);
   /** Gossip of other clusters is refused; null, or a function answering null, while unknown. */
   readonly clusterId?: ClusterId | null | (() => ClusterId | null);
+  /** Bulk streams delay heartbeats so little that a lease of this length is renewed in time. */
+  readonly leaseMs?: Ms;
 }
 
 const pauseMs: Ms = 1000;
@@ -140,7 +143,10 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     host,
     monoMs,
     handlers,
-    onConnection: (connection) => upkeep.watch(connection),
+    onConnection: (connection) => {
+      if (options.leaseMs !== undefined) pacerOf(connection).setLease(options.leaseMs);
+      upkeep.watch(connection);
+    },
     onChange: linkChanged,
     onSurplus: (peer) => void instances.examine(peer),
   });

@@ -14,6 +14,8 @@ const limits = { bytesMin: 16 * 1024, bytesFirst: 32 * 1024, bytesMax: 512 * 102
 const pieceBytesMin = limits.bytesMin / 2;
 const extraBytes = pieceBytesMin;
 const piecesPerWindow = 4;
+/** The rest of a lease is for the heartbeats' interval, clock drift and busy processes. */
+const leaseShare = 0.4;
 const openTimeoutMs: Ms = 5000;
 const pongBytesMax = 64;
 const ping = encodeFrames([encodeCall({ type: 'ping', id: 0 })]);
@@ -24,12 +26,15 @@ export interface Pacer {
   wrote(bytes: number): void;
   /** Takes the shortest of the link's recent round trips. */
   setRoundTrip(ms: Ms): void;
+  /** Takes the length of the lease that heartbeats on this link renew. */
+  setLease(ms: Ms): void;
 }
 
 export function createPacer(connection: Pick<Connection, 'newStream'>): Pacer {
   const waiting = new Set<() => void>();
   let roundTripMs = Number.POSITIVE_INFINITY;
-  const terms = { ...limits, extraBytes, restingMs: () => roundTripMs };
+  let longestMs = Number.POSITIVE_INFINITY;
+  const terms = { ...limits, extraBytes, restingMs: () => roundTripMs, longestMs: () => longestMs };
   let window: SendWindow = createSendWindow(terms);
   let pings: Stream | 'opening' | null = null;
   /** Bytes written since the last ping. */
@@ -103,6 +108,9 @@ export function createPacer(connection: Pick<Connection, 'newStream'>): Pacer {
     },
     setRoundTrip(ms) {
       roundTripMs = ms;
+    },
+    setLease(ms) {
+      longestMs = ms * leaseShare;
     },
     wrote(bytes) {
       if (unmarked === 0) beganMs = performance.now();

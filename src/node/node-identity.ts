@@ -92,6 +92,7 @@ export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
       announce: config.announce,
       networkKey: networkKeys.keys,
       clusterId: () => cluster().clusterId,
+      leaseMs: config.timing.leaseMs,
     },
   );
   const { onRefused } = deps;

@@ -52,6 +52,8 @@ export function largeWrite(link: Link): Promise<void> {
   const programOf = (name: string) => (upgraded.has(name) ? undefined : link.olderProgram);
   return withSites({ names, preset: link.preset, programOf }, async (sites) => {
     const { cluster, wire } = sites;
+    // The agents remember a link's shortest round trip, so it must be long from the start.
+    wire.distance(link.roundTripMs);
     cluster.startAll();
     if (link.olderProgram !== undefined) {
       await cluster.voters(3);

@@ -92,3 +92,40 @@ test('two connections share an uplink evenly only if they know their distance', 
   expect(shareOfSlower({})).toBeLessThan(0.2);
   expect(shareOfSlower({ restingMs: () => 150, extraBytes: 8192 })).toBeGreaterThan(0.4);
 });
+
+/** The longest queue of two writes in a row, at 150 ms and 5 Mbit/s. */
+function longestQueueMs(longestMs: number): number {
+  const bytes = 8000;
+  const limits = { bytesMin: 2 * bytes, bytesFirst: 4 * bytes, bytesMax: 64 * bytes, queueMs: 50 };
+  const window = createSendWindow({ ...limits, longestMs: () => longestMs });
+  const acks: number[] = [];
+  let nowMs = 0;
+  let lineFreeMs = 0;
+  let queuedMsMax = 0;
+  for (let pieces of [100, 100])
+    while (pieces > 0 || acks.length > 0) {
+      if (pieces > 0 && window.bytesInFlight + bytes <= window.bytesAllowed(nowMs)) {
+        window.sent(bytes, nowMs);
+        lineFreeMs = Math.max(lineFreeMs, nowMs) + bytes / 625;
+        queuedMsMax = Math.max(queuedMsMax, lineFreeMs - nowMs);
+        acks.push(lineFreeMs + 150);
+        pieces -= 1;
+      } else {
+        nowMs = acks.shift() ?? nowMs;
+        window.acknowledged(nowMs);
+      }
+    }
+  return queuedMsMax;
+}
+
+test('a short lease keeps the queue of a long link short, also when a second write begins', () => {
+  expect(longestQueueMs(600)).toBeGreaterThan(250);
+  expect(longestQueueMs(200)).toBeLessThan(100);
+});
+
+test('a short lease lets the window grow if all its pieces arrive together', () => {
+  const window = createSendWindow({ ...small, extraBytes: 5, longestMs: () => 200 });
+  let nowMs = 0;
+  for (let i = 0; i < 12; i++) nowMs = roundTrip(window, nowMs, 150);
+  expect(window.bytesAllowed(nowMs)).toBe(400);
+});
