@@ -48,17 +48,28 @@ test('what-if agrees with the loss of each node, and of a majority', async () =>
     const path = '/v1/settings/timing.repairGraceMs';
     expect((await it.write(name, 'PUT', path, { value })).status).toBe(200);
   };
-  const ask = async (name: string, lose: readonly string[]): Promise<Outcome | null> => {
-    const path = `/v1/what-if?lose=${lose}`;
-    await eventually(() => it.get(name, path), { alreadyDown: [], notes: [] });
-    return it.get<Outcome>(name, path);
+  /** A listing asks the holders, but what-if goes by their reports, which may come later. */
+  const ask = async (name: string, lose: string[], holders: string[][]) => {
+    const left = holders.map((on) => on.filter((one) => !lose.includes(one)));
+    const answers: (Outcome | null)[] = [];
+    const next = async () => {
+      answers.push(await it.get<Outcome>(name, `/v1/what-if?lose=${lose}`));
+      return answers.at(-1);
+    };
+    await eventually(next, {
+      alreadyDown: [],
+      notes: [],
+      pinsLost: left.filter((on) => on.length === 0).length,
+      pinsBelowMin: left.filter((on, i) => on.length < (pins[i]?.min ?? 0)).length,
+    });
+    return answers.at(-1);
   };
 
   for (const lost of fiveNames) {
     const witness = lost === 'worker-1' ? 'worker-2' : 'worker-1';
     const before = await settled();
     await eventually(() => it.status(witness), { election: { leader: { role: 'master' } } });
-    const outcome = await ask(witness, [lost]);
+    const outcome = await ask(witness, [lost], before);
     await it.signal(lost, 'SIGKILL');
     expect(outcome?.quorum).toBe(true);
     await it.leads(String(outcome?.leader), 60_000);
@@ -88,11 +99,9 @@ test('what-if agrees with the loss of each node, and of a majority', async () =>
   const holders = await settled();
   const majority = ['master-1', 'master-2', 'worker-3'];
   const left = holders.map((on) => on.filter((name) => !majority.includes(name)));
-  expect(await ask('worker-1', majority)).toMatchObject({
+  expect(await ask('worker-1', majority, holders)).toMatchObject({
     quorum: false,
     leader: null,
-    pinsLost: left.filter((on) => on.length === 0).length,
-    pinsBelowMin: left.filter((on, i) => on.length < (pins[i]?.min ?? 0)).length,
     bytesToCopy: 0,
   });
   await Promise.all(majority.map((name) => it.signal(name, 'SIGKILL')));
