@@ -9,18 +9,19 @@ export function platformRefusal(os: string, cpu: string): string | null {
 }
 
 /**
- * Earlier versions have faults in HTTP/2 (CVE-2026-56846, CVE-2026-56848), which a public gateway
- * exposes. Those before 24.16, all of 25, and 26.0 also truncate SQLite text at the first NUL.
- * Index keys that contain one would change the catalog, and the next start would reject it as
- * corrupt.
+ * Earlier versions have faults in HTTP/2 with which any client of a public gateway can end the
+ * process (CVE-2026-123863) or make it leak sockets (CVE-2026-123865). Those before 24.16, all of
+ * 25, and 26.0 also truncate SQLite text at the first NUL. Index keys that contain one would change
+ * the catalog, and the next start would reject it as corrupt.
  */
-export const nodesWanted = 'Node 24 from 24.18.1 on, or 26 from 26.5.1 on';
+export const nodesWanted = 'Node 24 from 24.22.3 on, or 26 from 26.13.1 on';
 
 export function runsOn(version: string): boolean {
   const [major = 0, minor = 0, patch = 0] = version.split('.').map((part) => parseInt(part, 10));
-  const isFrom = (first: number): boolean => minor > first || (minor === first && patch >= 1);
-  if (major === 24) return isFrom(18);
-  if (major === 26) return isFrom(5);
+  const isFrom = (firstMinor: number, firstPatch: number): boolean =>
+    minor > firstMinor || (minor === firstMinor && patch >= firstPatch);
+  if (major === 24) return isFrom(22, 3);
+  if (major === 26) return isFrom(13, 1);
   return major > 26;
 }
 
