@@ -35,8 +35,7 @@ export function checkVersionCount(name: string, count: number, isVerified: boole
   const remedy = isVerified
     ? ''
     : 'Old ones go once the current one is verified; point it to content that has its copies. ';
-  const delays =
-    'The leader releases none while the cluster is paused, or after many removals in one hour';
+  const delays = 'The leader releases none while the cluster is paused';
   throw new AgentError('conflict', `name ${name} has ${count} versions. ${remedy}${delays}`);
 }
 

@@ -74,21 +74,7 @@ async function countForSearch(deps: PinsetDeps, { versions }: NameRecord): Promi
 const countByAge = (deps: PinsetDeps, record: NameRecord): number =>
   unexpiredCount(record, Math.min(Date.now(), deps.reachedWallMs()));
 
-/**
- * The guard against mass removals does not count content that is this new, if it has this many
- * successors already. A watched folder would otherwise use up the allowance, and then be refused.
- */
-const churn = { ageMsMax: 3_600_000, successorsMin: 10 };
-
-async function churnOf(deps: PinsetDeps, { versions }: NameRecord): Promise<Set<LogIndex>> {
-  const found = new Set<LogIndex>();
-  for (const { cid, version } of versions.slice(churn.successorsMin)) {
-    const { value: pin } = await deps.query('pins.get', { cid }, localRead);
-    if (pin !== null && deps.clusterWallMs() - pin.createdAtMs < churn.ageMsMax) found.add(version);
-  }
-  return found;
-}
-
+/** The name's own settings ask for this, so the guard against mass removals counts none. */
 async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | null): Promise<void> {
   const { versions } = record;
   const wanted = Math.min(keptCount(record), countByAge(deps, record));
@@ -96,16 +82,13 @@ async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | nu
   const surplus = await Promise.all(versions.slice(keep).map(({ cid }) => pinNow(deps, cid)));
   const unneeded = versions.slice(versionsNeeded(keep, current, surplus));
   if (unneeded.length === 0) return;
-  const uncounted = await churnOf(deps, record);
-  const byChurn = Map.groupBy(unneeded, ({ version }) => uncounted.has(version));
-  for (const [confirmMany, released] of byChurn)
-    await changeVersions(deps, record, async (now) => {
-      const { keep: count, keepForMs } = record.settings;
-      if (now.settings.keep !== count || now.settings.keepForMs !== keepForMs) return [];
-      const gone = new Set(released.map(({ version }) => version));
-      const left = now.versions.filter(({ version }) => !gone.has(version));
-      return planVersionRelease(deps, now, { kept: left, confirmMany });
-    });
+  const gone = new Set(unneeded.map(({ version }) => version));
+  await changeVersions(deps, record, async (now) => {
+    const { keep: count, keepForMs } = record.settings;
+    if (now.settings.keep !== count || now.settings.keepForMs !== keepForMs) return [];
+    const kept = now.versions.filter(({ version }) => !gone.has(version));
+    return planVersionRelease(deps, now, { kept, confirmMany: true });
+  });
 }
 
 async function heldOf(deps: PinsetDeps, { cid, version }: NameVersion): Promise<Held> {
@@ -148,7 +131,7 @@ async function changeVersions(
     const stands = record !== null && newer.every(({ edit }) => edit !== undefined);
     return { commands: stands ? await commandsOf(record) : [], result: () => undefined };
   }).catch((thrown: unknown) => {
-    if (!['needs-confirmation', 'overloaded'].includes(asAgentError(thrown).code)) throw thrown;
+    if (asAgentError(thrown).code !== 'overloaded') throw thrown;
   });
 }
 

@@ -158,8 +158,8 @@ test('unverified versions are limited, and a verified one ends the pile', async 
   expect(await history('site')).toHaveLength(10);
 });
 
-test('the guard against mass removals delays releases, and asks before a name goes', async () => {
-  const { call, set, verified, pinnedOf, time } = setUp();
+test('the guard against mass removals delays no release, but asks before a name goes', async () => {
+  const { call, set, verified, pinnedOf } = setUp();
   const others = Array.from({ length: 100 }, (_, at) => nobodysCid(10 + at));
   await call('POST', '/v1/pins/batch', { pin: others });
   await call('POST', '/v1/pins/batch', { unpin: others });
@@ -167,26 +167,23 @@ test('the guard against mass removals delays releases, and asks before a name go
   await set('site', a, 1);
   await set('site', b);
   await set('other', c);
-  expect(await pinnedOf(a)).toEqual([a]);
+  expect(await pinnedOf(a)).toEqual([]);
   expect((await call('DELETE', '/v1/names/other')).body.code).toBe('needs-confirmation');
   expect((await call('DELETE', '/v1/names/other?confirmMany=true')).body.unpinned).toEqual([c]);
-  time.monoMs += 3_600_000;
-  expect(await pinnedOf(a)).toEqual([]);
 });
 
-test.each([
-  [10, 'new', 0],
-  [13, 'an hour old', 3_600_000],
-])('the guard keeps %i of 13 versions that are %s', async (left, _, laterMs) => {
+test('the release of 120 old versions leaves the allowance for removals whole', async () => {
   const { agent, call, set, verified, pinnedOf } = setUp();
+  const cids = Array.from({ length: 122 }, (_, at) => nobodysCid(200 + at));
+  for (const [at, cid] of cids.entries()) await set(`site-${at % 2}`, cid, 1);
+  const laterMs = agent.clusterWallMs() + 86_400_000;
+  agent.clusterWallMs = () => laterMs;
+  for (const cid of cids) verified.add(cid);
+  expect(await pinnedOf(...cids)).toEqual(cids.slice(-2));
   const others = Array.from({ length: 100 }, (_, at) => nobodysCid(10 + at));
   await call('POST', '/v1/pins/batch', { pin: others });
   await call('POST', '/v1/pins/batch', { unpin: others });
-  const cids = Array.from({ length: 13 }, (_, at) => nobodysCid(200 + at));
-  for (const cid of cids) await set('site', cid, 2);
-  agent.clusterWallMs = () => Number(agent.pinOf(nobodysCid(212))?.createdAtMs) + laterMs;
-  for (const cid of cids) verified.add(cid);
-  expect(await pinnedOf(...cids)).toEqual(cids.slice(-left));
+  expect(await pinnedOf(...others)).toEqual([]);
 });
 
 test('a pinning request for a name holds the CID that the name had then', async () => {
