@@ -44,6 +44,7 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'pins.predecessors',
   'index.list',
   'public.among',
+  'names.heldBack',
   'names.withIpns',
   'names.withSurplus',
   'uploads.ended',

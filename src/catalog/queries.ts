@@ -28,6 +28,7 @@ import { editsBase, editsOldestTicket, editsRows, leasesFacts } from './query-ed
 import { federationGet } from './query-federation.ts';
 import { pinsSorted, treeSorted } from './query-files.ts';
 import { allocationsCounts, nodesTags, pinsByLabel, pinsPredecessors } from './query-fleet.ts';
+import { namesHeldBack } from './query-held-back.ts';
 import {
   certificatesList,
   networkKeysList,
@@ -121,6 +122,7 @@ const table = {
   'names.withSurplus': namesWithSurplus,
   'names.indexing': namesIndexing,
   'names.searched': namesSearched,
+  'names.heldBack': namesHeldBack,
   'uploads.partBytes': uploadsPartBytes,
   'uploads.ended': uploadsEnded,
   'edits.base': editsBase,

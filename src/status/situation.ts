@@ -13,6 +13,8 @@ import { currentHealthRecordOf, cutsOf, type StatusInput, votes } from './status
 
 /** The outlook reads every placement, so requests share one for this long. */
 const outlookMsMax: Ms = 1000;
+/** Versions pile up over hours. */
+const heldBackMsMax: Ms = 5000;
 /** The status must answer while the catalog hangs. */
 const queryMsMax: Ms = 500;
 
@@ -32,6 +34,18 @@ export function createSituationReader(
 ): (input: StatusInput, page: Page) => Promise<Situation> {
   let cached: { key: string; atMs: Ms; outlook: Promise<CopyOutlook | null> } | null = null;
   let full: FullStores = new Map();
+  let heldBack: { atMs: Ms; names: Promise<readonly string[]> } | null = null;
+
+  /** While the catalog does not answer, its last answer stands. */
+  function heldBackNames(): Promise<readonly string[]> {
+    if (heldBack === null || deps.monoMs() - heldBack.atMs >= heldBackMsMax) {
+      const before = heldBack?.names ?? [];
+      const asked = deps.query('names.heldBack', { wallMs: deps.wallMs() });
+      const names = within(queryMsMax, 'names', asked).catch(() => before);
+      heldBack = { atMs: deps.monoMs(), names };
+    }
+    return heldBack.names;
+  }
 
   function outlookOf(input: StatusInput, page: Page): Promise<CopyOutlook | null> | null {
     const short = page.replication?.underReplicated ?? 0;
@@ -81,6 +95,7 @@ export function createSituationReader(
       record: currentHealthRecordOf(input, member.peerId),
     }));
     full = fullStoresAfter(full, { members, replication: page.replication }, deps.monoMs());
+    const namesHeldBack = heldBackNames();
     return {
       self: page.node.name,
       degradedReason: page.degradedReason,
@@ -110,6 +125,7 @@ export function createSituationReader(
           notifies: alert.state === 'firing' && !alert.silenced,
         })),
       outlook: await outlookOf(input, page),
+      namesHeldBack: await namesHeldBack,
     };
   };
 }

@@ -85,6 +85,8 @@ export interface Situation {
   } | null;
   /** null if the catalog did not answer. */
   readonly outlook: CopyOutlook | null;
+  /** The names whose old versions are long overdue for their release. */
+  readonly namesHeldBack?: readonly string[];
   /** Pending and firing alerts. */
   readonly alerts: readonly OpenAlert[];
 }
@@ -509,6 +511,20 @@ function rulesUnmet({ replication, outlook }: Situation): Incident[] {
   return [{ code: 'outside-rule', severity: 'warning', nodes: [], forMs: null, text }];
 }
 
+function versionsHeldBack({ namesHeldBack = [], pause }: Situation): Incident[] {
+  const [first, ...others] = namesHeldBack;
+  if (first === undefined) return [];
+  const more = others.length === 0 ? '' : ` and ${plural(others.length, 'other name')}`;
+  const text = textOf([
+    `The old versions of ${first}${more} are not being released.`,
+    'They keep their space, and a name with too many refuses writes.',
+    pause === null
+      ? `They go once the current version has its copies: run ${run(`pin status @${first}`)}.`
+      : 'They go once the cluster is resumed.',
+  ]);
+  return [{ code: 'versions-held-back', severity: 'warning', nodes: [], forMs: null, text }];
+}
+
 function memberAlarms({ members, strays, self, degradedReason }: Situation): Incident[] {
   const critical = (code: string, name: string, text: string): Incident => {
     return { code, severity: 'critical', nodes: [name], forMs: null, text };
@@ -711,6 +727,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...healthReasons(situation),
     ...pinsShort(situation),
     ...rulesUnmet(situation),
+    ...versionsHeldBack(situation),
     ...otherAlerts(situation, ofStores),
   ];
   const all = [...faults, ...membersUnhealthy(situation, faults), ...maintenance(situation)];

@@ -364,3 +364,13 @@ test('a voter that is cut from another does not claim that an election is runnin
     expect.stringMatching(/^worker-1 knows no leader, and has no link to master-1\./),
   );
 });
+
+test('old versions that pile up are a warning, with what they wait for', () => {
+  expect(textsOf({}, { namesHeldBack: ['app', 'logs'] })).toEqual([
+    expect.stringMatching(
+      /versions of app and 1 other name are not .* `bellwether pin status @app`/,
+    ),
+  ]);
+  const pause = { by: 'root', reason: '', forMs: minutes(90) };
+  expect(textsOf({}, { namesHeldBack: ['app'], pause })[0]).toMatch(/of app are not .* resumed/);
+});

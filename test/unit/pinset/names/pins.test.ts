@@ -186,6 +186,20 @@ test('the release of 120 old versions leaves the allowance for removals whole', 
   expect(await pinnedOf(...others)).toEqual([]);
 });
 
+test('a name is held back once ten versions too many have piled up for 15 minutes', async () => {
+  const { bench, set, verified, pinnedOf, pinOf } = setUp();
+  for (let at = 0; at < 11; at++) await set('site', nobodysCid(200 + at), 2);
+  const begunMs = Number(pinOf(nobodysCid(202))?.createdAtMs);
+  const heldBackAfter = (minutes: number) =>
+    queries['names.heldBack'](bench.db, { wallMs: begunMs + minutes * 60_000 });
+  expect(heldBackAfter(60)).toEqual([]);
+  await set('site', a);
+  expect([heldBackAfter(14), heldBackAfter(15)]).toEqual([[], ['site']]);
+  verified.add(a);
+  await pinnedOf(a);
+  expect(heldBackAfter(60)).toEqual([]);
+});
+
 test('a pinning request for a name holds the CID that the name had then', async () => {
   const { call, set, pinOf } = setUp();
   await set('site', a);
