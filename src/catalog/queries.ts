@@ -8,6 +8,7 @@
 import { addedNamesOrphaned, addedNamesOthers } from './added-names.ts';
 import { backupsHeld } from './backup-holds.ts';
 import { clusterPinsGet, clusterPinsList } from './cluster-pins.ts';
+import { drainSeals } from './drain-seals.ts';
 import { holdsGet } from './holds.ts';
 import {
   namesCount,
@@ -47,6 +48,7 @@ import {
 } from './query-index.ts';
 import { monitoringChanged, pinsGrouped } from './query-monitoring.ts';
 import { placementsMovable } from './query-movable.ts';
+import { namesBusy, namesHeads } from './query-name-heads.ts';
 import { operationRecords } from './query-operations.ts';
 import {
   allocationsForPeer,
@@ -123,6 +125,9 @@ const table = {
   'names.indexing': namesIndexing,
   'names.searched': namesSearched,
   'names.heldBack': namesHeldBack,
+  'names.heads': namesHeads,
+  'names.busy': namesBusy,
+  'drains.seals': drainSeals,
   'uploads.partBytes': uploadsPartBytes,
   'uploads.ended': uploadsEnded,
   'edits.base': editsBase,

@@ -5,6 +5,7 @@ import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
 import { apiTokenRows } from '../wire/api-token.ts';
 import { decodeResult } from '../wire/command.ts';
 import { ticketSchema } from '../wire/edit-command.ts';
+import { sealedPeersOf } from './drain-seals.ts';
 import {
   type Fence,
   fenceRow,
@@ -48,6 +49,8 @@ export interface EditBase {
   /** The pin of the current version. */
   readonly pin: PinRecord | null;
   readonly fence: Fence;
+  /** The nodes whose drain is sealed. */
+  readonly drained: readonly PeerId[];
   /** This list and the next have the order of the question. */
   readonly tickets: readonly TicketRecord[];
   readonly keys: readonly (UsedKey | null)[];
@@ -68,6 +71,7 @@ export const editsBase = defineQuery(
       record,
       pin: record && pinsGet(db, { cid: record.versions[0].cid }),
       fence: fenceOf(db),
+      drained: sealedPeersOf(db),
       tickets: tickets.map(
         (one) => readRow(db, ticketRows, ticketRowId(one))?.value ?? unusedTicket,
       ),

@@ -15,10 +15,11 @@ export interface Placed {
 export function* place(
   context: EditContext,
   name: string,
-  { record, pin }: EditBase,
+  { record, pin, drained }: EditBase,
 ): Procedure<Placed> {
   const policy = policyOf(record, pin, context.copiesDefault());
   const { term, takers } = yield* context.runtime.call('takers', null);
   const tags = policy.on.length === 0 ? {} : yield* context.query('nodes.tags', {});
-  return { policy, term, holders: chooseHolders(context, { name, policy, pin, takers, tags }) };
+  const holders = chooseHolders(context, { name, policy, pin, takers, tags, drained });
+  return { policy, term, holders };
 }

@@ -32,20 +32,35 @@ export interface Situation {
   readonly pin: Pick<PinRecord, 'allocation' | 'bytes'> | null;
   readonly takers: readonly Taker[];
   readonly tags: Readonly<Record<PeerId, Tags>>;
+  /** The nodes whose drain is sealed. */
+  readonly drained: readonly PeerId[];
 }
 
 type Fleet = Pick<EditView, 'self' | 'members' | 'isReachable' | 'isDraining'>;
 
-export function chooseHolders(
-  fleet: Fleet,
-  { name, policy, pin, takers, tags }: Situation,
-): Holders {
+/** A drained node may go at any moment. It gets a state only if the other members are too few. */
+function withoutDrained<Member extends { readonly peerId: PeerId }>(
+  members: readonly Member[],
+  needed: number,
+  { isReachable }: Fleet,
+  { drained, pin }: Situation,
+): Member[] {
+  const staying = members.filter(({ peerId }) => !drained.includes(peerId));
+  const holders = members.filter(
+    ({ peerId }) => drained.includes(peerId) && pin?.allocation.peers.includes(peerId),
+  );
+  holders.sort((a, b) => Number(isReachable(b.peerId)) - Number(isReachable(a.peerId)));
+  return [...staying, ...holders.slice(0, Math.max(0, needed - staying.length))];
+}
+
+export function chooseHolders(fleet: Fleet, situation: Situation): Holders {
+  const { name, policy, pin, takers, tags } = situation;
   const storing = fleet.members().filter(({ role }) => isStoring(role));
   const needed = copiesNeeded(policy.min, storing.length);
   const tagged = storing.map((member) => ({ ...member, tags: tags[member.peerId] ?? {} }));
-  const allowed = new Map(
-    tagged.filter((member) => matches(policy.on, member)).map((member) => [member.peerId, member]),
-  );
+  const matching = tagged.filter((member) => matches(policy.on, member));
+  const usable = withoutDrained(matching, needed, fleet, situation);
+  const allowed = new Map(usable.map((member) => [member.peerId, member]));
   const present = (pin?.allocation.peers ?? []).filter((peer) => allowed.has(peer));
   const fitting = takers.flatMap((taker) => {
     const member = allowed.get(taker.peer);

@@ -24,7 +24,12 @@ import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.t
 import { createElectionAccounts } from './election-history.ts';
 import { createLeave, createOwnRemoval } from './leave.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
-import { createSafety, reasonsAgainstLeaving, verdictOn } from './safe-to-stop.ts';
+import {
+  createSafety,
+  reasonsAgainstLeaving,
+  verdictOn,
+  verdictOnLeaving,
+} from './safe-to-stop.ts';
 import { createStopReservation } from './stop-reservation.ts';
 import { createSwitchover } from './switchover.ts';
 
@@ -149,11 +154,8 @@ export function createOperations(
     const { name: known, peer } = memberNamed(name);
     const { drains } = await maintenanceState.read();
     const drain = drains.find((one) => one.peer === peer) ?? null;
-    const { acting, leads, reasons, pinsAtRisk, pinsBound, allocated } = await safety.ask(
-      peer,
-      undefined,
-      drainWaitMs,
-    );
+    const answer = await safety.ask(peer, undefined, drainWaitMs);
+    const { acting, leads, reasons, pinsAtRisk, pinsBound, allocated, isSealed = true } = answer;
     const reported = acting && !reasons.some(({ code }) => code === 'not-reported');
     const isRehashing = reasons.some(({ code }) => code === 'rehashing');
     return {
@@ -164,7 +166,7 @@ export function createOperations(
       pinsAtRisk: reported ? pinsAtRisk : null,
       ...(pinsBound !== undefined && { pinsBound }),
       allocated: acting ? allocated : null,
-      drained: drain !== null && reported && !leads && pinsAtRisk === 0 && !isRehashing,
+      drained: drain !== null && isSealed && reported && !leads && pinsAtRisk === 0 && !isRehashing,
       owner: drain?.owner ?? null,
       reason: drain?.reason ?? null,
       since: drain === null ? null : timeText(drain.sinceMs),
@@ -275,7 +277,7 @@ export function createOperations(
       reasons: async () => reasonsAgainstLeaving(await safeToStop(null)),
       custody: node.custody,
       remove: createOwnRemoval(node, {
-        reasons: async (peer) => reasonsAgainstLeaving(await verdictOn(safety, peer)),
+        reasons: async (peer) => reasonsAgainstLeaving(await verdictOnLeaving(safety, peer)),
         isOut,
         giveUpLeadership,
         remove: (peer, by) => remove(peer, 'left', by),

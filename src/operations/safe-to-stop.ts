@@ -8,6 +8,7 @@
 
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
+import { plural } from '../base/words.ts';
 import type { StopReservationRow } from '../catalog/query-operations.ts';
 import { type QuorumWithout, quorumWithout } from '../consensus/voter-liveness.ts';
 import { possibleLeaders } from '../health/failure-tolerance.ts';
@@ -107,7 +108,7 @@ export function createSafety(deps: SafetyDeps): Safety {
   async function answer(peer: PeerId, waitMs: Ms): Promise<SafetyAnswer> {
     const reservedBy = async () => taken(reservationClock.inForce(await deps.reservation()), peer);
     const impact = await holding(peer, (await reservedBy()) === null ? waitMs : 0);
-    const { held, allocated, moreAtRisk = 0, bound } = impact;
+    const { held, allocated, moreAtRisk = 0, bound, isSealed, namesAlone } = impact;
     const reserved = await reservedBy();
     const status = replica.status();
     const { term } = status;
@@ -127,6 +128,8 @@ export function createSafety(deps: SafetyDeps): Safety {
       })),
       pinsAtRisk: atRisk(held ?? []).length + moreAtRisk,
       ...(bound !== undefined && { pinsBound: bound }),
+      ...(isSealed !== undefined && { isSealed }),
+      ...(namesAlone !== undefined && { namesAlone }),
     };
   }
 
@@ -182,19 +185,37 @@ export type Verdict = Pick<SafeToStop, 'reasons' | 'pinsBound'>;
 
 const against = (code: string, detail: string): Verdict => ({ reasons: [{ code, detail }] });
 
-/** Why a member should not stop, for `/safe-to-stop`. Any failure to find out is a reason too. */
-export async function verdictOn(safety: Safety, peer: PeerId, reserveMs?: Ms): Promise<Verdict> {
+/** Any failure to find out is a reason too. */
+async function verdictOf(
+  asking: Promise<SafetyAnswer>,
+  objectionTo: (answer: SafetyAnswer) => Verdict | null,
+): Promise<Verdict> {
   try {
-    const { acting, reasons, pinsBound, reserved = false } = await safety.ask(peer, reserveMs);
+    const answer = await asking;
+    const { acting, reasons, pinsBound } = answer;
     if (!acting) return against('no-leader', 'no leader acts now');
-    if (reasons.length === 0 && reserveMs !== undefined && !reserved)
-      return against('not-reserved', 'the leader runs a version without stop reservations');
-    return { reasons, ...(pinsBound !== undefined && { pinsBound }) };
+    return objectionTo(answer) ?? { reasons, ...(pinsBound !== undefined && { pinsBound }) };
   } catch (thrown) {
     const { message } = asAgentError(thrown);
     return against('leader-unreachable', `the leader could not be asked: ${message}`);
   }
 }
+
+/** Why a member should not stop, for `/safe-to-stop`. */
+export const verdictOn = (safety: Safety, peer: PeerId, reserveMs?: Ms): Promise<Verdict> =>
+  verdictOf(safety.ask(peer, reserveMs), ({ reasons, reserved }) =>
+    reasons.length === 0 && reserveMs !== undefined && !reserved
+      ? against('not-reserved', 'the leader runs a version without stop reservations')
+      : null,
+  );
+
+/** An edit between the answer and the member's removal must not have its only copy there. */
+export const verdictOnLeaving = (safety: Safety, peer: PeerId): Promise<Verdict> =>
+  verdictOf(safety.ask(peer), ({ namesAlone, isSealed }) =>
+    namesAlone && isSealed === false
+      ? against('pins', `it may get the only copy of an edit, in ${plural(namesAlone, 'name')}`)
+      : null,
+  );
 
 /** A pin may be below its minimum for a restart, but not for good. */
 export function reasonsAgainstLeaving({ reasons, pinsBound }: Verdict): Verdict['reasons'] {

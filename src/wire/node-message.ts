@@ -127,6 +127,12 @@ const holderStateSchema = z.discriminatedUnion('type', [
 export type HolderState = z.infer<typeof holderStateSchema>;
 export type Unvouched = Exclude<HolderState, { type: 'vouching' }>;
 
+export const lastStatesMax = 200;
+
+/** A node's newest whole state of a name. It may go once others have `version` or a later one. */
+const lastStateSchema = z.object({ cid, name: z.string().max(64), version: z.int().min(0) });
+export type LastState = z.infer<typeof lastStateSchema>;
+
 /** Observed state for the leader: everything (`full`) or what changed since the last report. */
 export const reportSchema = z.looseObject({
   epoch: hex32,
@@ -148,6 +154,8 @@ export const reportSchema = z.looseObject({
   }),
   /** The age of the oldest dropped copy whose blocks `usage` still counts; absent if none is. */
   garbageForMs: z.number().min(0).optional(),
+  /** The states that the node would drop. Every report lists them all; absent if there are none. */
+  lastStates: z.array(lastStateSchema).max(lastStatesMax).optional(),
   /** Whether this node has an engine that can hold copies now. */
   holdsContent: z.boolean(),
   /**
@@ -214,7 +222,8 @@ export const reportAnswerSchema = z.looseObject({
   resend: z.boolean(),
   /**
    * Pins of the report that its node is not allocated and that have their verified copies
-   * elsewhere: where the node's own catalog says the same, it may forget them.
+   * elsewhere: where the node's own catalog says the same, it may forget them. Also those of its
+   * `lastStates` that may go.
    */
   released: z.array(cid).max(reportPinsMax).default([]),
   summary: summarySchema.nullable().default(null),

@@ -44,6 +44,10 @@ export const safetyAnswerSchema = z.looseObject({
   pinsBound: z.int().min(0).optional(),
   /** Pins whose allocation names it. */
   allocated: z.int().min(0),
+  /** False until the member's drain is sealed. Absent if the leader can't seal drains. */
+  isSealed: z.boolean().optional(),
+  /** Busy names whose next edit may be stored on this member alone. Absent if there are none. */
+  namesAlone: z.int().min(0).optional(),
   /** The member itself leads. */
   leads: z.boolean(),
   /** The requested reservation was granted. */

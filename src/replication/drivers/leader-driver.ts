@@ -62,9 +62,8 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
         term,
         mayAct: () => replica.mayAct()?.term === term,
         paused: deps.paused,
-        placesInPause: () =>
-          stateVersionOf(directory.configuration()) >=
-          stateVersionFor(releaseOfFeature('awaited-copies')),
+        hasFeature: (feature) =>
+          stateVersionOf(directory.configuration()) >= stateVersionFor(releaseOfFeature(feature)),
         appliedIndex: node.stores.catalog.appliedIndex,
         members: () => directory.configuration().members,
         nameOf: directory.nameOf,

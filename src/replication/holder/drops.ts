@@ -4,7 +4,8 @@
  * A copy is dropped only because of one of these:
  * - the pin's committed removal (its tombstone);
  * - the refusal of the pin that a local add stored it for;
- * - the end of its lease, if it has no pin (leases.ts);
+ * - the end of its lease, if it has no pin (leases.ts), and for the last state of a name only while
+ *   the leader confirms the copies of a later one;
  * - a committed allocation that omits this node and names the proved copies that it relied on,
  *   and only while the leader confirms those copies.
  *
@@ -34,6 +35,7 @@ export interface Drops {
   /** The leader confirms exactly these copies as surplus, answering a report sent at `sentMs`. */
   release(cids: readonly CidText[], sentMs: Ms): void;
   revokeReleases(): void;
+  isReleased(cid: CidText): boolean;
   /** Whether the copy may be unneeded. `pin` is null if the catalog has none. */
   isCandidate(cid: CidText, pin: PinRecord | null): boolean;
   /** Drops those of the copies for which there is a committed reason. */
@@ -161,6 +163,7 @@ export function createDrops(context: HolderContext, deps: DropsDeps): Drops {
     revokeReleases: () => {
       released = new Set();
     },
+    isReleased,
     isCandidate: (cid, pin) => !isProtected(cid, pin !== null) && (pin === null || isSurplus(pin)),
     drop,
     takeHeld,

@@ -50,6 +50,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
   const leases = createLeases(context, {
     isDropping: (cid) => drops.isDropping(cid),
     isUnpinning: (cid) => drops.isUnpinning(cid),
+    isReleased: (cid) => drops.isReleased(cid),
     recheck: (cids) => tracker.recheck(cids),
   });
   const drops: Drops = createDrops(context, {
@@ -75,6 +76,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     store,
     state,
     garbageForMs: garbage.forMs,
+    lastStates: leases.offered,
     onReleased: (cids, sentMs) => {
       drops.release(cids, sentMs);
       if (!view.paused()) tracker.recheck(cids);
@@ -156,7 +158,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     onEvent,
     onSuspended: drops.revokeReleases,
     services: {
-      order: (order) => executeOrder(order, { runtime, tracker, drops }),
+      order: (order) => executeOrder(order, { runtime, tracker, drops, leases }),
       prepare: leases.prepare,
       endUpload: (upload) => {
         leases.endUpload(upload);

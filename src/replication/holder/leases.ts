@@ -8,15 +8,16 @@
  * to propose a fence. An upload holds its lease open for a time, and no entry relies on that.
  *
  * A copy may be dropped if one read of the catalog shows that its lease is closed and that it has
- * no pin. A holder that is behind keeps its last complete state of a name, so that it only has to
- * fetch the difference.
+ * no pin. But a node that lacks the current state of a name keeps its last complete one, which may
+ * be all that is left of the name. If it will not catch up, it offers that state to the leader, who
+ * releases it once others have a later one (leader/last-states.ts).
  */
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { LeasedName, LeasedPin } from '../../catalog/query-edits.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { EndUpload, Prepare } from '../../wire/edit-protocol.ts';
-import type { CopyStatus } from '../../wire/node-message.ts';
+import { type CopyStatus, type LastState, lastStatesMax } from '../../wire/node-message.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
@@ -45,16 +46,30 @@ interface Lease {
   changes: number;
   changedMs: Ms;
   isStored: boolean;
+  /** The copy was seen complete, or may have been before this process started. */
+  wasComplete: boolean;
   /** False for one from before a restore or a forced epoch, whose entry may have been lost. */
   isOfEpoch: boolean;
-  /** The lease is closed and its copy has no pin. */
-  isSpent: boolean;
+  /** The re-hashes that are reading the copy for the leader. */
+  rehashes: number;
+  standing: Standing;
 }
+
+/** Unless it is `kept`, the lease is closed and its copy has no pin. */
+type Standing =
+  | { readonly type: 'kept' }
+  | { readonly type: 'spent' }
+  /** The last state of its name here. It may go once others have `version` or a later one. */
+  | { readonly type: 'offered'; readonly version: LogIndex };
+
+const kept: Standing = { type: 'kept' };
 
 export interface LeasesDeps {
   /** Whether a drop is considering the copy, and whether it has asked the store to remove it. */
   readonly isDropping: (cid: CidText) => boolean;
   readonly isUnpinning: (cid: CidText) => boolean;
+  /** Whether the leader confirms that the copy may go. */
+  readonly isReleased: (cid: CidText) => boolean;
   /** Has the tracker check these copies. */
   readonly recheck: (cids: readonly CidText[]) => void;
 }
@@ -72,6 +87,10 @@ export interface Leases {
   protects(cid: CidText, isPinned: boolean): boolean;
   /** Whether the end of a lease permits dropping the copy, if that has no pin. */
   isSpent(cid: CidText): boolean;
+  /** The last states of names that wait for the leader's release. */
+  offered(): LastState[];
+  /** Keeps a leased copy until its re-hash has ended, even if edits pass it meanwhile. */
+  keepDuring<T>(cid: CidText, rehash: Procedure<T>): Procedure<T>;
   dropped(cid: CidText): void;
   /** Judges every lease now. */
   judgeAll(): Procedure;
@@ -87,24 +106,48 @@ interface Seen {
   readonly copy: CopyStatus | undefined;
 }
 
+/** This node lacks the current state of a name. */
+interface Lag {
+  /** The name's current version. */
+  readonly version: LogIndex;
+  /** Whether the node is fetching the difference, for which it needs its last state. */
+  readonly isCatchingUp: boolean;
+}
+
 /**
  * What is to be done about a lease: nothing for now (`keep`) or until the next round (`wait`), to
- * record it and fetch its copy (`store`), to drop the copy (`spend`), or to forget the lease and
- * leave any copy to the usual rules (`end`).
+ * record it and fetch its copy (`store`), to drop the copy (`spend`), to drop it if the leader
+ * agrees (`offer`), or to forget the lease and leave any copy to the usual rules (`end`).
  */
-type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'end';
+type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'offer' | 'end';
 
-/** The copy that a holder needs in order to catch up with the name, if it is behind. */
-function lastStateOf(
+/**
+ * The newest complete state of a name whose current one this node lacks. Rival editors may have
+ * leased several under one index, and the catalog no longer shows which of them got its entry.
+ */
+function lastStatesOf(
   ofName: readonly Seen[],
   current: LeasedName | null,
   copies: ReadonlyMap<CidText, CopyStatus>,
-): Seen | undefined {
-  const state = current?.isAllocated ? copies.get(current.cid)?.state : 'pinned';
+): [Seen, Lag][] {
+  if (current === null) return [];
+  const state = copies.get(current.cid)?.state;
+  if (state === 'pinned') return [];
   // A holder that has no room for the difference must be able to make room.
-  if (state === 'pinned' || state === 'failed') return undefined;
+  const lag = { version: current.version, isCatchingUp: current.isAllocated && state !== 'failed' };
   const complete = ofName.filter(({ copy }) => copy?.state === 'pinned');
-  return complete.sort((a, b) => b.lease.index - a.lease.index)[0];
+  // One damaged block, or a kubo that is down, must not cost the node all that it has.
+  if (complete.length === 0)
+    return ofName.filter(({ lease }) => lease.wasComplete).map((seen) => [seen, lag]);
+  const newest = Math.max(...complete.map(({ lease }) => lease.index));
+  return complete.filter(({ lease }) => lease.index === newest).map((seen) => [seen, lag]);
+}
+
+function standingOf({ standing }: Lease, verdict: Verdict, lag: Lag | undefined): Standing {
+  if (verdict === 'spend') return { type: 'spent' };
+  if (verdict !== 'offer' || lag === undefined) return kept;
+  // An offer keeps its version, or the leader's proof would never catch up with a busy name.
+  return standing.type === 'offered' ? standing : { type: 'offered', version: lag.version };
 }
 
 export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
@@ -130,13 +173,15 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
       changes: 0,
       changedMs: 0,
       isStored: false,
+      wasComplete: false,
       isOfEpoch: true,
-      isSpent: false,
+      rehashes: 0,
+      standing: kept,
     };
     leases.set(cid, lease);
     lease.changes += 1;
     lease.changedMs = runtime.nowMs();
-    lease.isSpent = false;
+    lease.standing = kept;
     restsAt = null;
     return lease;
   }
@@ -163,6 +208,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
       // The entry of an interrupted add may still be on its way.
       else lease.uploads.set('', runtime.nowMs() + leaseMs);
       lease.isStored = true;
+      lease.wasComplete = true;
       lease.isOfEpoch = stored.isOfEpoch;
     }
     isLoaded = true;
@@ -221,7 +267,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   }
 
   /** Reads the catalog and the store. Leaves out the leases that have changed meanwhile. */
-  function* read(page: readonly Entry[]): Procedure<{ seen: Seen[]; lastStates: Set<unknown> }> {
+  function* read(page: readonly Entry[]): Procedure<{ seen: Seen[]; lastStates: Map<Seen, Lag> }> {
     const before = page.map(([, { changes }]) => changes);
     const cids = page.map(([cid]) => cid);
     const names = [...new Set(page.flatMap(([, { name }]) => name || []))];
@@ -242,33 +288,42 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     for (const { lease } of seen)
       lease.isFenced ||=
         lease.index < Math.max(facts.fence, currentOf.get(lease.name)?.version ?? 0);
+    for (const { lease, copy } of all) lease.wasComplete ||= copy?.state === 'pinned';
     const byName = Map.groupBy(all, ({ lease }) => lease.name);
-    const lastStates = [...byName].map(([name, ofName]) =>
-      lastStateOf(ofName, currentOf.get(name) ?? null, copies),
+    const lastStates = [...byName].flatMap(([name, ofName]) =>
+      lastStatesOf(ofName, currentOf.get(name) ?? null, copies),
     );
-    return { seen, lastStates: new Set(lastStates) };
+    return { seen, lastStates: new Map(lastStates) };
   }
 
-  function verdictOf({ cid, lease, pin, copy }: Seen, isLast: boolean): Verdict {
+  function verdictOf({ cid, lease, pin, copy }: Seen, lag: Lag | undefined): Verdict {
     if (pin?.isState && (pin.isAllocated || copy !== undefined)) {
       if (lease.isStored && lease.isOfEpoch && copy !== undefined) return 'keep';
       return runtime.nowMs() - lease.changedMs >= fetchAfterMs ? 'store' : 'wait';
     }
     // The tombstone of an earlier pin must not decide a drop that began before this pin.
-    if (deps.isDropping(cid) && !lease.isSpent) return 'wait';
+    if (deps.isDropping(cid) && lease.standing.type === 'kept') return 'wait';
     if (!lease.isOfEpoch) return 'end';
     if (isOpen(lease)) return 'wait';
     if (pin !== null || copy === undefined) return 'end';
-    return isLast ? 'wait' : 'spend';
+    if (lag === undefined) return 'spend';
+    // A holder without room tries each new state again, which must not take its offer back.
+    return lag.isCatchingUp && lease.standing.type !== 'offered' ? 'wait' : 'offer';
   }
 
   function* judge(page: readonly Entry[]): Procedure {
     const { seen, lastStates } = yield* read(page);
-    const by = Map.groupBy(seen, (one) => verdictOf(one, lastStates.has(one)));
+    const by = Map.groupBy(seen, (one) => verdictOf(one, lastStates.get(one)));
     const cidsOf = (verdict: Verdict): CidText[] => by.get(verdict)?.map(({ cid }) => cid) ?? [];
     for (const [verdict, group] of by)
-      for (const { lease } of group) lease.isSpent = verdict === 'spend';
-    if (by.has('wait') || by.has('store') || seen.some(({ lease }) => isOpen(lease)))
+      for (const one of group)
+        one.lease.standing = standingOf(one.lease, verdict, lastStates.get(one));
+    if (
+      by.has('wait') ||
+      by.has('store') ||
+      by.has('offer') ||
+      seen.some(({ lease }) => isOpen(lease))
+    )
       restsAt = null;
     const ended = cidsOf('end');
     for (const cid of ended) leases.delete(cid);
@@ -309,6 +364,30 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     throw outcome.error;
   }
 
+  function isSpent(cid: CidText): boolean {
+    const { type } = leases.get(cid)?.standing ?? kept;
+    return type === 'spent' || (type === 'offered' && deps.isReleased(cid));
+  }
+
+  function offered(): LastState[] {
+    const states: LastState[] = [];
+    for (const [cid, { name, standing }] of leases)
+      if (standing.type === 'offered') states.push({ cid, name, version: standing.version });
+    return states.slice(0, lastStatesMax);
+  }
+
+  function* keepDuring<T>(cid: CidText, rehash: Procedure<T>): Procedure<T> {
+    const lease = leases.get(cid);
+    if (lease === undefined) return yield* rehash;
+    lease.rehashes += 1;
+    try {
+      return yield* rehash;
+    } finally {
+      lease.rehashes -= 1;
+      if (isSpent(cid)) deps.recheck([cid]);
+    }
+  }
+
   return {
     start: rounds.start,
     reload: () => {
@@ -319,7 +398,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     endUpload: ({ cid, upload }) => void leases.get(cid)?.uploads.delete(upload),
     adopt: ({ cid, name, createdIndex }) => {
       const known = leases.get(cid);
-      if (known !== undefined && !known.isSpent) return;
+      if (known !== undefined && known.standing.type === 'kept') return;
       const lease = changed(cid);
       lease.name = name;
       lease.index = createdIndex - 1;
@@ -327,9 +406,12 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     protects: (cid, isPinned) => {
       const lease = leases.get(cid);
       if (!isLoaded) return true;
-      return lease !== undefined && (isPinned ? isOpen(lease) : !lease.isSpent);
+      if (lease === undefined) return false;
+      return isPinned ? isOpen(lease) : lease.rehashes > 0 || !isSpent(cid);
     },
-    isSpent: (cid) => leases.get(cid)?.isSpent ?? false,
+    isSpent,
+    offered,
+    keepDuring,
     dropped: (cid) => void leases.delete(cid),
     *judgeAll() {
       if (!isLoaded) yield* load();

@@ -5,12 +5,14 @@ import type { Order, OrderResult } from '../../wire/node-message.ts';
 import { attempt, type Procedure, type Runtime } from '../machine/runtime.ts';
 import type { HolderCalls } from './api.ts';
 import type { Drops } from './drops.ts';
+import type { Leases } from './leases.ts';
 import type { PinTracker } from './pin-tracker.ts';
 
 interface Parts {
   readonly runtime: Runtime<HolderCalls>;
   readonly tracker: PinTracker;
   readonly drops: Drops;
+  readonly leases: Pick<Leases, 'keepDuring'>;
 }
 
 type Challenges = Extract<Order['order'], { type: 'challenges' }>;
@@ -37,9 +39,9 @@ function* proveAll(
   });
 }
 
-function* verify(cid: CidText, { runtime, tracker, drops }: Parts): Procedure<number> {
+function* verify(cid: CidText, { runtime, tracker, drops, leases }: Parts): Procedure<number> {
   if (drops.isDropping(cid)) throw new AgentError('unavailable', `${cid} is being dropped here`);
-  const outcome = yield* attempt(runtime.call('store.verify', { cid }));
+  const outcome = yield* attempt(leases.keepDuring(cid, runtime.call('store.verify', { cid })));
   if (outcome.ok) return outcome.value.blocks;
   if (outcome.error.code === 'not-found') tracker.recheck([cid]);
   throw outcome.error;

@@ -11,6 +11,7 @@ import { AgentError } from '../../base/error.ts';
 import type {
   CopyStatus,
   HolderState,
+  LastState,
   Report,
   ReportAnswer,
   Unvouched,
@@ -33,6 +34,7 @@ export interface ReporterDeps {
   readonly store: StoreWatch;
   readonly state: () => HolderState;
   readonly garbageForMs: () => Ms | null;
+  readonly lastStates: () => LastState[];
   /** The leader has answered a report that was sent at `sentMs`. */
   readonly onReleased: (cids: readonly CidText[], sentMs: Ms) => void;
 }
@@ -72,6 +74,7 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
     const { state } = part;
     const sentMs = runtime.nowMs();
     const garbageForMs = deps.garbageForMs();
+    const lastStates = deps.lastStates();
     seq += 1;
     const report: Report = {
       full: false,
@@ -83,6 +86,7 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
       seq,
       usage: deps.store.usage() ?? noUsage,
       ...(garbageForMs !== null && { garbageForMs }),
+      ...(lastStates.length > 0 && { lastStates }),
       epoch: context.epoch(),
       incarnation: context.incarnation,
       holdsContent: context.holdsContent(),

@@ -5,6 +5,7 @@
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
+import type { Feature } from '../../wire/features.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type {
   CopiesAnswer,
@@ -30,6 +31,8 @@ import type { Observed } from './observed.ts';
 export const challengeMsMax: Ms = 10_000;
 /** The same for a re-hash. A repeated order joins the read that is under way. */
 export const rehashMsMax: Ms = 600_000;
+/** The bytes of the pins, and those of busy names, that are re-hashed before a node may stop. */
+export const stopRehashBytesMax = 256 * 1024 * 1024;
 
 export interface LeaderCalls extends CatalogCalls {
   propose(args: Command): CommandResult;
@@ -55,6 +58,10 @@ export interface StopImpact {
   readonly bound?: number;
   /** Pins whose other copies are still being re-hashed. */
   readonly unproved?: number;
+  /** Busy names whose next edit may be stored on this member alone. */
+  readonly namesAlone?: number;
+  /** Whether the answer follows the seal of its drain. Absent if the cluster is too old for one. */
+  readonly isSealed?: boolean;
   /** Pins whose allocation names it. */
   readonly allocated: number;
 }
@@ -71,7 +78,10 @@ export interface LeaderServices {
   gaps(args: { after: CidText | null }): GapsAnswer;
   /** The nodes that take the first copies of new content. */
   takers(args: null): TakersAnswer;
-  /** What the cluster would lack without this member. Waits up to `waitMs` for copies in flight. */
+  /**
+   * What the cluster would lack without this member. Waits up to `waitMs` for copies in flight, and
+   * seals the member's drain once the others are ready.
+   */
   stopImpact(args: { peer: PeerId; waitMs: Ms }): StopImpact;
 }
 
@@ -92,8 +102,8 @@ export interface LeaderView {
   /** Whether this node holds the lease of that term at this instant. */
   readonly mayAct: () => boolean;
   readonly paused: () => boolean;
-  /** Whether every member lets an awaited allocation pass a pause. */
-  readonly placesInPause: () => boolean;
+  /** Whether the log records that every member has the feature. */
+  readonly hasFeature: (feature: Feature) => boolean;
   readonly appliedIndex: () => LogIndex;
   readonly members: () => readonly Certificate[];
   readonly nameOf: (peer: PeerId) => string;

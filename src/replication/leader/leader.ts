@@ -1,9 +1,10 @@
 /** The leader of one term, as a step machine. This file wires its parts and answers reports. */
-import type { CidText, Ms } from '../../base/brand.ts';
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Summary, TakersAnswer } from '../../wire/node-message.ts';
 import { catalogQueryOf } from '../machine/catalog-calls.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { createRuntime, immediately, type Procedure } from '../machine/runtime.ts';
+import { isCredibleClaim } from '../plan/copy-state.ts';
 import { isStoring, type NodeView } from '../plan/observed.ts';
 import { clusterOf } from '../plan/pin-copies.ts';
 import { takesCopies } from '../plan/placement.ts';
@@ -19,6 +20,8 @@ import type {
 } from './api.ts';
 import { createCopiesUnderWay } from './copies-under-way.ts';
 import { knownCopies, knownGaps } from './known-copies.ts';
+import { createLastStates } from './last-states.ts';
+import { createNameProofs } from './name-proofs.ts';
 import { type NodeViewsInput, nodeViews } from './node-views.ts';
 import { createObserved } from './observed.ts';
 import { createProofs } from './proofs.ts';
@@ -54,8 +57,14 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     },
   };
   const proofs = createProofs(context, onCopies);
+  const nameProofs = createNameProofs(context);
+  const lastStates = createLastStates(context, nameProofs);
   // An answer on stopping a node must not wait behind the re-hashes of a large trim.
-  const stopProofs = createProofs(context, onCopies);
+  const stopDeps = {
+    proofs: createProofs(context, onCopies),
+    nameProofs: createNameProofs(context),
+    lastStates,
+  };
   const underWay = createCopiesUnderWay(runtime.nowMs);
   const budget = createRepairBudget({
     get bytesPerSecond() {
@@ -94,6 +103,16 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     rounds.trigger();
   }
 
+  function forgetNameProofs(peer?: PeerId): void {
+    nameProofs.forget(peer);
+    stopDeps.nameProofs.forget(peer);
+  }
+
+  function releasable(peer: PeerId): CidText[] {
+    const cids = [...lastStates.releasable(peer), ...reconciler.releasable(peer)];
+    return cids.slice(0, options.limits.report);
+  }
+
   function summary(): Summary | null {
     const counts = reconciler.counts();
     const rebalance = rebalancer.progress();
@@ -108,15 +127,21 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
       runtime.spawn('the challenges have ended', sampleCopies(context, onCopies));
     },
     onEvent: ({ isOfEdits }) => (isOfEdits ? rounds.later() : rounds.trigger()),
-    onSuspended: () => observed.forgetProofs(Infinity),
+    onSuspended: () => {
+      observed.forgetProofs(Infinity);
+      forgetNameProofs();
+    },
     services: {
       *report({ from, report }) {
         const resend = yield* takeReport(context, { from, report }, onCopies);
+        const claim = observed.node(from)?.claim;
+        if (report.full || !claim || !isCredibleClaim(claim)) forgetNameProofs(from);
+        lastStates.note(from, report.lastStates ?? []);
         return {
           leads: true,
           resend,
           // A node whose report was not taken may have changed in ways that this leader has missed.
-          released: resend ? [] : reconciler.releasable(from),
+          released: resend ? [] : releasable(from),
           summary: summary(),
           flapsForMs: view.healthOf(from).flapsForMs,
           byException: true,
@@ -131,7 +156,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
       },
       gaps: ({ after }) => knownGaps(context, after),
       takers: () => immediately(listTakers(context)),
-      stopImpact: (question) => stopImpactOf(context, question, stopProofs),
+      stopImpact: (question) => stopImpactOf(context, question, stopDeps),
     },
   });
   return {

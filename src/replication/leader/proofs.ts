@@ -23,7 +23,7 @@ const proofLastsMs: Ms = 60_000;
 /** A re-hash may take a day. */
 const ordersMax = 144;
 /** After a failure the pin keeps its slot this long, which bounds the rate of retries. */
-const retryMs: Ms = 1000;
+export const proofRetryMs: Ms = 1000;
 
 /** These errors reveal nothing about the copy. */
 const inconclusive: ReadonlySet<ErrorCode> = new Set([
@@ -33,6 +33,28 @@ const inconclusive: ReadonlySet<ErrorCode> = new Set([
   'not-leader',
   'stopped',
 ]);
+
+export const proofEndOf = (begunMs: Ms, endedMs: Ms): Ms =>
+  endedMs + proofLastsMs + (endedMs - begunMs);
+
+/** Waits for the re-hash while its node is credible. Returns null if the node was not asked. */
+export function* orderRehash(
+  context: LeaderContext,
+  peer: PeerId,
+  cid: CidText,
+): Procedure<Outcome<unknown> | null> {
+  const order = { to: peer, order: { type: 'verify', cid }, timeoutMs: rehashMsMax } as const;
+  const canRehash = (): boolean => {
+    const node = context.cluster().nodes.get(peer);
+    return node !== undefined && isCredibleClaim(node.claim);
+  };
+  let outcome: Outcome<unknown> | null = null;
+  for (let orders = 0; orders < ordersMax && canRehash(); orders++) {
+    outcome = yield* attempt(context.runtime.call('order', order));
+    if (outcome.ok || outcome.error.code !== 'timeout') break;
+  }
+  return outcome;
+}
 
 export interface Proofs {
   /**
@@ -53,11 +75,6 @@ export function createProofs(
   /** The copies whose failure has been recorded as an event, so that a retry adds none. */
   const reported = new WeakSet<object>();
 
-  function canRehash(peer: PeerId): boolean {
-    const node = context.cluster().nodes.get(peer);
-    return node !== undefined && isCredibleClaim(node.claim);
-  }
-
   function failed(cid: CidText, peer: PeerId, error: AgentError): void {
     observed.doubt(peer, cid, runtime.nowMs());
     runtime.count('challenges_failed');
@@ -70,16 +87,11 @@ export function createProofs(
 
   /** Returns whether every block was found whole. */
   function* rehash({ cid, allocation }: PinRecord, peer: PeerId): Procedure<boolean> {
-    const order = { to: peer, order: { type: 'verify', cid }, timeoutMs: rehashMsMax } as const;
     const begunMs = runtime.nowMs();
     const { pass, end } = observed.beginRehash(peer, cid);
-    let outcome: Outcome<unknown> | null = null;
-    for (let orders = 0; orders < ordersMax && canRehash(peer); orders++) {
-      outcome = yield* attempt(runtime.call('order', order));
-      if (outcome.ok || outcome.error.code !== 'timeout') break;
-    }
+    const outcome = yield* orderRehash(context, peer, cid);
     if (outcome?.ok) {
-      const untilMs = runtime.nowMs() + proofLastsMs + (runtime.nowMs() - begunMs);
+      const untilMs = proofEndOf(begunMs, runtime.nowMs());
       pass({ type: 'passed', untilMs, version: allocation.version });
       runtime.count('challenges_passed');
     } else if (outcome && !inconclusive.has(outcome.error.code)) failed(cid, peer, outcome.error);
@@ -92,7 +104,7 @@ export function createProofs(
     const outcomes = yield* runtime.all(peers.map((peer) => rehash(pin, peer)));
     if (!outcomes.every((outcome) => outcome.ok && outcome.value)) {
       onCopies([cid]);
-      yield* runtime.sleep(retryMs);
+      yield* runtime.sleep(proofRetryMs);
     }
     running.delete(cid);
     onCopies([cid]);

@@ -230,7 +230,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
    * pause starts a sweep, which finds the other changes again.
    */
   function allowedInPause(made: Plan): Plan {
-    const cids = context.placesInPause() ? awaited.at(runtime.nowMs()) : new Set();
+    const cids = context.hasFeature('awaited-copies') ? awaited.at(runtime.nowMs()) : new Set();
     const actions = made.actions.flatMap((action): Change[] =>
       action.type === 'allocate' && cids.has(action.cid) ? [{ ...action, isAwaited: true }] : [],
     );

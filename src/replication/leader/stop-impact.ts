@@ -6,34 +6,55 @@
  * The answer covers the pins that existed when it was asked for, and waits for those whose copies
  * are still being made. Later pins are left out, or no node could stop while adds go on. Within a
  * budget, the copies that would stay are re-hashed first, the pins with the fewest of them before
- * the others.
+ * the others. A name counts with its current state, however new that is (stop-names.ts).
+ *
+ * "Drained" must hold for later edits too. So once the other holders are close, the drain is sealed
+ * (catalog/drain-seals.ts), and the question begins again.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import { type DrainSeal, sealOf } from '../../catalog/drain-seals.ts';
 import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
 import { neededAmong } from '../../catalog/query-placements.ts';
 import { createPinChanges } from '../machine/pin-changes.ts';
-import type { Procedure } from '../machine/runtime.ts';
+import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type CopyState, causeOf, copyStateOf, isVerified } from '../plan/copy-state.ts';
 import { type Claim, isStoring, type NodeView } from '../plan/observed.ts';
 import { type Cluster, isFailing, pinCopiesOf } from '../plan/pin-copies.ts';
+import { atRisk } from '../plan/safety.ts';
 import { storedBytesOf } from '../plan/stored-size.ts';
-import type { LeaderContext, StopImpact } from './api.ts';
+import { type LeaderContext, type StopImpact, stopRehashBytesMax } from './api.ts';
 import type { Proofs } from './proofs.ts';
+import { createStopNames, type StopNames, type StopNamesDeps } from './stop-names.ts';
 
 const changePagesMax = 10;
 const pollMs: Ms = 100;
-/** The bytes of the pins whose other copies are re-hashed for one answer. */
-const rehashedBytesMax = 256 * 1024 * 1024;
+
+export interface StopDeps extends StopNamesDeps {
+  readonly proofs: Proofs;
+}
 
 interface Question {
   readonly peer: PeerId;
   /** Pins that were created after this entry are left out. */
   readonly index: LogIndex;
+  /** The member's drain at that entry, or null. */
+  readonly drain: DrainSeal | null;
+  readonly names: StopNames;
 }
 
 interface Assessment extends StopImpact {
   /** The answer may change in a moment without anyone's help. */
   readonly isPending: boolean;
+  /** Edits could go on without the member, and would not wait long for the other holders. */
+  readonly maySeal?: boolean;
+}
+
+interface Evidence {
+  readonly own: NodeView;
+  readonly pins: readonly PinRecord[];
+  readonly names: StopNames;
+  /** The pins at risk among those that are counted by their placements. */
+  readonly moreAtRisk: number;
 }
 
 interface JudgedPin {
@@ -86,7 +107,8 @@ function mayHold(pin: PinRecord, own: NodeView, { nowMs }: Cluster): boolean {
   if (!isStoring(own.role) && mayDrop(pin, own.peer)) return false;
   const { type } = copyStateOf(pin, own, { nowMs, graceMs: Infinity });
   if (type !== 'absent') return type !== 'incomplete';
-  if (pin.bytes === null || own.claim.type === 'listing') return false;
+  // The entry of an edit allocates every copy that it relies on.
+  if (pin.kind === 'state' || pin.bytes === null || own.claim.type === 'listing') return false;
   return own.claim.type === 'none' || pin.version > own.claim.through;
 }
 
@@ -107,7 +129,7 @@ function proveOthers(context: LeaderContext, pins: readonly JudgedPin[], proofs:
   const cluster = context.cluster();
   const byRisk = pins.toSorted((a, b) => verifiedOf(a).length - verifiedOf(b).length);
   let pinsLeft = context.limits.stopProofs;
-  let bytesLeft = rehashedBytesMax;
+  let bytesLeft = stopRehashBytesMax;
   let unproved = 0;
   for (const judged of byRisk) {
     if (pinsLeft === 0) break;
@@ -135,15 +157,89 @@ function lastKnown(context: LeaderContext, peer: PeerId): NodeView | null {
   return node ? { ...node, claim: reported?.isComplete ? reported.claim : unreported } : null;
 }
 
-function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Procedure<Assessment> {
+/**
+ * Reads those of the pins that the question concerns, and the busy names. The names come last, so
+ * an edit that has removed a pin shows as a move of its name.
+ */
+function* readPins(
+  context: LeaderContext,
+  asked: Question,
+  cids: readonly CidText[],
+): Procedure<PinRecord[]> {
   const { query, limits } = context;
+  const pins: PinRecord[] = [];
+  for (let at = 0; at < cids.length; at += limits.page) {
+    const page = yield* query('pins.getMany', { cids: cids.slice(at, at + limits.page) });
+    for (const pin of page.pins)
+      if (pin !== null && pin.createdIndex <= asked.index) pins.push(pin);
+  }
+  yield* asked.names.read();
+  const open = pins.filter(({ cid }) => !asked.names.covers(cid));
+  const gone = new Set<PinRecord>();
+  for (const pin of open.filter(asked.names.isOfRun))
+    if ((yield* query('pins.get', { cid: pin.cid })) === null) gone.add(pin);
+  return open.filter((pin) => !gone.has(pin));
+}
+
+/** Judges the pins and the busy names by the members' present states. */
+function judge(
+  context: LeaderContext,
+  { own, pins, names, moreAtRisk }: Evidence,
+  proofs: Proofs,
+): Omit<Assessment, 'allocated'> {
+  const cluster = context.cluster();
+  const members = othersOf(own, cluster);
+  const staying = reachable(context, own, cluster);
+  const neededOf = (pin: PinRecord): number => neededAmong(pin, members, own.draining);
+  const judged = pins
+    .filter((pin) => mayHold(pin, own, cluster))
+    .map((pin) => ({
+      pin,
+      min: neededOf(pin),
+      others: staying
+        .map((node) => ({ peer: node.peer, state: copyStateOf(pin, node, cluster) }))
+        .filter(({ state }) => state.type !== 'absent'),
+    }));
+  const busy = names.judge(
+    staying.map(({ peer }) => peer),
+    neededOf,
+  );
+  const short = judged.filter((one) => verifiedOf(one).length < one.min);
+  const isHopeless =
+    moreAtRisk > 0 || !short.every(isInFlight) || !busy.every((one) => one.isInFlight);
+  const unprovedPins = isHopeless ? 0 : proveOthers(context, judged, proofs);
+  const unproved = unprovedPins + busy.filter((one) => one.isUnproved).length;
+  const held = [
+    ...busy.map((one) => one.held),
+    ...judged.map((one) => {
+      return { cid: one.pin.cid, min: one.min, verifiedElsewhere: verifiedOf(one).length };
+    }),
+  ];
+  const namesAlone = busy.filter((one) => one.mayWriteAlone).length;
+  return {
+    held,
+    moreAtRisk,
+    unproved,
+    ...(namesAlone > 0 && { namesAlone }),
+    isPending: !isHopeless && atRisk(held).length + unproved > 0,
+    maySeal:
+      moreAtRisk === 0 &&
+      short.every(({ pin }) => names.isOfRun(pin)) &&
+      busy.every((one) => one.isClose && !one.isUnproved),
+  };
+}
+
+function* assess(context: LeaderContext, asked: Question, deps: StopDeps): Procedure<Assessment> {
+  const { query } = context;
+  const { names } = asked;
   yield* context.readTags();
   const { count: allocated } = yield* query('allocations.count', { peer: asked.peer });
   const settled = { allocated, isPending: false };
   const own = lastKnown(context, asked.peer);
   // A leecher or witness may hold copies from an earlier role. They count until others have them.
-  if (own === null || (!isStoring(own.role) && allocated === 0 && own.listed.size === 0))
-    return { ...settled, held: [] };
+  const isEmpty = allocated + deps.lastStates.namesOf(asked.peer).length === 0;
+  if (own === null || (!isStoring(own.role) && isEmpty && own.listed.size === 0))
+    return { ...settled, held: [], maySeal: true };
   // A damaged store is taken to hold every copy that it may, so that its node can stop for repair.
   if (own.claim.type === 'none' && !['store-down', 'rehashing'].includes(own.claim.cause)) {
     const { cause } = own.claim;
@@ -156,12 +252,6 @@ function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Proce
   const others = vouching();
   const cids = yield* exceptionalPins(context, own);
   if (cids === null) return { allocated, held: null, isPending: true };
-  const pins: PinRecord[] = [];
-  for (let at = 0; at < cids.length; at += limits.page) {
-    const page = yield* query('pins.getMany', { cids: cids.slice(at, at + limits.page) });
-    for (const pin of page.pins)
-      if (pin !== null && pin.createdIndex <= asked.index) pins.push(pin);
-  }
   const members = othersOf(own, context.cluster()).map(({ peer, name, tags }) => {
     return { peer, name, tags };
   });
@@ -170,48 +260,45 @@ function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Proce
   const rest = { ...without, vouching: others, except: cids, isDraining: own.draining };
   const moreAtRisk =
     own.claim.type === 'listing' ? 0 : (yield* query('placements.atRisk', rest)).count;
+  const pins = yield* readPins(context, asked, cids);
+  const cluster = context.cluster();
+  yield* names.locate((pin) => mayHold(pin, own, cluster));
   // The rest runs in one step, so a node that stopped meanwhile is not included.
   if (vouching().join() !== others.join()) return { allocated, held: null, isPending: true };
-  const cluster = context.cluster();
-  const staying = reachable(context, own, cluster);
-  const judged = pins
-    .filter((pin) => mayHold(pin, own, cluster))
-    .map((pin) => ({
-      pin,
-      min: neededAmong(pin, members, own.draining),
-      others: staying
-        .map((node) => ({ peer: node.peer, state: copyStateOf(pin, node, cluster) }))
-        .filter(({ state }) => state.type !== 'absent'),
-    }));
-  const short = judged.filter((one) => verifiedOf(one).length < one.min);
-  const isHopeless = moreAtRisk > 0 || !short.every(isInFlight);
-  const unproved = isHopeless ? 0 : proveOthers(context, judged, proofs);
-  return {
-    allocated,
-    moreAtRisk,
-    ...(bound > 0 && { bound }),
-    unproved,
-    isPending: !isHopeless && short.length + unproved > 0,
-    held: judged.map((one) => {
-      return { cid: one.pin.cid, min: one.min, verifiedElsewhere: verifiedOf(one).length };
-    }),
-  };
+  const verdict = judge(context, { own, pins, names, moreAtRisk }, deps.proofs);
+  return { allocated, ...(bound > 0 && { bound }), ...verdict };
+}
+
+function* questionOn(context: LeaderContext, peer: PeerId, deps: StopDeps): Procedure<Question> {
+  const drains = yield* context.query('drains.seals', {});
+  const drain = drains.find((one) => one.peer === peer) ?? null;
+  const index = context.appliedIndex();
+  return { peer, index, drain, names: createStopNames(context, { peer, index }, deps) };
 }
 
 export function* stopImpactOf(
   context: LeaderContext,
   { peer, waitMs }: { peer: PeerId; waitMs: Ms },
-  proofs: Proofs,
+  deps: StopDeps,
 ): Procedure<StopImpact> {
   const { runtime } = context;
-  const question = { peer, index: context.appliedIndex() };
   const endMs = runtime.nowMs() + waitMs;
+  const canSeal = context.hasFeature('edit-entries');
+  let question = yield* questionOn(context, peer, deps);
   for (;;) {
     const begunMs = runtime.nowMs();
-    const { isPending, ...impact } = yield* assess(context, question, proofs);
+    const { drain } = question;
+    const { isPending, maySeal, ...impact } = yield* assess(context, question, deps);
+    if (canSeal && maySeal && drain?.isSealed === false && context.mayAct()) {
+      // If this fails, the answer says that the drain is not sealed.
+      yield* attempt(runtime.call('propose', sealOf(drain)));
+      question = yield* questionOn(context, peer, deps);
+      if (question.drain?.isSealed) continue;
+    }
     const tookMs = runtime.nowMs() - begunMs;
     const idleMs = Math.max(pollMs, tookMs);
-    if (!isPending || runtime.nowMs() + idleMs + tookMs > endMs) return impact;
+    if (!isPending || runtime.nowMs() + idleMs + tookMs > endMs)
+      return { ...impact, ...(canSeal && { isSealed: drain?.isSealed ?? false }) };
     yield* runtime.sleep(idleMs);
   }
 }

@@ -22,6 +22,8 @@ export interface SafetyReason {
 
 export interface HeldPin {
   readonly cid: CidText;
+  /** Set for a busy name, whose CID is soon outdated. */
+  readonly name?: string;
   /** Copies that it needs elsewhere: its minimum, as far as there are nodes for them. */
   readonly min: number;
   /** Verified copies on other living nodes. */
@@ -85,7 +87,7 @@ export function whyUnsafe(input: SafetyInput): SafetyReason[] {
   const risky = atRisk(held ?? []);
   const count = risky.length + (input.moreAtRisk ?? 0);
   if (count > 0) {
-    const named = risky.slice(0, namedMax).map(({ cid }) => cid);
+    const named = risky.slice(0, namedMax).map(({ cid, name }) => (name ? `@${name}` : cid));
     if (count > named.length) named.push('...');
     const pins = count === 1 ? '1 pin' : `${count} pins`;
     const rules = input.bound ? `; ${boundText(input.bound)}` : '';

@@ -143,7 +143,7 @@ export const editBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'replication/holder/leases.ts',
-        find: "return isLast ? 'wait' : 'spend';",
+        find: "if (lag === undefined) return 'spend';",
         replace: "return 'spend';",
       },
     ],

@@ -2,6 +2,7 @@
 
 import { editBugs } from './edits.ts';
 import { moveBugs } from './moves.ts';
+import { nameCopyBugs } from './name-copies.ts';
 import type { PlantedBug } from './planted-bug.ts';
 import { sharingBugs } from './sharing.ts';
 
@@ -297,4 +298,5 @@ export const replicationBugs: readonly PlantedBug[] = [
   ...moveBugs,
   ...sharingBugs,
   ...editBugs,
+  ...nameCopyBugs,
 ].map((bug) => ({ ...bug, isReplication: true }));

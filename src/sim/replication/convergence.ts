@@ -41,6 +41,11 @@ export function explainUnsettledCopies(
   const pins = fleet.pins.all();
   const holdersOf = ({ cid, allocation }: PinRecord): SimNode[] =>
     nodes.filter((node) => allocation.peers.includes(node.id) && fleet.diskOf(node).isWhole(cid));
+  /** A node keeps its last state of such a name. */
+  const isNameShort = (name: string): boolean =>
+    fleet
+      .query('names.heads', { names: [name] })
+      .some(({ pin }) => holdersOf(pin).length < pin.min);
   let short = 0;
   for (const pin of pins.values()) {
     const { cid, min, max, on, allocation } = pin;
@@ -60,6 +65,7 @@ export function explainUnsettledCopies(
       const pin = pins.get(cid);
       if (state === 'pinned' && !disk.isWhole(cid)) return `${node.id} has not scrubbed ${cid}`;
       if (unsettled.has(cid) || pin?.allocation.peers.includes(node.id)) continue;
+      if (pin === undefined && isNameShort(disk.leases.get(cid)?.name ?? '')) continue;
       const isNeedless =
         pin === undefined || (state === 'pinned' && holdersOf(pin).length >= pin.min);
       if (isNeedless) return `${node.id} keeps ${cid}: ${JSON.stringify(pin?.allocation)}`;

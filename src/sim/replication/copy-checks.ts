@@ -46,6 +46,7 @@ export interface Leading {
   readonly machine: Leader;
   readonly driver: SimDriver<LeaderServices, LeaderEvent>;
   readonly mayAct: () => boolean;
+  readonly appliedIndex: () => LogIndex;
 }
 
 export interface CopyChecksDeps {
@@ -82,6 +83,9 @@ interface Heard {
   /** Since when all its reports have vouched for nothing. */
   unvouchedMs: Ms | null;
 }
+
+export const isSafeToStop = ({ held, moreAtRisk, unproved }: StopImpact): boolean =>
+  held !== null && atRisk(held).length === 0 && !moreAtRisk && !unproved;
 
 export function createCopyChecks(deps: CopyChecksDeps): CopyChecks {
   const { world, pins, disks, blocksOf, limits } = deps;
@@ -210,10 +214,10 @@ export function createCopyChecks(deps: CopyChecksDeps): CopyChecks {
     },
     onStopAsked: (leader, peer) => {
       const index = world.log.history().length;
-      return ({ held, moreAtRisk, unproved }) => {
-        const isSafe = held !== null && atRisk(held).length === 0 && !moreAtRisk && !unproved;
+      return (impact) => {
+        const held = impact.held ?? [];
         // Beyond the budget of re-hashes, damage that nobody has found yet stays unseen.
-        if (!isSafe || !leader.mayAct() || held.length > limits.stopProofs) return;
+        if (!isSafeToStop(impact) || !leader.mayAct() || held.length > limits.stopProofs) return;
         const own = [...pins.all().values()].filter((pin) => pin.allocation.peers.includes(peer));
         for (const { cid, allocation } of own.length > limits.page ? [] : own) {
           const isOld = allocation.version <= index && pins.ageOf(allocation.version) >= newsMs;

@@ -1,61 +1,17 @@
 /** Directed scenarios of edits. The leader is the door, and `a` or `b` is the editor. */
-import { present } from '../../base/assert.ts';
-import type { CidText, Ms } from '../../base/brand.ts';
+import type { Ms } from '../../base/brand.ts';
 import { leaseMs } from '../../replication/holder/leases.ts';
 import type { EditOutcome } from '../../wire/edit-message.ts';
 import { broken } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { journal } from './edit-checks.ts';
-import { askDoor, type EditRequest, removalOf, revoke, signedEditOf } from './edit-users.ts';
+import { begin, edit, made, processOf, stalled, withName } from './edit-steps.ts';
+import { type EditRequest, removalOf, revoke, signedEditOf } from './edit-users.ts';
 import { speedUp } from './settings.ts';
 import type { Stage } from './stage.ts';
 
 /** A lease, its fence and the drop are over after this time. */
 const afterLeaseMs: Ms = leaseMs / speedUp + 1500;
-
-const processOf = ({ fleet }: Stage, node: SimNode) => present(fleet.processOf(node.id), node.id);
-
-/** Returns the function that waits for the answer. */
-function begin(stage: Stage, door: SimNode, request: Partial<EditRequest> & { file: string }) {
-  const answers: EditOutcome[] = [];
-  askDoor(stage.fleet, processOf(stage, door), { name: journal, ...request }, (one) =>
-    answers.push(one),
-  );
-  return (): EditOutcome => {
-    stage.waitFor(`the answer for ${request.file}`, () => answers.length > 0);
-    return present(answers[0], 'an answer');
-  };
-}
-
-function made(stage: Stage, outcome: EditOutcome): CidText {
-  if ('cid' in outcome) return outcome.cid;
-  return broken(stage.world, 'edit-refused', outcome.message);
-}
-
-const edit = (stage: Stage, request: Partial<EditRequest> & { file: string }): CidText =>
-  made(stage, begin(stage, stage.leader, request)());
-
-/** Makes the name, and returns its editor and its other holder. */
-function withName(stage: Stage, name = journal): { editor: SimNode; other: SimNode; cid: CidText } {
-  const cid = edit(stage, { name, file: 'first' });
-  stage.run(300);
-  const { a, b } = stage;
-  return a.id < b.id ? { editor: a, other: b, cid } : { editor: b, other: a, cid };
-}
-
-/** An edit whose state is stored, and whose editor stands still before it proposes. */
-function stalled(stage: Stage, editor: SimNode, door: SimNode, request: Partial<EditRequest> = {}) {
-  const proposal = stage.fleet.delay(editor, 'edit propose');
-  const answer = begin(stage, door, { file: 'late', ...request });
-  stage.waitFor('the editor proposes', proposal.isCalled);
-  return {
-    answer,
-    resume: (): void => {
-      proposal.resume();
-      stage.run(500);
-    },
-  };
-}
 
 function givenUp(stage: Stage, { expires }: { expires: boolean }): void {
   const { editor, other } = withName(stage);

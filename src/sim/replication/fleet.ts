@@ -14,6 +14,7 @@ import { type CopyChecks, createCopyChecks, type Leading } from './copy-checks.t
 import { createEditChecks, type EditChecks } from './edit-checks.ts';
 import { createModelDisk, type ModelDisk } from './model-disk.ts';
 import { createModelFolders, type ModelFolders } from './model-folders.ts';
+import { createNameCopyChecks, type NameCopyChecks } from './name-copy-checks.ts';
 import {
   type CallName,
   type ReplicaProcess,
@@ -28,6 +29,7 @@ export interface Fleet {
   readonly pins: CommittedPins;
   readonly checks: CopyChecks;
   readonly edits: EditChecks;
+  readonly nameCopies: NameCopyChecks;
   readonly folders: ModelFolders;
   /** The copies that a new name gets. */
   copiesDefault: Copies;
@@ -61,6 +63,7 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
   const checks = createCopyChecks({ world, pins, disks, blocksOf, limits });
   const folders = createModelFolders(contents);
   const edits = createEditChecks({ world, catalog, folders, disks });
+  const nameCopies = createNameCopyChecks({ world, catalog, folders, disks });
 
   function diskOf({ id }: SimNode): ModelDisk {
     if (!disks.has(id)) disks.set(id, createModelDisk(blocksOf));
@@ -80,6 +83,7 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
       limits,
       checks,
       edits,
+      nameCopies,
       folders,
       processOf,
       copiesDefault: () => fleet.copiesDefault,
@@ -119,6 +123,7 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
     pins,
     checks,
     edits,
+    nameCopies,
     folders,
     copiesDefault: { min: 2, max: 2 },
     query: (name, args) => catalog.query(world.log.history().length, name, args),

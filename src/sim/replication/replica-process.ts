@@ -31,6 +31,7 @@ import type { EditChecks } from './edit-checks.ts';
 import type { BlocksOf, ModelDisk } from './model-disk.ts';
 import type { ModelFolders } from './model-folders.ts';
 import { createModelStore, type ModelStore } from './model-store.ts';
+import type { NameCopyChecks } from './name-copy-checks.ts';
 import { remoteCall } from './remote-call.ts';
 import { graceMs, scrubPeriodMs, speedUp } from './settings.ts';
 import { type Done, type Handlers, type SimDriver, startSimDriver } from './sim-driver.ts';
@@ -50,6 +51,7 @@ export interface ReplicaProcessDeps {
   readonly limits: Limits;
   readonly checks: CopyChecks;
   readonly edits: EditChecks;
+  readonly nameCopies: NameCopyChecks;
   readonly folders: ModelFolders;
   readonly copiesDefault: () => Copies;
   /** The node's reports have the form of this release. */
@@ -160,6 +162,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     },
     'store.unpin': (args, done) => {
       checks.onDrop(node, args.cid);
+      deps.nameCopies.onDrop(node.id, args.cid);
       store.handlers['store.unpin'](args, done);
     },
     'catalog.catchUp': (_, done) => {
@@ -293,13 +296,14 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
         graceMs: () => graceMs,
         repairBytesPerSecond: () => 200_000,
         rebalances: () => true,
-        placesInPause: () => true,
+        hasFeature: () => true,
         isUpdating: () => false,
       },
       { limits, prng: prng.fork(), nonce: () => prng.hex(16) },
     );
     const driver = startSimDriver(machine, { world, node, name: 'leader', isEnded, handlers });
-    return { term, sinceMs: queue.nowMs(), machine, driver, mayAct };
+    const { appliedIndex } = shared;
+    return { term, sinceMs: queue.nowMs(), machine, driver, mayAct, appliedIndex };
   }
 
   function sync(): void {

@@ -9,6 +9,7 @@ import { createSimAddGroups } from './add-groups.ts';
 import { settledMs } from './copy-checks.ts';
 import { editStories } from './edit-scenarios.ts';
 import { moveStories } from './move-scenarios.ts';
+import { nameCopyStories } from './name-copy-scenarios.ts';
 import { type Stage, staged, stageLimits } from './stage.ts';
 import { askAboutStop } from './watch-leaders.ts';
 
@@ -293,4 +294,5 @@ export const replicationScenarios: readonly Scenario[] = Object.entries<(stage: 
   'content that nobody has is counted and never shown': contentNobodyHas,
   ...moveStories,
   ...editStories,
+  ...nameCopyStories,
 }).map(([name, play]) => ({ name, play: staged(play) }));

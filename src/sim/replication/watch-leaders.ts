@@ -1,13 +1,23 @@
 /** Questions every node that believes that it leads, again and again, and checks the answers. */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { StopImpact } from '../../replication/leader/api.ts';
 import type { Leading } from './copy-checks.ts';
 import type { Fleet } from './fleet.ts';
 
-export function askAboutStop({ checks }: Fleet, leader: Leading, peer: PeerId): void {
-  const ended = checks.onStopAsked(leader, peer);
+export function askAboutStop(
+  { checks, nameCopies }: Fleet,
+  leader: Leading,
+  peer: PeerId,
+  done?: (impact: StopImpact) => void,
+): void {
+  const checkPins = checks.onStopAsked(leader, peer);
+  const checkNames = nameCopies.onStopAsked(peer, leader.appliedIndex());
   leader.driver.request('stopImpact', { peer, waitMs: 5000 }, (outcome) => {
-    if (outcome.ok) ended(outcome.value);
+    if (!outcome.ok) return;
+    checkPins(outcome.value);
+    if (leader.mayAct()) checkNames(outcome.value);
+    done?.(outcome.value);
   });
 }
 

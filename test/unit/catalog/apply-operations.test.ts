@@ -5,6 +5,7 @@
 import { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
+import { sealedPeersOf, sealOf } from '../../../src/catalog/drain-seals.ts';
 import type { OperationRecords } from '../../../src/catalog/query-operations.ts';
 import { schemaVersion } from '../../../src/catalog/schema.ts';
 import type { Command } from '../../../src/wire/command.ts';
@@ -151,4 +152,18 @@ test('a release under the key of one turn takes no later one along, however late
   expect(reserve(0).ok).toBe(true);
   expect(release().ok).toBe(true);
   expect(operations(db).stopping).toMatchObject({ peer: 'p1' });
+});
+
+test('a seal passes a pause, outlasts a repeat of its drain, and ends with that drain', () => {
+  const { run, db } = withMembers('p1', 'p2');
+  const seal = sealOf({ peer: 'p2', drainIndex: run(drain('p2')).index });
+  run(pause());
+  run(seal);
+  run(drain('p2'));
+  expect(sealedPeersOf(db)).toEqual(['p2']);
+  run({ type: 'drain.clear', peer: 'p2' });
+  expect(sealedPeersOf(db)).toEqual([]);
+  run(drain('p2'));
+  run(seal);
+  expect(sealedPeersOf(db)).toEqual([]);
 });

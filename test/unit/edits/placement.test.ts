@@ -10,11 +10,12 @@ interface Case {
   max?: number;
   members?: string;
   unreachable?: string;
+  drained?: string;
 }
 
 /** Each letter is a node, and this node is `a`. Returns the chosen, leaving and spare nodes. */
 function choose({ present, takers = '', on = [], min = 2, max = 2, ...fleet }: Case) {
-  const { members = 'abcd', unreachable = '' } = fleet;
+  const { members = 'abcd', unreachable = '', drained = '' } = fleet;
   const holders = chooseHolders(
     {
       self: 'a',
@@ -31,6 +32,7 @@ function choose({ present, takers = '', on = [], min = 2, max = 2, ...fleet }: C
           : ({ allocation: { peers: [...present] }, bytes: 10 } as never),
       takers: [...takers].map((peer) => ({ peer, zone: '', health: 'healthy', bytesFree: 100 })),
       tags: {},
+      drained: [...drained],
     },
   );
   const lists = [holders.chosen, holders.leaving, holders.spares];
@@ -52,6 +54,16 @@ test.each<[string, Case, (number | string)[]]>([
     'no node outside the rule is asked',
     { present: 'ab', takers: 'abcd', on: ['b', 'c'] },
     [2, 'bc', '', ''],
+  ],
+  [
+    'a drained node is left out, whatever the list says',
+    { present: 'abc', takers: 'abc', max: 3, drained: 'a' },
+    [2, 'bc', '', 'd'],
+  ],
+  [
+    'drained holders only fill up the minimum, those that answer first',
+    { members: 'abc', present: 'abc', max: 3, drained: 'bc', unreachable: 'b' },
+    [2, 'ac', '', ''],
   ],
   ['a small cluster needs fewer copies', { members: 'a', takers: 'a' }, [1, 'a', '', '']],
 ])('%s', (_, given, expected) => {

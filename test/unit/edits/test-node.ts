@@ -90,6 +90,7 @@ function baseOf({ record, holders, base }: World, asked: { tickets?: []; keys?: 
     record,
     pin: record && pin(record.versions[0].cid, [...holders]),
     fence: noFence,
+    drained: [],
     tickets: tickets.map(() => unusedTicket),
     keys: keys.map(() => null),
     revoked: [],

@@ -17,7 +17,7 @@ function spreadUntil(advancesUntilMs: number) {
     isReachable: () => true,
     isDraining: () => false,
     copiesDefault: () => ({ min: 1, max: 1 }),
-    query: () => immediately({ record: null, pin: null, tags: {} }),
+    query: () => immediately({ record: null, pin: null, drained: [], tags: {} }),
     runtime: {
       nowMs: () => nowMs,
       call: (name: string) => {

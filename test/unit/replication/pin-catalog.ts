@@ -2,6 +2,7 @@
 import { DatabaseSync } from 'node:sqlite';
 import { present } from '../../../src/base/assert.ts';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
+import { fenceRow } from '../../../src/catalog/edit-rows.ts';
 import { labelsText } from '../../../src/catalog/pin-labels.ts';
 import { type QueryArgs, type QueryName, queries } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
@@ -44,7 +45,7 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
       blocks: pin.blocks,
       copies_min: pin.min,
       copies_max: pin.max,
-      labels: labelsText(pin.labels, pin.on ?? []),
+      labels: labelsText(pin.labels, pin.on ?? [], pin.kind),
       expires_at_ms: pin.expiresAtMs,
       version: pin.version,
       created_index: pin.createdIndex,
@@ -65,6 +66,27 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
     tables.placements.flush();
     return queries[name](db, args);
   };
+  function writeRow(key: string, value: object | null): void {
+    const type = 'content_metadata';
+    const old = tables.index.get(type, key);
+    if (value !== null)
+      tables.index.put({ type, key, version: index, at_ms: 0, value: encode(value) }, old);
+    else if (old !== null) tables.index.remove(old);
+  }
+
+  /** Moves the name as an edit does: the passed state loses its pin. null removes the name. */
+  function edit(name: string, state: PinRecord | null): number {
+    remove(ask('names.get', { name })?.versions[0].cid ?? '');
+    index += 1;
+    writeRow(`$bw/name/${name}`, state && { versions: [{ cid: state.cid, edit: 'last' }] });
+    if (state === null) writeRow(fenceRow.at().key, { leases: index, tickets: 0 });
+    else {
+      const allocation = { ...state.allocation, version: index, reason: 'edit' };
+      put({ ...state, name, kind: 'state', version: index, createdIndex: index, allocation });
+    }
+    return index;
+  }
+
   pins.forEach(put);
   return {
     appliedIndex: () => index,
@@ -73,18 +95,15 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
     get: (cid: string) => present(ask('pins.get', { cid }), cid),
     /** Each of these is a log entry. */
     put: (pin: PinRecord) => put({ ...pin, version: ++index }),
+    edit,
     allocate: (cid: string, change: Partial<PinRecord['allocation']>) => {
       const pin = present(ask('pins.get', { cid }), cid);
       put({ ...pin, allocation: { ...pin.allocation, ...change, version: ++index } });
     },
     /** Writes or removes the hold of a backup. */
     hold: (hold: BackupHold | null) => {
-      const { index: type, key } = backupHoldRows.at('0');
-      const old = tables.index.get(type, key);
       index += 1;
-      if (hold !== null)
-        tables.index.put({ type, key, version: index, at_ms: 0, value: encode(hold) }, old);
-      else if (old !== null) tables.index.remove(old);
+      writeRow(backupHoldRows.at('0').key, hold);
     },
     remove: (cid: string) => {
       remove(cid);

@@ -1,7 +1,6 @@
 /**
  * The real holder on the node `me`, with a real catalog, a store in memory and a scripted leader.
  */
-import { expect } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { createPrng } from '../../../../src/base/prng.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
@@ -19,6 +18,8 @@ interface Setting {
   readonly pins?: readonly PinRecord[];
   /** Complete copies in the store. */
   readonly held?: readonly string[];
+  /** The leases in the store, by CID. */
+  readonly leases?: Readonly<Record<string, { name: string; index: number }>>;
   readonly limits?: Partial<Limits>;
   readonly scrubState?: ScrubState | null;
   readonly startMs?: number;
@@ -33,16 +34,23 @@ export function startHolder(setting: Setting = {}) {
   const leader = { released: [] as string[], byException: true, listed: new Map<string, string>() };
   const seen = {
     reports: [] as Report[],
+    fences: [] as number[],
     verified: [] as string[],
     spared: [] as (readonly string[])[],
     scrubState: null as ScrubState | null,
   };
+  const leases = new Map(Object.entries(setting.leases ?? {}));
   const loose = new Set<string>();
   const handlers: Handlers<HolderCalls> = {
     query: ({ name, args }) => catalog.ask(name, args),
-    propose: () => expect.unreachable('only a lease makes a holder propose'),
-    'store.prepare': () => expect.unreachable('this store takes no leases'),
-    'store.endLeases': () => expect.unreachable('this store takes no leases'),
+    propose: (fence) => seen.fences.push(fence.leases),
+    'store.prepare': ({ cid, blocks, lease }) => {
+      const copy = copies.get(cid) ?? pinStatus(cid, blocks.length > 0 ? 'pinned' : 'queued');
+      leases.set(cid, lease);
+      copies.set(cid, copy);
+      return copy;
+    },
+    'store.endLeases': ({ cids }) => cids.map((cid) => leases.delete(cid)),
     'catalog.catchUp': () => {
       if (node.leader === null) throw new AgentError('no-quorum', 'no leader is known');
     },
@@ -56,10 +64,13 @@ export function startHolder(setting: Setting = {}) {
       for (const cid of cids) copies.set(cid, copies.get(cid) ?? pinStatus(cid, 'queued'));
       return [];
     },
-    'store.unpin': ({ cid }) => copies.delete(cid),
+    'store.unpin': ({ cid }) => {
+      leases.delete(cid);
+      copies.delete(cid);
+    },
     'store.verify': ({ cid }) => ({ blocks: seen.verified.push(cid) }),
     'store.challenge': ({ cid, pick, nonce }) => `${nonce} ${cid} ${pick}`,
-    'store.leases': () => [],
+    'store.leases': () => [...leases].map(([cid, lease]) => ({ cid, ...lease, isOfEpoch: true })),
     'store.pinPushed': () => undefined,
     'store.beginPass': () => undefined,
     'store.prove': ({ cid, blockIndex, nonce }) => `${nonce} ${cid} ${blockIndex}`,

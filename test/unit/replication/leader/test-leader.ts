@@ -8,7 +8,7 @@ import { createLeader } from '../../../../src/replication/leader/leader.ts';
 import { type Limits, limits } from '../../../../src/replication/machine/limits.ts';
 import type { Command } from '../../../../src/wire/command.ts';
 import type { Role } from '../../../../src/wire/member.ts';
-import type { CopySize, CopyStatus, Report } from '../../../../src/wire/node-message.ts';
+import type { CopySize, CopyStatus, LastState, Report } from '../../../../src/wire/node-message.ts';
 import { certificateOf } from '../../../scenario/cluster.ts';
 import { createPinCatalog, pinRecord } from '../pin-catalog.ts';
 import { type Handlers, runMachine } from '../test-machine.ts';
@@ -31,6 +31,7 @@ export class ScriptedNode {
   listed: CopyStatus[] = [];
   /** Its answer to the leader's question for its own states; null: it does not answer. */
   holdings: CopyStatus[] | null = null;
+  lastStates: LastState[] | undefined;
   isSilent = false;
   isDraining = false;
   bytesStored = 0;
@@ -112,7 +113,7 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
       term: 3,
       mayAct: () => own.mayAct,
       paused: () => own.paused,
-      placesInPause: () => !settings.isUpdating,
+      hasFeature: () => !settings.isUpdating,
       appliedIndex: catalog.appliedIndex,
       members: () => members,
       nameOf: (peer) => peer,
@@ -156,6 +157,7 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
       gone: last?.listed.flatMap(({ cid }) => (kept.has(cid) ? [] : cid)) ?? [],
       usage: { bytesStored: scripted.bytesStored, bytesFree: scripted.bytesFree, blocks: 0 },
       garbageForMs: scripted.garbageForMs,
+      lastStates: scripted.lastStates,
       holdsContent: true,
       ...claimOf(scripted),
       ...change,

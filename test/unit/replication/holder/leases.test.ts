@@ -1,0 +1,150 @@
+/** When a holder gives up the states of a name. It starts with the whole state `old`. */
+import { expect, test } from 'vitest';
+import { leaseMs } from '../../../../src/replication/holder/leases.ts';
+import { pinStatus } from '../fake-engine.ts';
+import { pinRecord } from '../pin-catalog.ts';
+import { startHolder } from './test-holder.ts';
+
+function setUp(indexes: Record<string, number> = { old: 5 }) {
+  const leases = Object.entries(indexes).map(([cid, index]) => [cid, { name: 'home', index }]);
+  const holder = startHolder({ held: Object.keys(indexes), leases: Object.fromEntries(leases) });
+  function settle() {
+    holder.applied();
+    holder.pass(10_000);
+  }
+  return {
+    ...holder,
+    settle,
+    edit(cid: string, ...peers: string[]) {
+      const version = holder.catalog.edit('home', pinRecord(cid, peers));
+      settle();
+      return version;
+    },
+    prepare(cid: string) {
+      const wantedBy = { name: 'home', index: holder.catalog.appliedIndex() };
+      holder.ask('prepare', { cid, blocks: [{ cid, bytes: new Uint8Array() }], wantedBy });
+    },
+    held: () => [...holder.copies.keys()].sort(),
+    offered: () => holder.seen.reports.at(-1)?.lastStates,
+  };
+}
+
+test('a holder that has the current state drops the earlier one by itself', () => {
+  const { prepare, edit, held, seen } = setUp();
+  prepare('new');
+  edit('new', 'me');
+  expect(held()).toEqual(['new']);
+  expect(seen.reports.filter(({ lastStates }) => lastStates)).toEqual([]);
+});
+
+test('a holder that is catching up keeps its last state, and offers it to nobody', () => {
+  const { edit, set, settle, held, offered, leader } = setUp();
+  leader.released = ['old'];
+  edit('new', 'me');
+  expect([held(), offered()]).toEqual([['new', 'old'], undefined]);
+  set('new', 'pinned');
+  settle();
+  expect(held()).toEqual(['new']);
+});
+
+test('a replaced holder keeps only its newest state, until the leader releases that', () => {
+  const { edit, settle, held, offered, leader, ask } = setUp({ older: 3, old: 5 });
+  const version = edit('new', 'other');
+  edit('newer', 'other');
+  ask('collect', null);
+  settle();
+  expect([held(), offered()]).toEqual([['old'], [{ cid: 'old', name: 'home', version }]]);
+  leader.released = ['old'];
+  settle();
+  expect([held(), offered()]).toEqual([[], undefined]);
+});
+
+test('the states of rival editors both stay, because either may have got its entry', () => {
+  const { edit, held } = setUp({ lost: 5, won: 5 });
+  edit('new', 'other');
+  expect(held()).toEqual(['lost', 'won']);
+});
+
+test('a holder without room needs the leader too, and its next try does not end the offer', () => {
+  const { edit, set, settle, held, offered, leader } = setUp();
+  edit('new', 'me', 'other');
+  set('new', 'failed');
+  settle();
+  edit('newer', 'me', 'other');
+  expect([held(), offered()]).toMatchObject([['newer', 'old'], [{ cid: 'old' }]]);
+  leader.released = ['old'];
+  settle();
+  expect(held()).toEqual(['newer']);
+});
+
+test('a last state stays although the store does not call it complete after a start', () => {
+  const { copies, edit, held } = setUp();
+  copies.set('old', pinStatus('old', 'unavailable'));
+  edit('new', 'other');
+  expect(held()).toEqual(['old']);
+});
+
+test('a last state that loses a block stays, and one that was never complete goes', () => {
+  const { prepare, edit, set, held } = setUp({});
+  prepare('whole');
+  edit('whole', 'me');
+  edit('begun', 'me');
+  set('whole', 'queued');
+  edit('new', 'other');
+  expect(held()).toEqual(['whole']);
+});
+
+test('a change of leader ends a release that the holder has not carried out', () => {
+  const { edit, settle, held, leader, node, hold, release, post } = setUp();
+  edit('new', 'other');
+  hold('catalog.catchUp');
+  leader.released = ['old'];
+  settle();
+  leader.released = [];
+  node.leader = 'next';
+  post({ type: 'leader-changed' });
+  release();
+  settle();
+  expect(held()).toEqual(['old']);
+});
+
+test('a released state that an editor asks for again stays', () => {
+  const { edit, prepare, settle, held, leader, offered } = setUp();
+  edit('new', 'other');
+  leader.released = ['old'];
+  prepare('old');
+  expect(held()).toEqual(['old']);
+  settle();
+  expect([held(), offered()]).toEqual([['old'], undefined]);
+});
+
+test('the last state of a removed name goes without the leader', () => {
+  const { edit, catalog, settle, held } = setUp();
+  edit('new', 'other');
+  catalog.edit('home', null);
+  settle();
+  expect(held()).toEqual([]);
+});
+
+test('a state that edits pass during its re-hash stays until that has ended', () => {
+  const { prepare, edit, pass, held, hold, release, ask } = setUp();
+  edit('old', 'me');
+  hold('store.verify');
+  ask('order', { type: 'verify', cid: 'old' });
+  prepare('new');
+  edit('new', 'me');
+  expect(held()).toEqual(['new', 'old']);
+  release();
+  pass(500);
+  expect(held()).toEqual(['new']);
+});
+
+test('a state without an entry stays, and the holder asks for a fence after the lease time', () => {
+  const { prepare, edit, pass, held, seen } = setUp();
+  const version = edit('old', 'me');
+  prepare('late');
+  pass(leaseMs - 1000);
+  expect(seen.fences).toEqual([]);
+  pass(3000);
+  expect([held(), seen.fences[0]]).toEqual([['late', 'old'], version + 1]);
+});
