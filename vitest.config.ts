@@ -133,6 +133,7 @@ const slowest = [
   'e2e/operations-by-states',
   'e2e/disk-sweep',
   'e2e/edits',
+  'e2e/busy-buckets',
   'e2e/content',
   'e2e/backup',
   'e2e/backup-names',
