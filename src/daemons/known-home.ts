@@ -4,7 +4,7 @@
  * settings, and what it stored would be hidden once the disk is back.
  */
 import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { writeDurably } from '../system/durable-file.ts';
 import { readStored } from '../system/stored-file.ts';
 import { knownHomeFile, repositoryLost } from '../wire/daemon-repository.ts';
@@ -30,16 +30,29 @@ function identityOf({ adapter, options, runFolder }: Home): string | null {
 }
 
 /** The first line of the file is the identity, and the second the configured folder, if any. */
+const knownLines = (runFolder: string): string[] =>
+  readStored(join(runFolder, knownHomeFile))?.split('\n') ?? [];
+
+const absolute = (folder: string | undefined): string => (folder ? resolve(folder) : '');
+
+/** Whether the daemon last ran in another folder than its default one. */
+export function ranInOtherFolder(runFolder: string): boolean {
+  const [, folder] = knownLines(runFolder);
+  return Boolean(folder) && absolute(folder) !== homeDirOf({}, runFolder);
+}
+
 function knownIdentity({ options, runFolder }: Home): string | null {
-  const [identity, folder] = readStored(join(runFolder, knownHomeFile))?.split('\n') ?? [];
-  return identity && folder === (options.folder ?? '') ? identity : null;
+  const [identity, folder] = knownLines(runFolder);
+  return identity && folder !== undefined && absolute(folder) === absolute(options.folder)
+    ? identity
+    : null;
 }
 
 /** Call it once the daemon is ready. */
 export async function rememberHome(home: Home): Promise<void> {
   const identity = identityOf(home);
   if (identity === null || identity === knownIdentity(home)) return;
-  const text = `${identity}\n${home.options.folder ?? ''}\n`;
+  const text = `${identity}\n${absolute(home.options.folder)}\n`;
   await writeDurably(join(home.runFolder, knownHomeFile), text);
 }
 

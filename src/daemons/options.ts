@@ -54,9 +54,9 @@ const daemonSchema = z.strictObject({
   limits: limitsSchema.optional(),
   /** kubo: repo size limit. @default the disk's size; an operator's repo keeps its own limit */
   storageMax: bytes.optional(),
-  /** kubo: `local` confines it to this machine. @default public */
+  /** kubo: `local` confines it to this machine. @default as before; at first public */
   network: z.enum(['public', 'local']).optional(),
-  /** kubo: connects only to peers that have the cluster's network key. @default false */
+  /** kubo: admits only peers with the cluster's network key. @default as before; at first false */
   privateNetwork: z.boolean().optional(),
   /** lotus: a chain snapshot (path or URL) that is imported once, before the first start. */
   snapshot: z.string().min(1).max(4096).optional(),

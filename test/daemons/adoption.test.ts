@@ -136,7 +136,7 @@ test("a user's repo changes only for a network setting, once, and gets its value
   expect(config().DNS.Resolvers).toEqual({});
   await prepare({ network: 'local' });
   expect(copies()).toHaveLength(1);
-  await prepare({});
+  await prepare({ network: 'public' });
   expect(config()).toEqual(original);
 });
 

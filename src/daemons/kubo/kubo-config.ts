@@ -29,8 +29,10 @@ import {
   valueAt,
 } from './json-paths.ts';
 import {
+  addedFilters,
   isConfined,
   isOverTcp,
+  localFilters,
   localSettings,
   privateSettings,
   undoSettings,
@@ -39,7 +41,7 @@ import {
 const copiesMax = 10;
 const copyPrefix = 'config.before-bellwether-';
 /** The configuration before `network: local` or `privateNetwork` was applied. */
-const beforeNetwork = 'config.before-network';
+export const beforeNetwork = 'config.before-network';
 const markText = 'The agent made this repo and sets its limits by the role of the node.\n';
 
 export const kuboConfigSchema = z
@@ -180,11 +182,13 @@ export function wantedConfig(
     readonly diskBytes: number;
     /** Whether this node's copies are stored in the repo. */
     readonly isStore?: boolean;
+    /** The address filters that a user has added since the repo became local. */
+    readonly filters?: string[];
   },
 ): JsonObject {
   const { options, ports } = context;
   const { swarm = 4001 } = ports;
-  const { isStore = false } = how;
+  const { isStore = false, filters = [] } = how;
   const isAgents = how.ours || context.inDataFolder === true;
   const listed = current.Addresses.Swarm ?? [];
   const movesSwarm = isAgents || options.ports?.swarm !== undefined;
@@ -199,7 +203,11 @@ export function wantedConfig(
     movesSwarm ? { 'Addresses.Swarm': addresses } : {},
     options.privateNetwork ? { ...privateSettings, 'Addresses.Swarm': overTcp } : {},
     options.network === 'local'
-      ? { ...localSettings, 'Addresses.Swarm': [`/ip4/127.0.0.1/tcp/${swarm}`] }
+      ? {
+          ...localSettings,
+          'Addresses.Swarm': [`/ip4/127.0.0.1/tcp/${swarm}`],
+          'Swarm.AddrFilters': filters,
+        }
       : {},
     options.storageMax ? { 'Datastore.StorageMax': `${options.storageMax}B` } : {},
     listenSetting('gateway', current, context, isAgents),
@@ -213,7 +221,8 @@ export function wantedConfig(
       'bad-config',
       'daemons.ipfs.settings: they would remove Datastore.Spec. List only the values to change',
     );
-  return next;
+  // A user's filters add to those of a local kubo, and can't replace them.
+  return options.network === 'local' ? applied(next, [localFilters(next)]) : next;
 }
 
 /** kubo keeps these itself and refuses to be given them: its own key, those of pinning services. */
@@ -335,7 +344,8 @@ export async function prepareRepo(
   if (confines) await keepBeforeNetwork(folder, current, ours);
   const original = readKuboConfig(folder, beforeNetwork);
   const base = applied(current, original ? [undoSettings(current, original)] : []) as KuboConfig;
-  const next = wantedConfig(base, context, { role, ours, isStore, diskBytes: totalBytes });
+  const filters = addedFilters(current) ?? [];
+  const next = wantedConfig(base, context, { role, ours, isStore, filters, diskBytes: totalBytes });
   checkReachable(next, context);
   if (JSON.stringify(next) !== JSON.stringify(current)) await replaceConfig(context, current, next);
   if (!confines) rmSync(join(folder, beforeNetwork), { force: true });

@@ -29,6 +29,45 @@ export const privateSettings: JsonObject = {
   'Swarm.Transports.Network.WebRTCDirect': false,
 };
 
+/**
+ * Every address but 127.0.0.0/8; a local kubo does not listen on IPv6. Even without routing, kubo
+ * dials the peers in `Peering`, and up to 0.43.0 those that it saved while it was public.
+ */
+const outsideFilters: readonly string[] = [
+  '/ip4/0.0.0.0/ipcidr/2',
+  '/ip4/64.0.0.0/ipcidr/3',
+  '/ip4/96.0.0.0/ipcidr/4',
+  '/ip4/112.0.0.0/ipcidr/5',
+  '/ip4/120.0.0.0/ipcidr/6',
+  '/ip4/124.0.0.0/ipcidr/7',
+  '/ip4/126.0.0.0/ipcidr/8',
+  '/ip4/128.0.0.0/ipcidr/1',
+  '/ip6/::/ipcidr/0',
+];
+
+const filtersOf = (config: JsonObject): string[] =>
+  addressList(valueAt(config, 'Swarm.AddrFilters'));
+
+const withFilters = (config: JsonObject, more: readonly string[]): JsonObject => ({
+  'Swarm.AddrFilters': [...new Set([...filtersOf(config), ...more])],
+});
+
+/** The setting that adds the filters of a local kubo to those of this configuration. */
+export const localFilters = (config: JsonObject): JsonObject => withFilters(config, outsideFilters);
+
+/** The filters that a user has added to those of a local kubo; null if it lacks those. */
+export function addedFilters(config: JsonObject): string[] | null {
+  const filters = filtersOf(config);
+  const present = outsideFilters.filter((one) => filters.includes(one));
+  // A user may have removed one of them, or have an equal one in a kubo that is not local.
+  if (present.length < outsideFilters.length / 2) return null;
+  return filters.filter((one) => !outsideFilters.includes(one));
+}
+
+/** A peer behind a relay may be anywhere. */
+export const isOnThisMachine = (address: string): boolean =>
+  /^\/(ip4\/127\.|ip6\/::1\/)/.test(address) && !address.includes('/p2p-circuit');
+
 export const localSettings: JsonObject = {
   ...nothingAutomatic,
   'Routing.Type': 'none',
@@ -49,13 +88,16 @@ export function undoSettings(current: JsonObject, original: JsonObject): JsonObj
     .flatMap((settings) => Object.entries(settings))
     .filter(([path, value]) => isDeepStrictEqual(valueAt(current, path), value))
     .map(([path]) => path);
+  const added = addedFilters(current);
+  if (added !== null) applied.push('Swarm.AddrFilters');
   const swarm = (config: JsonObject): string[] =>
     addressList(valueAt(config, 'Addresses.Swarm')).map((one) => one.replace(/\/tcp\/\d+/, '/tcp'));
   const narrowed = [['/ip4/127.0.0.1/tcp'], swarm(original).filter(isOverTcp)];
   const isNarrowed = narrowed.some((one) => isDeepStrictEqual(one, swarm(current)));
   const paths = isNarrowed ? [...applied, 'Addresses.Swarm'] : applied;
   // kubo reads null as its default.
-  return Object.fromEntries(paths.map((path) => [path, valueAt(original, path) ?? null]));
+  const undone = Object.fromEntries(paths.map((path) => [path, valueAt(original, path) ?? null]));
+  return added?.length ? { ...undone, ...withFilters(original, added) } : undone;
 }
 
 export type KuboNetwork = 'public' | 'private' | 'local';
@@ -66,7 +108,7 @@ export function networkOf(config: JsonObject, hasSwarmKey: boolean | null): Kubo
   const isLocal =
     valueAt(config, 'Routing.Type') === 'none' &&
     list('Bootstrap').length === 0 &&
-    list('Addresses.Swarm').every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address));
+    list('Addresses.Swarm').every(isOnThisMachine);
   if (isLocal) return 'local';
   if (hasSwarmKey !== null) return hasSwarmKey ? 'private' : 'public';
   return list('Bootstrap').some((peer) => /^auto$|bootstrap\.libp2p\.io/.test(peer))

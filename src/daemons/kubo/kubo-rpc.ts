@@ -4,7 +4,9 @@ import type { DaemonClient } from '../daemon-client.ts';
 import type { Json } from './json-paths.ts';
 
 const idSchema = z.object({ ID: z.string(), AgentVersion: z.string() });
-const peersSchema = z.object({ Peers: z.array(z.object({ Peer: z.string() })).nullable() });
+const peersSchema = z.object({
+  Peers: z.array(z.object({ Peer: z.string(), Addr: z.string().optional() })).nullable(),
+});
 const bandwidthSchema = z.object({ TotalIn: z.number(), TotalOut: z.number() });
 const repoSchema = z.object({
   RepoSize: z.number(),
@@ -20,6 +22,7 @@ export const rpc = (name: string, signal: AbortSignal) =>
 export interface KuboProbe {
   readonly peerId: string;
   readonly version: string;
+  readonly peerAddresses: readonly string[];
   /** Here and below, null means that kubo did not report it (bandwidth metrics may be off). */
   readonly peers: number | null;
   readonly bytesIn: number | null;
@@ -46,6 +49,7 @@ export async function probeKubo(client: DaemonClient, signal: AbortSignal): Prom
   return {
     peerId: id.ID,
     version: id.AgentVersion.split('/')[1] ?? id.AgentVersion,
+    peerAddresses: peers?.Peers?.flatMap(({ Addr }) => Addr ?? []) ?? [],
     peers: peers === null ? null : (peers.Peers?.length ?? 0),
     bytesIn: bandwidth?.TotalIn ?? null,
     bytesOut: bandwidth?.TotalOut ?? null,

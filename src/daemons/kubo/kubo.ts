@@ -28,8 +28,9 @@ import { firstUrl } from '../listen-address.ts';
 import { openersOf } from '../proc.ts';
 import { madeByAgent } from '../repo-init.ts';
 import type { Cause } from '../supervise/api.ts';
+import { keptConfinement, keyNoteName } from './confinement.ts';
 import { keptPorts, prepareRepo, readKuboConfig } from './kubo-config.ts';
-import { type KuboNetwork, networkOf } from './kubo-network.ts';
+import { isOnThisMachine, type KuboNetwork, networkOf } from './kubo-network.ts';
 import { damageIn, mendConfig } from './kubo-repair.ts';
 import {
   askToShutDown,
@@ -59,8 +60,6 @@ interface Counted extends KuboStock {
   /** Only of an external kubo. */
   readonly network: KuboNetwork | null;
 }
-
-const keyNoteName = 'swarm.key.written-by-bellwether';
 
 /** An empty file, which older versions could leave after a power cut, counts as absent. */
 const textIn = (file: string): string | null =>
@@ -179,7 +178,9 @@ function createStock() {
 }
 
 /** Reads what the probes need to know from a managed kubo's repo. */
-function readRepo({ folder }: DaemonContext) {
+function readRepo({ folder, options }: DaemonContext) {
+  const { network, privateNetwork } = { ...options, ...keptConfinement(folder, options) };
+  const hasKey = existsSync(join(folder, 'swarm.key'));
   const config = readKuboConfig(folder);
   const spec = JSON.stringify(config?.Datastore.Spec ?? '');
   return {
@@ -189,9 +190,20 @@ function readRepo({ folder }: DaemonContext) {
       ['pebbleds', 'badgerds', 'flatfs', 'levelds'].find((kind) => spec.includes(kind)) ?? null,
     api: firstUrl(config?.Addresses.API),
     gateway: firstUrl(config?.Addresses.Gateway),
-    network: config && networkOf(config, existsSync(join(folder, 'swarm.key'))),
+    network: config && networkOf(config, hasKey),
+    /** Where it is once it has a peer on another machine. */
+    outerNetwork: hasKey ? 'private' : 'public',
+    isLocal: network === 'local',
+    isPrivate: privateNetwork === true,
   };
 }
+
+const outsidePeerProblem = (address: string): Finding['problems'][number] => ({
+  code: 'outside-peer',
+  text:
+    `its network is local, but a peer at ${address.slice(0, 100)} can read its content; ` +
+    'run `bellwether daemon restart ipfs`',
+});
 
 function findingOf(
   probe: KuboProbe,
@@ -297,17 +309,25 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
     if (own !== null && own.peerId !== probe.peerId)
       throw new Error(`${client.url} answers as ${probe.peerId}, but our kubo is ${own.peerId}`);
     stock.countAside(client, context === null);
+    const outside = own?.isLocal
+      ? probe.peerAddresses.find((one) => !isOnThisMachine(one))
+      : undefined;
+    const network = outside === undefined ? own?.network : own?.outerNetwork;
     const found = findingOf(probe, stock.now(), {
       api_address: client.url,
       gateway_address: own?.gateway ?? null,
-      network: own?.network ?? stock.now().stock?.network ?? null,
+      network: network ?? stock.now().stock?.network ?? null,
       datastore_type: own?.datastore ?? null,
       agents_repo: own?.isAgents ?? false,
       config_profile: context === null ? null : 'server',
-      private_network: context === null ? null : context.options.privateNetwork === true,
+      private_network: own?.isPrivate ?? null,
     });
-    const problem = context?.options.privateNetwork === true ? await keyProblem(context) : null;
-    return problem === null ? found : { ...found, problems: [...found.problems, problem] };
+    const problems = [
+      outside === undefined ? null : outsidePeerProblem(outside),
+      ...found.problems,
+      own?.isPrivate ? await keyProblem(own.context) : null,
+    ];
+    return { ...found, problems: problems.filter((problem) => problem !== null) };
   }
 
   return {
@@ -329,8 +349,9 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
     prepare: async (context, signal) => {
       const { folder } = context;
       await removeStale(join(folder, 'repo.lock'), [join(folder, 'api'), join(folder, 'gateway')]);
-      const { ours } = await prepareRepo(context, role, signal, kuboIsStore);
-      const isPrivate = context.options.privateNetwork === true;
+      const options = { ...context.options, ...keptConfinement(folder, context.options) };
+      const { ours } = await prepareRepo({ ...context, options }, role, signal, kuboIsStore);
+      const isPrivate = options.privateNetwork === true;
       const key = await networkKey();
       if (key !== null) await setSwarmKey(folder, key, isPrivate);
       else if (isPrivate)

@@ -1,7 +1,7 @@
 /** A daemon does not start in a folder that has lost what it last ran on. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { checkHome, rememberHome } from '../../../src/daemons/known-home.ts';
 
@@ -43,4 +43,9 @@ test("an operator's folder of any other daemon may not become empty", async () =
   checkHome(home);
   rmSync(join(folder, 'token'));
   expect(() => checkHome(home)).toThrow(`its repository is gone from ${folder}.`);
+});
+
+test('a folder that was recorded by a relative path is known by its absolute one', () => {
+  writeFileSync(join(runFolder, 'known-home'), 'first\nrepo\n');
+  expect(() => checkHome(kuboWith(null, resolve('repo')))).toThrow('its repository is gone');
 });

@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, BlockList } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -319,23 +319,82 @@ test('a managed kubo gets its credentials, and refusing them is no silence', asy
 });
 
 test.each([
-  ['local', { network: 'local' }],
-  ['private', { privateNetwork: true }],
-] as const)('a %s network is reported, and can be taken back', async (network, options) => {
-  const Addresses = { ...config.Addresses, Swarm: ['/ip4/0.0.0.0/tcp/1', '/ip4/0.0.0.0/udp/1'] };
-  const original = { Addresses, Bootstrap: ['auto'], DNS: { Resolvers: { '.': 'auto' } } };
-  theirRepo(original);
-  const client = await answering({ id });
-  const networkAfter = async (place: DaemonContext) => {
-    await kubo().prepare(place, soon());
-    return (await kubo().check(client, soon(), place)).facts.network;
-  };
-  expect(await networkAfter(placeWith(options))).toBe(network);
-  expect(await networkAfter(placeWith(options))).toBe(network);
-  expect(await networkAfter(placeWith())).toBe('public');
-  expect(stored()).toMatchObject(original);
-  expect(stored().Routing.Type).toBeUndefined();
+  ['local', { network: 'local' }, { network: 'public' }, { privateNetwork: false }],
+  ['private', { privateNetwork: true }, { privateNetwork: false }, { network: 'public' }],
+] as const)(
+  'a %s network is reported, and only its own setting ends it',
+  async (network, options, opening, other) => {
+    const Addresses = { ...config.Addresses, Swarm: ['/ip4/0.0.0.0/tcp/1', '/ip4/0.0.0.0/udp/1'] };
+    const original = { Addresses, Bootstrap: ['auto'], DNS: { Resolvers: { '.': 'auto' } } };
+    theirRepo(original);
+    const client = await answering({ id });
+    const networkAfter = async (place: DaemonContext) => {
+      await kubo().prepare(place, soon());
+      return (await kubo().check(client, soon(), place)).facts.network;
+    };
+    expect(await networkAfter(placeWith(options))).toBe(network);
+    expect(await networkAfter(placeWith(options))).toBe(network);
+    expect(await networkAfter(placeWith())).toBe(network);
+    expect(await networkAfter(placeWith(other))).toBe(network);
+    writeFileSync(join(folder, 'config'), JSON.stringify({ ...config, ...original }));
+    expect(await networkAfter(placeWith()), 'with an older configuration').toBe(network);
+    expect(await networkAfter(placeWith(opening))).toBe('public');
+    expect(await networkAfter(placeWith())).toBe('public');
+    expect(stored()).toMatchObject(original);
+    expect(stored().Routing.Type).toBeUndefined();
+  },
+);
+
+test('a private kubo that had to wait for its key does not become local', async () => {
+  const place = placeWith({ privateNetwork: true });
+  const keyless = createKubo({ role: 'worker', networkKey: async () => null });
+  await expect(keyless.prepare(place, soon())).rejects.toThrow('no network key yet');
+  await kubo().prepare(place, soon());
+  expect(stored().Addresses.Swarm).toEqual(config.Addresses.Swarm);
 });
+
+test('a local kubo filters all but loopback, whatever its settings say', async () => {
+  const settings = { Swarm: { AddrFilters: [] } };
+  await kubo().prepare(placeWith({ network: 'local', settings }), soon());
+  const filters: string[] = stored().Swarm.AddrFilters;
+  const blocked = new BlockList();
+  for (const [, family, network = '', , bits] of filters.map((one) => one.split('/')))
+    if (family === 'ip4') blocked.addSubnet(network, Number(bits));
+  const firstBytes = Array.from({ length: 256 }, (_, byte) => byte);
+  expect(firstBytes.filter((byte) => !blocked.check(`${byte}.255.0.1`))).toEqual([127]);
+  expect(filters).toContain('/ip6/::/ipcidr/0');
+});
+
+test("an opened kubo has the user's filters from before and since", async () => {
+  const before = ['/ip4/10.0.0.0/ipcidr/8', '/ip6/::/ipcidr/0'];
+  const since = '/ip4/192.0.2.0/ipcidr/24';
+  theirRepo({ Swarm: { AddrFilters: before } });
+  await kubo().prepare(placeWith({ network: 'local' }), soon());
+  const edited = stored();
+  edited.Swarm.AddrFilters.push(since);
+  writeFileSync(join(folder, 'config'), JSON.stringify(edited));
+  await kubo().prepare(placeWith({ network: 'local' }), soon());
+  await kubo().prepare(placeWith({ network: 'public' }), soon());
+  expect(stored().Swarm.AddrFilters).toEqual([...before, since]);
+});
+
+test.each([
+  [{ network: 'local' }, '/ip4/127.0.0.1/tcp/1', 'local', false],
+  [{ network: 'local' }, '/ip4/192.0.2.1/tcp/1', 'public', true],
+  [{ network: 'local' }, '/ip4/127.0.0.1/tcp/1/p2p/relay/p2p-circuit', 'public', true],
+  [{ network: 'local', privateNetwork: true }, '/ip6/2001:db8::1/tcp/1', 'private', true],
+  [{}, '/ip4/192.0.2.1/tcp/1', 'public', false],
+] as const)(
+  '%j with a peer at %s is %s; reported: %s',
+  async (options, Addr, network, isReported) => {
+    const place = placeWith(options);
+    await kubo().prepare(place, soon());
+    const client = await answering({ id, 'swarm/peers': { Peers: [{ Peer: 'other', Addr }] } });
+    const { facts, problems } = await kubo().check(client, soon(), place);
+    expect(facts.network).toBe(network);
+    expect(problems.some(({ code }) => code === 'outside-peer')).toBe(isReported);
+  },
+);
 
 test('what `config replace` leaves in the file is set by its path', () => {
   const before = { DNS: { Resolvers: { '.': 'auto' } }, Routing: { Type: 'none' }, A: 1 };
