@@ -12,6 +12,7 @@ import type { HealthWatch } from '../health/api.ts';
 import type { Alert, BackupStatus } from '../monitoring/api.ts';
 import { incidentsOf } from '../monitoring/rules/incidents.ts';
 import type { Config } from '../node/config/config.ts';
+import { hasCopiesInKubo } from '../node/config/engine.ts';
 import {
   engineWarnings,
   majorityWarnings,
@@ -260,6 +261,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       statusUrl: deps.statusUrl(),
       holdsContent: deps.holdsContent(),
       engine: deps.config.content.engine,
+      hasCopiesInKubo: () => hasCopiesInKubo(deps.config.data),
       daemons: deps.daemons(),
       federation: deps.federation(),
       replication: deps.replication(),

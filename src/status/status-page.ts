@@ -56,6 +56,8 @@ export interface StatusInput {
   /** This node's content host runs. */
   readonly holdsContent: boolean;
   readonly engine: EngineName;
+  /** Also true while the copies move to another engine. */
+  readonly hasCopiesInKubo: () => boolean;
   readonly replication: ReplicationSummary | null;
   readonly draining: ReadonlySet<PeerId>;
   readonly paused: Pause | null;
@@ -224,9 +226,14 @@ const daemonRow = (view: DaemonView, score: number | null): StatusPage['daemons'
 });
 
 /** Whether this node's copies, or mirrored pins, are in a kubo on the public network. */
-export const publishesContent = (daemons: readonly DaemonView[], engine = 'embedded'): boolean =>
+export const publishesContent = ({
+  daemons,
+  engine,
+  hasCopiesInKubo,
+}: Pick<StatusInput, 'daemons' | 'engine' | 'hasCopiesInKubo'>): boolean =>
   daemons.some(({ type, finding }) => type === 'ipfs' && finding?.facts.network === 'public') &&
   (engine !== 'embedded' ||
+    hasCopiesInKubo() ||
     daemons.some(({ type, mode }) => type.startsWith('ipfs_cluster_') && mode === 'managed'));
 
 /** This node's certificate, and the peers that it refused because of theirs. */
@@ -317,7 +324,7 @@ export function statusPage(input: StatusInput): Mode & Omit<StatusPage, 'inciden
     replication: input.replication,
     index: input.index,
     federation: input.federation,
-    publishesContent: publishesContent(input.daemons, input.engine),
+    publishesContent: publishesContent(input),
     daemons: Object.fromEntries(
       input.daemons.map((one) => [one.type, daemonRow(one, scores.get(one.type) ?? null)]),
     ),

@@ -169,7 +169,8 @@ function statusText(page: Status): string {
       'follower',
       `${node} holds ${plural(pins, 'pin')} of ipfs-cluster, ${sizeOf(bytes)} in kubo`,
     ]);
-  const stored = engine === 'embedded' ? 'mirrored pins reach' : 'copies are stored in';
+  const stored =
+    engine === 'embedded' ? 'mirrored pins or earlier copies are in' : 'copies are stored in';
   if (page.publishesContent)
     lines.push(['public', `${stored} this node's kubo, which serves them to anybody`]);
   const details: [string, string][] = [

@@ -26,10 +26,13 @@ function rememberedEngine(data: string): EngineName {
   return engine;
 }
 
+/** Whether kubo stores this node's copies, or some that have not moved out yet. */
+export const hasCopiesInKubo = (data: string): boolean =>
+  existsSync(join(data, 'content', kuboFolder));
+
 /** Whether copies are still in a kubo that the agent ran for an earlier engine. */
 const leftInKubo = (data: string): boolean =>
-  existsSync(join(data, 'content', kuboFolder)) &&
-  existsSync(join(data, 'daemons', 'ipfs', 'home'));
+  hasCopiesInKubo(data) && existsSync(join(data, 'daemons', 'ipfs', 'home'));
 
 /** Returns the `content` and `daemons` sections with the engine and the modes that it implies. */
 export function withEngine(values: Record<string, unknown>, data: string, flag: unknown) {

@@ -35,5 +35,8 @@ test.each([
     { type: 'ipfs', mode: 'managed', finding: { facts: { network } } },
     { type: 'ipfs_cluster_follow', mode, finding: null },
   ] as unknown as DaemonView[];
-  expect(publishesContent(daemons)).toBe(expected);
+  const publishes = (isLeft: boolean) =>
+    publishesContent({ daemons, engine: 'embedded', hasCopiesInKubo: () => isLeft });
+  expect(publishes(false)).toBe(expected);
+  expect(publishes(true), 'with copies left in kubo').toBe(network === 'public');
 });
