@@ -160,8 +160,8 @@ daemons:
   #   binary: /usr/local/bin/ipfs   # default: the install folder, then PATH
   #   folder: /var/lib/ipfs         # default: <data>/daemons/ipfs/home
   #   ports: { rpc: 5001, gateway: 8080, swarm: 4001 } # a busy port is replaced by the next free one
-  #   network: public # local: restricted to this machine
-  #   privateNetwork: true # connect only to daemons with the cluster's network key; default: false
+  #   network: public # local: restricted to this machine, until set to public
+  #   privateNetwork: true # connect only to daemons with the cluster's network key, until set to false
   #   storageMax: 100000000000      # repository limit in bytes; default: the disk's size
   #   limits: { memoryBytes: 2000000000, files: 8192, cpus: 2 }
   #   autoHeal: true

@@ -69,6 +69,7 @@ const fileKinds = [
   'authority.json',
   'authority.key',
   'certificate.jwt',
+  'daemons.json',
   'engine',
   'http.token',
   'http.url',

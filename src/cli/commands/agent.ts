@@ -8,9 +8,11 @@ import { gatewayTlsOf } from '../../agent/ports/public-gateway.ts';
 import { asAgentError } from '../../base/error.ts';
 import { filecoinStopMs } from '../../daemons/timeouts.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
-import { type Config, loadConfig } from '../../node/config/config.ts';
+import { type Config, loadStart } from '../../node/config/config.ts';
+import { writeDaemonsRecord } from '../../node/config/daemons-record.ts';
 import { rememberEngine } from '../../node/config/engine.ts';
 import { rememberFlags } from '../../node/config/remembered-flags.ts';
+import type { AgentStart } from '../../node/config/start.ts';
 import { withRemedy } from '../../node/datadir/remedies.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
@@ -147,9 +149,9 @@ async function beginEpoch(
   return startAnew(words, io, 0);
 }
 
-function configOf(options: Options, { env }: Io): Config {
+function startFor(options: Options, { env }: Io): AgentStart {
   const { config: file, parentPipe: _, kubernetes: _inPod, ...flags } = options;
-  return loadConfig({
+  return loadStart({
     file: typeof file === 'string' ? file : null,
     env,
     // A self-restart must not create a new cluster if the folder was emptied meanwhile.
@@ -163,7 +165,7 @@ const checkTls = ({ http, gateway }: Config): Promise<unknown> =>
 /** Validates the options now, so that errors appear here and not in the service's log. */
 async function installAgent(given: ServiceFlags & Options, io: Io): Promise<number> {
   const { service: _, user, ...options } = given;
-  const config = configOf(options, io);
+  const { config } = startFor(options, io);
   const { data, nodeId, startCluster } = config;
   if (startCluster)
     throw new ExitError(
@@ -181,9 +183,9 @@ async function installAgent(given: ServiceFlags & Options, io: Io): Promise<numb
 
 /** Runs the agent. If a file of its data folder stops it, the error says what to do. */
 export async function runAgent(options: Options, io: Io): Promise<number> {
-  const config = configOf(options, io);
-  return runUntilEnd(config, options, io).catch((thrown: unknown) => {
-    throw withRemedy(thrown, config.data);
+  const start = startFor(options, io);
+  return runUntilEnd(start, options, io).catch((thrown: unknown) => {
+    throw withRemedy(thrown, start.config.data);
   });
 }
 
@@ -195,18 +197,30 @@ function rememberPorts(config: Config, options: Options, io: Io): void {
   }
 }
 
-async function runUntilEnd(config: Config, options: Options, io: Io): Promise<number> {
+/** A full disk must not stop the agent. */
+function rememberDaemons({ config, record }: AgentStart, io: Io): void {
+  try {
+    writeDaemonsRecord(config.data, record);
+  } catch (thrown) {
+    io.err(`bellwether: engine and daemons are not remembered: ${asAgentError(thrown).message}\n`);
+  }
+}
+
+async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise<number> {
+  const { config } = start;
   const tls = await loadTls(config.http.tls);
   const { ended, hooks, update } = watchForEnd(options.parentPipe === true);
   // The agent's packages are only loaded by the command that needs them.
   const { createAgent } = await import('../../agent/agent.ts');
-  const check = () => checkTls(configOf(options, io));
+  const check = () => checkTls(startFor(options, io).config);
   const updateHooks = process.execve ? { check, restart: update.restart } : null;
   const ports: PortOptions = {
     print: (line) => io.err(`${line}\n`),
     onListening: () => rememberPorts(config, options, io),
   };
   const agent = createAgent(config, { ...hooks, startsAgain, tls, updateHooks, ports });
+  for (const notice of start.notices) io.err(`bellwether: ${notice}\n`);
+  rememberDaemons(start, io);
   await recordSettings(config.data, options.config, io);
   if (options.engine !== undefined) rememberEngine(config.data, config.content.engine);
   const inPod = options.kubernetes === true ? await import('../kubernetes/duties.ts') : null;

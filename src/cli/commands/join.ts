@@ -12,7 +12,8 @@ import type { Command } from 'commander';
 import { AgentError, errorText, systemCode } from '../../base/error.ts';
 import { anyHost } from '../../base/tcp-address.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
-import { type Config, loadConfig } from '../../node/config/config.ts';
+import { type Config, loadConfig, loadStart } from '../../node/config/config.ts';
+import { type DaemonsRecord, writeDaemonsRecord } from '../../node/config/daemons-record.ts';
 import { rememberFlags } from '../../node/config/remembered-flags.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { decodeJoinToken } from '../../wire/join-token.ts';
@@ -75,6 +76,7 @@ interface JoinOptions extends FolderOptions, ServiceFlags {
 }
 
 interface Start {
+  readonly record: DaemonsRecord;
   readonly config: Config;
   /** The node's name, if its folder is certified in the token's cluster already. */
   readonly joined: string | null;
@@ -136,7 +138,7 @@ async function startFor(
   const { certifiedAs, lastJoinRequest } = await import('../../node/datadir/data-folder.ts');
   const { role, clusterId } = decodeJoinToken(token);
   const { config: file, parentPipe: _, ...flags } = agent;
-  const config = loadConfig({
+  const { config, record } = loadStart({
     file: typeof file === 'string' ? file : null,
     env: io.env,
     flags: { ...flags, nodeId },
@@ -144,7 +146,7 @@ async function startFor(
       certifiedAs(data, clusterId) === null ? { ...lastJoinRequest(data), role } : null,
   });
   const joined = certifiedAs(config.data, clusterId);
-  if (joined !== null || config.role === role) return { config, joined };
+  if (joined !== null || config.role === role) return { config, record, joined };
   throw new AgentError(
     'role-not-certified',
     `the join token is for a ${role}, the configuration says ${config.role}`,
@@ -210,7 +212,7 @@ export async function joinAndStart(
   io: Io,
 ): Promise<number> {
   const { start, service, user, json = false, name: wanted, ...flags } = options;
-  const { config, joined } = await startFor(token, wanted, flags, io);
+  const { config, record, joined } = await startFor(token, wanted, flags, io);
   const { data } = config;
   const owner = await checkServiceFlags('join', options, config);
   if (joined === null) {
@@ -229,6 +231,7 @@ export async function joinAndStart(
   }
   if (start) return runAgent(agent, io);
   rememberFlags(config, flags);
+  writeDaemonsRecord(data, record);
   if (!json) io.out(fitted(howToStart(data)));
   return exitCodes.ok;
 }

@@ -1,5 +1,6 @@
 /**
  * Loads the configuration: defaults, then the YAML file, then BELLWETHER_* variables, then flags.
+ * Without a file, the engine and the `daemons` section are those of the last start.
  * All validation issues are reported together, each with its field and its source. No value is
  * clamped or guessed. The result is frozen.
  */
@@ -28,6 +29,7 @@ import {
   passwordHint,
   unitHint,
 } from './as-typed.ts';
+import { type DaemonsRecord, daemonsRecordFile, readDaemonsRecord } from './daemons-record.ts';
 import { withEngine } from './engine.ts';
 import { masked } from './masked.ts';
 import { collectorIn } from './otel-variables.ts';
@@ -44,6 +46,7 @@ import {
   crossFieldIssues,
   type Origin,
 } from './schema.ts';
+import { type AgentStart, type Inheritance, startOf } from './start.ts';
 import { sourceInEnv, type UpdateConfig } from './update-schema.ts';
 import { parseConfigYaml } from './yaml.ts';
 
@@ -218,6 +221,15 @@ interface Merged {
   readonly origin: ReadonlyMap<string, string>;
   readonly origins: Config['origins'];
   readonly issues: string[];
+  readonly inheritance: Inheritance;
+}
+
+function lastRecord(data: string): DaemonsRecord | null {
+  try {
+    return readDaemonsRecord(data);
+  } catch (thrown) {
+    throw withRemedy(thrown, data);
+  }
 }
 
 const fromFlags = 'on the command line';
@@ -296,16 +308,24 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   takeIn('gateway', 'port', gatewayPort === 'none' ? null : gatewayPort, fromFlags);
   takeIn('gateway', 'domain', gatewayDomain, fromFlags);
   takeIn('s3', 'port', s3Port === 'none' ? null : s3Port, fromFlags);
+  values.data ??= defaultData(env);
+  const { data } = values;
+  const last = typeof data === 'string' ? lastRecord(data) : null;
+  if (file === null && last !== null) {
+    const from = `in ${daemonsRecordFile(String(data))}`;
+    take({ value: { daemons: last.daemons }, source: {} }, from);
+    values.content = { ...(values.content as object), engine: last.engine };
+  }
+  const inheritance = { last, hasFile: file !== null, section: values.daemons };
+  const merged = { values, origin, origins, issues, inheritance };
   if (startDaemon !== undefined) {
     const types = listOf(startDaemon === true ? 'ipfs' : String(startDaemon));
     values.daemons = withManaged(values.daemons, types, issues);
     for (const type of types) origins[`daemons.${type}.mode`] = 'flag';
   }
   if (engine !== undefined) origins['content.engine'] = 'flag';
-  values.data ??= defaultData(env);
   // Any other value is reported with the remaining validation issues.
-  if (typeof values.data !== 'string') return { values, origin, origins, issues };
-  const { data } = values;
+  if (typeof data !== 'string') return merged;
   try {
     Object.assign(values, withEngine(values, data, engine));
     const {
@@ -333,7 +353,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   } catch (thrown) {
     throw withRemedy(thrown, data);
   }
-  return { values, origin, origins, issues };
+  return merged;
 }
 
 /** The error for a data folder without a certificate. */
@@ -347,7 +367,7 @@ export function uncertified(path: string): AgentError {
   );
 }
 
-function validate({ values, origin, origins, issues }: Merged): Config {
+function validate({ values, origin, origins, issues, inheritance }: Merged): AgentStart {
   const parsed = configSchema.safeParse(values, { reportInput: true, error: expecting('must be') });
   if (!parsed.success) issues.push(...parsed.error.issues.map((issue) => issueText(issue, origin)));
   // The only issue is that neither the user nor a certificate gives a role.
@@ -357,11 +377,13 @@ function validate({ values, origin, origins, issues }: Merged): Config {
   if (config !== null) issues.push(...crossFieldIssues(config, origin.has('role')));
   if (config === null || issues.length > 0)
     throw new AgentError('bad-request', `configuration:\n  ${issues.join('\n  ')}`);
-  return freeze({ ...config, data: resolve(config.data) });
+  return freeze(startOf({ ...config, data: resolve(config.data) }, inheritance));
 }
 
 /** Loads an agent's configuration. Throws `bad-request` with a list of all validation issues. */
-export const loadConfig = (sources: ConfigSources): Config => validate(merge(sources));
+export const loadStart = (sources: ConfigSources): AgentStart => validate(merge(sources));
+
+export const loadConfig = (sources: ConfigSources): Config => loadStart(sources).config;
 
 /** Loads only the section `update`; the others may depend on the agent's flags. */
 export function loadUpdateConfig(sources: ConfigSources): UpdateConfig {
@@ -380,6 +402,6 @@ export function checkConfig(
   const merged = merge(sources);
   const hasRole = merged.values.role !== undefined;
   const values = hasRole ? merged.values : { ...merged.values, role: 'master' };
-  const { origins: _, ...config } = validate({ ...merged, values });
+  const { origins: _, ...config } = validate({ ...merged, values }).config;
   return hasRole ? config : { ...config, role: null };
 }

@@ -25,6 +25,7 @@ const remedies: readonly (readonly [RegExp, (data: string) => string])[] = [
   [/^(authority\.json|network\.key)$/, () => 'Copy it from another member'],
   [/^authority\.(next\.)?key$/, () => 'Copy it from another master, or from where you keep it'],
   [/^(ports|tags|engine)$/, () => 'Delete it, and give those flags again'],
+  [/^daemons\.json$/, () => 'Delete it, and start the agent with its --config file, if it has one'],
   [
     /^(http\.token|incarnation|lock\.sqlite|events|audit|history|search|search-rows)$/,
     () => 'Delete it, and the agent makes a new one',
