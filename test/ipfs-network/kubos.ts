@@ -21,6 +21,8 @@ export interface KuboOptions {
   readonly bootstrap: readonly string[];
   /** A file with the certificates that it trusts. */
   readonly caFile?: string;
+  /** The address that it listens on. @default 127.0.0.1 */
+  readonly host?: string;
 }
 
 /** Brings loopback up. Nothing here may run where it could reach the public network. */
@@ -37,7 +39,7 @@ export async function startKubo(repo: string, options: KuboOptions): Promise<Kub
     (await execa(program, words, { env, timeout: 600_000 })).stdout;
   await run('init', '--profile=test', '--empty-repo');
   const [port] = await freePorts(1);
-  const listen = `/ip4/127.0.0.1/tcp/${port}`;
+  const listen = `/ip4/${options.host ?? '127.0.0.1'}/tcp/${port}`;
   const config = JSON.parse(readFileSync(join(repo, 'config'), 'utf8'));
   config.Addresses.Swarm = [listen];
   config.Bootstrap = options.bootstrap;

@@ -1,11 +1,12 @@
 /** `main.ts SCENARIO FOLDER` runs a scenario. It must run in a new network and PID namespace. */
 import { later, outages } from './announcing.ts';
+import { localKubo, privateKubo } from './confinement.ts';
 import { fetching } from './fetching.ts';
 import { enterOwnNetwork } from './kubos.ts';
 import { privacy } from './privacy.ts';
 import { slowLink } from './slow-link.ts';
 
-const scenarios = { privacy, later, outages, fetching, slowLink };
+const scenarios = { privacy, later, outages, fetching, slowLink, privateKubo, localKubo };
 export type Scenario = keyof typeof scenarios;
 
 const [name, dir = ''] = process.argv.slice(2);
