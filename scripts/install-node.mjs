@@ -5,6 +5,23 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
+/** @param {string} root */
+const nodeRangeOf = (root) =>
+  JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).optionalDependencies.node;
+
+/**
+ * Whether this binary runs, and is in package.json's range, which has the form `^24.22.3`.
+ * @param {string} root
+ * @param {string} node
+ */
+export function isWantedNode(root, node) {
+  const floor = nodeRangeOf(root).slice(1);
+  const version =
+    spawnSync(node, ['--version'], { encoding: 'utf8' }).stdout?.trim().slice(1) ?? '';
+  const hasSameMajor = parseInt(version, 10) === parseInt(floor, 10);
+  return hasSameMajor && version.localeCompare(floor, 'en', { numeric: true }) >= 0;
+}
+
 /**
  * Takes the newest build that package.json allows, and returns its path; null if npm fails.
  * @param {string} root
@@ -12,7 +29,6 @@ import { join } from 'node:path';
  * @param {string} cpu
  */
 export function installNode(root, os, cpu) {
-  const { optionalDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const name = `${os === 'darwin' && cpu === 'arm64' ? 'node-bin' : 'node'}-${os}-${cpu}`;
   // npm deletes the folder of a failed optional package, but leaves alone a name with a dot.
   const folder = join(root, 'node_modules/.node');
@@ -24,7 +40,7 @@ export function installNode(root, os, cpu) {
     ...['--force', '--no-bin-links', '--no-audit', '--no-fund', '--loglevel=error'],
   ];
   try {
-    const wanted = `${name}@${optionalDependencies.node}`;
+    const wanted = `${name}@${nodeRangeOf(root)}`;
     const { status } = spawnSync('npm', ['install', ...flags, wanted], {
       cwd: root,
       // npm passes a global install's --allow-scripts on, and refuses that setting in a project.

@@ -18,7 +18,7 @@ import {
 import { constants } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { installNode } from './install-node.mjs';
+import { installNode, isWantedNode } from './install-node.mjs';
 import { takeLock } from './lock.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -112,6 +112,14 @@ const node24 = join(root, 'node_modules/.bin/node');
 const isInstalled = () =>
   existsSync(node24) && existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted;
 
+/** npm does not update the Node of `installNode`. It keeps its path, which a service may name. */
+function renewOtherNode() {
+  const node = join(root, 'node_modules/.node/bin/node');
+  if (!existsSync(node) || isWantedNode(root, node)) return;
+  console.error('the installed build of Node is too old: installing another ...');
+  if (installNode(root, process.platform, process.arch) === null) rmSync(node);
+}
+
 async function install() {
   const erase = showStep('installing packages', packagesText);
   rmSync(stamp, { force: true });
@@ -130,6 +138,7 @@ async function install() {
   const quiet = ['--no-save', '--no-audit', '--no-fund', '--loglevel=error'];
   await run('npm', ['install', '--prefix', 'native', '--ignore-scripts', ...quiet]);
   erase();
+  renewOtherNode();
   if (!existsSync(node24)) {
     // What npm's configuration says of all packages: this one is nothing without its script.
     console.error("Node 24 is missing: running the install script of the package 'node' ...");
@@ -139,13 +148,15 @@ async function install() {
   }
   if (!existsSync(node24)) {
     console.error("the package 'node' has no Node for this platform: installing another build ...");
-    const node = installNode(root, process.platform, process.arch);
+    const running = isWantedNode(root, process.execPath) ? process.execPath : null;
+    const node = installNode(root, process.platform, process.arch) ?? running;
     mkdirSync(dirname(node24), { recursive: true });
     rmSync(node24, { force: true });
     if (node !== null) symlinkSync(relative(dirname(node24), node), node24);
   }
   if (!existsSync(node24)) {
     console.error(`npm could not install Node 24 for ${process.platform} ${process.arch}`);
+    console.error('install the newest Node 24 yourself, and run this with it');
     process.exit(1);
   }
   writeFileSync(stamp, wanted);

@@ -173,6 +173,39 @@ test("another build of Node is installed where the package 'node' has none", asy
   expect(realpathSync(join(root, 'node_modules/.bin/node'))).toBe(process.execPath);
 });
 
+/** An earlier set-up has installed another build of Node, and the floor has risen since. */
+function leaveOldNode(npm: string, floor: string): void {
+  writeFileSync(join(root, 'bin/npm'), npm);
+  writeFileSync(join(root, 'package.json'), `{"optionalDependencies":{"node":"^${floor}"}}`);
+  for (const folder of ['.bin', '.node/bin'])
+    mkdirSync(join(root, 'node_modules', folder), { recursive: true });
+  const node = join(root, 'node_modules/.node/bin/node');
+  writeFileSync(node, '#!/bin/sh\necho v24.9.0', { mode: 0o755 });
+  symlinkSync(node, join(root, 'node_modules/.bin/node'));
+}
+
+test('that build is replaced once it is too old', async () => {
+  leaveOldNode(macNpm, '24.22.3');
+  expect(await setUp().ended).toBe(0);
+  expect(npmLog()).toEqual([expect.stringMatching(/@\^24\.22\.3$/)]);
+  expect(realpathSync(join(root, 'node_modules/.bin/node'))).toBe(process.execPath);
+});
+
+const npmWithoutNode = '#!/bin/sh\ncase "$*" in rebuild* | *node-*@*) exit 1 ;; esac';
+
+test('where npm has no build that is new enough, the running Node is taken', async () => {
+  leaveOldNode(npmWithoutNode, process.versions.node);
+  expect(await setUp().ended).toBe(0);
+  expect(realpathSync(join(root, 'node_modules/.bin/node'))).toBe(process.execPath);
+});
+
+test('if the running Node is too old as well, the set-up says what to install', async () => {
+  leaveOldNode(npmWithoutNode, '24.999.0');
+  const { ended, says } = setUp();
+  expect(await ended).toBe(1);
+  await says('install the newest Node 24 yourself');
+});
+
 test('start and test say what to do where npm has left their set-up out', () => {
   const { scripts: own } = JSON.parse(readFileSync(join(scripts, '../package.json'), 'utf8'));
   for (const script of [own.start, own.test]) {
