@@ -1,46 +1,67 @@
 /**
- * The agent starts on the data folder that a released agent left, and on a restore of its backup,
+ * The agent starts on the data folder that a released agent left, and on restores of its backups,
  * and gives the answers that the release gave.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';
-import { runCommand } from '../e2e/command.ts';
+import { jsonOf, runCommand } from '../e2e/command.ts';
+import { completionOf } from '../e2e/s3-requests.ts';
+import type { Made } from '../e2e/shared/backup-target.ts';
 import { sampleOf } from '../tables.ts';
 import { readJson } from './readers.ts';
 import {
   createLoneMaster,
   type Exchange,
   isShareLink,
+  type LoneMaster,
   name,
   type Recording,
   send,
 } from './recorded-agent.ts';
+import { createBucketClient, type RecordedBuckets } from './recorded-buckets.ts';
 
 const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent*'));
 
-/** The sample restores one backup of each release, and the engines take turns. */
+/** The sample restores one backup file and one target of each release. The engines take turns. */
 const releases = [...Map.groupBy(folders.toSorted(), (folder) => dirname(folder)).values()];
-const restoredFolders = releases.flatMap((own, releaseAt) =>
-  sampleOf(own, (_, at) => at === releaseAt % own.length),
-);
+const foldersOfTurn = (turn: number): string[] =>
+  releases.flatMap((own, releaseAt) =>
+    sampleOf(own, (_, at) => at === (releaseAt + turn) % own.length),
+  );
+const restoredFiles = foldersOfTurn(0);
+const restoredTargets = foldersOfTurn(1);
 
-/** Certificates, silences and the history expire, so the clock continues from the recording. */
-function clockAt(wallMs: number): Record<string, string> {
+/** Certificates, silences, uploads and history expire, so the clock continues from the recording. */
+function clockAt(wallMs: number): { offsetMs: number; env: Record<string, string> } {
   const [library = ''] = globSync('/usr/lib/*/faketime/libfaketimeMT.so.1');
   if (!existsSync(library)) throw new Error('install the Debian package libfaketime');
   const seconds = Math.ceil((wallMs - Date.now()) / 1000);
   const offset = seconds < 0 ? `${seconds}` : `+${seconds}`;
-  return { LD_PRELOAD: library, FAKETIME: offset, FAKETIME_DONT_FAKE_MONOTONIC: '1' };
+  const env = { LD_PRELOAD: library, FAKETIME: offset, FAKETIME_DONT_FAKE_MONOTONIC: '1' };
+  return { offsetMs: seconds * 1000, env };
+}
+
+function unpack(archive: string, folder: string): void {
+  mkdirSync(folder, { mode: 0o700 });
+  execFileSync('tar', ['-C', folder, '--no-same-owner', '-xzf', archive]);
 }
 
 /** Releases did not know the size of a pin that was made by CID. The leader fills it in. */
 const withoutUnknownSizes = (answer: unknown): unknown =>
   JSON.parse(JSON.stringify(answer), (key, value) =>
     value === null && (key === 'bytes' || key === 'blocks') ? undefined : value,
+  );
+
+/** A restore postpones the expiry of pins, such as that of an open upload's part. */
+const withoutPinExpiries = (exchange: Exchange): Exchange =>
+  JSON.parse(JSON.stringify(exchange), (key, value) =>
+    exchange.path === '/v1/pins' && key === 'expiresAt' && value !== null ? undefined : value,
   );
 
 async function expectAnswers(cluster: DaemonCluster, exchanges: readonly Exchange[]) {
@@ -59,6 +80,29 @@ async function expectSameAnswers(cluster: DaemonCluster, exchanges: readonly Exc
   }
 }
 
+/** Reads everything with the recorded keys, completes the open upload, and writes an object. */
+async function expectBucketsWork(url: string, buckets: RecordedBuckets, clockOffsetMs: number) {
+  const s3 = createBucketClient(url, buckets.keys, clockOffsetMs);
+  for (const read of buckets.reads)
+    await expect
+      .poll(() => s3.read(read.key, read.request), { timeout: 60_000 })
+      .toMatchObject(read);
+
+  const { path, id, headers, lastPart } = buckets.openUpload;
+  const parts = [Buffer.alloc(5 * 2 ** 20, 'wool'), Buffer.from(lastPart)];
+  await s3.must(`PUT ${path}?uploadId=${id}&partNumber=1`, { body: parts[0] });
+  await s3.must(`POST ${path}?uploadId=${id}`, { body: completionOf(parts) });
+  const completed = await s3.must(`GET ${path}`);
+  expect(completed.headers).toMatchObject(headers);
+  expect(Buffer.concat(parts).equals(completed.bytes)).toBe(true);
+
+  expect((await s3.send('limited', 'PUT /barn/loft/new.txt', { body: 'new' })).status).toBe(200);
+  expect((await s3.send('reader', 'PUT /barn/loft/new.txt', { body: 'other' })).status).toBe(403);
+  expect((await s3.must('GET /barn/loft/new.txt')).text).toBe('new');
+  for (const read of buckets.reads.filter(({ sha256 }) => sha256 !== undefined))
+    expect(await s3.read(read.key, read.request)).toMatchObject(read);
+}
+
 test('some agent is recorded', () => {
   expect(folders.length).toBeGreaterThan(0);
 });
@@ -67,9 +111,10 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
   'the %s of release %s',
   (_, __, folder) => {
     const recording = readJson(join(folder, 'answers.json')) as Recording;
-    const { engine = 'kubo', endedAtMs, kuboPins, exchanges } = recording;
+    const { engine = 'kubo', endedAtMs, kuboPins, exchanges, buckets, target } = recording;
     const hasGateway = exchanges.some(isShareLink);
-    const env = clockAt(endedAtMs);
+    const { env, offsetMs } = clockAt(endedAtMs);
+    const backedUp = exchanges.filter(({ inBackup }) => inBackup).map(withoutPinExpiries);
     const adminToken = exchanges.find(({ path }) => path === '/v1/api-tokens')?.token;
 
     /** A restore makes a new CA, which has not signed the admin token. The node's own stands in. */
@@ -83,18 +128,39 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
       return { ...exchange, token: '', answer };
     }
 
-    /** The recorded backups lack the IPNS keys, and a restored name says so. */
+    /** The recorded backup files lack the IPNS keys, and a restored name says so. */
     const withoutKeyState = (exchange: Exchange): Exchange =>
       JSON.parse(JSON.stringify(exchange), (key, value) =>
         key === 'ipnsKeyMissing' ? undefined : value,
       );
 
-    test('its data folder opens completely', async () => {
-      const cluster = await createLoneMaster({ env, engine, hasGateway });
+    async function createMaster(): Promise<LoneMaster> {
+      const hasS3 = buckets !== undefined;
+      const cluster = await createLoneMaster({ env, engine, hasGateway, hasS3 });
       onTestFinished(cluster.end);
+      return cluster;
+    }
+
+    /** Unpacks the target. `run` gives a command the key, and expects it to succeed. */
+    function openTarget(cluster: DaemonCluster, passphrase: string) {
+      const path = join(cluster.dir, 'target');
+      unpack(join(folder, 'target.tar.gz'), path);
+      const keyFile = join(cluster.dir, 'target.key');
+      writeFileSync(keyFile, passphrase, { mode: 0o600 });
+      const flags = ['--key-file', keyFile, '--data', cluster.node(name).data, '--json'];
+      const how = { env: { ...env, XDG_CACHE_HOME: join(cluster.dir, 'cache') } };
+      async function run<Answer>(...words: string[]): Promise<Answer> {
+        const ended = await runCommand(cluster.program, [...words, ...flags], how);
+        expect(ended.exit, ended.out + ended.err).toBe(0);
+        return jsonOf<Answer>(ended);
+      }
+      return { path, run };
+    }
+
+    test('its data folder opens completely', async () => {
+      const cluster = await createMaster();
       const { data } = cluster.node(name);
-      mkdirSync(data, { mode: 0o700 });
-      execFileSync('tar', ['-C', data, '--no-same-owner', '-xzf', join(folder, 'data.tar.gz')]);
+      unpack(join(folder, 'data.tar.gz'), data);
       await expectAnswers(cluster, exchanges);
       expect(await userOf(cluster).kuboPins(name)).toEqual(expect.arrayContaining([...kuboPins]));
       const collect = async () =>
@@ -104,19 +170,55 @@ describe.each(folders.map((folder) => [basename(folder), basename(dirname(folder
         cluster,
         exchanges.filter(({ path }) => path.startsWith('/v1/content/')),
       );
+      if (buckets === undefined || target === undefined) return;
+      await expectBucketsWork(cluster.s3Url, buckets, offsetMs);
+
+      const { path, run } = openTarget(cluster, target.passphrase);
+      const next = await run<Made>('backup', '--to', path, '--existing');
+      expect(next.complete).toBe(true);
+      // The recorded packs have the blocks of more than 64 files, which must not be sent again.
+      expect(next.sentBlocks).toBeLessThan(20);
+      const snapshots = [next.snapshot, target.snapshot].map((id) => ({ id, isIntact: true }));
+      expect(await run('backup', 'verify', '--from', path)).toMatchObject({ snapshots });
     });
 
-    if (!restoredFolders.includes(folder)) return;
+    if (restoredFiles.includes(folder))
+      test('its backup restores completely', async () => {
+        const cluster = await createMaster();
+        const backup = join(folder, 'cluster.backup');
+        const words = ['restore', backup, '--name', name, '--data', cluster.node(name).data];
+        const restored = await runCommand(cluster.program, words, { env });
+        expect(restored.exit, restored.err).toBe(0);
+        await expectAnswers(cluster, backedUp.map(underNewCa).map(withoutKeyState));
+      });
 
-    test('its backup restores completely', async () => {
-      const cluster = await createLoneMaster({ env, engine, hasGateway });
-      onTestFinished(cluster.end);
-      const backup = join(folder, 'cluster.backup');
-      const words = ['restore', backup, '--name', name, '--data', cluster.node(name).data];
-      const restored = await runCommand(cluster.program, words, { env });
-      expect(restored.exit, restored.err).toBe(0);
-      const backedUp = exchanges.filter(({ inBackup }) => inBackup);
-      await expectAnswers(cluster, backedUp.map(underNewCa).map(withoutKeyState));
+    if (buckets === undefined || target === undefined) return;
+
+    test('its store has leases of the edited names', () => {
+      const scratch = mkdtempSync(join(tmpdir(), 'bellwether-leases-'));
+      onTestFinished(() => rmSync(scratch, { recursive: true }));
+      const data = join(scratch, 'data');
+      unpack(join(folder, 'data.tar.gz'), data);
+      const store = engine === 'kubo' ? 'content/kubo' : 'content';
+      const db = new DatabaseSync(join(data, store, 'content.sqlite'));
+      const leased = db.prepare('SELECT name FROM leases WHERE at_index > 0').all();
+      db.close();
+      expect(leased.map((row) => row.name)).toEqual(expect.arrayContaining(['barn', 'herd']));
     });
+
+    if (restoredTargets.includes(folder))
+      test('its target verifies, and restores completely', async () => {
+        const cluster = await createMaster();
+        const { path, run } = openTarget(cluster, target.passphrase);
+        await run('backup', 'verify', '--from', path);
+        const words = ['restore', '--from', path, '--snapshot', target.snapshot, '--name', name];
+        expect(await run(...words)).toMatchObject({
+          ipnsKeysRestored: { included: ['site'] },
+          s3KeysRestored: 'included',
+          problems: [],
+        });
+        await expectAnswers(cluster, backedUp.map(underNewCa));
+        await expectBucketsWork(cluster.s3Url, buckets, offsetMs);
+      });
   },
 );

@@ -1,7 +1,7 @@
 /**
- * Records what a running agent stores: its data folder, a backup, and its answers about both. The
- * agent uses search, API tokens, settings, history, pinning requests, names with their IPNS keys,
- * rules, public pins, edits and shares.
+ * Records what a running agent stores: its data folder, a backup file, a backup target, and its
+ * answers about them. The agent uses search, API tokens, settings, history, pinning requests, names
+ * with their IPNS keys, rules, public pins, edits, shares and buckets.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -12,11 +12,13 @@ import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
 import { userOf } from '../daemons/engine-cluster.ts';
 import { until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
+import { fillBuckets } from './record-buckets.ts';
 import { type Asked, fillEdits } from './record-edited-name.ts';
 import {
   createLoneMaster,
   type Engine,
   type Exchange,
+  type LoneMaster,
   name,
   type Recording,
   send,
@@ -39,7 +41,7 @@ function stored(answer: unknown, without?: string): unknown {
   );
 }
 
-async function fill(cluster: DaemonCluster, run: (...args: string[]) => Promise<string>) {
+async function fill(cluster: LoneMaster, run: (...args: string[]) => Promise<string>) {
   const token = cluster.token(name);
   async function change(method: string, path: string, body?: object): Promise<Fields> {
     const { status, answer } = await send(cluster, { method, path, token, ...(body && { body }) });
@@ -86,8 +88,9 @@ async function fill(cluster: DaemonCluster, run: (...args: string[]) => Promise<
   writeFileSync(join(cluster.dir, 'notice.txt'), 'Shearing is on Monday.\n');
   const policy = ['--on', name, '--label', 'owner=ann', '--public', '--quiet'];
   const notice = (await run('add', join(cluster.dir, 'notice.txt'), ...policy)).trim();
+  const buckets = await fillBuckets(cluster.s3Url, run);
   const ofEdits = await fillEdits(cluster, run);
-  return { ofEdits, cid, notice, requested: requested[1], reader, admin, revoked };
+  return { buckets, ofEdits, cid, notice, requested: requested[1], reader, admin, revoked };
 }
 
 async function exchangesOf(
@@ -146,6 +149,8 @@ async function exchangesOf(
     { path: '/v1/names', without: 'ipns' },
     { path: '/v1/names', inBackup: false },
     { path: '/v1/names/site/key', token: String(made.admin.token), inBackup: false },
+    { path: '/v1/names/barn/history' },
+    { path: '/v1/content/@barn/hay.txt' },
     ...made.ofEdits,
   ];
   const exchanges: Exchange[] = [];
@@ -160,7 +165,11 @@ async function exchangesOf(
 }
 
 /** An archive keeps the empty folders and the modes, which git does not. */
-function pack(cluster: DaemonCluster, archive: string): void {
+function pack(folder: string, archive: string): void {
+  execFileSync('tar', ['-C', folder, '--numeric-owner', '--sort=name', '-czf', archive, '.']);
+}
+
+function packData(cluster: DaemonCluster, archive: string): void {
   const { data } = cluster.node(name);
   for (const note of ['daemons/ipfs/process.json', 'update/settings.json']) {
     const text = readFileSync(join(data, note), 'utf8')
@@ -176,16 +185,36 @@ function pack(cluster: DaemonCluster, archive: string): void {
     )
       throw new Error(`${path} names a path of this machine`);
   }
-  execFileSync('tar', ['-C', data, '--numeric-owner', '--sort=name', '-czf', archive, '.']);
+  pack(data, archive);
+}
+
+async function recordTarget(
+  cluster: DaemonCluster,
+  run: (...args: string[]) => Promise<string>,
+  archive: string,
+): Promise<NonNullable<Recording['target']>> {
+  const passphrase = 'a recorded pass phrase';
+  const keyFile = join(cluster.dir, 'target.key');
+  writeFileSync(keyFile, passphrase, { mode: 0o600 });
+  const target = join(cluster.dir, 'target');
+  const made = await run('backup', '--to', target, '--key-file', keyFile, '--json');
+  pack(target, archive);
+  return { passphrase, snapshot: JSON.parse(made).snapshot };
 }
 
 /** Records the agent of this checkout, or another program, into `dir`. */
 export async function recordAgent(dir: string, engine: Engine, program?: string): Promise<void> {
   mkdirSync(dir, { recursive: true });
-  const cluster = await createLoneMaster({ engine, hasGateway: true, programOf: () => program });
+  const cluster = await createLoneMaster({
+    engine,
+    hasGateway: true,
+    hasS3: true,
+    programOf: () => program,
+  });
   const { data } = cluster.node(name);
+  const env = { XDG_CACHE_HOME: join(cluster.dir, 'cache') };
   async function run(...args: string[]): Promise<string> {
-    const ended = await runCommand(program ?? cluster.program, [...args, '--data', data]);
+    const ended = await runCommand(program ?? cluster.program, [...args, '--data', data], { env });
     if (ended.exit !== 0) throw new Error(`${args.join(' ')}: ${ended.out}${ended.err}`);
     return ended.out;
   }
@@ -194,12 +223,21 @@ export async function recordAgent(dir: string, engine: Engine, program?: string)
     cluster.start(name);
     await cluster.leader();
     await cluster.runs(name, 'ipfs');
-    const exchanges = await exchangesOf(cluster, await fill(cluster, run));
+    const made = await fill(cluster, run);
+    const exchanges = await exchangesOf(cluster, made);
     const kuboPins = await userOf(cluster).kuboPins(name);
     await run('backup', join(dir, 'cluster.backup'), '--with-blocks');
+    const target = await recordTarget(cluster, run, join(dir, 'target.tar.gz'));
     await cluster.signal(name, 'SIGTERM');
-    pack(cluster, join(dir, 'data.tar.gz'));
-    const recording: Recording = { engine, endedAtMs: Date.now(), kuboPins, exchanges };
+    packData(cluster, join(dir, 'data.tar.gz'));
+    const recording: Recording = {
+      engine,
+      endedAtMs: Date.now(),
+      kuboPins,
+      exchanges,
+      buckets: made.buckets,
+      target,
+    };
     writeFileSync(join(dir, 'answers.json'), `${JSON.stringify(recording, null, 1)}\n`);
   } finally {
     await cluster.end();

@@ -9,6 +9,7 @@ import {
   type DaemonClusterOptions,
 } from '../daemons/daemon-cluster.ts';
 import { freePorts } from '../e2e/cluster.ts';
+import type { RecordedBuckets } from './recorded-buckets.ts';
 
 export const name = 'master-1';
 
@@ -32,6 +33,14 @@ export interface Recording {
   /** The recursive pins of the node's kubo, with their names. */
   readonly kuboPins: readonly string[];
   readonly exchanges: readonly Exchange[];
+  /** Recorded from release 0.5.0 on. */
+  readonly buckets?: RecordedBuckets;
+  /** What is in `target.tar.gz`. Recorded from release 0.5.0 on. */
+  readonly target?: { readonly passphrase: string; readonly snapshot: string };
+}
+
+export interface LoneMaster extends DaemonCluster {
+  readonly s3Url: string;
 }
 
 /** An embeddings API whose vectors count vowels, so that no model is needed. */
@@ -60,10 +69,12 @@ export async function createLoneMaster(
   options: Pick<DaemonClusterOptions, 'env' | 'programOf'> & {
     readonly engine: Engine;
     readonly hasGateway?: boolean;
+    readonly hasS3?: boolean;
   },
-): Promise<DaemonCluster> {
+): Promise<LoneMaster> {
   const embeddings = await serveEmbeddings();
-  const [port = 0] = await freePorts(1);
+  const [port = 0, s3Port = 0] = await freePorts(2);
+  const s3 = options.hasS3 === true && { s3: { port: s3Port } };
   const gateway = options.hasGateway === true && { gateway: { port, host: '127.0.0.1' } };
   const cluster = await createDaemonCluster({
     ...options,
@@ -72,9 +83,13 @@ export async function createLoneMaster(
     workersMayLead: true,
     daemonsOf: () => ({ ipfs_cluster_service: {}, ipfs_cluster_follow: {} }),
     env: { ...options.env, BELLWETHER_INDEX_EMBEDDER: embeddings.url },
-    more: { index: { model: 'vowels' }, ...gateway },
+    more: { index: { model: 'vowels' }, ...gateway, ...s3 },
   });
-  const master = { ...cluster, end: () => cluster.end().finally(embeddings.close) };
+  const master = {
+    ...cluster,
+    s3Url: `http://127.0.0.1:${s3Port}`,
+    end: () => cluster.end().finally(embeddings.close),
+  };
   gatewayPorts.set(master, port);
   return master;
 }
