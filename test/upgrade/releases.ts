@@ -8,6 +8,7 @@ export const releasedCommits = {
   '0.2.0': '2dd68d22',
   '0.3.0': 'b188ba50',
   '0.4.0': '27eccfe7',
+  '0.5.0': 'd455cfe3',
 } as const;
 
 /** Builds the commit unless it is cached, and returns the path of its program. */

@@ -49,3 +49,7 @@ test.for(sampleOf(['0.3.0', '0.4.0'] as const, (release) => release !== '0.3.0')
     await expectOldReleaseIsTurnedAway(upgraded);
   },
 );
+
+test('a rolling upgrade from 0.5.0 loses nothing', async () => {
+  await upgradeFrom('0.5.0');
+});
