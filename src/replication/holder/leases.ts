@@ -14,13 +14,22 @@
  */
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { LeasedName, LeasedPin } from '../../catalog/query-edits.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { EndUpload, Prepare } from '../../wire/edit-protocol.ts';
 import { type CopyStatus, type LastState, lastStatesMax } from '../../wire/node-message.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
+import {
+  kept,
+  type Lag,
+  type Lease,
+  lastStatesOf,
+  postponedOf,
+  type Seen,
+  standingOf,
+  type Verdict,
+} from './lease-rules.ts';
 
 /** A state that has no entry after this time is fenced off. */
 export const leaseMs: Ms = 60_000;
@@ -30,39 +39,6 @@ const fetchAfterMs: Ms = 500;
 /** How long the answer to an editor waits for a copy that is being fetched. */
 const answerMsMax: Ms = 500;
 const firstPollMs: Ms = 10;
-
-interface Lease {
-  /** The name whose later versions close it; empty if only the fence does. */
-  name: string;
-  /** 0 if no entry relies on it. */
-  index: LogIndex;
-  /** The catalog has shown that no further entry can rely on `index`. */
-  isFenced: boolean;
-  /** Until when each upload needs the copy. */
-  readonly uploads: Map<string, Ms>;
-  /** The calls that are storing the copy now. */
-  storing: number;
-  /** Counts the changes, so that no verdict rests on a read from before the last one. */
-  changes: number;
-  changedMs: Ms;
-  isStored: boolean;
-  /** The copy was seen complete, or may have been before this process started. */
-  wasComplete: boolean;
-  /** False for one from before a restore or a forced epoch, whose entry may have been lost. */
-  isOfEpoch: boolean;
-  /** The re-hashes that are reading the copy for the leader. */
-  rehashes: number;
-  standing: Standing;
-}
-
-/** Unless it is `kept`, the lease is closed and its copy has no pin. */
-type Standing =
-  | { readonly type: 'kept' }
-  | { readonly type: 'spent' }
-  /** The last state of its name here. It may go once others have `version` or a later one. */
-  | { readonly type: 'offered'; readonly version: LogIndex };
-
-const kept: Standing = { type: 'kept' };
 
 export interface LeasesDeps {
   /** Whether a drop is considering the copy, and whether it has asked the store to remove it. */
@@ -97,58 +73,6 @@ export interface Leases {
 }
 
 type Entry = readonly [CidText, Lease];
-
-/** What one read of the catalog and the store has shown of a lease. */
-interface Seen {
-  readonly cid: CidText;
-  readonly lease: Lease;
-  readonly pin: LeasedPin | null;
-  readonly copy: CopyStatus | undefined;
-}
-
-/** This node lacks the current state of a name. */
-interface Lag {
-  /** The name's current version. */
-  readonly version: LogIndex;
-  /** Whether the node is fetching the difference, for which it needs its last state. */
-  readonly isCatchingUp: boolean;
-}
-
-/**
- * What is to be done about a lease: nothing for now (`keep`) or until the next round (`wait`), to
- * record it and fetch its copy (`store`), to drop the copy (`spend`), to drop it if the leader
- * agrees (`offer`), or to forget the lease and leave any copy to the usual rules (`end`).
- */
-type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'offer' | 'end';
-
-/**
- * The newest complete state of a name whose current one this node lacks. Rival editors may have
- * leased several under one index, and the catalog no longer shows which of them got its entry.
- */
-function lastStatesOf(
-  ofName: readonly Seen[],
-  current: LeasedName | null,
-  copies: ReadonlyMap<CidText, CopyStatus>,
-): [Seen, Lag][] {
-  if (current === null) return [];
-  const state = copies.get(current.cid)?.state;
-  if (state === 'pinned') return [];
-  // A holder that has no room for the difference must be able to make room.
-  const lag = { version: current.version, isCatchingUp: current.isAllocated && state !== 'failed' };
-  const complete = ofName.filter(({ copy }) => copy?.state === 'pinned');
-  // One damaged block, or a kubo that is down, must not cost the node all that it has.
-  if (complete.length === 0)
-    return ofName.filter(({ lease }) => lease.wasComplete).map((seen) => [seen, lag]);
-  const newest = Math.max(...complete.map(({ lease }) => lease.index));
-  return complete.filter(({ lease }) => lease.index === newest).map((seen) => [seen, lag]);
-}
-
-function standingOf({ standing }: Lease, verdict: Verdict, lag: Lag | undefined): Standing {
-  if (verdict === 'spend') return { type: 'spent' };
-  if (verdict !== 'offer' || lag === undefined) return kept;
-  // An offer keeps its version, or the leader's proof would never catch up with a busy name.
-  return standing.type === 'offered' ? standing : { type: 'offered', version: lag.version };
-}
 
 export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   const { runtime, query, self, limits } = context;
@@ -267,7 +191,9 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   }
 
   /** Reads the catalog and the store. Leaves out the leases that have changed meanwhile. */
-  function* read(page: readonly Entry[]): Procedure<{ seen: Seen[]; lastStates: Map<Seen, Lag> }> {
+  function* read(
+    page: readonly Entry[],
+  ): Procedure<{ seen: Seen[]; lastStates: Map<Seen, Lag>; postponed: Set<Seen> }> {
     const before = page.map(([, { changes }]) => changes);
     const cids = page.map(([cid]) => cid);
     const names = [...new Set(page.flatMap(([, { name }]) => name || []))];
@@ -293,7 +219,10 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     const lastStates = [...byName].flatMap(([name, ofName]) =>
       lastStatesOf(ofName, currentOf.get(name) ?? null, copies),
     );
-    return { seen, lastStates: new Map(lastStates) };
+    const postponed = [...byName].flatMap(([name, ofName]) =>
+      postponedOf(ofName, currentOf.get(name) ?? null),
+    );
+    return { seen, lastStates: new Map(lastStates), postponed: new Set(postponed) };
   }
 
   function verdictOf({ cid, lease, pin, copy }: Seen, lag: Lag | undefined): Verdict {
@@ -312,8 +241,11 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   }
 
   function* judge(page: readonly Entry[]): Procedure {
-    const { seen, lastStates } = yield* read(page);
-    const by = Map.groupBy(seen, (one) => verdictOf(one, lastStates.get(one)));
+    const { seen, lastStates, postponed } = yield* read(page);
+    const by = Map.groupBy(
+      seen,
+      (one): Verdict => (postponed.has(one) ? 'wait' : verdictOf(one, lastStates.get(one))),
+    );
     const cidsOf = (verdict: Verdict): CidText[] => by.get(verdict)?.map(({ cid }) => cid) ?? [];
     for (const [verdict, group] of by)
       for (const one of group)

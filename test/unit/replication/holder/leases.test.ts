@@ -148,3 +148,24 @@ test('a state without an entry stays, and the holder asks for a fence after the 
   pass(3000);
   expect([held(), seen.fences[0]]).toEqual([['late', 'old'], version + 1]);
 });
+
+test.each([
+  ['pinned', ['first', 'third']],
+  ['unavailable', ['third']],
+] as const)('a new holder fetches no further state until its first is %s', (state, expected) => {
+  const { edit, set, settle, held } = setUp({});
+  for (const cid of ['first', 'second', 'third']) edit(cid, 'me', 'other');
+  expect(held()).toEqual(['first']);
+  set('first', state);
+  settle();
+  expect(held()).toEqual(expected);
+});
+
+test('a holder that is behind finishes one later state before it begins the next', () => {
+  const { edit, set, settle, held } = setUp();
+  for (const cid of ['first', 'second', 'third']) edit(cid, 'me', 'other');
+  expect(held()).toEqual(['first', 'old']);
+  set('first', 'pinned');
+  settle();
+  expect(held()).toEqual(['first', 'third']);
+});

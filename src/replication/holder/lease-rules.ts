@@ -1,0 +1,107 @@
+/** The record of a lease (leases.ts), and the rules that compare the leases of one name. */
+import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import type { LeasedName, LeasedPin } from '../../catalog/query-edits.ts';
+import type { CopyStatus } from '../../wire/node-message.ts';
+
+export interface Lease {
+  /** The name whose later versions close it; empty if only the fence does. */
+  name: string;
+  /** 0 if no entry relies on it. */
+  index: LogIndex;
+  /** The catalog has shown that no further entry can rely on `index`. */
+  isFenced: boolean;
+  /** Until when each upload needs the copy. */
+  readonly uploads: Map<string, Ms>;
+  /** The calls that are storing the copy now. */
+  storing: number;
+  /** Counts the changes, so that no verdict rests on a read from before the last one. */
+  changes: number;
+  changedMs: Ms;
+  isStored: boolean;
+  /** The copy was seen complete, or may have been before this process started. */
+  wasComplete: boolean;
+  /** False for one from before a restore or a forced epoch, whose entry may have been lost. */
+  isOfEpoch: boolean;
+  /** The re-hashes that are reading the copy for the leader. */
+  rehashes: number;
+  standing: Standing;
+}
+
+/** Unless it is `kept`, the lease is closed and its copy has no pin. */
+type Standing =
+  | { readonly type: 'kept' }
+  | { readonly type: 'spent' }
+  /** The last state of its name here. It may go once others have `version` or a later one. */
+  | { readonly type: 'offered'; readonly version: LogIndex };
+
+export const kept: Standing = { type: 'kept' };
+
+/** What one read of the catalog and the store has shown of a lease. */
+export interface Seen {
+  readonly cid: CidText;
+  readonly lease: Lease;
+  readonly pin: LeasedPin | null;
+  readonly copy: CopyStatus | undefined;
+}
+
+/** This node lacks the current state of a name. */
+export interface Lag {
+  /** The name's current version. */
+  readonly version: LogIndex;
+  /** Whether the node is fetching the difference, for which it needs its last state. */
+  readonly isCatchingUp: boolean;
+}
+
+/**
+ * What is to be done about a lease: nothing for now (`keep`) or until the next round (`wait`), to
+ * record it and fetch its copy (`store`), to drop the copy (`spend`), to drop it if the leader
+ * agrees (`offer`), or to forget the lease and leave any copy to the usual rules (`end`).
+ */
+export type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'offer' | 'end';
+
+/**
+ * The newest complete state of a name whose current one this node lacks. Rival editors may have
+ * leased several under one index, and the catalog no longer shows which of them got its entry.
+ */
+export function lastStatesOf(
+  ofName: readonly Seen[],
+  current: LeasedName | null,
+  copies: ReadonlyMap<CidText, CopyStatus>,
+): [Seen, Lag][] {
+  if (current === null) return [];
+  const state = copies.get(current.cid)?.state;
+  if (state === 'pinned') return [];
+  // A holder that has no room for the difference must be able to make room.
+  const lag = { version: current.version, isCatchingUp: current.isAllocated && state !== 'failed' };
+  const complete = ofName.filter(({ copy }) => copy?.state === 'pinned');
+  // One damaged block, or a kubo that is down, must not cost the node all that it has.
+  if (complete.length === 0)
+    return ofName.filter(({ lease }) => lease.wasComplete).map((seen) => [seen, lag]);
+  const newest = Math.max(...complete.map(({ lease }) => lease.index));
+  return complete.filter(({ lease }) => lease.index === newest).map((seen) => [seen, lag]);
+}
+
+/**
+ * Each fetch reads all that is new since the holder's last complete state. If it fetched the later
+ * states side by side, edits would pass each before its end, and the holder would never catch up.
+ * So it finishes one, even if that loses its pin, and begins no other meanwhile. Returns the leases
+ * that wait for this.
+ */
+export function postponedOf(ofName: readonly Seen[], current: LeasedName | null): Seen[] {
+  if (!current?.isAllocated) return [];
+  const byAge = ofName.toSorted((a, b) => a.lease.index - b.lease.index);
+  const later = byAge.slice(byAge.findLastIndex(({ copy }) => copy?.state === 'pinned') + 1);
+  const running = later.find(
+    ({ copy }) => copy?.lastError === null && ['queued', 'fetching'].includes(copy.state),
+  );
+  const missing = later.filter(({ pin, copy }) => pin?.isState && pin.isAllocated && !copy);
+  if (running === undefined) return missing.slice(0, -1);
+  return running.pin === null ? [running, ...missing] : missing;
+}
+
+export function standingOf({ standing }: Lease, verdict: Verdict, lag: Lag | undefined): Standing {
+  if (verdict === 'spend') return { type: 'spent' };
+  if (verdict !== 'offer' || lag === undefined) return kept;
+  // An offer keeps its version, or the leader's proof would never catch up with a busy name.
+  return standing.type === 'offered' ? standing : { type: 'offered', version: lag.version };
+}
