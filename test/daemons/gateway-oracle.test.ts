@@ -25,7 +25,7 @@ beforeAll(async () => {
   writeFileSync(file, car);
   cluster.startAll();
   const localhost = { Paths: ['/ipfs'], UseSubdomains: true, DeserializedResponses: true };
-  const config = { Gateway: { PublicGateways: { localhost } } };
+  const config = { Gateway: { PublicGateways: { localhost }, DeprecatedXIpfsPath: true } };
   kubo = await startKubo(join(cluster.dir, 'kubo'), { gatewayPort: kuboPort, config });
   await Promise.all([kubo.ipfs('dag', 'import', file), cluster.leader()]);
   const words = ['add', '--car', file, '--min', '1', '--public', '--data', data];
@@ -62,6 +62,11 @@ interface Asked {
   readonly isLenient: boolean;
 }
 
+/** kubo gives a path beyond ASCII only as `Ipfs-Uri`. */
+const pathOfKubo = ({ headers }: IncomingMessage) =>
+  headers['x-ipfs-path'] ??
+  decodeURIComponent(String(headers['ipfs-uri'])).replace('ipfs://', '/ipfs/');
+
 /** What must be equal in an answer. */
 async function answerOf(port: number, { target, headers, method, isLenient }: Asked) {
   const at = target.indexOf('/');
@@ -76,9 +81,8 @@ async function answerOf(port: number, { target, headers, method, isLenient }: As
   const type = got['content-type'] ?? '';
   if (/^"D(ir|ag)Index/.test(got.etag ?? '') || status === 410) return { status, type };
   const kept = Object.fromEntries(compared.map((name) => [name, got[name]]));
-  // kubo sends the path's bytes, and Node reads a header as Latin-1.
-  const path = Buffer.from(String(kept['x-ipfs-path']), 'latin1').toString();
-  kept['x-ipfs-path'] = port === kuboPort ? path : decodeURIComponent(path);
+  kept['x-ipfs-path'] =
+    port === kuboPort ? pathOfKubo(response) : decodeURIComponent(String(got['x-ipfs-path']));
   kept['cache-control'] = got['cache-control']?.replace('private', 'public');
   // The tag of a CAR is opaque, and kubo gives short streams a length.
   if (/car|tar/.test(type)) kept['content-length'] = undefined;
