@@ -13,7 +13,8 @@ interface Target {
 
 const collection = 'test/unit/content/pins/gc.test.ts';
 const blockStore = 'test/unit/content/stores/block-store.test.ts';
-const editTests = (...names: string[]) => names.map((name) => `test/unit/edits/${name}.test.ts`);
+const editTests = (...names: string[]) =>
+  names.map((name) => `test/unit/names/edit/${name}.test.ts`);
 const onlyYields = 'It only lets other work run in between.';
 
 export const targets: readonly Target[] = [
@@ -57,34 +58,34 @@ export const targets: readonly Target[] = [
   { file: 'src/node/replica/commit.ts', tests: ['test/unit/node/replica/commit.test.ts'] },
   { file: 'src/system/batcher.ts', tests: ['test/unit/system/batcher.test.ts'] },
   { file: 'src/content/pins/small-pins.ts', tests: ['test/unit/content/pins/small-pins.test.ts'] },
-  { file: 'src/edits/editor.ts', except: /namesMax/, tests: editTests('editor') },
+  { file: 'src/names/edit/editor.ts', except: /namesMax/, tests: editTests('editor') },
   {
-    file: 'src/edits/copies.ts',
+    file: 'src/names/edit/copies.ts',
     // The sizes of requests.
     except: /block\.bytes|bytesMax|beyond/,
     tests: editTests('copies'),
   },
   {
-    file: 'src/edits/door.ts',
+    file: 'src/names/edit/forwarder.ts',
     // The cache of holders only saves a query.
     except: /known|namesMax|holdersLastMs/,
-    tests: editTests('door'),
+    tests: editTests('forwarder'),
     reasons: {
       'without if (runtime.nowMs() >= deadlineMs) return obstacle;':
         'The queue refuses a late edit too. Only the cause in the message may differ.',
     },
   },
-  { file: 'src/edits/entry.ts', tests: editTests('entry', 'editor') },
+  { file: 'src/names/edit/entry.ts', tests: editTests('entry', 'editor') },
   {
-    file: 'src/edits/waiting.ts',
+    file: 'src/names/edit/waiting.ts',
     // Lingering only makes batches larger.
     except: /linger|grown|endMs/,
     tests: editTests('waiting', 'editor'),
   },
   {
-    file: 'src/edits/rules.ts',
-    tests: [...editTests('editor'), 'test/unit/pinset/names/rules.test.ts'],
+    file: 'src/names/edit/rules.ts',
+    tests: [...editTests('editor'), 'test/unit/names/rules.test.ts'],
   },
   // The choice among refusals only changes the message.
-  { file: 'src/edits/uploads.ts', except: /isCut/, tests: editTests('uploads') },
+  { file: 'src/names/edit/uploads.ts', except: /isCut/, tests: editTests('uploads') },
 ];

@@ -5,8 +5,8 @@ import type { TlsCredentials } from '../node/access/tls-files.ts';
 import type { DiskRecovery } from '../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../operations/recovery/recovery.ts';
 import type { UpdateHooks } from '../operations/update/api.ts';
-import type { PinsetDeps } from '../pinset/api.ts';
-import type { PublicAddress } from '../pinset/public/address.ts';
+import type { PinsetDeps } from '../pins/api.ts';
+import type { PublicAddress } from '../publish/address.ts';
 import type { StatusPage } from '../status/status-document.ts';
 
 export interface AgentControls {

@@ -11,7 +11,7 @@ import { createEventLog, type EventLog } from '../node/telemetry/event-log.ts';
 import { createFailureLog } from '../node/telemetry/failure-log.ts';
 import { createAgentLog } from '../node/telemetry/logger.ts';
 import { type AgentMetrics, createMetrics } from '../node/telemetry/metrics.ts';
-import type { PublicAddress } from '../pinset/public/address.ts';
+import type { PublicAddress } from '../publish/address.ts';
 import { createFileFindings, type FileFindings } from '../status/file-findings.ts';
 import type { StatusPage } from '../status/status-document.ts';
 import { createSystemClock } from '../system/system-clock.ts';

@@ -1,7 +1,7 @@
 /** Passes each call of a door or an operation to the service that owns it. */
 import { forwardReads } from '../content/forward-reads.ts';
+import { passEdits } from '../names/edit-relay.ts';
 import { createRecovery } from '../operations/recovery/recovery.ts';
-import { passEdits } from '../pinset/names/edit-relay.ts';
 import type { Replication } from '../replication/api.ts';
 import type { Readiness } from '../status/mode.ts';
 import type { NodeView } from '../status/node-view.ts';

@@ -3,6 +3,7 @@
  * proposes: content is changed through `pinset`, and the cluster through `operations`.
  */
 
+import type { Pinset } from '../agent/features.ts';
 import type { PeerId } from '../base/brand.ts';
 import type { ContentReads } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
@@ -17,8 +18,7 @@ import type { AskDaemons } from '../operations/daemons/daemon-relay.ts';
 import type { DaemonServices } from '../operations/daemons/daemon-services.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
 import type { WhatIf } from '../operations/what-if.ts';
-import type { CatalogReader, PinsetDeps } from '../pinset/api.ts';
-import type { Pinset } from '../pinset/pinset.ts';
+import type { CatalogReader, PinsetDeps } from '../pins/api.ts';
 import type { Task } from '../replication/tasks.ts';
 import type { SearchApi } from '../search/api.ts';
 import type { Readiness } from '../status/mode.ts';

@@ -10,7 +10,7 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runProgram } from '../../src/cli/program.ts';
 import { cidOf } from '../../src/content/formats/cid-reference.ts';
-import type { ShownPin } from '../../src/pinset/pins/listing.ts';
+import type { ShownPin } from '../../src/pins/listing.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { daemonBinary } from './binaries.ts';
 import { type ForeignDaemon, startKubo } from './foreign-daemons.ts';

@@ -14,7 +14,7 @@ import { runProgram } from '../../src/cli/program.ts';
 import { cidOf } from '../../src/content/formats/cid-reference.ts';
 import { foreignTemplate } from '../../src/daemons/cluster/template.ts';
 import { isAgentsPin } from '../../src/daemons/kubo/agent-pins.ts';
-import type { ShownPin } from '../../src/pinset/pins/listing.ts';
+import type { ShownPin } from '../../src/pins/listing.ts';
 import { type Leftovers, takeOver } from '../../src/wire/adoption-rows.ts';
 import type { Rebalance } from '../../src/wire/node-message.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { queries } from '../../src/catalog/queries.ts';
 import { readRow } from '../../src/catalog/query-index.ts';
 import { cidOf } from '../../src/content/formats/cid-reference.ts';
-import { adoptedIdRows, requestRowIdOf, requestRows } from '../../src/pinset/requests/rows.ts';
+import { adoptedIdRows, requestRowIdOf, requestRows } from '../../src/pins/requests/rows.ts';
 import { takeOver } from '../../src/wire/adoption-rows.ts';
 import type { Command } from '../../src/wire/command.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';

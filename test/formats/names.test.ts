@@ -5,11 +5,11 @@ import { expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { namesFind } from '../../src/catalog/names.ts';
 import { readNameKey } from '../../src/content/ipns/records.ts';
-import { lendingVersionOf, versionMadeBy } from '../../src/pinset/names/rules.ts';
+import { lendingVersionOf, versionMadeBy } from '../../src/names/rules.ts';
 import type { Command } from '../../src/wire/command.ts';
 import type { AuthorityPair } from '../../src/wire/enrolment.ts';
-import { useNodes } from '../unit/pinset/names/cluster.ts';
-import { asMaster } from '../unit/pinset/names/masters.ts';
+import { useNodes } from '../unit/names/cluster.ts';
+import { asMaster } from '../unit/names/masters.ts';
 import { readJson } from './readers.ts';
 import { editedCids, recordedCids } from './recorded-names.ts';
 

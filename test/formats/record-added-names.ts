@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { present } from '../../src/base/assert.ts';
 import { pinPut } from '../../src/catalog/pin-request.ts';
 import { queries } from '../../src/catalog/queries.ts';
-import { keepNames } from '../../src/pinset/pins/added-names.ts';
+import { keepNames } from '../../src/pins/added-names.ts';
 import type { Command } from '../../src/wire/command.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
 

@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { present } from '../../src/base/assert.ts';
 import { queries } from '../../src/catalog/queries.ts';
-import { planEntry } from '../../src/edits/entry.ts';
+import { planEntry } from '../../src/names/edit/entry.ts';
 import type { Command } from '../../src/wire/command.ts';
 import { cidOf, createBench } from '../unit/catalog/log-writer.ts';
 

@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { importer } from 'ipfs-unixfs-importer';
 import { present } from '../../src/base/assert.ts';
-import { plainWrite } from '../../src/pinset/api.ts';
+import { plainWrite } from '../../src/pins/api.ts';
 import { createTestAgent } from '../unit/http/test-agent.ts';
 
 const target = present(process.argv[2], 'the folder of the recording');

@@ -3,7 +3,7 @@ import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { queries } from '../../src/catalog/queries.ts';
-import { createShareFinder } from '../../src/pinset/shares/shared-content.ts';
+import { createShareFinder } from '../../src/publish/shares/shared-content.ts';
 import type { Command } from '../../src/wire/command.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
 import { createTestAgent } from '../unit/http/test-agent.ts';

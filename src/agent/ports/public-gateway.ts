@@ -6,7 +6,7 @@ import { watchCertificate } from '../../node/access/served-certificate.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import type { GatewayConfig } from '../../node/config/gateway-schema.ts';
 import type { AgentMetrics } from '../../node/telemetry/metrics.ts';
-import type { PublicGateway } from '../../pinset/public/address.ts';
+import type { PublicGateway } from '../../publish/address.ts';
 import { statusUrlOf } from './status-url.ts';
 
 export interface GatewayService {
@@ -31,8 +31,8 @@ export async function serveGateway(
   const { port, host, domain } = config;
   if (port === null) return null;
   const { createPublicServer } = await import('../../http/gateway/public/server.ts');
-  const { createPublicContent } = await import('../../pinset/public/content.ts');
-  const { createTraffic } = await import('../../pinset/public/traffic.ts');
+  const { createPublicContent } = await import('../../publish/content.ts');
+  const { createTraffic } = await import('../../publish/traffic.ts');
   const { openAccessLog } = await import('../../http/gateway/public/access-log.ts');
   const traffic = createTraffic(metrics.registry);
   const log = config.accessLog === null ? null : await openAccessLog(config.accessLog, print);

@@ -1,7 +1,7 @@
 /** Keeps the S3 port open for as long as the agent is a master or a worker. */
 import { networkInterfaces } from 'node:os';
 import { errorText } from '../../base/error.ts';
-import type { S3Server } from '../../http/compat/s3/server.ts';
+import type { S3Server } from '../../s3/http/server.ts';
 import { createMutex } from '../../system/mutex.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { RunningAgent } from '../api.ts';
@@ -42,7 +42,7 @@ export async function serveS3(
       return;
     }
     if (open !== null || port === null) return;
-    const { openS3Port } = await import('../../http/compat/s3/server.ts');
+    const { openS3Port } = await import('../../s3/http/server.ts');
     open = await openS3Port(agent, { host, port, names, onBug });
     const leaf = agent.access.certificate?.current().leaf;
     const url = statusUrlOf(host, open.port, networkInterfaces(), leaf ? 'https' : 'http');

@@ -1,8 +1,8 @@
 /** The running cluster as the source of a backup, with a hold that lasts until the run ends. */
 import { randomBytes } from 'node:crypto';
+import type { BackupSource } from '../../backup/make-snapshot.ts';
 import { mayPass } from '../../client/failure-rules.ts';
 import { type Client, ClientError } from '../../client/index.ts';
-import type { BackupSource } from '../../operations/backups/make-snapshot.ts';
 import { createMutex } from '../../system/mutex.ts';
 import { type BackupHold, backupHoldMs } from '../../wire/backup-hold.ts';
 import { ExitError } from '../exit-code.ts';

@@ -1,5 +1,7 @@
 /** What `restore --only` has found in a snapshot, and the ways to send it to the cluster. */
 import type { CID } from 'multiformats/cid';
+import type { Snapshot } from '../../backup/snapshots.ts';
+import type { StoredDags } from '../../backup/stored-dags.ts';
 import type { Client } from '../../client/index.ts';
 import type { Block } from '../../content/formats/car-file.ts';
 import { cidText } from '../../content/formats/cid-text.ts';
@@ -10,8 +12,6 @@ import {
   linkTo,
 } from '../../content/formats/tree-edit/folder-blocks.ts';
 import { emptyFolder } from '../../content/formats/tree-edit/folders.ts';
-import type { Snapshot } from '../../operations/backups/snapshots.ts';
-import type { StoredDags } from '../../operations/backups/stored-dags.ts';
 import { temporaryName } from '../../wire/reserved-keys.ts';
 import type { Io } from '../io.ts';
 import type { Unlocked } from './target-options.ts';

@@ -1,14 +1,15 @@
 /** `backup ls`, `backup verify` and `backup prune` on a target. They need no agent. */
-import { plural, sizeOf } from '../../base/words.ts';
-import { bytesOfGeneration, type Generation } from '../../operations/backups/layout.ts';
-import { prune } from '../../operations/backups/prune.ts';
-import { isComplete, snapshotsIn } from '../../operations/backups/snapshots.ts';
+
+import { bytesOfGeneration, type Generation } from '../../backup/layout.ts';
+import { prune } from '../../backup/prune.ts';
+import { isComplete, snapshotsIn } from '../../backup/snapshots.ts';
 import {
   type CheckedSnapshot,
   type Verified,
   type VerifyOptions,
   verifyGeneration,
-} from '../../operations/backups/verify-target.ts';
+} from '../../backup/verify-target.ts';
+import { plural, sizeOf } from '../../base/words.ts';
 import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';

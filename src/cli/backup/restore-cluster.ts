@@ -4,12 +4,12 @@
  */
 import { join } from 'node:path';
 import type { CID } from 'multiformats/cid';
+import { findSecrets } from '../../backup/snapshot-keys.ts';
+import { fetchCatalog, readList, type Snapshot } from '../../backup/snapshots.ts';
+import { type StoredDags, withStoredDags } from '../../backup/stored-dags.ts';
 import { plural, sizeOf } from '../../base/words.ts';
 import type { CarInput } from '../../content/formats/car-file.ts';
 import { wantedCid } from '../../content/formats/cid-text.ts';
-import { findSecrets } from '../../operations/backups/snapshot-keys.ts';
-import { fetchCatalog, readList, type Snapshot } from '../../operations/backups/snapshots.ts';
-import { type StoredDags, withStoredDags } from '../../operations/backups/stored-dags.ts';
 import type { NeededSecret } from '../../operations/recovery/name-keys.ts';
 import type { Outcome } from '../connection.ts';
 import type { Io } from '../io.ts';

@@ -2,12 +2,13 @@
  * `restore --from TARGET --missing` sends a running cluster the content of those of its pins that
  * have no copy. It changes no pin, so it can be run again until none is left.
  */
+
+import { type Listed, type ListedPin, readList } from '../../backup/snapshots.ts';
+import { withStoredDags } from '../../backup/stored-dags.ts';
 import { AgentError } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
 import { ClientError } from '../../client/index.ts';
 import { wantedCid } from '../../content/formats/cid-text.ts';
-import { type Listed, type ListedPin, readList } from '../../operations/backups/snapshots.ts';
-import { withStoredDags } from '../../operations/backups/stored-dags.ts';
 import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';

@@ -2,10 +2,11 @@
  * Brings a name, or a path in one, back from a snapshot. A name that exists gets a new version and
  * keeps its settings. A deleted one is made with those that it had, but private.
  */
+
+import { findSecrets } from '../../backup/snapshot-keys.ts';
+import type { ListedName } from '../../backup/snapshots.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { ClientError, type Name, type NameWritten } from '../../client/index.ts';
-import { findSecrets } from '../../operations/backups/snapshot-keys.ts';
-import type { ListedName } from '../../operations/backups/snapshots.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { isConfirmed } from '../prompt.ts';
 import { atPath, type Found, type Restored, supply, topOf, uploadFound } from './found-content.ts';

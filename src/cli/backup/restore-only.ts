@@ -3,6 +3,8 @@
  * cluster. A name gets a new version, and an existing pin stays as it is.
  */
 import type { CID } from 'multiformats/cid';
+import { type Listed, readList, type Snapshot } from '../../backup/snapshots.ts';
+import { type StoredDags, withStoredDags } from '../../backup/stored-dags.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Client } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
@@ -10,8 +12,6 @@ import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import { nameReferenceOf } from '../../content/formats/name-reference.ts';
 import { resolvePath } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
-import { type Listed, readList, type Snapshot } from '../../operations/backups/snapshots.ts';
-import { type StoredDags, withStoredDags } from '../../operations/backups/stored-dags.ts';
 import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import type { Options } from './file-backup.ts';

@@ -4,9 +4,9 @@
  */
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { claimRepository } from '../../operations/backups/repository.ts';
-import type { Target } from '../../operations/backups/targets/api.ts';
-import { s3Variables } from '../../operations/backups/targets/s3-requests.ts';
+import { claimRepository } from '../../backup/repository.ts';
+import type { Target } from '../../backup/targets/api.ts';
+import { s3Variables } from '../../backup/targets/s3-requests.ts';
 import { runExecutable, tryRun } from '../../system/run.ts';
 import { localFolder, type Outcome, withAgentClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';

@@ -1,23 +1,14 @@
 /** What the commands on a target share: its passphrase, and the choice of a snapshot. */
 import { join } from 'node:path';
+import { fittingPassphrase, openRepository, type Repository } from '../../backup/repository.ts';
+import { isComplete, type Manifest, type Snapshot, snapshotsIn } from '../../backup/snapshots.ts';
+import type { Target } from '../../backup/targets/api.ts';
+import { openTarget } from '../../backup/targets/open-target.ts';
+import { type Workspace, withWorkspace } from '../../backup/workspace.ts';
 import { AgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { Client } from '../../client/index.ts';
 import { isName } from '../../content/formats/name-reference.ts';
-import {
-  fittingPassphrase,
-  openRepository,
-  type Repository,
-} from '../../operations/backups/repository.ts';
-import {
-  isComplete,
-  type Manifest,
-  type Snapshot,
-  snapshotsIn,
-} from '../../operations/backups/snapshots.ts';
-import type { Target } from '../../operations/backups/targets/api.ts';
-import { openTarget } from '../../operations/backups/targets/open-target.ts';
-import { type Workspace, withWorkspace } from '../../operations/backups/workspace.ts';
 import { cacheFolder, homeFolder } from '../../system/home.ts';
 import { idInAccessKey } from '../../wire/s3-key.ts';
 import { ExitError } from '../exit-code.ts';

@@ -1,10 +1,10 @@
 /** `backup --to TARGET`. Only a complete snapshot is recorded in the cluster. */
 
+import { type MadeSnapshot, makeSnapshot } from '../../backup/make-snapshot.ts';
+import { claimRepository, reopenRepository } from '../../backup/repository.ts';
+import { isComplete } from '../../backup/snapshots.ts';
 import { errorText } from '../../base/error.ts';
 import { plural, sizeOf } from '../../base/words.ts';
-import { type MadeSnapshot, makeSnapshot } from '../../operations/backups/make-snapshot.ts';
-import { claimRepository, reopenRepository } from '../../operations/backups/repository.ts';
-import { isComplete } from '../../operations/backups/snapshots.ts';
 import { type Outcome, withAgentClient } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar, type Progress } from '../progress.ts';

@@ -1,9 +1,9 @@
 /** Sends DAGs from a snapshot to the running cluster as one CAR, with a progress bar. */
 import type { CID } from 'multiformats/cid';
+import type { StoredDags } from '../../backup/stored-dags.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Upload } from '../../client/index.ts';
 import { type Block, carHeader, sectionHead } from '../../content/formats/car-file.ts';
-import type { StoredDags } from '../../operations/backups/stored-dags.ts';
 import type { Io } from '../io.ts';
 import { createProgressBar } from '../progress.ts';
 

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseDuration } from '../../base/units.ts';
-import { shareSecondsMax } from '../../pinset/shares/rules.ts';
+import { shareSecondsMax } from '../../publish/shares/rules.ts';
 import { shareIdOf, shareSecret } from '../../wire/share.ts';
 import type { Act, Context } from '../command.ts';
 import { withNewestPin } from '../pin-name.ts';

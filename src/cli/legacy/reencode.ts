@@ -10,7 +10,7 @@ import { cidText } from '../../content/formats/cid-text.ts';
 import type { MendedDag } from '../../content/formats/legacy/mended-dag.ts';
 import { carType } from '../../content/formats/media-type.ts';
 import { cidOrName } from '../../content/formats/name-reference.ts';
-import { keepMax } from '../../pinset/names/rules.ts';
+import { keepMax } from '../../names/rules.ts';
 import { indexingKinds, prefixOf } from '../../wire/reserved-keys.ts';
 import { nullIfMissing } from '../client/failure.ts';
 import { apiPages } from '../client/pages.ts';

@@ -12,7 +12,7 @@ import { inlineBytesMax } from '../../content/formats/dag.ts';
 import type { Directory } from '../../content/formats/folder-entries.ts';
 import { type PathWalk, readError, walkPath } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
-import type { Blocks, OpenBlocks } from '../../pinset/pins/blocks.ts';
+import type { Blocks, OpenBlocks } from '../../pins/blocks.ts';
 import type { AdmitReader } from '../server/readers.ts';
 import { sendBlock, sendCar, sendDocument } from './block-responses.ts';
 import {

@@ -4,7 +4,7 @@
  */
 
 import { isNameReference } from '../../content/formats/name-reference.ts';
-import { createPinnedBlocks } from '../../pinset/pins/blocks.ts';
+import { createPinnedBlocks } from '../../pins/blocks.ts';
 import type { Agent } from '../agent.ts';
 import { readersOf } from '../server/readers.ts';
 import type { Exchange } from '../server/route.ts';

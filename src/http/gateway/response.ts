@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid';
 import type { PathWalk } from '../../content/formats/resolve-path.ts';
 import type { SiteHeaders } from '../../content/formats/site/headers-file.ts';
 import type { Redirect } from '../../content/formats/site/redirects-file.ts';
-import type { Blocks, OpenBlocks } from '../../pinset/pins/blocks.ts';
+import type { Blocks, OpenBlocks } from '../../pins/blocks.ts';
 import { isNotModified } from '../server/read-conditions.ts';
 import type { Reader } from '../server/readers.ts';
 import type { Exchange } from '../server/route.ts';

@@ -4,7 +4,7 @@ import { inlineBytes } from '../../content/formats/cid-text.ts';
 import { headersAt } from '../../content/formats/site/headers-file.ts';
 import { sitePathOf } from '../../content/formats/site/path-pattern.ts';
 import { readSiteRules, type SiteRules } from '../../content/formats/site/site-rules.ts';
-import type { Blocks } from '../../pinset/pins/blocks.ts';
+import type { Blocks } from '../../pins/blocks.ts';
 import { createCompressor } from './compression.ts';
 import { type GatewayRequest, partsOf, type Site } from './response.ts';
 

@@ -9,7 +9,7 @@ import { AgentError } from '../../base/error.ts';
 import { wrongField } from '../../base/problem-error.ts';
 import { parseDuration } from '../../base/units.ts';
 import { namePattern, takesName } from '../../content/formats/name-reference.ts';
-import { type Freshness, timeoutMsDefault, type WriteOptions } from '../../pinset/api.ts';
+import { type Freshness, timeoutMsDefault, type WriteOptions } from '../../pins/api.ts';
 
 export const timeoutMsMax = 60_000;
 

@@ -1,5 +1,5 @@
 /** The routes of the HTTP port: our API, the private gateway, and the APIs that share its port. */
-import type { PublicAddress, PublicGateway } from '../../pinset/public/address.ts';
+import type { PublicAddress, PublicGateway } from '../../publish/address.ts';
 import type { Agent } from '../agent.ts';
 import { createCompatRoutes } from '../compat/dashboard/routes.ts';
 import { createPinningRoutes } from '../compat/pinning/routes.ts';

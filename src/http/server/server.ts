@@ -10,7 +10,7 @@ import Fastify from 'fastify';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { validatorOf } from '../../base/validation.ts';
-import type { PublicAddress, PublicGateway } from '../../pinset/public/address.ts';
+import type { PublicAddress, PublicGateway } from '../../publish/address.ts';
 import type { Agent } from '../agent.ts';
 import { createAccess, isEmbeddable } from './access.ts';
 import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';

@@ -1,7 +1,7 @@
 /** The routes behind `adopt ipfs-cluster`. */
 import { z } from 'zod';
+import type { Pinset } from '../../agent/features.ts';
 import { allocationSchema } from '../../daemons/cluster/rest.ts';
-import type { Pinset } from '../../pinset/pinset.ts';
 import { theirPeerSchema } from '../../wire/adoption-rows.ts';
 import { cid, peerId } from '../../wire/fields.ts';
 import { after, limit } from '../server/fields.ts';

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { cidOf } from '../../content/formats/cid-reference.ts';
 import { carType } from '../../content/formats/media-type.ts';
-import { timeoutMsDefault } from '../../pinset/api.ts';
+import { timeoutMsDefault } from '../../pins/api.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { timeText } from '../../system/time-text.ts';
 import { heldSnapshotSchema } from '../../wire/backup-hold.ts';

@@ -27,8 +27,8 @@ import {
   resolvePath,
 } from '../../content/formats/resolve-path.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
-import { localRead, type Reading } from '../../pinset/api.ts';
-import { type Blocks, createPinnedBlocks, type PinnedBlocks } from '../../pinset/pins/blocks.ts';
+import { localRead, type Reading } from '../../pins/api.ts';
+import { type Blocks, createPinnedBlocks, type PinnedBlocks } from '../../pins/blocks.ts';
 import { timeText } from '../../system/time-text.ts';
 import type { Agent } from '../agent.ts';
 import { fileTypeOf, headBytes } from '../gateway/file-type.ts';

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { cursorSchema, fileOrders, offsetMax } from '../../catalog/query-files.ts';
-import { localRead } from '../../pinset/api.ts';
+import { localRead } from '../../pins/api.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import { consistency, limit, timeoutMs, wholeNumber, withFreshness } from '../server/fields.ts';
 import { byReference } from '../server/name-tokens.ts';

@@ -5,7 +5,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { Fresh } from '../../pinset/api.ts';
+import type { Fresh } from '../../pins/api.ts';
 import type { Agent } from '../agent.ts';
 
 export const waitMsMax: Ms = 60_000;

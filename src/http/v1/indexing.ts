@@ -1,7 +1,7 @@
 /** Routes that show the progress of indexing, and that ask for pins to be indexed. */
 
 import { z } from 'zod';
-import { reindexedAtOnce } from '../../pinset/pins/indexing.ts';
+import { reindexedAtOnce } from '../../pins/indexing.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
 import { after, limit, timeoutMs, withFreshness } from '../server/fields.ts';

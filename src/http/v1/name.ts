@@ -14,14 +14,10 @@ import {
   type NameSettings,
 } from '../../catalog/names.ts';
 import { carType } from '../../content/formats/media-type.ts';
-import type { Reading } from '../../pinset/api.ts';
-import type { Destination, Move, Moved } from '../../pinset/names/changes.ts';
-import { domainsMax, keepMax, noName } from '../../pinset/names/rules.ts';
-import {
-  type PublicAddress,
-  type PublicGateway,
-  publicUrlOf,
-} from '../../pinset/public/address.ts';
+import type { Destination, Move, Moved } from '../../names/changes.ts';
+import { domainsMax, keepMax, noName } from '../../names/rules.ts';
+import type { Reading } from '../../pins/api.ts';
+import { type PublicAddress, type PublicGateway, publicUrlOf } from '../../publish/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { asciiDomain, isSiteDomain, takesDomain } from '../../wire/domain.ts';
 import { cidField } from '../../wire/pin-fields.ts';

@@ -6,8 +6,8 @@ import { z } from 'zod';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
-import type { Asked, Changed } from '../../pinset/pins/changes.ts';
-import { pinFilter } from '../../pinset/pins/listing.ts';
+import type { Asked, Changed } from '../../pins/changes.ts';
+import { pinFilter } from '../../pins/listing.ts';
 import { cidField, expiresInMs, type PinFields, pinFieldsSchema } from '../../wire/pin-fields.ts';
 import type { Agent } from '../agent.ts';
 import {

@@ -3,7 +3,7 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
-import type { Reading } from '../../pinset/api.ts';
+import type { Reading } from '../../pins/api.ts';
 import { type Answer, directions, type Place } from '../../search/api.ts';
 import { dimensionsMax } from '../../search/plan/vectors.ts';
 import { searchModes } from '../../wire/enums.ts';

@@ -1,8 +1,8 @@
 /** The routes that make, list and remove secret links. */
 import { z } from 'zod';
-import type { Pinset } from '../../pinset/pinset.ts';
-import { type PublicAddress, shareUrlOf } from '../../pinset/public/address.ts';
-import { shareSecondsMax } from '../../pinset/shares/rules.ts';
+import type { Pinset } from '../../agent/features.ts';
+import { type PublicAddress, shareUrlOf } from '../../publish/address.ts';
+import { shareSecondsMax } from '../../publish/shares/rules.ts';
 import { timeText } from '../../system/time-text.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import { type ShareRow, shareId, shareIdOf, sharePathPrefix } from '../../wire/share.ts';

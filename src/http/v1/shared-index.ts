@@ -5,8 +5,8 @@
 
 import { z } from 'zod';
 import { ProblemError, wrongField } from '../../base/problem-error.ts';
-import { timeoutMsDefault } from '../../pinset/api.ts';
-import type { EntryChange } from '../../pinset/index-entries.ts';
+import { timeoutMsDefault } from '../../pins/api.ts';
+import type { EntryChange } from '../../pins/index-entries.ts';
 import { indexTypes } from '../../wire/fields.ts';
 import { isPrivate, isReserved, kindOf, reservedPrefix } from '../../wire/reserved-keys.ts';
 import type { Agent } from '../agent.ts';

@@ -1,6 +1,6 @@
 /** Routes that have the nodes re-hash, retry or collect now. Each node's result stands alone. */
 import { z } from 'zod';
-import type { Pinset } from '../../pinset/pinset.ts';
+import type { Pinset } from '../../agent/features.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import { type Route, route } from '../server/route.ts';
 

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { fullInMsOf, growthOf } from '../../monitoring/forecast.ts';
-import { localRead } from '../../pinset/api.ts';
+import { localRead } from '../../pins/api.ts';
 import type { Agent } from '../agent.ts';
 import { limit } from '../server/fields.ts';
 import { type Route, route, type Sent } from '../server/route.ts';

@@ -25,7 +25,11 @@ export const editBugs: readonly PlantedBug[] = [
     what: 'a door passes on an edit that its lost editor has made',
     directed: 'a door learns what its dead editor has made',
     edits: [
-      { file: 'edits/door.ts', find: 'places.includes(place)', replace: 'places.includes(-1)' },
+      {
+        file: 'names/edit/forwarder.ts',
+        find: 'places.includes(place)',
+        replace: 'places.includes(-1)',
+      },
     ],
   },
   {
@@ -96,7 +100,9 @@ export const editBugs: readonly PlantedBug[] = [
     name: 'refused-edit-proposed',
     what: 'a state is proposed with an edit whose time is up',
     directed: 'an edit whose time is up is in no entry',
-    edits: [{ file: 'edits/editor.ts', find: 'if (accepted.some(isOver)) return;', replace: '' }],
+    edits: [
+      { file: 'names/edit/editor.ts', find: 'if (accepted.some(isOver)) return;', replace: '' },
+    ],
   },
   {
     name: 'name-moves-on-one-copy',
@@ -104,7 +110,7 @@ export const editBugs: readonly PlantedBug[] = [
     directed: 'a name moves only once its copies are stored',
     edits: [
       {
-        file: 'edits/copies.ts',
+        file: 'names/edit/copies.ts',
         find: 'confirmed.length >= needed',
         replace: 'confirmed.length >= 1',
       },
@@ -130,7 +136,7 @@ export const editBugs: readonly PlantedBug[] = [
     directed: 'a refusal rests on the current version',
     edits: [
       {
-        file: 'edits/editor.ts',
+        file: 'names/edit/editor.ts',
         find: 'if (isExpected) memory.committed = null;',
         replace: 'if (false) memory.committed = null;',
       },
@@ -165,7 +171,11 @@ export const editBugs: readonly PlantedBug[] = [
     what: 'a passed state leaves a tombstone',
     directed: 'a repeated key gets the first answer',
     edits: [
-      { file: 'edits/entry.ts', find: "{ ...succeeding, kind: 'state' }", replace: 'succeeding' },
+      {
+        file: 'names/edit/entry.ts',
+        find: "{ ...succeeding, kind: 'state' }",
+        replace: 'succeeding',
+      },
     ],
   },
   {
@@ -196,6 +206,6 @@ export const editBugs: readonly PlantedBug[] = [
     name: 'pause-stops-edits',
     what: 'a pause refuses the allocation of a state',
     directed: 'a pause stops no edit',
-    edits: [{ file: 'edits/entry.ts', find: 'isAwaited: true', replace: 'isAwaited: false' }],
+    edits: [{ file: 'names/edit/entry.ts', find: 'isAwaited: true', replace: 'isAwaited: false' }],
   },
 ];

@@ -6,7 +6,7 @@ import type { Ms } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import { release } from '../../catalog/holds.ts';
 import { writeName } from '../../catalog/names.ts';
-import { fenceOfRemoval } from '../../edits/rules.ts';
+import { fenceOfRemoval } from '../../names/edit/rules.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import { apiTokenRows } from '../../wire/api-token.ts';
 import type { SimpleCommand } from '../../wire/command.ts';

@@ -6,7 +6,7 @@
 import { crc32 } from 'node:zlib';
 import { present } from '../../base/assert.ts';
 import type { CidText } from '../../base/brand.ts';
-import type { AppliedTree, EditCalls } from '../../edits/api.ts';
+import type { AppliedTree, EditCalls } from '../../names/edit/api.ts';
 import type { Refusal } from '../../wire/edit-message.ts';
 import { contentPrefix } from '../oracle.ts';
 

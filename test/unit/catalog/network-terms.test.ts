@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { pinsNetworkTerms } from '../../../src/catalog/network-terms.ts';
 import { sizePut, sizesUnused } from '../../../src/catalog/pin-sizes.ts';
-import { useNodes } from '../pinset/names/cluster.ts';
+import { useNodes } from '../names/cluster.ts';
 
 const nodeOf = useNodes();
 

@@ -18,7 +18,7 @@ import { createSettings } from '../../../src/monitoring/settings.ts';
 import { createSharedRows } from '../../../src/monitoring/shared-rows.ts';
 import { createLiveConfig } from '../../../src/node/config/cluster-settings.ts';
 import { type Config, loadConfig } from '../../../src/node/config/config.ts';
-import { localRead } from '../../../src/pinset/api.ts';
+import { localRead } from '../../../src/pins/api.ts';
 import { adoptionProgress, adoptionState, takeOver } from '../../../src/wire/adoption-rows.ts';
 import { createCa, type Issued } from '../../certificates.ts';
 import type { TestAgent } from '../http/test-agent.ts';

@@ -18,7 +18,7 @@ import { stampOf } from '../../../src/cli/sync/file-table.ts';
 import { writeTar } from '../../../src/content/formats/tar-folder.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
 import { token } from '../http/test-agent.ts';
-import { useNodes } from '../pinset/names/cluster.ts';
+import { useNodes } from '../names/cluster.ts';
 import { scratchHome } from './command-line.ts';
 
 const nodeOf = useNodes();

@@ -3,10 +3,10 @@ import { text } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createDialect } from '../../../src/http/compat/kubo/dialect.ts';
 import { createHttpServer } from '../../../src/http/server/server.ts';
+import { changeSettings } from '../../../src/names/changes.ts';
 import type { TokenRequest } from '../../../src/node/access/api.ts';
-import { changeSettings } from '../../../src/pinset/names/changes.ts';
 import { sendS3, uploadInParts } from '../../e2e/s3-requests.ts';
-import { useS3Ports } from './compat/s3/port.ts';
+import { useS3Ports } from '../s3/http/port.ts';
 
 const open = await useS3Ports();
 type Opened = Awaited<ReturnType<typeof open>>;

@@ -6,6 +6,7 @@
 
 import { createSecretKey } from 'node:crypto';
 import type { Facade } from '../../../src/agent/api.ts';
+import { createPinset } from '../../../src/agent/features.ts';
 import { AgentError } from '../../../src/base/error.ts';
 import { queries } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
@@ -16,8 +17,7 @@ import { type ApiTokenDeps, createApiTokens } from '../../../src/node/access/api
 import type { LeaderAnswer } from '../../../src/node/replica/leadership.ts';
 import { createUnpinGuard } from '../../../src/node/replica/unpin-guard.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
-import type { EditPorts } from '../../../src/pinset/api.ts';
-import { createPinset } from '../../../src/pinset/pinset.ts';
+import type { EditPorts } from '../../../src/pins/api.ts';
 import { createAdding, metadataFrom } from '../../../src/replication/add.ts';
 import { createCopyWaits } from '../../../src/replication/copy-waits.ts';
 import { createPinReports } from '../../../src/replication/pin-reports.ts';

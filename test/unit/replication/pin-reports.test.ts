@@ -1,7 +1,7 @@
 /** A pin's page shows which copies count now, as the leader judges them. */
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { requestProgressOf } from '../../../src/pinset/requests/rules.ts';
+import { requestProgressOf } from '../../../src/pins/requests/rules.ts';
 import { createPinReports, type PinReportsDeps } from '../../../src/replication/pin-reports.ts';
 import { searchPutOff } from '../../../src/wire/network-status.ts';
 import { createFakeEngine, pinStatus } from './fake-engine.ts';

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { withoutCode } from '../../../src/base/error.ts';
 import { listOf } from '../../../src/base/words.ts';
 import type { PinWritten } from '../../../src/client/generated/types.ts';
-import type { ShownPin } from '../../../src/pinset/pins/listing.ts';
+import type { ShownPin } from '../../../src/pins/listing.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 import { everywhereMax } from '../../../src/wire/pin-rule.ts';
 import { act } from '../actions.tsx';

@@ -3,7 +3,7 @@
 import { AgentError } from '../../../base/error.ts';
 import { parseDuration } from '../../../base/units.ts';
 import { type Copies, copiesOf } from '../../../catalog/pin-request.ts';
-import type { ShownPin, StoredPin } from '../../../pinset/pins/listing.ts';
+import type { ShownPin, StoredPin } from '../../../pins/listing.ts';
 import * as labelling from '../../../replication/adoption/metadata-labels.ts';
 import type { MemberRow } from '../../../status/status-document.ts';
 import type { PinFields } from '../../../wire/pin-fields.ts';

@@ -4,7 +4,7 @@
  */
 import { posix } from 'node:path';
 import { asAgentError } from '../../../base/error.ts';
-import type { FileChange } from '../../../pinset/names/edits.ts';
+import type { FileChange } from '../../../names/edits.ts';
 import type { OptionRules } from '../options.ts';
 import { jsonHeaders } from '../streams.ts';
 import { type Call, one, type RpcCommand, some, two } from './command.ts';

@@ -1,6 +1,6 @@
 /** The commands of kubo's RPC for IPNS. A key is one of our names. */
 import { AgentError } from '../../../base/error.ts';
-import { timeoutMsDefault } from '../../../pinset/api.ts';
+import { timeoutMsDefault } from '../../../pins/api.ts';
 import type { Agent } from '../../agent.ts';
 import { callerOf } from '../../server/access.ts';
 import { noteSubjects } from '../../server/audit-trail.ts';

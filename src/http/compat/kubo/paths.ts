@@ -5,8 +5,8 @@ import type { BlockLoader } from '../../../content/formats/car-file.ts';
 import { cidReferenceOf } from '../../../content/formats/cid-reference.ts';
 import { parseCid } from '../../../content/formats/cid-text.ts';
 import { resolvePath } from '../../../content/formats/resolve-path.ts';
-import { timeoutMsDefault } from '../../../pinset/api.ts';
-import { blockLoader } from '../../../pinset/references.ts';
+import { timeoutMsDefault } from '../../../pins/api.ts';
+import { blockLoader } from '../../../pins/references.ts';
 import type { Agent } from '../../agent.ts';
 
 type Deps = Pick<Agent, 'reads' | 'pinset'>;

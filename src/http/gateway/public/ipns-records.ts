@@ -6,7 +6,7 @@ import { AgentError } from '../../../base/error.ts';
 import { wrongField } from '../../../base/problem-error.ts';
 import { currentRecordOf, type NameRecord } from '../../../catalog/names.ts';
 import { ipnsIdOf } from '../../../content/ipns/ipns-id.ts';
-import { ttlMs } from '../../../pinset/names/ipns-schedule.ts';
+import { ttlMs } from '../../../names/ipns/schedule.ts';
 import type { Exchange } from '../../server/route.ts';
 import { formatTypes } from '../formats.ts';
 

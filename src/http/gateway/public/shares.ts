@@ -7,7 +7,7 @@ import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { ProblemError } from '../../../base/problem-error.ts';
 import { refill, type TokenBucket } from '../../../base/token-bucket.ts';
-import { type FindShare, noShare } from '../../../pinset/shares/shared-content.ts';
+import { type FindShare, noShare } from '../../../publish/shares/shared-content.ts';
 import { sharePathPrefix } from '../../../wire/share.ts';
 import type { Exchange } from '../../server/route.ts';
 import { type Gateway, namesOf, sandbox, startOf } from '../gateway.ts';

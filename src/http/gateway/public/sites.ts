@@ -10,13 +10,9 @@ import { wrongField } from '../../../base/problem-error.ts';
 import { validatorOf } from '../../../base/validation.ts';
 import { furtherDomainsOf, type NameRecord } from '../../../catalog/names.ts';
 import { cidText, inlineBytes } from '../../../content/formats/cid-text.ts';
-import { lendingVersionOf } from '../../../pinset/names/rules.ts';
-import {
-  inlinedDomainOf,
-  labelCharactersMax,
-  subdomainOf,
-} from '../../../pinset/public/address.ts';
-import type { PublicContent } from '../../../pinset/public/content.ts';
+import { lendingVersionOf } from '../../../names/rules.ts';
+import { inlinedDomainOf, labelCharactersMax, subdomainOf } from '../../../publish/address.ts';
+import type { PublicContent } from '../../../publish/content.ts';
 import { asciiDomain, domainPattern } from '../../../wire/domain.ts';
 import type { Exchange } from '../../server/route.ts';
 import {

@@ -1,6 +1,6 @@
 /** Notes each response of the public gateway when it ends, for the metrics and the access log. */
 import type { ServerResponse } from 'node:http';
-import { otherSites, type Traffic } from '../../../pinset/public/traffic.ts';
+import { otherSites, type Traffic } from '../../../publish/traffic.ts';
 import type { Exchange } from '../../server/route.ts';
 import type { AccessLog } from './access-log.ts';
 

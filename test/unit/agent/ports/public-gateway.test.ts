@@ -2,7 +2,7 @@ import { Registry } from '@prometheus-io/client';
 import { expect, onTestFinished, test } from 'vitest';
 import { serveGateway } from '../../../../src/agent/ports/public-gateway.ts';
 import { gatewaySchema } from '../../../../src/node/config/gateway-schema.ts';
-import { publicUrlOf, shareUrlOf } from '../../../../src/pinset/public/address.ts';
+import { publicUrlOf, shareUrlOf } from '../../../../src/publish/address.ts';
 import { createTestAgent } from '../../http/test-agent.ts';
 
 test.each([

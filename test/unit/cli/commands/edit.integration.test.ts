@@ -8,12 +8,12 @@ import { afterAll, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
 import type { ContentListing } from '../../../../src/client/index.ts';
-import { releaseOldVersions } from '../../../../src/pinset/releases.ts';
+import { releaseOldVersions } from '../../../../src/names/releases.ts';
 import { putRow } from '../../../../src/search/plan/rows.ts';
 import { bytesOf } from '../../../conformance/content.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
 import { token, useEngine } from '../../http/test-agent.ts';
-import { useNodes } from '../../pinset/names/cluster.ts';
+import { useNodes } from '../../names/cluster.ts';
 import { scratchHome } from '../command-line.ts';
 
 const nodeOf = useNodes();

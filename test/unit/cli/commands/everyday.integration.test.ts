@@ -6,7 +6,7 @@ import { AgentError } from '../../../../src/base/error.ts';
 import { addedNameRows } from '../../../../src/catalog/added-names.ts';
 import { queries } from '../../../../src/catalog/queries.ts';
 import type { FilePage } from '../../../../src/client/index.ts';
-import { removeOrphanedNames } from '../../../../src/pinset/pins/added-names.ts';
+import { removeOrphanedNames } from '../../../../src/pins/added-names.ts';
 import { useStoredName } from './stored-name.ts';
 
 const withName = await useStoredName();

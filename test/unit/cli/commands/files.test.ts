@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { createClient, type FileEntry, type FilePage } from '../../../../src/client/index.ts';
 import { listFiles } from '../../../../src/mcp/content-tools.ts';
-import { localRead } from '../../../../src/pinset/api.ts';
+import { localRead } from '../../../../src/pins/api.ts';
 import { token } from '../../http/test-agent.ts';
 import { useStoredName } from './stored-name.ts';
 

@@ -1,7 +1,7 @@
 /** The `share` commands. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { localRead } from '../../../../src/pinset/api.ts';
+import { localRead } from '../../../../src/pins/api.ts';
 import { token } from '../../http/test-agent.ts';
 import { useStoredName } from './stored-name.ts';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll } from 'vitest';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
 import { token, useEngine } from '../../http/test-agent.ts';
-import { useNodes } from '../../pinset/names/cluster.ts';
+import { useNodes } from '../../names/cluster.ts';
 import { scratchHome } from '../command-line.ts';
 
 export async function useStoredName() {

@@ -8,7 +8,7 @@ import { AgentError } from '../../../../src/base/error.ts';
 import { bytesOf } from '../../../conformance/content.ts';
 import { createEnginePlace } from '../../content/engine-fixture.ts';
 import { token } from '../../http/test-agent.ts';
-import { useNodes } from '../../pinset/names/cluster.ts';
+import { useNodes } from '../../names/cluster.ts';
 import { scratchHome } from '../command-line.ts';
 
 const nodeOf = useNodes();

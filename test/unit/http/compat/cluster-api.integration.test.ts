@@ -13,7 +13,7 @@ import { cidOf } from '../../../../src/content/formats/cid-reference.ts';
 import { createDialect as restDialect } from '../../../../src/http/compat/cluster/dialect.ts';
 import { createDialect as rpcDialect } from '../../../../src/http/compat/kubo/dialect.ts';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
-import { plainWrite } from '../../../../src/pinset/api.ts';
+import { plainWrite } from '../../../../src/pins/api.ts';
 import { directLabel, rawCidOf } from '../../../../src/replication/adoption/their-pins.ts';
 import { adoptionState } from '../../../../src/wire/adoption-rows.ts';
 import type { Role } from '../../../../src/wire/member.ts';

@@ -7,7 +7,7 @@ import { createDialect as kuboDialect } from '../../../../src/http/compat/kubo/d
 import type { Route } from '../../../../src/http/server/route.ts';
 import { createHttpServer } from '../../../../src/http/server/server.ts';
 import { apiTokenRows } from '../../../../src/wire/api-token.ts';
-import { useNodes } from '../../pinset/names/cluster.ts';
+import { useNodes } from '../../names/cluster.ts';
 import { createTestAgent } from '../test-agent.ts';
 
 const cid = 'bafkreiddrcha4m5f4h4ynmujjp7yjkzmcb3ii2ri6xjzx2vclwywurfvvi';

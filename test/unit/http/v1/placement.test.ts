@@ -5,7 +5,7 @@ import { pinPut } from '../../../../src/catalog/pin-request.ts';
 import type { Agent } from '../../../../src/http/agent.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 import { allocate, cidOf } from '../../catalog/log-writer.ts';
-import { useNodes } from '../../pinset/names/cluster.ts';
+import { useNodes } from '../../names/cluster.ts';
 
 const nodeOf = useNodes();
 const hourMs = 3_600_000;

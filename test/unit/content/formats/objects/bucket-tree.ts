@@ -21,7 +21,7 @@ import {
   createFolderBlocks,
   type Linked,
 } from '../../../../../src/content/formats/tree-edit/folder-blocks.ts';
-import { pathOfKey } from '../../../../../src/pinset/buckets/rules.ts';
+import { pathOfKey } from '../../../../../src/s3/rules.ts';
 import type { TreeChange } from '../../../../../src/wire/edit-message.ts';
 
 export const leaf: Linked = {

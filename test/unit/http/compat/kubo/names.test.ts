@@ -5,9 +5,9 @@ import { text } from 'node:stream/consumers';
 import { afterAll, expect, test } from 'vitest';
 import { currentRecordOf } from '../../../../../src/catalog/names.ts';
 import { verifyRecord } from '../../../../../src/content/ipns/records.ts';
-import { localRead } from '../../../../../src/pinset/api.ts';
+import { localRead } from '../../../../../src/pins/api.ts';
 import { createEnginePlace } from '../../../content/engine-fixture.ts';
-import { asMaster } from '../../../pinset/names/masters.ts';
+import { asMaster } from '../../../names/masters.ts';
 import { useRpc } from './rpc.ts';
 
 const place = await createEnginePlace();

@@ -4,7 +4,7 @@ import { expect, onTestFinished } from 'vitest';
 import type { ContentEngine } from '../../../../../src/content/api.ts';
 import { createDialect } from '../../../../../src/http/compat/kubo/dialect.ts';
 import { createHttpServer } from '../../../../../src/http/server/server.ts';
-import { useNodes } from '../../../pinset/names/cluster.ts';
+import { useNodes } from '../../../names/cluster.ts';
 import { token, useEngine } from '../../test-agent.ts';
 
 export function useRpc(engine: ContentEngine) {

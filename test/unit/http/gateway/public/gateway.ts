@@ -10,9 +10,9 @@ import {
   type PublicServerOptions,
 } from '../../../../../src/http/gateway/public/server.ts';
 import { gatewaySchema } from '../../../../../src/node/config/gateway-schema.ts';
-import { createPublicContent } from '../../../../../src/pinset/public/content.ts';
-import { createTraffic } from '../../../../../src/pinset/public/traffic.ts';
-import { useNodes } from '../../../pinset/names/cluster.ts';
+import { createPublicContent } from '../../../../../src/publish/content.ts';
+import { createTraffic } from '../../../../../src/publish/traffic.ts';
+import { useNodes } from '../../../names/cluster.ts';
 
 /** A UnixFS folder with these entries, whatever their names. */
 export const folderBytes = (entries: Record<string, CID | string>): Uint8Array =>

@@ -5,7 +5,7 @@ import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
 import { expect, test } from 'vitest';
 import { formatTypes } from '../../../../../src/http/gateway/formats.ts';
-import { createBlockIndex } from '../../../../../src/pinset/public/block-index.ts';
+import { createBlockIndex } from '../../../../../src/publish/block-index.ts';
 import { nobodysCid } from '../../../../conformance/content.ts';
 import { type Block, folderBlock, rawBlock } from '../../../content/dag-blocks.ts';
 import { token } from '../../test-agent.ts';

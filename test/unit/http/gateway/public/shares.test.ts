@@ -11,7 +11,7 @@ import { AgentError } from '../../../../../src/base/error.ts';
 import { readTar } from '../../../../../src/content/formats/tar-folder.ts';
 import { openAccessLog } from '../../../../../src/http/gateway/public/access-log.ts';
 import { scratchHome } from '../../../cli/command-line.ts';
-import { useSharedName } from '../../../pinset/shares/shared-name.ts';
+import { useSharedName } from '../../../publish/shares/shared-name.ts';
 import { folderBytes } from './gateway.ts';
 
 const setUp = useSharedName();

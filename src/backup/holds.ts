@@ -1,0 +1,49 @@
+/** Begins, renews and ends the holds of running backups. The leader ends the expired ones. */
+import type { Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { createTryCommit } from '../names/releases.ts';
+import { commit } from '../node/replica/commit.ts';
+import { latestRead, localRead, type PinsetDeps, plainWrite, type Reading } from '../pins/api.ts';
+import { proposerOf } from '../pins/changes.ts';
+import { rowPages } from '../pins/requests/rows.ts';
+import {
+  type BackupHold,
+  backupHoldMs,
+  backupHoldRows,
+  backupHoldsMax,
+} from '../wire/backup-hold.ts';
+import type { Row } from '../wire/row.ts';
+
+const allHolds = async (deps: PinsetDeps, how: Reading): Promise<Row<BackupHold>[]> =>
+  (await Array.fromAsync(rowPages(deps, backupHoldRows, how))).flat();
+
+/** Resolves with the time at which the hold ends. */
+export async function putHold(
+  deps: PinsetDeps,
+  id: string,
+  snapshot: BackupHold['snapshot'],
+): Promise<Ms> {
+  await deps.features.require('backup-holds');
+  return commit(proposerOf(deps, plainWrite), async () => {
+    const others = (await allHolds(deps, latestRead())).filter((row) => row.id !== id);
+    const untilMs = Math.round(deps.clusterWallMs() + backupHoldMs);
+    // Runs that were killed must not keep the next one from starting.
+    const byExpiry = others.sort((a, b) => b.value.untilMs - a.value.untilMs);
+    const evicted = byExpiry.slice(backupHoldsMax - 1).map((row) => backupHoldRows.remove(row.id));
+    const commands = [...evicted, backupHoldRows.put(id, { untilMs, snapshot })];
+    return { commands, result: () => untilMs };
+  });
+}
+
+export async function endHold(deps: PinsetDeps, id: string): Promise<void> {
+  const result = await proposerOf(deps, plainWrite)(backupHoldRows.remove(id), 1);
+  if (!result.ok && result.code !== 'not-found') throw new AgentError(result.code, result.detail);
+}
+
+export async function endExpiredHolds(deps: PinsetDeps): Promise<void> {
+  if (!deps.leader().acting) return;
+  const nowMs = Math.min(Date.now(), deps.reachedWallMs());
+  const tryCommit = createTryCommit(deps);
+  for (const { id, value, version } of await allHolds(deps, localRead))
+    if (value.untilMs <= nowMs) await tryCommit([backupHoldRows.remove(id, version)]);
+}

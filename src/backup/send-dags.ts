@@ -1,0 +1,273 @@
+/**
+ * Walks the DAGs of a snapshot's pins, and writes the blocks that the target lacks, children before
+ * their parents. It stops at every node that the target has whole. Blocks are asked for in batches,
+ * which may span many pins.
+ */
+import { setTimeout as wait } from 'node:timers/promises';
+import { type Backoff, backoffMs } from '../base/backoff.ts';
+import type { CidText } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { WantedBlock } from '../content/api.ts';
+import { carSections } from '../content/formats/car-sections.ts';
+import { blockKey, cidText, matchesKey, wantedCid } from '../content/formats/cid-text.ts';
+import { linksOf } from '../content/formats/dag.ts';
+import {
+  cidOfWalkKey,
+  type DagLink,
+  keyOfLink,
+  type WalkKey,
+  walkKey,
+} from '../content/formats/dag-walk.ts';
+import { createPace } from '../content/formats/pace.ts';
+import { blockBytesMax } from '../content/stores/block-source.ts';
+import { swept } from '../system/buffer-sweeper.ts';
+import { blockKinds } from './pack-index.ts';
+import type { PackWriter, WholePlace } from './pack-writer.ts';
+
+const batchLimits = { blocks: 2000, bytes: 128 * 1024 * 1024 };
+/** What a DAG of unknown size counts for in a batch. */
+const unknownBytes = 1024 * 1024;
+/** Beyond this, a node that waits for its children is read again when they are done. */
+const waitingBytesMax = 32 * 1024 * 1024;
+/** Each missing block takes the agent a while, so a pin that has lost this many is given up. */
+const missesMax = 100;
+/** The agent gets about two minutes to come back, as after an update. */
+const triesMax = 10;
+const backoff: Backoff = { firstMs: 250, maxMs: 30_000 };
+
+export interface Root {
+  readonly cid: CidText;
+  readonly bytes: number | null;
+}
+
+export interface SendDeps {
+  /** A CAR with these blocks in order, without those that no node has. */
+  readonly readBlocks: (wanted: readonly WantedBlock[]) => AsyncIterable<Uint8Array>;
+  /** Whether a failure of `readBlocks` may pass. */
+  readonly mayPass: (thrown: unknown) => boolean;
+  readonly writer: Pick<PackWriter, 'wholeAt' | 'add'>;
+  /** Counts the bytes that are read or skipped. */
+  readonly onProgress: (bytes: number) => void;
+}
+
+interface Pin {
+  readonly cid: CidText;
+  misses: number;
+}
+
+/**
+ * Why a DAG is incomplete. `missing`: the agent was asked for one of its blocks in vain. `unread`:
+ * some were only given up with a broken pin, so another pin may still have them all.
+ */
+type Lack = 'missing' | 'unread';
+
+/** A block that the target lacks, until it is written or given up. */
+interface Node {
+  readonly key: WalkKey;
+  /** The first pin that led to it. */
+  readonly pin: Pin;
+  readonly claimedBytes: number | null;
+  /** null stands for a pin whose root it is. */
+  readonly parents: (Node | null)[];
+  /** Where its children are, once for each pack and kind; null until its links are known. */
+  below: Map<string, WholePlace> | null;
+  /** The children that are not done. */
+  waitingFor: number;
+  lack: Lack | null;
+  bytes: Uint8Array | null;
+}
+
+function noteChild(parent: Node, child: WholePlace | Lack): void {
+  if (typeof child !== 'string') parent.below?.set(`${child.kind}${child.pack}`, child);
+  else if (parent.lack !== 'missing') parent.lack = child;
+}
+
+/** null for a block that does not fit its codec. No node can have a whole copy of its pin. */
+function linksIn({ key }: Node, bytes: Uint8Array): DagLink[] | null {
+  try {
+    return linksOf(cidOfWalkKey(key), bytes);
+  } catch (thrown) {
+    if (thrown instanceof AgentError) return null;
+    throw thrown;
+  }
+}
+
+/** Resolves with the roots of which a block is missing. The writer is not flushed. */
+export async function sendDags(deps: SendDeps, roots: AsyncIterable<Root>): Promise<CidText[]> {
+  const { writer, onProgress } = deps;
+  const rootsLeft = roots[Symbol.asyncIterator]();
+  const open = new Map<WalkKey, Node>();
+  /** The nodes to read. The next is the last. */
+  const stack: Node[] = [];
+  const incomplete = new Set<WalkKey>();
+  const missing: CidText[] = [];
+  /** The pins that have waited for unread nodes. Each is walked again, with its own misses. */
+  const again: Root[] = [];
+  const pace = createPace();
+  let waitingBytes = 0;
+
+  /** Returns where the DAG is, or `open` if the parent has to wait. */
+  function visit(
+    key: WalkKey,
+    claimedBytes: number | null,
+    parent: Node | null,
+    pin: Pin,
+  ): WholePlace | 'missing' | 'open' {
+    const known = open.get(key);
+    const place = known ? null : writer.wholeAt(key);
+    if (known || place || incomplete.has(key)) {
+      onProgress(claimedBytes ?? 0);
+      known?.parents.push(parent);
+      return known ? 'open' : (place ?? 'missing');
+    }
+    const node = {
+      key,
+      pin,
+      claimedBytes,
+      parents: [parent],
+      below: null,
+      waitingFor: 0,
+      lack: null,
+      bytes: null,
+    };
+    open.set(key, node);
+    stack.push(node);
+    return 'open';
+  }
+
+  async function write(node: Node, bytes: Uint8Array): Promise<WholePlace | Lack> {
+    const { key, lack, below } = node;
+    const isPartial = lack !== null;
+    const kind = blockKinds[isPartial ? 'partial' : below === null ? 'leaf' : 'whole'];
+    const place = await writer.add({
+      key,
+      bytes,
+      kind,
+      below: isPartial ? [] : (below?.values() ?? []),
+    });
+    return lack ?? place;
+  }
+
+  /** Writes the node, or gives it up. It writes the parents that are then done too. */
+  async function finish(first: Node, answer: Uint8Array | Lack): Promise<void> {
+    const done: [Node, Uint8Array | Lack][] = [[first, answer]];
+    for (const [node, bytes] of done) {
+      const place = typeof bytes === 'string' ? bytes : await write(node, bytes);
+      open.delete(node.key);
+      if (place === 'missing') incomplete.add(node.key);
+      for (const parent of node.parents) {
+        if (parent === null) {
+          const cid = cidText(cidOfWalkKey(node.key));
+          if (place === 'missing') missing.push(cid);
+          if (place === 'unread') again.push({ cid, bytes: node.claimedBytes });
+          continue;
+        }
+        noteChild(parent, place);
+        parent.waitingFor -= 1;
+        if (parent.waitingFor > 0) continue;
+        waitingBytes -= parent.bytes?.length ?? 0;
+        if (parent.bytes === null) stack.push(parent);
+        else done.push([parent, parent.bytes]);
+      }
+    }
+  }
+
+  async function take(node: Node, bytes: Uint8Array): Promise<void> {
+    if (node.below !== null) return finish(node, bytes);
+    onProgress(bytes.length);
+    const links = linksIn(node, bytes);
+    if (links === null) return finish(node, 'missing');
+    if (links.length > 0) node.below = new Map();
+    for (const link of links.reverse()) {
+      const child = visit(keyOfLink(link), link.bytes, node, node.pin);
+      if (child === 'open') node.waitingFor += 1;
+      else noteChild(node, child);
+    }
+    if (node.waitingFor === 0) return finish(node, bytes);
+    if (waitingBytes + bytes.length > waitingBytesMax) return;
+    // A view would keep the whole buffer of the response.
+    node.bytes = new Uint8Array(bytes);
+    waitingBytes += bytes.length;
+  }
+
+  /** The next node to read, from the next pins if need be. */
+  async function nextNode(): Promise<Node | undefined> {
+    while (stack.length === 0) {
+      await pace();
+      const root: Root | undefined = again.pop() ?? (await rootsLeft.next()).value;
+      if (root === undefined) break;
+      const cid = wantedCid(root.cid);
+      const found = cid && visit(walkKey(cid), root.bytes, null, { cid: root.cid, misses: 0 });
+      if (found === 'missing') missing.push(root.cid);
+    }
+    return stack.pop();
+  }
+
+  async function nextBatch(): Promise<Node[]> {
+    const batch: Node[] = [];
+    for (let bytes = 0; batch.length < batchLimits.blocks && bytes < batchLimits.bytes; ) {
+      const node = await nextNode();
+      if (node === undefined) break;
+      if (node.pin.misses >= missesMax) await finish(node, node.lack ?? 'unread');
+      else {
+        batch.push(node);
+        bytes += node.claimedBytes ?? unknownBytes;
+      }
+    }
+    return batch;
+  }
+
+  async function* answersTo(batch: readonly Node[]): AsyncGenerator<[Node, Uint8Array | null]> {
+    const wanted = batch.map(({ key, pin, claimedBytes }) => ({
+      cid: cidText(cidOfWalkKey(key)),
+      root: pin.cid,
+      bytes: Math.min(claimedBytes ?? unknownBytes, blockBytesMax),
+    }));
+    const tooLarge = (length: number): AgentError =>
+      new AgentError('too-large', `a block has ${length} bytes; a backup takes ${blockBytesMax}`);
+    const left = batch.toReversed();
+    for await (const section of carSections(
+      swept(deps.readBlocks(wanted)),
+      blockBytesMax,
+      tooLarge,
+    )) {
+      if ('roots' in section) continue;
+      const { cid, bytes } = section;
+      if (!(await matchesKey(blockKey(cid), bytes)))
+        throw new AgentError('damaged', `block ${cid} from the agent does not match its hash`);
+      const key = walkKey(cid);
+      for (let node = left.pop(); node !== undefined; node = left.pop()) {
+        yield [node, node.key === key ? bytes : null];
+        if (node.key === key) break;
+      }
+    }
+    for (const node of left.reverse()) yield [node, null];
+  }
+
+  /** A response that breaks off is asked for again from where it ended. */
+  async function* repeating(batch: readonly Node[]): AsyncGenerator<[Node, Uint8Array | null]> {
+    let answered = 0;
+    for (let failures = 1; answered < batch.length; failures++)
+      try {
+        for await (const answer of answersTo(batch.slice(answered))) {
+          answered += 1;
+          failures = 1;
+          yield answer;
+        }
+      } catch (thrown) {
+        if (failures >= triesMax || !deps.mayPass(thrown)) throw thrown;
+        await wait(backoffMs(backoff, failures));
+      }
+  }
+
+  try {
+    for (let batch = await nextBatch(); batch.length > 0; batch = await nextBatch())
+      for await (const [node, bytes] of repeating(batch)) {
+        if (bytes === null) node.pin.misses += 1;
+        await (bytes === null ? finish(node, 'missing') : take(node, bytes));
+      }
+  } finally {
+    await rootsLeft.return?.();
+  }
+  return missing;
+}

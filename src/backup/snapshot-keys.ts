@@ -1,0 +1,66 @@
+/** Finds IPNS keys and the seed of the S3 keys among those that the snapshots have sealed. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import {
+  entryFor,
+  type NeededSecret,
+  openKeys,
+  type Secrets,
+} from '../operations/recovery/name-keys.ts';
+import { extractBackup } from '../store/backup-file.ts';
+import { nullIfLost, type Repository } from './repository.ts';
+import { fetchCatalog, type Manifest, type Snapshot, snapshotsIn } from './snapshots.ts';
+
+interface Opening {
+  /** For a catalog, while it is read. */
+  readonly folder: string;
+  readonly passphrase: Uint8Array;
+}
+
+async function secretsOf(
+  repository: Repository,
+  snapshot: Snapshot,
+  { folder, passphrase }: Opening,
+): Promise<Secrets> {
+  const file = join(folder, 'keys.backup');
+  await fetchCatalog(repository, snapshot, file);
+  const { keys, catalogPath } = await extractBackup(file, folder);
+  await Promise.all([rm(file), rm(catalogPath)]);
+  return keys === null ? new Map() : openKeys(keys, passphrase);
+}
+
+const leavesOut = ({ keysLeftOut, s3KeysLeftOut }: Manifest, { name }: NeededSecret): boolean =>
+  name === null ? s3KeysLeftOut : keysLeftOut.includes(name);
+
+/** Takes each secret that `own` needs from that snapshot, or else from the newest that has it. */
+export async function findSecrets(
+  repository: Repository,
+  own: Snapshot,
+  needed: readonly NeededSecret[],
+  opening: Opening,
+): Promise<Secrets> {
+  const found = new Map<string, Uint8Array>();
+  const left = new Set(needed);
+
+  async function search(snapshot: Snapshot): Promise<void> {
+    const { manifest } = snapshot;
+    const expected = [...left].filter((one) => !leavesOut(manifest, one));
+    if (expected.length === 0) return;
+    const secrets = await secretsOf(repository, snapshot, opening).catch(nullIfLost);
+    if (secrets === null) return;
+    for (const one of expected) {
+      const entry = entryFor(secrets, one);
+      if (entry !== null) found.set(...entry);
+      // If an older snapshot did not need the secret, it was made later.
+      if (entry !== null || (manifest.id < own.manifest.id && manifest.only === null))
+        left.delete(one);
+    }
+  }
+
+  await search(own);
+  for await (const snapshot of snapshotsIn(repository, repository.generations, () => undefined)) {
+    if (left.size === 0) break;
+    if (snapshot.manifest.id !== own.manifest.id) await search(snapshot);
+  }
+  return found;
+}

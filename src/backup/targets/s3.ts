@@ -1,0 +1,139 @@
+/** A target in an S3 bucket. A request that fails on the way is repeated, and a read goes on. */
+import { createHash } from 'node:crypto';
+import { setTimeout as wait } from 'node:timers/promises';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
+import { AgentError, errorText } from '../../base/error.ts';
+import type { Span } from '../../content/api.ts';
+import { pagesOf } from '../../system/pages.ts';
+import type { Target, TargetFile, Throttle } from './api.ts';
+import { createS3Requests, type Env, xmlText } from './s3-requests.ts';
+
+/** A server that has answered before gets about two minutes to come back. */
+const triesMax = { first: 3, later: 10 };
+const backoff: Backoff = { firstMs: 250, maxMs: 30_000 };
+
+function placeOf(url: string): { readonly bucket: string; readonly prefix: string } {
+  const [bucket = '', ...names] = url.slice('s3://'.length).split('/');
+  const isPlain = names.every((name) => name !== '.' && name !== '..');
+  if (/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket) && isPlain)
+    return { bucket, prefix: names.flatMap((name) => (name === '' ? [] : `${name}/`)).join('') };
+  // The URL is not repeated, because it may hold a password.
+  throw new AgentError(
+    'bad-request',
+    'an S3 target is s3://BUCKET/PREFIX, without a login; the server goes into AWS_ENDPOINT_URL',
+  );
+}
+
+export function createS3Target(url: string, env: Env, throttle: Throttle): Target {
+  const { bucket, prefix } = placeOf(url);
+  const shown = `s3://${bucket}/${prefix}`.slice(0, -1);
+  const requests = createS3Requests(bucket, env, shown);
+  let hasAnswered = false;
+  let isClosed = false;
+
+  /** Waits before the next try, or throws. */
+  async function afterFailure(cause: unknown, failures: number): Promise<void> {
+    if (cause instanceof AgentError && cause.code !== 'unavailable') throw cause;
+    if (!isClosed && failures < triesMax[hasAnswered ? 'later' : 'first'])
+      return wait(backoffMs(backoff, failures));
+    if (cause instanceof AgentError) throw cause;
+    const why = errorText(cause instanceof AggregateError ? cause.errors[0] : cause);
+    const text = `the target ${shown} can't be reached at ${requests.origin}: ${why}`;
+    throw new AgentError('unavailable', text, { cause });
+  }
+
+  async function repeating<T>(work: () => Promise<T>): Promise<T> {
+    for (let failures = 1; ; failures++)
+      try {
+        const result = await work();
+        hasAnswered = true;
+        return result;
+      } catch (thrown) {
+        await afterFailure(thrown, failures);
+      }
+  }
+
+  async function page(after: string | null): Promise<{ files: TargetFile[]; next: string | null }> {
+    const query = { 'list-type': '2', prefix, ...(after && { 'continuation-token': after }) };
+    const xml = await (await requests.send({ method: 'GET', key: '', query })).body.text();
+    // A listing that is cut off must not pass for a short one.
+    if (!xml.includes('</ListBucketResult>'))
+      throw new AgentError('unavailable', `${requests.origin} gives no S3 listing of ${shown}`);
+    const files = [...xml.matchAll(/<Contents>(.*?)<\/Contents>/gs)].map(([, item = '']) => ({
+      path: (xmlText(item, 'Key') ?? '').slice(prefix.length),
+      bytes: Number(xmlText(item, 'Size')),
+    }));
+    const isTruncated = xmlText(xml, 'IsTruncated') === 'true';
+    return {
+      // Some tools mark a folder with an empty object.
+      files: files.filter(({ path }) => path !== '' && !path.endsWith('/')),
+      next: isTruncated ? xmlText(xml, 'NextContinuationToken') : null,
+    };
+  }
+
+  async function* getOnce(path: string, start: number, end: number): AsyncGenerator<Uint8Array> {
+    const isWhole = start === 0 && end === Infinity;
+    const headers: Record<string, string> = isWhole
+      ? {}
+      : { range: `bytes=${start}-${end === Infinity ? '' : end - 1}` };
+    const { statusCode, body } = await requests.send({
+      method: 'GET',
+      key: prefix + path,
+      headers,
+    });
+    hasAnswered = true;
+    if (statusCode === 206 || (statusCode === 200 && start === 0)) return yield* body;
+    await body.dump();
+    if (statusCode !== 416)
+      throw new AgentError('bad-request', `the target ${shown} does not serve parts of files`);
+  }
+
+  async function* get(path: string, span?: Span): AsyncGenerator<Uint8Array> {
+    const end = span ? span.offset + span.length : Infinity;
+    let at = span?.offset ?? 0;
+    for (let failures = 1; at < end; failures++)
+      try {
+        for await (const chunk of getOnce(path, at, end)) {
+          at += chunk.length;
+          failures = 1;
+          yield chunk;
+        }
+        return;
+      } catch (cause) {
+        if (cause instanceof AgentError && cause.code === 'not-found')
+          throw new AgentError('not-found', `${path} is missing`, { cause });
+        await afterFailure(cause, failures);
+      }
+  }
+
+  return {
+    shown,
+    async *list() {
+      for await (const { files } of pagesOf((after) => repeating(() => page(after)))) yield* files;
+    },
+    get,
+    async put(path, open) {
+      const md5 = createHash('md5');
+      let bytes = 0;
+      for await (const chunk of open()) {
+        md5.update(chunk);
+        bytes += chunk.length;
+      }
+      const headers = { 'content-length': String(bytes), 'content-md5': md5.digest('base64') };
+      await repeating(async () => {
+        const body = throttle(open());
+        await (
+          await requests.send({ method: 'PUT', key: prefix + path, headers, body })
+        ).body.dump();
+      });
+    },
+    remove: (path) =>
+      repeating(async () => {
+        await (await requests.send({ method: 'DELETE', key: prefix + path })).body.dump();
+      }),
+    close: () => {
+      isClosed = true;
+      return requests.close();
+    },
+  };
+}

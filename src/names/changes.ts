@@ -1,0 +1,331 @@
+/** Moves, changes and removes names: reads what their rules need, and commits the result. */
+import { isDeepStrictEqual } from 'node:util';
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { belongsToHolders } from '../catalog/holds.ts';
+import {
+  type Follow,
+  furtherDomainsOf,
+  type NamePolicy,
+  type NameRecord,
+  type NameSettings,
+  type NameVersion,
+  policyOf,
+  settingsDefault,
+  writeDomains,
+  writeName,
+} from '../catalog/names.ts';
+import { copiesOf, type PinPut } from '../catalog/pin-request.ts';
+import type { PinRecord } from '../catalog/query-pins.ts';
+import { commit, type Plan } from '../node/replica/commit.ts';
+import { placementBeforeUpload } from '../pins/adds.ts';
+import { latestRead, localRead, type PinsetDeps, plainWrite } from '../pins/api.ts';
+import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
+import { pinNow } from '../pins/listing.ts';
+import { isDerived, markDerived, pinTargetOf, resolveTarget } from '../pins/references.ts';
+import { newPin, supersedes, type Target, wantedPinOf } from '../pins/rules.ts';
+import { requestIndexing } from '../search/plan/rows.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { corsRows } from '../wire/cors-rules.ts';
+import type { Rule } from '../wire/pin-rule.ts';
+import {
+  checkNameCount,
+  checkVersion,
+  checkVersionCount,
+  fenceOfRemoval,
+  holdCommands,
+  versionsMax,
+} from './edit/rules.ts';
+import { checkQuotaOfVersion } from './quota.ts';
+import * as rules from './rules.ts';
+
+export interface NameChange {
+  readonly name: string;
+  readonly timeoutMs: Ms;
+  /** The version that the name must have; 0 if it must not exist. */
+  readonly expectedVersion?: LogIndex | null;
+}
+
+export interface Move extends NameChange {
+  readonly settings?: rules.WantedSettings;
+  /**
+   * The domain of this node's public gateway. A change of `public` or `domain` is checked against
+   * it.
+   */
+  readonly gatewayDomain?: string | null;
+  /** Set if the request has an idempotency key. */
+  readonly keyed?: rules.KeyedRequest | null;
+  /** Set if the move comes from a followed name. Gives what is to be stored of that. */
+  readonly follow?: (old: NameRecord | null) => Follow;
+  readonly isRollback?: boolean;
+  /** Set if the caller has found the CID by a path. */
+  readonly isDerived?: boolean;
+  /** May refuse the name as it is when the move is planned. */
+  readonly check?: (old: NameRecord | null) => void;
+}
+
+/** A CID or `@NAME[/path]`; or one of the name's versions, by default the previous one. */
+export type Destination = { readonly cid: string } | { readonly version: LogIndex | undefined };
+
+export interface Moved extends Pick<NameVersion, 'cid' | 'version'> {
+  readonly settings: NameSettings;
+  /** False if the name pointed to this CID already. */
+  readonly moved: boolean;
+}
+
+export const readName = async (deps: PinsetDeps, { name, timeoutMs }: NameChange) =>
+  (await deps.query('names.get', { name }, latestRead(timeoutMs))).value;
+
+/**
+ * A follower learns the result of a change before it applies it, and its gateway would serve the
+ * old state meanwhile. The change holds even if this read fails.
+ */
+async function appliedHere<T>(deps: PinsetDeps, change: NameChange, result: T): Promise<T> {
+  await Promise.allSettled([readName(deps, change)]);
+  return result;
+}
+
+/** Commits what `plan` makes of the name as it is, and waits until this node has applied that. */
+export async function changeName<T>(
+  deps: PinsetDeps,
+  change: NameChange,
+  plan: (old: NameRecord | null) => Promise<Plan<T>>,
+): Promise<T> {
+  const propose = proposerOf(deps, { ...plainWrite, timeoutMs: change.timeoutMs });
+  const result = await commit(
+    propose,
+    async () => plan(await readName(deps, change)),
+    `name ${change.name}`,
+  );
+  return appliedHere(deps, change, result);
+}
+
+export async function checkNewName(deps: PinsetDeps): Promise<void> {
+  const { value: names } = await deps.query('names.count', {}, localRead);
+  await deps.features.require('names');
+  checkNameCount(names);
+}
+
+/** The pin of the name's current version. */
+export const currentPinOf = async (
+  deps: PinsetDeps,
+  old: NameRecord | null,
+): Promise<PinRecord | null> => old && (await holdsOf(deps, old.versions[0].cid, localRead)).pin;
+
+/** The copies and the rule of the name's next version. */
+export async function policyOfName(deps: PinsetDeps, old: NameRecord | null): Promise<NamePolicy> {
+  const pin = old?.settings.copies === undefined ? await currentPinOf(deps, old) : null;
+  return policyOf(old, pin, deps.copiesDefault);
+}
+
+/** Releases before 0.3 take no rule, so an empty one is left out. */
+export const ruleOf = ({ on }: NamePolicy): Rule | undefined => (on.length > 0 ? on : undefined);
+
+async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | null) {
+  const { name, gatewayDomain = null } = move;
+  const before = old?.settings ?? settingsDefault;
+  const after = rules.nameSettingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
+  if (before.listing && !after.listing) await deps.features.require('hidden-listings');
+  if (after.quotaBytes || after.keepForMs) await deps.features.require('name-limits');
+  for (const { id, host, as } of rules.claimsOfName(name, { before, after }, gatewayDomain)) {
+    const { value: owner } = await deps.query('names.find', { id }, localRead);
+    if (owner !== null && owner.name !== name)
+      throw new AgentError('conflict', `${host} is the ${as} of the name ${owner.name}`);
+  }
+  return after;
+}
+
+/** The commands for the rows of further domains. `after` is null if the name is removed. */
+async function planDomains(
+  deps: PinsetDeps,
+  name: string,
+  old: NameRecord | null,
+  after: NameSettings | null,
+): Promise<SimpleCommand[]> {
+  const wanted = after === null ? [] : furtherDomainsOf(after);
+  const domains = [...new Set([...(old?.settings.furtherDomains?.from ?? []), ...wanted])];
+  if (domains.length === 0) return [];
+  const { value: rows } = await deps.query('names.domainRows', { domains }, localRead);
+  return writeDomains(name, wanted, rows);
+}
+
+/** `making` are the commands that pin the new version if it has no pin. They have its policy. */
+async function planMove(
+  deps: PinsetDeps,
+  move: Move,
+  old: NameRecord | null,
+  making: readonly [PinPut, ...SimpleCommand[]],
+): Promise<Plan<Moved>> {
+  const { name, keyed = null, isRollback } = move;
+  const [{ cid, min, max, on = [] }] = making;
+  move.check?.(old);
+  const checked = await checkedSettings(deps, move, old);
+  const { quotaBytes = null } = checked;
+  // A rollback must always be able to undo a mistake.
+  if (!isRollback) await checkQuotaOfVersion(deps, { name, cid, quotaBytes }, old);
+  const hasPolicy = await deps.features.has('name-policies');
+  const settings = hasPolicy ? { ...checked, copies: { min, max, on } } : checked;
+  const hold = holdCommands(name, await holdsOf(deps, cid, localRead), making);
+  const isFollowing = move.follow !== undefined;
+  const wanted = { name, cid, settings, keyed, isFollowing, isRollback };
+  const domains = await planDomains(deps, name, old, settings);
+  const stays = old?.versions[0].cid === cid;
+  const marks = move.isDerived && !stays ? await markDerived(deps, cid) : [];
+  const commands = rules.moveCommands(old, wanted, [...hold, ...domains, ...marks]);
+  if (stays) return { commands, result: () => ({ ...old.versions[0], settings, moved: false }) };
+  if (old === null) await checkNewName(deps);
+  else if (old.versions.length >= versionsMax.unverified)
+    checkVersionCount(name, old.versions.length, supersedes(await pinNow(deps, cid)));
+  return { commands, result: (index) => ({ cid, version: index ?? 0, settings, moved: true }) };
+}
+
+async function destinationOf(
+  deps: PinsetDeps,
+  name: string,
+  to: Destination,
+  old: NameRecord | null,
+): Promise<Target> {
+  if ('cid' in to) return resolveTarget(deps, to.cid, localRead);
+  if (old === null) throw rules.noName(name);
+  return pinTargetOf(rules.versionOf(old, to.version).cid);
+}
+
+/** A name that is made for a user's own pin begins with the copies and the rule of that pin. */
+async function firstPolicyOf(deps: PinsetDeps, { cid }: Target): Promise<NamePolicy> {
+  const holds = await holdsOf(deps, cid, localRead);
+  const isUsers = holds.names.length === 0 && !belongsToHolders(holds);
+  return policyOf(null, isUsers ? holds.pin : null, deps.copiesDefault);
+}
+
+export function moveName(deps: PinsetDeps, move: Move, to: Destination): Promise<Moved> {
+  const { name, keyed = null, expectedVersion = null } = move;
+  return changeName(deps, move, async (old) => {
+    const repeated = old && keyed && rules.versionMadeBy(old, keyed);
+    if (old && repeated)
+      return { commands: [], result: () => ({ ...repeated, settings: old.settings, moved: true }) };
+    checkVersion(name, old, expectedVersion);
+    const target = await destinationOf(deps, name, to, old);
+    const policy = await (old === null ? firstPolicyOf(deps, target) : policyOfName(deps, old));
+    const put = newPin(target, { name, on: ruleOf(policy) }, policy);
+    const indexing = deps.search().isEnabled ? [requestIndexing(target.cid)] : [];
+    const how = {
+      isRollback: 'version' in to,
+      isDerived: move.isDerived || ('cid' in to && isDerived(to.cid)),
+    };
+    return planMove(deps, { ...move, ...how }, old, [put, ...indexing]);
+  });
+}
+
+export interface VersionUpload {
+  /** The CAR may leave out the blocks of the current version. */
+  readonly car: AsyncIterable<Uint8Array>;
+  /** Without them, a version gets the name's copies. With them, the name gets these. */
+  readonly min: number | undefined;
+  readonly max: number | undefined;
+  readonly index: boolean;
+  /** The size of the whole version, with what the CAR leaves out. */
+  readonly bytes: number | undefined;
+}
+
+/** Stores a CAR as the next version of a name. One log entry pins it and moves the name. */
+export async function addVersion(
+  deps: PinsetDeps,
+  move: Move,
+  { car, min, max, index, bytes }: VersionUpload,
+): Promise<Moved> {
+  const { name, expectedVersion = null } = move;
+  const wanted = wantedPinOf({ min, max }, 'query', deps.clusterWallMs);
+  // The move checks these again. Here they save an upload that would be refused.
+  const known = await readName(deps, move);
+  checkVersion(name, known, expectedVersion);
+  await checkedSettings(deps, move, known);
+  if (known === null) await checkNewName(deps);
+  const policyFor = async (record: NameRecord | null) => {
+    const own = await policyOfName(deps, record);
+    return { name, ...copiesOf(wanted, own), on: ruleOf(own) };
+  };
+  const own = await policyOfName(deps, known);
+  await placementBeforeUpload(deps, wanted, { ...own, on: ruleOf(own) });
+  const how = {
+    ...(await policyFor(known)),
+    bytesTotal: bytes ?? null,
+    idempotencyKey: null,
+    replaces: (await currentPinOf(deps, known))?.cid,
+    staysHere: true,
+  };
+  const { result } = await deps.addCar(car, how, async ([root, ...others]) => {
+    if (others.length > 0)
+      throw new AgentError('bad-request', 'the CAR has several roots, but a version is one CID');
+    const old = await readName(deps, move);
+    checkVersion(name, old, expectedVersion);
+    const { cid, given = cid, blocks } = root;
+    const policy = await policyFor(old);
+    const put = newPin({ cid, spelling: given }, { ...policy, expiresAtMs: null }, policy);
+    const indexing = index && deps.search().isEnabled ? [requestIndexing(cid)] : [];
+    const sized = { ...put, bytes: root.bytes, blocks };
+    return planMove(deps, move, old, [sized, ...root.commands, ...indexing]);
+  });
+  return appliedHere(deps, move, result);
+}
+
+/** Resolves with the current version. */
+export function changeSettings(
+  deps: PinsetDeps,
+  change: NameChange,
+  changed: (old: NameSettings) => NameSettings,
+): Promise<NameVersion> {
+  return changeName(deps, change, async (old) => {
+    if (old === null) throw rules.noName(change.name);
+    const { name, versions } = old;
+    const settings = changed(old.settings);
+    const isSame = isDeepStrictEqual(settings, old.settings);
+    return {
+      commands: isSame ? [] : writeName(name, old, { versions, settings }),
+      result: () => versions[0],
+    };
+  });
+}
+
+export const unfollow = (deps: PinsetDeps, change: NameChange): Promise<NameVersion> =>
+  changeSettings(deps, change, (old) => ({ ...old, follow: null }));
+
+/** The commands that leave the name these of its versions. Without any, they remove it. */
+export async function planVersionRelease(
+  deps: PinsetDeps,
+  old: NameRecord,
+  { kept, confirmMany }: { readonly kept: readonly NameVersion[]; readonly confirmMany: boolean },
+): Promise<SimpleCommand[]> {
+  const cids = rules.droppedCids(old, kept);
+  const { value: dropped } = await deps.query('holds.get', { cids }, localRead);
+  const ofPins = confirmMany ? undefined : await pinCountOf(deps);
+  return rules.trimCommands(old, kept, { dropped, ofPins });
+}
+
+export interface Removed {
+  readonly name: string;
+  readonly index: LogIndex;
+  readonly unpinned: CidText[];
+  /** The name's last version. */
+  readonly cid: CidText;
+  /** The IPNS name whose key went with it, or null. */
+  readonly ipns: string | null;
+}
+
+export function removeName(
+  deps: PinsetDeps,
+  change: NameChange & { readonly confirmMany: boolean },
+): Promise<Removed> {
+  const { name, expectedVersion = null, confirmMany } = change;
+  return changeName(deps, change, async (old) => {
+    checkVersion(name, old, expectedVersion);
+    if (old === null) throw rules.noName(name);
+    const commands = await planVersionRelease(deps, old, { kept: [], confirmMany });
+    commands.push(...(await planDomains(deps, name, old, null)));
+    const { value: cors } = await deps.query('index.get', corsRows.at(name), localRead);
+    if (cors !== null) commands.push(corsRows.remove(name, cors.version));
+    if (await deps.features.has('edit-entries')) commands.push(fenceOfRemoval);
+    const unpinned = commands.flatMap((one) => (one.type === 'pin.rm' ? [one.cid] : []));
+    const last = { cid: old.versions[0].cid, ipns: old.settings.ipns?.id ?? null };
+    return { commands, result: (index) => ({ name, index: index ?? 0, unpinned, ...last }) };
+  });
+}

@@ -1,0 +1,139 @@
+/**
+ * Makes the content of an edit ready to be linked. A small file travels with the edit. Anything
+ * else is brought to the name's holders first, so that a large or slow upload delays no other edit.
+ */
+import { Readable } from 'node:stream';
+import type { CID } from 'multiformats/cid';
+import type { CidText } from '../base/brand.ts';
+import type { NameRecord } from '../catalog/names.ts';
+import type { AddEntry } from '../content/api.ts';
+import { parseCid } from '../content/formats/cid-text.ts';
+import type { BuiltFile } from '../content/formats/objects/joined-file.ts';
+import { encodeObjectNode, type ObjectFacts } from '../content/formats/objects/object-node.ts';
+import type { Linked } from '../content/formats/tree-edit/folder-blocks.ts';
+import { importFileNode } from '../content/formats/unixfs-import.ts';
+import { localRead, type PinsetDeps } from '../pins/api.ts';
+import type { PlacedPin } from '../pins/placement.ts';
+import { resolveTarget } from '../pins/references.ts';
+import type { AddOptions } from '../replication/add.ts';
+import type { Edit } from '../wire/edit-message.ts';
+import { policyOfName, ruleOf } from './changes.ts';
+
+export const smallBytesMax = 64 * 1024;
+const smallBytesPerEditMax = 1024 * 1024;
+
+export type EditContent =
+  | { readonly file: AsyncIterable<Uint8Array> }
+  /** The entries of an add. They must have one top-level entry. */
+  | { readonly entries: AsyncIterable<AddEntry> }
+  /** A CID or `@NAME`, with or without a path. `isOwn`: the door has read the CID in this name. */
+  | { readonly source: string; readonly isOwn?: boolean }
+  /** New nodes above blocks that the cluster has. */
+  | { readonly built: BuiltFile };
+
+/** The name that content is staged for. */
+export interface Home {
+  readonly name: string;
+  readonly policy: PlacedPin;
+  /** The CID of its current version, if it has one. */
+  readonly current: CidText | null;
+}
+
+export async function homeOf(
+  deps: PinsetDeps,
+  name: string,
+  record: NameRecord | null,
+): Promise<Home> {
+  const policy = await policyOfName(deps, record);
+  const current = record?.versions[0].cid ?? null;
+  return { name, policy: { ...policy, on: ruleOf(policy) }, current };
+}
+
+/** Places the content on the holders of the current version. */
+export const addOptionsOf = ({ name, policy, current }: Home): AddOptions => ({
+  ...policy,
+  name,
+  // Equal versions, such as those of empty buckets, share a pin that has only one of their names.
+  replaces: current ?? undefined,
+  keepsMetadata: true,
+  bytesTotal: null,
+  idempotencyKey: null,
+});
+
+/** Keeps content on `min` of a name's holders until `end`. */
+export interface Keeper {
+  upload(home: Home, entries: AsyncIterable<AddEntry>): Promise<Linked>;
+  link(home: Home, root: CID): Promise<Linked>;
+  store(home: Home, built: BuiltFile): Promise<Linked>;
+  end(): Promise<unknown>;
+}
+
+/** Reads as much as a small file has. `rest` is null if that was all. */
+async function headOf(file: AsyncIterable<Uint8Array>, bytesMax: number) {
+  const reader = file[Symbol.asyncIterator]();
+  const head: Uint8Array[] = [];
+  for (let bytes = 0; bytes <= bytesMax; ) {
+    const { done, value } = await reader.next();
+    if (done) return { head, rest: null };
+    head.push(value);
+    bytes += value.length;
+  }
+  return { head, rest: { [Symbol.asyncIterator]: () => reader } };
+}
+
+export interface Staging {
+  /** Resolves once the content can be linked. */
+  stage(content: EditContent): Promise<Linked>;
+  /** Makes staged content an S3 object. */
+  wrap(content: Linked, facts: ObjectFacts): Linked;
+  readonly blocks: Edit['blocks'];
+}
+
+export function createStaging(
+  deps: PinsetDeps,
+  keeper: Keeper,
+  readHome: () => Promise<Home>,
+): Staging {
+  const blocks: Edit['blocks'] = [];
+  let smallBytes = 0;
+
+  const upload = async (entries: AsyncIterable<AddEntry>): Promise<Linked> =>
+    keeper.upload(await readHome(), entries);
+
+  async function link(source: string): Promise<Linked> {
+    const home = await readHome();
+    const { cid, spelling } = await resolveTarget(deps, source, localRead);
+    const root = parseCid(cid, 'cid');
+    return keeper.link(home, spelling.startsWith('Qm') ? root.toV0() : root);
+  }
+
+  async function read(file: AsyncIterable<Uint8Array>): Promise<Linked> {
+    const { head, rest } = await headOf(
+      file,
+      Math.min(smallBytesMax, smallBytesPerEditMax - smallBytes),
+    );
+    async function* content(): AsyncGenerator<Uint8Array> {
+      yield* head;
+      yield* rest ?? [];
+    }
+    if (rest !== null) return upload(Readable.from([{ path: 'file', content: content() }]));
+    const keep = async (cid: CID, bytes: Uint8Array) => void blocks.push({ cid: `${cid}`, bytes });
+    const { cid, size } = await importFileNode(keep, content());
+    smallBytes += Number(size);
+    return { cid, size: Number(size) };
+  }
+
+  return {
+    blocks,
+    wrap: (content, facts) => {
+      const { block, ...linked } = encodeObjectNode(content, facts);
+      blocks.push({ cid: `${linked.cid}`, bytes: block });
+      return linked;
+    },
+    stage: async (content) => {
+      if ('file' in content) return read(content.file);
+      if ('built' in content) return keeper.store(await readHome(), content.built);
+      return 'entries' in content ? upload(content.entries) : link(content.source);
+    },
+  };
+}

@@ -1,0 +1,34 @@
+/** Connects the step machine that edits names to this node's catalog, blocks and peers. */
+import { AgentError } from '../base/error.ts';
+import { localRead, type PinsetDeps } from '../pins/api.ts';
+import { type Driver, type Handlers, startDriver } from '../replication/drivers/driver.ts';
+import type { EditCalls, EditEvent, EditServices } from './edit/api.ts';
+import { createEditMachine } from './edit/machine.ts';
+import { applyToTree } from './edit-tree.ts';
+
+export type EditDriver = Driver<EditServices, EditEvent>;
+
+export function startEditDriver(deps: PinsetDeps, stop: AbortSignal): EditDriver {
+  const { view, clock, calls, onFailure } = deps.editPorts();
+  const machine = createEditMachine({
+    ...view,
+    copiesDefault: () => deps.copiesDefault,
+    wallMs: () => clock.wallMs(),
+  });
+  const handlers: Handlers<EditCalls> = {
+    ...calls,
+    query: async ({ name, args }) => (await deps.query(name, args, localRead)).value,
+    propose: ({ command, timeoutMs }) => deps.propose(command, { idempotency: null, timeoutMs }),
+    'tree.apply': (edits) => applyToTree(deps, edits),
+  };
+  const driver = startDriver(machine, {
+    clock,
+    handlers,
+    onNotice: (notice) => {
+      if (notice.type === 'failure') onFailure(notice.text, notice.error);
+    },
+  });
+  const unknown = 'the agent has stopped during the edit, which may have been made';
+  stop.addEventListener('abort', () => driver.stop(new AgentError('outcome-unknown', unknown)));
+  return driver;
+}

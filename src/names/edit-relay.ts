@@ -1,0 +1,104 @@
+/**
+ * Carries the requests of edits over the mesh: from doors to editors, and from those to holders.
+ */
+import type { PeerId } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { Node } from '../node/node.ts';
+import type { Replication } from '../replication/api.ts';
+import type { Handlers } from '../replication/drivers/driver.ts';
+import { encode } from '../wire/cbor.ts';
+import {
+  type EditOutcome,
+  type EditRequest,
+  editAnswerSchema,
+  editRequest,
+  editRequestSchema,
+} from '../wire/edit-message.ts';
+import {
+  endUploadRequest,
+  endUploadSchema,
+  preparedSchema,
+  prepareRequest,
+  prepareSchema,
+  type Take,
+  type Taken,
+  takenSchema,
+  takeRequest,
+  takeSchema,
+} from '../wire/edit-protocol.ts';
+import { decodeNodeMessage } from '../wire/node-message.ts';
+import type { EditCalls } from './edit/api.ts';
+
+const endUploadTimeoutMs = 5000;
+
+type Holder = Pick<Replication, 'prepare' | 'endUpload'>;
+
+interface Editor {
+  takeEdits(request: Take): Promise<Taken>;
+  takeLegacyEdits(request: EditRequest): Promise<EditOutcome[]>;
+}
+
+export function serveEdits(
+  { peers, trust }: Pick<Node, 'peers' | 'trust'>,
+  editor: Editor,
+  holder: Holder,
+): void {
+  function serve(name: string, answer: (body: Uint8Array) => Promise<object>): void {
+    peers.serve(name, 'member', async (from, body) => {
+      if ((trust.judge(from).certificate?.role ?? 'leecher') === 'leecher')
+        throw new AgentError('forbidden', "a leecher can't edit a name");
+      return encode(await answer(body));
+    });
+  }
+
+  serve(takeRequest, (body) => editor.takeEdits(decodeNodeMessage('edits', takeSchema, body)));
+  serve(prepareRequest, async (body) => {
+    return { copy: await holder.prepare(decodeNodeMessage('prepare', prepareSchema, body)) };
+  });
+  serve(endUploadRequest, async (body) => {
+    await holder.endUpload(decodeNodeMessage('upload', endUploadSchema, body));
+    return {};
+  });
+  serve(editRequest, async (body) => {
+    const request = decodeNodeMessage('edits', editRequestSchema, body);
+    return { outcomes: await editor.takeLegacyEdits(request) };
+  });
+}
+
+export function relayedCalls(
+  { mesh, self }: Pick<Node, 'mesh' | 'self'>,
+  holder: Holder & Pick<Replication, 'sendLimit'>,
+): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload'> {
+  return {
+    take: async ({ to, request, timeoutMs }) => {
+      const bytes = encode(request);
+      await holder.sendLimit.turn(to, bytes.length);
+      const body = await mesh.request(to, takeRequest, bytes, { timeoutMs });
+      return decodeNodeMessage('edit answer', takenSchema, body);
+    },
+    prepare: async ({ to, request, timeoutMs }) => {
+      if (to === self) return holder.prepare(request);
+      const blockBytes = request.blocks.reduce((sum, { bytes }) => sum + bytes.length, 0);
+      await holder.sendLimit.turn(to, blockBytes);
+      const body = await mesh.request(to, prepareRequest, encode(request), { timeoutMs });
+      return decodeNodeMessage('prepare answer', preparedSchema, body).copy;
+    },
+    endUpload: ({ to, request }) =>
+      to === self
+        ? holder.endUpload(request)
+        : mesh.request(to, endUploadRequest, encode(request), { timeoutMs: endUploadTimeoutMs }),
+  };
+}
+
+/** Passes edits as release 0.4 does. */
+export async function passEdits(
+  { mesh }: Pick<Node, 'mesh'>,
+  to: PeerId,
+  request: EditRequest,
+  timeoutMs: number,
+): Promise<EditOutcome[]> {
+  const body = await mesh.request(to, editRequest, encode(request), { timeoutMs });
+  const { outcomes } = decodeNodeMessage('edit answer', editAnswerSchema, body);
+  if (outcomes.length === request.edits.length) return outcomes;
+  throw new AgentError('internal', `${outcomes.length} outcomes for ${request.edits.length} edits`);
+}

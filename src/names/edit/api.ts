@@ -1,0 +1,110 @@
+/**
+ * The interface of the step machine that edits names. Every node runs one, in two roles. As the
+ * *door* it takes its clients' edits and finds them an editor. As the *editor* of a name it applies
+ * the waiting edits together, has the holders store the new state, and commits one entry.
+ */
+import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import type { Copies } from '../../catalog/pin-request.ts';
+import type { Machine } from '../../replication/machine/api.ts';
+import type { CatalogCalls, Query } from '../../replication/machine/catalog-calls.ts';
+import type { Runtime } from '../../replication/machine/runtime.ts';
+import type { Command, CommandResult } from '../../wire/command.ts';
+import type { Edit, EditOutcome, Refusal } from '../../wire/edit-message.ts';
+import type { EndUpload, Prepare, SignedEdit, Take, Taken } from '../../wire/edit-protocol.ts';
+import type { Certificate } from '../../wire/member.ts';
+import type { CopyStatus, TakersAnswer } from '../../wire/node-message.ts';
+import type { Quota } from './rules.ts';
+
+/** The longest wait for the log, whatever time an edit has. Without a quorum it ends there. */
+export const logMsMax: Ms = 10_000;
+/** An entry gets this long to commit, even if its edits have less time left. */
+export const settleMs: Ms = 2000;
+
+export interface AppliedTree {
+  /** null if no edit has changed anything. */
+  readonly root: CidText | null;
+  /** The folder blocks that are new. */
+  readonly blocks: Edit['blocks'];
+  /** Whether something was replaced or removed. */
+  readonly hasLoss: boolean;
+  /** For each edit its refusal, or null. */
+  readonly refusals: readonly (Refusal | null)[];
+}
+
+interface Timed {
+  readonly timeoutMs: Ms;
+}
+
+/** A call `to` this node itself skips the mesh. */
+export interface EditCalls extends CatalogCalls {
+  /** Ends when the local catalog has all that was committed before. */
+  'catalog.catchUp'(args: Timed): unknown;
+  /** Fails with `outcome-unknown` or `session-expired` if the entry may be committed. */
+  propose(args: Timed & { command: Command }): CommandResult;
+  /**
+   * Applies each edit entirely or not at all, in order. A null base is a new name. Fails with
+   * `too-large` if the edits together exceed the quota.
+   */
+  'tree.apply'(args: {
+    name: string;
+    base: CidText | null;
+    edits: readonly Pick<Edit, 'changes' | 'blocks'>[];
+    quota: Quota | null;
+  }): AppliedTree;
+  /** The nodes that take new copies. There are none during a pause, or without a leader. */
+  takers(args: null): TakersAnswer;
+  take(args: Timed & { to: PeerId; request: Take }): Taken;
+  prepare(args: Timed & { to: PeerId; request: Prepare }): CopyStatus;
+  endUpload(args: { to: PeerId; request: EndUpload }): unknown;
+}
+
+export interface Upload {
+  readonly id: string;
+  readonly name: string;
+  readonly cid: CidText;
+  /** The upload gets this time again and again, for as long as a holder's copy advances. */
+  readonly withinMs: Ms;
+  /** This node keeps it on a lease, although it may be no holder. */
+  readonly isLeasedHere?: boolean;
+  /** The upload's blocks that no node has yet. */
+  readonly blocks?: Edit['blocks'];
+}
+
+export interface EditServices {
+  /**
+   * Makes a client's edit, and waits until this node has applied it. A refused edit never takes
+   * effect, unless the code is `outcome-unknown`.
+   */
+  edit(args: { name: string; edit: SignedEdit; withinMs: Ms }): EditOutcome;
+  /** Makes the edits that another door has passed. */
+  take(args: Take): Taken;
+  /** Has `min` of the name's holders store content that an edit will link, until `upload-ended`. */
+  spread(args: Upload): null;
+}
+
+export type EditEvent = { readonly type: 'upload-ended'; readonly id: string };
+
+/** What the machine reads from its node. The functions do no I/O and change nothing. */
+export interface EditView {
+  readonly self: PeerId;
+  /** Identifies this process among the node's starts. */
+  readonly incarnation: number;
+  readonly appliedIndex: () => LogIndex;
+  readonly leader: () => PeerId | null;
+  readonly members: () => readonly Pick<Certificate, 'peerId' | 'name' | 'role'>[];
+  /** False if the member is suspected or has failed. It may answer all the same. */
+  readonly isReachable: (peer: PeerId) => boolean;
+  /** Whether blocks to this member wait for the send limit. @default false */
+  readonly isSendLimited?: (peer: PeerId) => boolean;
+  readonly isDraining: (peer: PeerId) => boolean;
+  readonly copiesDefault: () => Copies;
+  readonly isSearchEnabled: () => boolean;
+  readonly wallMs: () => Ms;
+}
+
+export interface EditContext extends EditView {
+  readonly runtime: Runtime<EditCalls>;
+  readonly query: Query;
+}
+
+export type EditMachine = Machine<EditCalls, EditServices, EditEvent>;

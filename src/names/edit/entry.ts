@@ -1,0 +1,111 @@
+/**
+ * Plans the commands with which an edit moves a name. They pin the new state where it is stored,
+ * and let go of the states that it has passed.
+ */
+import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
+import { holdTemporary, release } from '../../catalog/holds.ts';
+import {
+  type NamePolicy,
+  type NameVersion,
+  type NewVersion,
+  settingsDefault,
+  writeName,
+} from '../../catalog/names.ts';
+import { type PinPut, pinPut, replacing } from '../../catalog/pin-request.ts';
+import type { EditRows } from '../../catalog/query-edits.ts';
+import { firstAllocation } from '../../replication/plan/first-allocation.ts';
+import { requestIndexing } from '../../search/plan/rows.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import { pinKindOf } from '../../wire/pin-kind.ts';
+import { checkNameCount, checkVersionCount, holdCommands } from './rules.ts';
+import { beforeEdit, planFold } from './runs.ts';
+
+/** A state that has its copies. */
+export interface NewState {
+  readonly name: string;
+  readonly cid: CidText;
+  readonly bytes: number;
+  readonly blocks: number;
+  readonly policy: NamePolicy;
+  readonly peers: readonly PeerId[];
+  readonly term: Term;
+  /** Whether the edits have replaced or removed something. */
+  readonly hasLoss: boolean;
+  /** Whether a path is gone. The previous version must not serve its file in that case. */
+  readonly hasRemoval: boolean;
+  /** Whether the edits have deleted S3 objects. */
+  readonly isDeletion?: boolean;
+  readonly isNewBucket?: boolean;
+}
+
+export interface Moment {
+  readonly wallMs: Ms;
+  readonly isSearchEnabled: boolean;
+  /** The states that a slow holder is still storing. */
+  readonly inUse: ReadonlySet<CidText>;
+}
+
+function pinCommands(
+  state: NewState,
+  { record, holds: [holds], hasTombstone }: EditRows,
+): SimpleCommand[] {
+  const { name, cid, policy, bytes, blocks } = state;
+  const { pin } = holds;
+  const put = pinPut(cid, { ...policy, name, labels: {}, expiresAtMs: null }, { bytes, blocks });
+  if (pin !== null && pinKindOf(pin) === 'upload') return holdTemporary(holds, put, name);
+  const succeeding = record === null ? put : replacing(put, record.versions[0].cid);
+  // A node that has not acted on the tombstone yet has a copy without a lease.
+  const made: PinPut = hasTombstone ? succeeding : { ...succeeding, kind: 'state' };
+  const first = firstAllocation(cid, state.peers, state.term);
+  const allocation = { ...first, reason: 'edit', isAwaited: true };
+  return holdCommands(name, holds, [made, allocation]);
+}
+
+/** Throws if the name may not get this state. */
+export function planEntry(state: NewState, rows: EditRows, moment: Moment): SimpleCommand[] {
+  const { name, cid, policy, hasLoss, isDeletion = false } = state;
+  const { record, holds, indexing } = rows;
+  const { wallMs, isSearchEnabled, inUse } = moment;
+  if (record === null) checkNameCount(rows.names);
+  const older = record === null ? [] : beforeEdit(record.versions, { hasLoss, isDeletion, wallMs });
+  // A bucket, and a name that was synced without search, stay out of it until they are asked for.
+  const isIndexed = record === null ? !state.isNewBucket : indexing.some((one) => one !== 'none');
+  const wantsIndex = isSearchEnabled && isIndexed;
+  // Within a run, the leader asks for one state at a time.
+  const isBehind = older.some(({ edit }, at) => edit === 'passed' && indexing[at] === 'waiting');
+  const awaitsIndexing = wantsIndex && (isBehind || older[0]?.edit === 'passed');
+  const isLending = older[0]?.hasPreviousFiles ?? older[0]?.keepsPreviousFiles;
+  const newest: NewVersion = {
+    cid,
+    edit: 'last',
+    ...(isDeletion && { isDeletion }),
+    ...(isLending && !state.hasRemoval && { keepsPreviousFiles: true }),
+  };
+  const indexingOf = (wanted: CidText) => {
+    if (wanted === cid && wantsIndex && !awaitsIndexing) return 'waiting';
+    return indexing[older.findIndex((one) => one.cid === wanted)] ?? 'none';
+  };
+  const { released } = planFold(
+    [
+      { ...newest, ...(awaitsIndexing && { awaitsIndexing }), version: Infinity, atMs: wallMs },
+      ...older,
+    ],
+    indexingOf,
+  );
+  const stays = (one: NameVersion): boolean =>
+    !released.has(one.version) || inUse.has(one.cid) || !holds.some((held) => held.cid === one.cid);
+  const staying = older.filter(stays);
+  // The leader looks only at names that have a passed state.
+  const isDeferred = awaitsIndexing && staying.some(({ edit }) => edit === 'passed');
+  const versions = [{ ...newest, ...(isDeferred && { awaitsIndexing }) }, ...staying];
+  checkVersionCount(name, versions.length - 1, true);
+  const kept = new Set(versions.map((one) => one.cid));
+  const dropped = new Map(holds.flatMap((held) => (kept.has(held.cid) ? [] : [[held.cid, held]])));
+  const settings = { ...(record?.settings ?? settingsDefault), copies: policy };
+  return [
+    ...writeName(name, record, { versions, settings }),
+    ...pinCommands(state, rows),
+    ...[...dropped.values()].flatMap((held) => release(held, { name })),
+    ...(wantsIndex && !isDeferred ? [requestIndexing(cid)] : []),
+  ];
+}

@@ -1,0 +1,189 @@
+/**
+ * The edits that wait on this node, in one queue for each name and role. An edit whose time is up
+ * is refused only while nobody can make it. Once it has been sent on, its outcome must be awaited.
+ */
+import type { Ms } from '../../base/brand.ts';
+import { asAgentError } from '../../base/error.ts';
+import { ProblemError } from '../../base/problem-error.ts';
+import type { Procedure, Scheduler, Signal } from '../../replication/machine/runtime.ts';
+import { editsMax, type Ticket } from '../../wire/edit-command.ts';
+import { changesMax, type Edit, type EditOutcome, type Refusal } from '../../wire/edit-message.ts';
+import type { SignedEdit } from '../../wire/edit-protocol.ts';
+import { logMsMax, settleMs } from './api.ts';
+
+export const batchBytesMax = 2 * 1024 * 1024;
+const batchChangesMax = 2 * changesMax;
+const lingerMsMax: Ms = 50;
+/** An edit that was sent on gets its own answer a moment before this wait for it ends. */
+const overtimeMs: Ms = settleMs + 500;
+
+export interface Waiting {
+  readonly edit: SignedEdit;
+  readonly bytes: number;
+  /** Set if another door has passed it. */
+  readonly ticket: (Ticket & { readonly place: number }) | null;
+  readonly deadlineMs: Ms;
+  /** The edit is in a proposal or with another editor, and may take effect. */
+  isSent: boolean;
+  /** null: it has not been made and never will be, but may be tried anew. */
+  outcome?: EditOutcome | null;
+  /** What keeps it waiting, as the refusal that it gets when its time is up. */
+  obstacle: () => Refusal;
+  readonly decided: Signal;
+}
+
+export const bytesOfEdit = ({ blocks, changes }: Edit): number =>
+  blocks.reduce((sum, { bytes }) => sum + bytes.length, 3 * JSON.stringify(changes).length);
+
+export function refusalOf(thrown: unknown): Refusal {
+  const { code, message } = asAgentError(thrown);
+  return { code, message, members: thrown instanceof ProblemError ? thrown.members : {} };
+}
+
+export const notMade = (why: string, code = 'unavailable'): Refusal => ({
+  code,
+  message: `the edit was not made: ${why}`,
+  members: {},
+});
+
+export const unknownOutcome = (why: string): Refusal => ({
+  code: 'outcome-unknown',
+  message: `${why}; the edit may still be made. Repeat it with its Idempotency-Key`,
+  members: {},
+});
+
+export const outOfTime = notMade('its time was up before its turn came', 'timeout');
+
+export function waitingFor(
+  scheduler: Scheduler,
+  given: Pick<Waiting, 'edit' | 'ticket' | 'deadlineMs'>,
+): Waiting {
+  const bytes = bytesOfEdit(given.edit);
+  return { ...given, bytes, isSent: false, obstacle: () => outOfTime, decided: scheduler.signal() };
+}
+
+export const isUndecided = ({ outcome }: Waiting): boolean => outcome === undefined;
+
+/** The first outcome stands. The caller hears of it with `tell`. */
+export function decide(waiting: Waiting, outcome: EditOutcome | null): void {
+  if (isUndecided(waiting)) waiting.outcome = outcome;
+}
+
+export function tell(batch: readonly Waiting[]): void {
+  for (const { decided } of batch) decided.raise();
+}
+
+export function end(batch: readonly Waiting[], outcome: EditOutcome | null): void {
+  for (const waiting of batch) decide(waiting, outcome);
+  tell(batch);
+}
+
+export function* outcomeOf(scheduler: Scheduler, waiting: Waiting): Procedure<EditOutcome | null> {
+  const { decided, deadlineMs } = waiting;
+  yield* decided.wait(deadlineMs - scheduler.nowMs());
+  if (!waiting.isSent) decide(waiting, waiting.obstacle());
+  else yield* decided.wait(overtimeMs);
+  decide(waiting, unknownOutcome('no majority has answered in time'));
+  return waiting.outcome ?? null;
+}
+
+/** How long a call to the log may take for these edits. */
+export function logTimeOf(scheduler: Scheduler, batch: readonly Waiting[]): Ms {
+  const leftMs = Math.max(...batch.map(({ deadlineMs }) => deadlineMs)) - scheduler.nowMs();
+  return Math.min(logMsMax, Math.max(settleMs, leftMs));
+}
+
+/** One name's waiting edits, as the procedure that works them off sees them. */
+export interface Queue {
+  /**
+   * The first edits that can share a state, up to `count`. They stay in the queue until they are
+   * decided or released. An edit that expects a version must see it unchanged, so it begins a
+   * batch.
+   */
+  batch(count?: number): Waiting[];
+  /** Takes all edits out of the queue. */
+  release(): Waiting[];
+  /** What the edits of this queue are refused with if their time ends now. */
+  obstacle: Refusal;
+}
+
+function createQueue(list: Waiting[], scheduler: Scheduler): Queue {
+  const queue: Queue = {
+    obstacle: outOfTime,
+    release: () => list.splice(0).filter(isUndecided),
+    batch: (count = editsMax) => {
+      // After a freeze, this may run before the timers that end these edits.
+      const late = list.filter(({ deadlineMs }) => deadlineMs <= scheduler.nowMs());
+      end(late, queue.obstacle);
+      list.splice(0, list.length, ...list.filter(isUndecided));
+      const keys = new Set<string | undefined>();
+      let bytes = 0;
+      let changes = 0;
+      const after = list.findIndex(({ edit, bytes: own }, at) => {
+        const key = edit.idempotency?.key;
+        const isRepeat = key !== undefined && keys.has(key);
+        keys.add(key);
+        bytes += own;
+        changes += edit.changes.length;
+        const isFull = at >= count || bytes > batchBytesMax || changes > batchChangesMax;
+        return at > 0 && (isFull || isRepeat || edit.expectedVersion !== null);
+      });
+      return list.slice(0, after < 0 ? undefined : after);
+    },
+  };
+  return queue;
+}
+
+interface Running {
+  readonly list: Waiting[];
+  readonly queue: Queue;
+  readonly grown: Signal;
+}
+
+/** Returns the function that queues edits. `work` runs again and again while a name has edits. */
+export function createQueues(
+  scheduler: Scheduler,
+  work: (name: string, queue: Queue) => Procedure,
+): (name: string, edits: readonly Waiting[]) => void {
+  const queues = new Map<string, Running>();
+
+  /**
+   * Clients that were just answered usually send their next edits at once. Without this wait they
+   * would split into two groups that take turns, and each round would make half as many edits.
+   */
+  function* linger({ list, grown }: Running, forMs: Ms): Procedure {
+    const expected = Math.min(editsMax, list.length);
+    const endMs = scheduler.nowMs() + forMs;
+    while (list.filter(isUndecided).length < expected && scheduler.nowMs() < endMs) {
+      grown.clear();
+      yield* grown.wait(endMs - scheduler.nowMs());
+    }
+  }
+
+  function* workOff(name: string, running: Running): Procedure {
+    try {
+      while (running.queue.batch(1).length > 0) {
+        const begunMs = scheduler.nowMs();
+        yield* work(name, running.queue);
+        yield* linger(running, Math.min(lingerMsMax, (scheduler.nowMs() - begunMs) / 2));
+      }
+    } finally {
+      queues.delete(name);
+    }
+  }
+
+  function start(name: string): Running {
+    const list: Waiting[] = [];
+    const running = { list, queue: createQueue(list, scheduler), grown: scheduler.signal() };
+    queues.set(name, running);
+    scheduler.spawn(`the edits of ${name} have stopped`, workOff(name, running));
+    return running;
+  }
+
+  return (name, edits) => {
+    const { list, queue, grown } = queues.get(name) ?? start(name);
+    for (const waiting of edits) waiting.obstacle = () => queue.obstacle;
+    list.push(...edits);
+    grown.raise();
+  };
+}

@@ -1,0 +1,239 @@
+/**
+ * Edits a name in place. This operation checks the caller and the changes, and makes their content
+ * ready. The step machine in src/names/edit/ does the rest.
+ */
+import type { AsyncLocalStorage } from 'node:async_hooks';
+import { hash } from 'node:crypto';
+import { present } from '../base/assert.ts';
+import type { Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { ProblemError } from '../base/problem-error.ts';
+import type { Made } from '../catalog/edit-rows.ts';
+import { settingsDefault } from '../catalog/names.ts';
+import { readNames } from '../content/formats/entry-path.ts';
+import { versionReferenceOf } from '../content/formats/name-reference.ts';
+import type { ObjectFacts } from '../content/formats/objects/object-node.ts';
+import type { Rights } from '../node/access/api.ts';
+import { currentCallerCheck } from '../node/access/caller-check.ts';
+import { latestRead, localRead, type PinsetDeps } from '../pins/api.ts';
+import { checkEditor } from '../pins/rights.ts';
+import { createBatcher } from '../system/batcher.ts';
+import { within } from '../system/deadline.ts';
+import { apiTokenId } from '../wire/api-token.ts';
+import {
+  changesMax,
+  type Edit,
+  type EditOutcome,
+  type EditRequest,
+  type TreeChange,
+} from '../wire/edit-message.ts';
+import type { SignedEdit, Take, Taken } from '../wire/edit-protocol.ts';
+import { errorCodeOf } from '../wire/frame.ts';
+import type { Moved, NameChange } from './changes.ts';
+import { logMsMax } from './edit/api.ts';
+import { checkEdit } from './edit/rules.ts';
+import { batchBytesMax, bytesOfEdit } from './edit/waiting.ts';
+import { createStaging, type EditContent, type Home, homeOf, type Keeper } from './edit-content.ts';
+import { type EditDriver, startEditDriver } from './edit-driver.ts';
+import { keepOnLeases } from './edit-uploads.ts';
+import { createLegacyEdits } from './legacy/edit-queue.ts';
+import { keepInPins } from './legacy/temporary-pins.ts';
+
+/** Edits on this node that upload or wait. Each keeps up to 1 MiB, and most far less. */
+const activeMax = 1024;
+/** A holder may have to fetch the name first. */
+const timeoutMsDefault: Ms = 60_000;
+/** How long a stopping agent waits for the edits that it has taken. */
+const finishMs: Ms = 2000;
+
+type Put = Extract<TreeChange, { type: 'put' }>;
+
+export type FileChange =
+  | Exclude<TreeChange, Put>
+  | (Omit<Put, 'cid' | 'size' | 'isObject'> & {
+      readonly content: EditContent;
+      /** Makes it an S3 object. It is called once the content has arrived. */
+      readonly describe?: () => Promise<ObjectFacts>;
+    });
+
+export interface NameEdit
+  extends Omit<NameChange, 'timeoutMs'>,
+    Pick<Edit, 'bucket' | 'completes'> {
+  /** Counts from when the content has arrived. */
+  readonly timeoutMs?: Ms | undefined;
+  /** With a key, the edit is made once, and a repeat gets the first answer. */
+  readonly idempotencyKey?: string | null;
+  /** Lets the edit link content from elsewhere into a public name, which makes that public. */
+  readonly confirmPublic?: boolean | undefined;
+  /** Ends the wait for the copies of an upload. */
+  readonly signal?: AbortSignal;
+}
+
+export interface Edits {
+  /** Makes all of the changes or none. Resolves once this node has applied the new version. */
+  edit(caller: Rights, change: NameEdit, changes: readonly FileChange[]): Promise<Moved>;
+  /** This method and the next make the edits that another node has passed. */
+  take(request: Take): Promise<Taken>;
+  takeLegacy(request: EditRequest): Promise<EditOutcome[]>;
+  /** Refuses further edits, and waits a moment for those that are under way. */
+  finish(): Promise<void>;
+}
+
+function checkChanges(changes: readonly FileChange[]): void {
+  if (changes.length === 0 || changes.length > changesMax)
+    throw new AgentError('bad-request', `an edit has 1 to ${changesMax} changes`);
+  for (const change of changes)
+    for (const path of 'path' in change ? [change.path] : [change.from, change.to]) readNames(path);
+}
+
+/** An earlier version counts as outside, because it may be from before the name was public. */
+function linksOutside(name: string, change: FileChange): boolean {
+  if (change.type !== 'put' || !('source' in change.content) || change.content.isOwn) return false;
+  const source = versionReferenceOf(change.content.source);
+  return source?.name !== name || source.version !== undefined;
+}
+
+function signed(
+  caller: Rights,
+  { name, idempotencyKey: key = null }: NameEdit,
+  edit: Edit,
+): SignedEdit {
+  const request = (): string => JSON.stringify(['edit', name, edit.changes, edit.expectedVersion]);
+  const idempotency = key === null ? null : { key, requestHash: hash('sha256', request(), 'hex') };
+  return { ...edit, idempotency, token: apiTokenId.test(caller.id) ? caller.id : null };
+}
+
+/** Adds the name's settings to what an edit has made. Equal edits that end together share that. */
+function createCompletion(
+  deps: PinsetDeps,
+): (made: Made & { readonly name: string }) => Promise<Moved> {
+  return createBatcher<Made & { readonly name: string }, Moved>({
+    run: async (batch) => {
+      const groups = Map.groupBy(batch, ({ item }) => `${item.name} ${item.version} ${item.moved}`);
+      for (const waiting of groups.values()) {
+        const { name, ...made } = present(waiting[0], 'an edit').item;
+        // The edits hold even if this read fails.
+        const read = await deps.query('names.get', { name }, localRead).catch(() => null);
+        const moved = { ...made, settings: read?.value?.settings ?? settingsDefault };
+        for (const { resolve } of waiting) resolve(moved);
+      }
+    },
+  });
+}
+
+/** `outside` runs work without the context of a request, such as the check of its token. */
+export function createEdits(
+  deps: PinsetDeps,
+  stop: AbortSignal,
+  outside: ReturnType<typeof AsyncLocalStorage.snapshot>,
+): Edits {
+  const legacy = createLegacyEdits(deps, stop);
+  const complete = createCompletion(deps);
+  const submitted = new Set<Promise<unknown>>();
+  let running: EditDriver | undefined;
+  let active = 0;
+  let isFinishing = false;
+
+  function driver(): EditDriver {
+    if (isFinishing) throw new AgentError('unavailable', 'the agent is stopping');
+    running ??= outside(startEditDriver, deps, stop);
+    return running;
+  }
+
+  const machine: Pick<EditDriver, 'request' | 'post'> = {
+    request: async (name, args) => outside(() => driver().request(name, args)),
+    post: (event) => outside(() => running?.post(event)),
+  };
+
+  function tracked<T>(work: Promise<T>): Promise<T> {
+    submitted.add(work);
+    return work.finally(() => submitted.delete(work));
+  }
+
+  async function stage(
+    change: NameEdit,
+    changes: readonly FileChange[],
+    keeper: Keeper,
+  ): Promise<Edit> {
+    const { name, expectedVersion = null, timeoutMs = logMsMax } = change;
+    const mustStayPrivate = !change.confirmPublic && changes.some((one) => linksOutside(name, one));
+    const { bucket, completes } = change;
+    const ofS3 = { ...(bucket && { bucket }), ...(completes && { completes }) };
+    const terms = { expectedVersion, mustStayPrivate, ...ofS3 };
+    async function readHome(): Promise<Home> {
+      const { value: record } = await deps.query('names.get', { name }, latestRead(timeoutMs));
+      // The edit is checked again in its turn. Here that saves an upload that would be refused.
+      if (!change.idempotencyKey) checkEdit(name, record, terms);
+      return homeOf(deps, name, record);
+    }
+    const staging = createStaging(deps, keeper, readHome);
+    const staged: TreeChange[] = [];
+    for (const one of changes) {
+      if (one.type !== 'put') {
+        staged.push(one);
+        continue;
+      }
+      const { content, describe, ...put } = one;
+      const linked = await staging.stage(content);
+      const { cid, size } = describe ? staging.wrap(linked, await describe()) : linked;
+      staged.push({ ...put, cid: `${cid}`, size, ...(describe && { isObject: true }) });
+    }
+    const edit = { ...terms, changes: staged, blocks: staging.blocks };
+    if (bytesOfEdit(edit) > batchBytesMax)
+      throw new AgentError('too-large', 'the paths of this edit are too long; split it');
+    await currentCallerCheck()?.(timeoutMs);
+    return edit;
+  }
+
+  /**
+   * A node that replays its log, as after a power cut, has not yet applied the cluster's release.
+   * The way of release 0.4 knows no key and no deadline, so it could repeat an edit much later.
+   */
+  async function needsLegacy(name: string, timeoutMs: Ms): Promise<boolean> {
+    if (await deps.features.has('edit-entries')) return false;
+    await deps.query('names.get', { name }, latestRead(Math.min(timeoutMs, logMsMax)));
+    return !(await deps.features.has('edit-entries'));
+  }
+
+  async function make(
+    caller: Rights,
+    change: NameEdit,
+    changes: readonly FileChange[],
+  ): Promise<EditOutcome> {
+    const { name, timeoutMs = timeoutMsDefault, signal = stop } = change;
+    const isLegacy = await needsLegacy(name, timeoutMs);
+    const keeper = isLegacy
+      ? keepInPins(deps, signal)
+      : keepOnLeases(deps, machine, { timeoutMs, signal });
+    try {
+      const edit = await stage(change, changes, keeper);
+      if (isLegacy) return await outside(legacy.submit, name, edit);
+      const args = { name, edit: signed(caller, change, edit), withinMs: timeoutMs };
+      return await tracked(machine.request('edit', args));
+    } finally {
+      await outside(keeper.end);
+    }
+  }
+
+  return {
+    take: (request) => tracked(machine.request('take', request)),
+    takeLegacy: legacy.take,
+    edit: async (caller, change, changes) => {
+      const isLinking = changes.some((one) => linksOutside(change.name, one));
+      checkEditor(caller, change.name, isLinking);
+      checkChanges(changes);
+      if (active >= activeMax)
+        throw new AgentError('overloaded', `${activeMax} edits are under way already; try later`);
+      active += 1;
+      const outcome = await make(caller, change, changes).finally(() => {
+        active -= 1;
+      });
+      if ('cid' in outcome) return complete({ ...outcome, name: change.name });
+      throw new ProblemError(errorCodeOf(outcome.code), outcome.message, outcome.members);
+    },
+    finish: async () => {
+      isFinishing = true;
+      await Promise.allSettled([within(finishMs, 'edits', Promise.allSettled(submitted))]);
+    },
+  };
+}

@@ -1,0 +1,97 @@
+/** Reads the versions that a name keeps, and what differs between two of them. */
+import type { CidText, LogIndex } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { belongsToHolders, type Holds } from '../catalog/holds.ts';
+import {
+  type NameRecord,
+  type NameSettings,
+  type NameVersion,
+  shownVersions,
+} from '../catalog/names.ts';
+import { parseCid } from '../content/formats/cid-text.ts';
+import { createPace } from '../content/formats/pace.ts';
+import type { Difference, Tree } from '../content/formats/tree-diff.ts';
+import { localRead, type PinsetDeps } from '../pins/api.ts';
+import { blockLoader } from '../pins/references.ts';
+import { isSameRule } from '../wire/pin-rule.ts';
+import type { PathState } from './path-history.ts';
+import { versionOf } from './rules.ts';
+
+export interface KeptVersion extends NameVersion {
+  /** Who the pin belongs to. */
+  readonly pin: 'name' | 'user' | 'missing';
+  readonly atPath?: PathState;
+}
+
+function ownerOf(holds: Holds | undefined): KeptVersion['pin'] {
+  if (!holds?.pin) return 'missing';
+  return belongsToHolders(holds) ? 'name' : 'user';
+}
+
+export async function historyOf(deps: PinsetDeps, record: NameRecord): Promise<KeptVersion[]> {
+  const versions = shownVersions(record.versions);
+  const cids = versions.map(({ cid }) => cid);
+  const { value: holds } = await deps.query('holds.get', { cids }, localRead);
+  return versions.map((version, at) => ({ ...version, pin: ownerOf(holds[at]) }));
+}
+
+/** The kept versions in which a path changed. Throws `not-found` if none has it. */
+export async function historyAt(
+  deps: PinsetDeps,
+  record: NameRecord,
+  path: string,
+  signal: AbortSignal,
+): Promise<KeptVersion[]> {
+  const { pathHistoryOf } = await import('./path-history.ts');
+  const versions = await pathHistoryOf(deps, await historyOf(deps, record), path, signal);
+  if (versions.length > 0) return versions;
+  throw new AgentError('not-found', `no version that @${record.name} keeps has ${path}`);
+}
+
+export interface DiffRange {
+  /** By default the version before `to`. */
+  readonly from?: LogIndex | undefined;
+  /** By default the current version. */
+  readonly to?: LogIndex | undefined;
+  readonly limit: number;
+}
+
+/** The first `limit` differences between two versions, whose blocks may be on other nodes. */
+export async function diffOf(
+  deps: PinsetDeps,
+  record: NameRecord,
+  range: DiffRange,
+  signal: AbortSignal,
+): Promise<{ from: LogIndex; to: LogIndex; changes: Difference[]; truncated: boolean }> {
+  const { name, versions } = record;
+  const to = versionOf(record, range.to ?? versions[0].version);
+  const upTo = { name, versions: versions.slice(versions.indexOf(to)) };
+  const from = versionOf(range.from === undefined ? upTo : record, range.from);
+  const { differences } = await import('../content/formats/tree-diff.ts');
+  const pace = createPace(signal);
+  function treeOf(text: CidText): Tree {
+    const root = parseCid(text, 'cid');
+    const load = blockLoader(deps, root);
+    return { root, load: (cid) => pace().then(() => load(cid)) };
+  }
+  const diff = { from: from.version, to: to.version, changes: [] as Difference[] };
+  for await (const change of differences(treeOf(from.cid), treeOf(to.cid))) {
+    if (diff.changes.length === range.limit) return { ...diff, truncated: true };
+    diff.changes.push(change);
+  }
+  return { ...diff, truncated: false };
+}
+
+/** Says so if the pin of the name's current version does not follow the name's rule. */
+export async function ruleConflictOf(
+  deps: PinsetDeps,
+  { name, cid, settings }: { name: string; cid: CidText; settings: NameSettings },
+): Promise<string | null> {
+  const wanted = settings.copies?.on ?? [];
+  if (wanted.length === 0) return null;
+  const { value: pin } = await deps.query('pins.get', { cid }, localRead);
+  if (pin === null || isSameRule(pin.on, wanted)) return null;
+  const found = pin.on?.join(', ') ?? 'any node';
+  const own = `the rule of @${name} is ${wanted.join(', ')}`;
+  return `${own}, but this content is pinned for others too, on ${found}`;
+}

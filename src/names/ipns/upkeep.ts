@@ -1,0 +1,100 @@
+/**
+ * The background work for names. It keeps no state that a restart would miss.
+ * - The leader signs the records that are due. While a worker leads, the masters do.
+ * - Each node hands the current records to its kubo.
+ * - The leader checks the names that follow others.
+ *
+ * The IPNS libraries are loaded only if a name needs them.
+ */
+
+import { LRUCache } from 'lru-cache';
+import type { Ms } from '../../base/brand.ts';
+import { asAgentError } from '../../base/error.ts';
+import { currentRecordOf, type NameRecord, namesMax } from '../../catalog/names.ts';
+import { localRead, type PinsetDeps, timeoutMsDefault } from '../../pins/api.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
+import { isDue } from './schedule.ts';
+import { putRecord, runningKubo, type Sources } from './sources.ts';
+
+/** How long a name is left alone after a failure, and after a check of what it follows. */
+const pauseMs: Ms = 60_000;
+/** The DHT forgets a record after 48 hours, and its nodes come and go. */
+const handAgainMs: Ms = 4 * 3_600_000;
+const asksAtOnce = 8;
+
+export interface UpkeepOptions {
+  readonly sources: Sources;
+  /** Ends the requests to kubo. */
+  readonly stop: AbortSignal;
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** One round of each task. */
+export type NameUpkeep = Readonly<Record<'sign' | 'hand' | 'follow', () => Promise<void>>>;
+
+/** The keys that are left alone, each for its own time. */
+const createPauses = (): LRUCache<string, true> =>
+  new LRUCache({ max: 2 * namesMax, ttlResolution: 0, ttl: pauseMs });
+
+export function createNameUpkeep(deps: PinsetDeps, options: UpkeepOptions): NameUpkeep {
+  const { sources, stop, onFailure } = options;
+  const timeoutMs = timeoutMsDefault;
+  const paused = { sign: createPauses(), hand: createPauses(), follow: createPauses() };
+  const asks = createSemaphore(asksAtOnce);
+  let listed = { appliedIndex: -1, names: [] as NameRecord[] };
+
+  async function allNames(): Promise<NameRecord[]> {
+    const { appliedIndex } = deps.freshness();
+    if (listed.appliedIndex === appliedIndex) return listed.names;
+    const { value: names } = await deps.query('names.withIpns', {}, localRead);
+    listed = { appliedIndex, names };
+    return names;
+  }
+
+  async function sign(): Promise<void> {
+    if (deps.role !== 'master') return;
+    const { acting, leader } = deps.leader();
+    if (!acting && leader?.role !== 'worker') return;
+    const due = (await allNames()).filter((name) => isDue(name, Date.now()));
+    for (const { name } of due) {
+      if (paused.sign.has(name)) continue;
+      stop.throwIfAborted();
+      const { renewRecord } = await import('./keys.ts');
+      await renewRecord(deps, { name, timeoutMs }).catch((thrown: unknown) => {
+        // A key that cannot be read stays so, and must not hold up the other names.
+        if (!['not-found', 'internal'].includes(asAgentError(thrown).code)) throw thrown;
+        paused.sign.set(name, true);
+        onFailure(thrown);
+      });
+    }
+  }
+
+  async function hand(): Promise<void> {
+    const kubo = runningKubo(deps);
+    if (kubo === null) return;
+    const records = (await allNames()).flatMap((name) => currentRecordOf(name, Date.now()) ?? []);
+    const put = ({ id, base64 }: (typeof records)[number]): Promise<unknown> =>
+      putRecord(kubo, id, Buffer.from(base64, 'base64'), stop).then(
+        () => paused.hand.set(base64, true, { ttl: handAgainMs }),
+        () => paused.hand.set(base64, true),
+      );
+    const due = records.filter(({ base64 }) => !paused.hand.get(base64));
+    await Promise.all(due.map((record) => asks.run(() => put(record), stop)));
+  }
+
+  async function follow(): Promise<void> {
+    if (!deps.leader().acting) return;
+    const followed = (await allNames()).flatMap(({ name, settings }) =>
+      settings.follow === null ? [] : [{ name, timeoutMs, source: settings.follow.source }],
+    );
+    async function check(change: (typeof followed)[number]): Promise<void> {
+      const { checkFollowed } = await import('./follow.ts');
+      await checkFollowed(deps, sources, change).catch(onFailure);
+      paused.follow.set(change.name, true);
+    }
+    const due = followed.filter(({ name }) => !paused.follow.has(name));
+    await Promise.all(due.map((change) => asks.run(() => check(change), stop)));
+  }
+
+  return { sign, hand, follow };
+}

@@ -1,0 +1,212 @@
+/**
+ * The rules of names, as pure functions from the present rows and a request to commands. A change
+ * writes the name and the holds on its pins. A move removes no pin: the release loop does.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { type Holds, release } from '../catalog/holds.ts';
+import {
+  domainsOf,
+  type Follow,
+  hasEdits,
+  type Lending,
+  lendingOf,
+  type NameRecord,
+  type NameSettings,
+  type NameVersion,
+  type NewVersion,
+  settingsDefault,
+  shownVersions,
+  writeName,
+} from '../catalog/names.ts';
+import { type Replicated, supersedes } from '../pins/rules.ts';
+import { subdomainOf } from '../publish/address.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { checkUnfollowed } from './edit/rules.ts';
+
+export const keepMax = 50;
+export const domainsMax = 20;
+
+type PlainSetting =
+  | 'keep'
+  | 'keepForMs'
+  | 'quotaBytes'
+  | 'public'
+  | 'listing'
+  | 'previousFilesMs'
+  | 'published';
+
+/** What is left out stays as it is. */
+export type WantedSettings = {
+  readonly [K in PlainSetting]?: NameSettings[K] | undefined;
+} & {
+  /** These domains replace all that the name has. The others redirect to the first. */
+  readonly domain?: string | readonly string[] | null | undefined;
+};
+
+export const noName = (name: string): AgentError =>
+  new AgentError('not-found', `no name ${name}; 'bellwether name ls' lists them`);
+
+function domainSettingsOf(
+  wanted: string | readonly string[] | null,
+): Pick<NameSettings, 'domain' | 'furtherDomains'> {
+  const [to = null, ...from] = new Set([wanted ?? []].flat());
+  return { domain: to, furtherDomains: to === null || from.length === 0 ? null : { to, from } };
+}
+
+export function nameSettingsOf(
+  name: string,
+  old: NameRecord | null,
+  wanted: WantedSettings & { readonly follow?: Follow | undefined },
+): NameSettings {
+  const given = Object.entries(wanted).filter(([, value]) => value !== undefined);
+  const settings: NameSettings = {
+    ...(old?.settings ?? settingsDefault),
+    ...Object.fromEntries(given),
+    ...(wanted.domain !== undefined && domainSettingsOf(wanted.domain)),
+  };
+  if (wanted.previousFilesMs && settings.keep < 2)
+    throw new AgentError('conflict', `name ${name} keeps no previous version; set keep to 2`);
+  // The source's owner could link to any block of this cluster, and so make that public.
+  if (settings.public && settings.follow !== null)
+    throw new AgentError('conflict', `name ${name} cannot both be public and follow another`);
+  return settings;
+}
+
+export const unlessOver = (lending: Lending | null, wallMs: Ms): Lending | null =>
+  lending !== null && wallMs < lending.untilMs ? lending : null;
+
+/** The previous version, while the files that only it has are served. */
+export const lendingVersionOf = (record: NameRecord, wallMs: Ms): CidText | null =>
+  unlessOver(lendingOf(record), wallMs)?.cid ?? null;
+
+/** An address that a change gives to a name. No other name may be found by its `id`. */
+export interface Claim {
+  readonly id: string;
+  readonly host: string;
+  readonly as: 'domain' | 'address';
+}
+
+/**
+ * Keeps a name's own domain and the subdomains of this node's gateway from standing for two things.
+ * Throws `conflict` for an address of the gateway itself.
+ */
+export function claimsOfName(
+  name: string,
+  { before, after }: { readonly before: NameSettings; readonly after: NameSettings },
+  gatewayDomain: string | null,
+): Claim[] {
+  const claims: Claim[] = [];
+  if (after.public && !before.public && gatewayDomain !== null) {
+    const host = `${name}.${gatewayDomain}`;
+    claims.push({ id: host, host, as: 'domain' });
+  }
+  const had = domainsOf(before);
+  for (const host of domainsOf(after).filter((one) => !had.includes(one))) {
+    claims.push({ id: host, host, as: 'domain' });
+    const sub = subdomainOf(host, gatewayDomain);
+    if (sub?.space === 'name') claims.push({ id: sub.id, host, as: 'address' });
+    else if (sub !== null || host === gatewayDomain)
+      throw new AgentError('conflict', `${host} is an address of the public gateway itself`);
+  }
+  return claims;
+}
+
+/** The hashes by which a version remembers the request that made it. */
+export type KeyedRequest = Required<Pick<NameVersion, 'request' | 'key'>>;
+
+/** The version that this request has made already. Throws if its key made one for another. */
+export function versionMadeBy(old: NameRecord, keyed: KeyedRequest): NameVersion | null {
+  const made = old.versions.find(({ request }) => request === keyed.request);
+  if (made !== undefined) return made;
+  if (old.versions.some(({ key }) => key === keyed.key))
+    throw new AgentError('conflict', 'this idempotency key came with another request');
+  return null;
+}
+
+export interface WantedMove {
+  readonly name: string;
+  readonly cid: CidText;
+  readonly settings: NameSettings;
+  readonly keyed: KeyedRequest | null;
+  /** Whether the move comes from the name that this one follows. */
+  readonly isFollowing: boolean;
+  /** A rollback takes the version that it leaves offline at once. */
+  readonly isRollback?: boolean | undefined;
+}
+
+/** `hold` are the commands that keep the CID pinned. A name that points to it keeps its version. */
+export function moveCommands(
+  old: NameRecord | null,
+  { name, cid, settings, keyed, isFollowing, isRollback }: WantedMove,
+  hold: readonly SimpleCommand[],
+): SimpleCommand[] {
+  if (old?.versions[0].cid === cid) {
+    const isSame = hold.length === 0 && isDeepStrictEqual(settings, old.settings);
+    return isSame ? [] : [...writeName(name, old, { versions: old.versions, settings }), ...hold];
+  }
+  if (!isFollowing) checkUnfollowed(name, settings);
+  const staysPublic = old?.settings.public === true && settings.public;
+  const restored = isRollback ? old?.versions.find((one) => one.cid === cid) : undefined;
+  const newest: NewVersion = {
+    cid,
+    ...keyed,
+    ...(restored && hasEdits(restored) && { restoresEdits: true }),
+    ...(staysPublic && settings.previousFilesMs > 0 && !isRollback && { hasPreviousFiles: true }),
+  };
+  const versions = [newest, ...(old?.versions ?? [])];
+  return [...writeName(name, old, { versions, settings }), ...hold];
+}
+
+/** A version that the name still has; by default the newest one with other content than now. */
+export function versionOf(
+  { name, versions }: { readonly name: string; readonly versions: readonly NameVersion[] },
+  version?: LogIndex,
+): NameVersion {
+  const shown = shownVersions(versions);
+  const found = shown.find((one) =>
+    version === undefined ? one.cid !== versions[0]?.cid : one.version === version,
+  );
+  if (found !== undefined) return found;
+  const missing = version === undefined ? 'earlier version' : `version ${version}`;
+  const advice = `'bellwether name history ${name}' lists those it keeps`;
+  throw new AgentError('not-found', `name ${name} has no ${missing}; ${advice}`);
+}
+
+/**
+ * The number of newest versions that must stay. `surplus` are the pins of those beyond `keep`. None
+ * goes before the current one is verified as well as it was.
+ */
+export function versionsNeeded(
+  keep: number,
+  current: Replicated | null,
+  surplus: readonly (Replicated | null)[],
+): number {
+  if (!supersedes(current)) return keep + surplus.length;
+  return keep + 1 + surplus.findLastIndex((old) => old !== null && !supersedes(current, old));
+}
+
+/** The CIDs that the name no longer holds once it has only these of its versions. */
+export function droppedCids({ versions }: NameRecord, kept: readonly NameVersion[]): CidText[] {
+  const staying = new Set(kept.map(({ cid }) => cid));
+  return [...new Set(versions.map(({ cid }) => cid))].filter((cid) => !staying.has(cid));
+}
+
+/** Leaves the name these of its versions. Without any, it is removed. */
+export function trimCommands(
+  old: NameRecord,
+  versions: readonly NameVersion[],
+  { dropped, ofPins }: { readonly dropped: readonly Holds[]; readonly ofPins: number | undefined },
+): SimpleCommand[] {
+  const { name, settings } = old;
+  // The states within runs of edits are no versions, so the guard counts none.
+  const isCounted = ({ cid }: Holds): boolean =>
+    old.versions.some((one) => one.cid === cid && one.edit !== 'step' && one.edit !== 'passed');
+  return [
+    ...writeName(name, old, versions.length === 0 ? null : { versions, settings }),
+    ...dropped.flatMap((holds) =>
+      release(holds, { name, ofPins: isCounted(holds) ? ofPins : undefined }),
+    ),
+  ];
+}

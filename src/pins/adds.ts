@@ -1,0 +1,152 @@
+/** Stores content on this node and pins it, under the same rules as a pin by CID. */
+
+import { present } from '../base/assert.ts';
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { Copies } from '../catalog/pin-request.ts';
+import type { AddEntry, AddedItem, CarSource } from '../content/api.ts';
+import type { AddOptions, PlanAdd, StoredRoot } from '../replication/add.ts';
+import { requestIndexing } from '../search/plan/rows.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import type { PinFields } from '../wire/pin-fields.ts';
+import { temporaryName } from '../wire/reserved-keys.ts';
+import { keepNames } from './added-names.ts';
+import { type PinsetDeps, plainWrite } from './api.ts';
+import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
+import { catchUpWithLeader } from './listing.ts';
+import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
+import {
+  type FieldPlace,
+  type PinChange,
+  type Planned,
+  planChange,
+  type WantedPin,
+  wantedPinOf,
+} from './rules.ts';
+
+export const temporaryMs: Ms = 86_400_000;
+
+export type Content = { readonly entries: AsyncIterable<AddEntry> } | { readonly car: CarSource };
+
+export interface Upload extends Partial<Pick<AddOptions, 'bytesTotal' | 'profile' | 'replaces'>> {
+  /** Nothing is stored without a pin, so with null the content gets one that lasts a day. */
+  readonly fields: PinFields | null;
+  readonly place: FieldPlace;
+  /** Has the content indexed, if this node indexes. */
+  readonly index: boolean;
+  readonly idempotencyKey?: string | null;
+}
+
+export interface Added {
+  readonly task: string;
+  /** The first root. */
+  readonly item: AddedItem;
+  /** Every root that was pinned. An existing pin keeps the copies that the request left out. */
+  readonly roots: readonly (Copies & { readonly cid: CidText })[];
+  /** The log index of the entry, which is also the version of the pins. */
+  readonly index: LogIndex;
+  /** The name that the first root's pin had before, if that was another one. */
+  readonly renamedFrom: string | undefined;
+}
+
+/** Refuses a request that no nodes can meet before its content is read. */
+export async function placementBeforeUpload(
+  deps: PinsetDeps,
+  request: RuleRequest,
+  inherited: PlacedPin | null,
+): Promise<RulePolicy> {
+  const judge = async (): Promise<RulePolicy> =>
+    placementOf(request, inherited, await fleetOf(deps, [request, inherited]));
+  // A node or tag may be newer than this node's catalog.
+  return judge().catch(() => catchUpWithLeader(deps).then(judge));
+}
+
+function wantedOf(deps: PinsetDeps, { fields, place }: Upload): WantedPin {
+  if (fields === null) {
+    const expiresAtMs = deps.clusterWallMs() + temporaryMs;
+    return { name: temporaryName, expiresAtMs, keepsExisting: true };
+  }
+  const wanted = wantedPinOf(fields, place, deps.clusterWallMs);
+  // The expiry of an earlier pin must not apply to content that is added now.
+  return { ...wanted, expiresAtMs: wanted.expiresAtMs ?? null };
+}
+
+/** Spares most adds a read. If a pin exists after all, the catalog refuses the plan. */
+async function planAsNew(deps: PinsetDeps, changes: readonly PinChange[]): Promise<Planned[]> {
+  const fleet = await fleetOf(
+    deps,
+    changes.map(({ wanted }) => wanted),
+  );
+  const facts = { ...fleet, pinCount: null, wallMs: Date.now() };
+  return changes.map((change) => {
+    const holds = {
+      cid: change.cid,
+      pin: null,
+      count: 0,
+      names: [],
+      shares: 0,
+      pinVersion: 0,
+      rowVersion: 0,
+    };
+    return { holds, command: planChange({ ...change, expectedVersion: 0 }, holds, facts) };
+  });
+}
+
+/** A pin that appears after the plan refuses it, since its name would be lost. */
+function pinCommands({ holds, command }: Planned, name: string | undefined): SimpleCommand[] {
+  const put = orThrow(command);
+  if (name === undefined || put.type !== 'pin.put') return [put];
+  return holds.pin === null ? [{ ...put, expectedVersion: 0 }] : [put, ...keepNames(holds, name)];
+}
+
+export async function addContent(
+  deps: PinsetDeps,
+  content: Content,
+  upload: Upload,
+): Promise<Added> {
+  const { bytesTotal = null, profile, replaces, idempotencyKey = null } = upload;
+  const wanted = wantedOf(deps, upload);
+  const { name, keepsExisting } = wanted;
+  const givenName = keepsExisting ? undefined : name;
+  const placement = await placementBeforeUpload(deps, wanted, null);
+  const isIndexed = upload.index && !keepsExisting && deps.search().isEnabled;
+
+  const plan: PlanAdd<Omit<Added, 'task' | 'item'>> = async (roots, attempt) => {
+    const changes = roots.map(({ cid, given = cid, bytes, blocks }): PinChange => {
+      return { action: 'pin', cid, spelling: given, wanted, size: { bytes, blocks } };
+    });
+    const isNew = roots.every((root) => root.isNew);
+    // The pin that refused the last two plans has not reached this node's catalog.
+    if (attempt > 2) await catchUpWithLeader(deps);
+    const planned = await (isNew
+      ? planAsNew(deps, changes)
+      : planChanges(deps, changes, plainWrite));
+    const isRefused = planned.some(({ command }) => command instanceof AgentError);
+    const asked = { key: idempotencyKey, attempt };
+    const repeat = isRefused ? await repeatCommand(deps, asked, roots[0].cid) : null;
+    const commandsOf = ({ cid, commands }: StoredRoot, at: number): SimpleCommand[] => [
+      ...pinCommands(present(planned[at], 'the plan of a root'), at === 0 ? givenName : undefined),
+      ...commands,
+      ...(isIndexed ? [requestIndexing(cid)] : []),
+    ];
+    const formerName = planned[0]?.holds.pin?.name;
+    const renamedFrom = formerName && (name ?? formerName) !== formerName ? formerName : undefined;
+    return {
+      commands: repeat ? [repeat] : roots.flatMap(commandsOf),
+      result: (index, value) => {
+        // Only the pins' commands have results, and a repeated key gets those of the first entry.
+        const { values } = value as { values: (Copies | null)[] };
+        const copies = values.flatMap((one) => (one?.min === undefined ? [] : one));
+        const pins = roots.map(({ cid }, at) => ({ cid, ...present(copies[at], 'its copies') }));
+        return { roots: pins, index: present(index, 'the entry of an add'), renamedFrom };
+      },
+    };
+  };
+
+  const options = { name, ...placement, bytesTotal, profile, replaces, idempotencyKey };
+  const how: AddOptions = { ...options, keepsMetadata: keepsExisting };
+  const { task, item, result } = await ('car' in content
+    ? deps.addCar(content.car, how, plan)
+    : deps.add(content.entries, how, plan));
+  return { task, item, ...result };
+}

@@ -1,0 +1,288 @@
+/**
+ * Takes over the pins of an ipfs-cluster. The caller reads that cluster and sends its pins in
+ * pages, so the agent never holds the whole pinset. Each page is committed with the rows that
+ * record it, which makes every request safe to repeat.
+ */
+
+import { present } from '../base/assert.ts';
+import type { CidText, Ms, PeerId } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { type SharedPin, writeRow } from '../catalog/cluster-pins.ts';
+import { commit, type Plan, type Propose } from '../node/replica/commit.ts';
+import { removalsAllowed } from '../node/replica/unpin-guard.ts';
+import {
+  batchCommandsOf,
+  followsRemoval,
+  intakeOf,
+  sharedPinRemoval,
+} from '../replication/adoption/intake.ts';
+import { listeningAt } from '../replication/adoption/state.ts';
+import { ourCidOf } from '../replication/adoption/their-pins.ts';
+import {
+  type AdoptionState,
+  adoptionProgress,
+  adoptionState,
+  type Leftovers,
+  type Progress,
+  type TheirPeer,
+  takeOver,
+} from '../wire/adoption-rows.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { latestRead, localRead, type PinsetDeps, plainWrite } from './api.ts';
+import { pinCountOf, proposerOf } from './changes.ts';
+import { type AdoptedRequest, planAdoptedRequests } from './requests/adopted.ts';
+
+const timeoutMs = 30_000;
+const fresh = latestRead(timeoutMs);
+
+export interface TheirPins {
+  /** Our node for each of their peers. */
+  readonly nodes: Readonly<Record<PeerId, PeerId>>;
+  readonly pins: readonly Parameters<typeof ourCidOf>[0][];
+  readonly dryRun: boolean;
+}
+
+export interface TheirRemovals {
+  readonly cids: readonly CidText[];
+  /** Forgets that the pins were adopted, and leaves them. */
+  readonly keep: boolean;
+  readonly confirmMany: boolean;
+  readonly dryRun: boolean;
+}
+
+export interface ShownAdoption {
+  readonly peers: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly node: { readonly peerId: PeerId; readonly name: string } | null;
+    /** null until the node has acted on the present state. */
+    readonly progress: Omit<Progress, 'stateVersion'> | null;
+  }[];
+  readonly isFinishing: boolean;
+}
+
+async function stateOf(
+  deps: PinsetDeps,
+  how = fresh,
+): Promise<(AdoptionState & { version: number }) | null> {
+  const row = adoptionState.read((await deps.query('index.get', adoptionState.at(), how)).value);
+  return row && { ...row.value, version: row.version };
+}
+
+const sharesPinset = async (deps: PinsetDeps): Promise<boolean> =>
+  (await deps.status()).content.engine === 'ipfs-cluster';
+
+const proposerFor = (deps: PinsetDeps): Propose => proposerOf(deps, { ...plainWrite, timeoutMs });
+
+async function progressOf(deps: PinsetDeps, node: PeerId, version: number) {
+  const { value } = await deps.query('index.get', adoptionProgress.at(node), fresh);
+  const row = adoptionProgress.read(value);
+  if (row?.value.stateVersion !== version) return null;
+  const { stateVersion: _, ...progress } = row.value;
+  return progress;
+}
+
+async function shown(
+  deps: PinsetDeps,
+  state: AdoptionState,
+  version: number,
+): Promise<ShownAdoption> {
+  const { members } = await deps.status();
+  const peers = state.peers.map(async ({ id, name, node }) => {
+    const member = members.find((each) => each.peerId === node);
+    if (member === undefined) return { id, name, node: null, progress: null };
+    const progress = await progressOf(deps, member.peerId, version);
+    return { id, name, node: { peerId: member.peerId, name: member.name }, progress };
+  });
+  return { peers: await Promise.all(peers), isFinishing: state.isFinishing };
+}
+
+/** Finds the member on each peer's kubo. A peer that is down stays as it was last seen. */
+async function matched(
+  deps: PinsetDeps,
+  peers: readonly TheirPeer[],
+  old: AdoptionState | null,
+): Promise<AdoptionState> {
+  const earlier = old === null || old.isFinishing ? [] : old.peers;
+  if (earlier.length > 0 && !earlier.some(({ id }) => peers.some((peer) => peer.id === id)))
+    throw new AgentError(
+      'conflict',
+      'another ipfs-cluster is being adopted, with none of these peers; finish that one first',
+    );
+  const { members } = await deps.status();
+  const storing = members.filter(({ role }) => role === 'master' || role === 'worker');
+  const ids = await Promise.all(storing.map((member) => deps.daemons.kuboIdOf(member.peerId)));
+  const byId = new Map<string, TheirPeer & { node?: string | null }>(
+    earlier.map((peer) => [peer.id, peer]),
+  );
+  for (const peer of peers)
+    if (peer.kubo !== '' || !byId.has(peer.id))
+      byId.set(peer.id, { ...byId.get(peer.id), ...peer });
+  const withNodes = [...byId.values()].map((peer) => {
+    const known = storing.find((member) => member.peerId === peer.node);
+    return { ...peer, node: (storing[ids.indexOf(peer.kubo)] ?? known)?.peerId ?? null };
+  });
+  return { peers: withNodes, isFinishing: false };
+}
+
+export async function matchPeers(deps: PinsetDeps, peers: readonly TheirPeer[], isDryRun: boolean) {
+  const isShared = await sharesPinset(deps);
+  return commit(proposerFor(deps), async () => {
+    const old = await stateOf(deps);
+    const state = await matched(deps, peers, old);
+    // With one pinset no hand-over follows, so rebalancing must not wait for one.
+    const recorded = isShared ? [] : [adoptionState.put('', state, old?.version ?? 0)];
+    return {
+      commands: isDryRun ? [] : [...recorded, takeOver.put('', {})],
+      result: (index) => shown(deps, state, index ?? -1),
+    };
+  });
+}
+
+/** Reads the pins, and commits what `decide` makes of them in as many entries as that takes. */
+async function decideAll<T extends { readonly commands: readonly SimpleCommand[] }>(
+  deps: PinsetDeps,
+  cids: readonly string[],
+  isDryRun: boolean,
+  decide: (known: readonly SharedPin[]) => T[] | Promise<T[]>,
+): Promise<T[]> {
+  const decided: T[] = [];
+  async function planNext(): Promise<Plan<T[]>> {
+    const { value } = await deps.query(
+      'clusterPins.get',
+      { cids: cids.slice(decided.length) },
+      fresh,
+    );
+    const all = await decide(value);
+    const [first] = isDryRun ? [] : batchCommandsOf(all.map(({ commands }) => commands));
+    const commands = first?.type === 'batch' ? first.commands : [];
+    const fitting = new Set(commands);
+    const firstLeft = all.findIndex((one) => one.commands.some((each) => !fitting.has(each)));
+    return { commands, result: () => (isDryRun || firstLeft < 0 ? all : all.slice(0, firstLeft)) };
+  }
+  while (decided.length < cids.length) decided.push(...(await commit(proposerFor(deps), planNext)));
+  return decided;
+}
+
+export async function takePins(deps: PinsetDeps, body: TheirPins) {
+  const listed = Map.groupBy(body.pins, ourCidOf);
+  const context = {
+    nodes: new Map(Object.entries(body.nodes)),
+    usual: deps.copiesDefault,
+    term: deps.leader().term,
+    nowMs: deps.clusterWallMs(),
+  };
+  const decided = await decideAll(deps, [...listed.keys()], body.dryRun, (page) =>
+    page.map((known) => ({
+      cid: known.cid,
+      ...intakeOf(present(listed.get(known.cid), 'the entries'), known, context),
+    })),
+  );
+  return { results: decided.map(({ commands: _, ...result }) => result) };
+}
+
+/** The request that a pin becomes when its row is forgotten at the end of the adoption. */
+function requestOf(known: SharedPin, nowMs: Ms): AdoptedRequest[] {
+  const { pin, row } = known;
+  if (pin === null || row?.requestId === undefined) return [];
+  return [{ id: row.requestId, pin, ownsPin: followsRemoval(known, nowMs) && !row.isOwn }];
+}
+
+export async function followRemovals(deps: PinsetDeps, body: TheirRemovals) {
+  const total = await pinCountOf(deps, fresh);
+  const nowMs = deps.clusterWallMs();
+  // With one pinset, a pin that was made here is theirs to remove too.
+  const isShared = await sharesPinset(deps);
+  const isEnding = body.keep && !isShared && (await stateOf(deps))?.isFinishing === true;
+  const decided = await decideAll(deps, [...new Set(body.cids)], body.dryRun, async (page) => {
+    const wanted = isEnding ? page.flatMap((known) => requestOf(known, nowMs)) : [];
+    const requests = await planAdoptedRequests(deps, wanted);
+    return page.map((known) => {
+      if (!body.keep && followsRemoval(known, nowMs) && (isShared || !known.row?.isOwn))
+        return {
+          result: 'removed',
+          commands: sharedPinRemoval(known, body.confirmMany ? null : total),
+        };
+      const request = requests.get(known.cid) ?? [];
+      const commands = known.row === null ? [] : [...request, writeRow(known, null)];
+      const result = known.pin !== null && known.row?.digests ? 'kept' : 'none';
+      return { result, commands, isRequest: request.length > 0 };
+    });
+  });
+  const count = (wanted: string): number =>
+    decided.filter(({ result }) => result === wanted).length;
+  return {
+    removed: count('removed'),
+    kept: count('kept'),
+    requests: decided.filter(({ isRequest }) => isRequest).length,
+    allowed: removalsAllowed(total),
+  };
+}
+
+async function existingState(deps: PinsetDeps) {
+  const state = await stateOf(deps);
+  if (state !== null) return state;
+  const restart = (await sharesPinset(deps)) ? 'restart the agents with the engine kubo, and ' : '';
+  const text = `nothing is adopted yet; ${restart}run adopt ipfs-cluster URL first`;
+  throw new AgentError('not-found', text);
+}
+
+export async function current(deps: PinsetDeps): Promise<ShownAdoption> {
+  const state = await existingState(deps);
+  return shown(deps, state, state.version);
+}
+
+/** A page of the CIDs that ipfs-cluster listed when it was last read. */
+export const listedCids = async (deps: PinsetDeps, after: string | null, limit: number) =>
+  (await deps.query('clusterPins.list', { after, limit }, fresh)).value;
+
+/** Our node for each of their peers that has one, by their id. */
+export async function adoptedNodes(deps: PinsetDeps): Promise<Map<string, PeerId>> {
+  const peers = (await stateOf(deps, localRead))?.peers ?? [];
+  return new Map(peers.flatMap(({ id, node }) => (node === null ? [] : [[id, node]])));
+}
+
+/**
+ * A peer without a node, such as somebody's follower, can't change a kubo of ours and is not asked.
+ * Only its own node can reach a peer that listens on loopback or behind a firewall.
+ */
+async function addressOf(deps: PinsetDeps, peer: AdoptionState['peers'][number], self: string) {
+  if (peer.node === null) return null;
+  const isLocal = peer.node === self;
+  const seen = (await listeningAt(peer, isLocal)) ?? null;
+  return seen !== null || isLocal ? seen : deps.daemons.adoptedPeerAt(peer.node);
+}
+
+/** Throws `conflict`. */
+async function mustHaveStopped(deps: PinsetDeps, { peers }: AdoptionState): Promise<void> {
+  if (await sharesPinset(deps))
+    throw new AgentError('conflict', 'restart the agents with the engine kubo first');
+  const { node: self } = await deps.status();
+  const running = await Promise.all(
+    peers.map(async (peer) => {
+      const address = await addressOf(deps, peer, self.peerId);
+      return address === null ? [] : `${peer.name || peer.id} (${address})`;
+    }),
+  );
+  const names = running.flat().join(', ');
+  if (names !== '') throw new AgentError('conflict', `stop these ipfs-cluster peers: ${names}`);
+}
+
+export async function finish(deps: PinsetDeps): Promise<ShownAdoption> {
+  return commit(proposerFor(deps), async () => {
+    const { version, ...state } = await existingState(deps);
+    if (!state.isFinishing) await mustHaveStopped(deps, state);
+    const next = { ...state, isFinishing: true };
+    return {
+      commands: state.isFinishing ? [] : [adoptionState.put('', next, version)],
+      result: (index) => shown(deps, next, index ?? version),
+    };
+  });
+}
+
+/** The pins in the kubo of the member with this name that no agent made. Throws `not-found`. */
+export async function leftovers(deps: PinsetDeps, name: string): Promise<Leftovers> {
+  const member = (await deps.status()).members.find((each) => each.name === name);
+  if (member === undefined) throw new AgentError('not-found', `there is no member ${name}`);
+  return deps.daemons.leftoversOf(member.peerId);
+}

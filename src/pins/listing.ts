@@ -1,0 +1,155 @@
+/** Reads pins: one by its CID or name, a filtered page, or all of them. */
+
+import { z } from 'zod';
+import type { PeerId } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { showGiven } from '../catalog/given-cid.ts';
+import type { PinRecord } from '../catalog/query-pins.ts';
+import type { PinReport } from '../replication/pin-reports.ts';
+import { pagesOf } from '../system/pages.ts';
+import { pinKindOf } from '../wire/pin-kind.ts';
+import { matches as isAllowed, type Tagged } from '../wire/pin-rule.ts';
+import { isPackPin } from '../wire/reserved-keys.ts';
+import { latestRead, localRead, type PinsetDeps, type Reading } from './api.ts';
+import { resolveCid, resolvePathCid } from './references.ts';
+
+/** A pin with its copies. */
+export type ShownPin = PinReport & { readonly given: string };
+/** A pin as the catalog has it. */
+export type StoredPin = PinRecord & { readonly given: string };
+
+/** The first two compare the verified copies with the minimum. The others match any one copy. */
+const pinStates = [
+  'pinned',
+  'under-replicated',
+  'outside-rule',
+  'queued',
+  'fetching',
+  'failed',
+  'unavailable',
+] as const;
+
+const text = z.string().min(1).max(512);
+export const pinFilter = z.object({
+  state: z.enum(pinStates).optional(),
+  /** A part of the name, in any case. */
+  name: text.optional(),
+  /** `KEY` or `KEY=VALUE`; a pin must have all of them. */
+  label: z.union([text, z.array(text).max(64)]).optional(),
+  /** The name or peer id of a node that holds the pin or is to hold it. */
+  node: text.optional(),
+});
+type PinFilter = z.infer<typeof pinFilter>;
+
+/** A request examines at most this many pages, so a rare match never blocks the node for long. */
+const scannedPagesMax = 20;
+const scannedPageSize = 500;
+
+type Members = readonly (Tagged & { readonly peerId: PeerId })[];
+
+function hasState(pin: ShownPin, state: PinFilter['state'], members: Members): boolean {
+  const { verified, min, copies, on, allocations } = pin;
+  if (state === 'outside-rule')
+    return members.some((member) => allocations.includes(member.peerId) && !isAllowed(on, member));
+  if (state === 'pinned') return verified !== null && verified >= min;
+  if (state === 'under-replicated') return verified !== null && verified < min;
+  return copies.some(({ status }) => (status?.state ?? 'queued') === state);
+}
+
+function hasLabel({ labels }: ShownPin, label: string): boolean {
+  return Object.entries(labels).some(
+    ([key, value]) => label === key || label === `${key}=${value}`,
+  );
+}
+
+const matches = (
+  pin: ShownPin,
+  { state, label = [], node }: PinFilter,
+  members: Members,
+): boolean =>
+  !isPackPin(pin) &&
+  (state === undefined || hasState(pin, state, members)) &&
+  [label].flat().every((each) => hasLabel(pin, each)) &&
+  (node === undefined || pin.copies.some((copy) => copy.node === node || copy.peerId === node));
+
+/** The pins that have `part` in their name, or in another name under which they were added. */
+async function namedLike(deps: PinsetDeps, pins: ShownPin[], part: string): Promise<ShownPin[]> {
+  const cids = pins.map(({ cid }) => cid);
+  const { value: others } = await deps.query('addedNames.others', { cids }, localRead);
+  const hits = [...pins, ...others].filter(({ name }) => name.toLowerCase().includes(part));
+  const found = new Set(hits.map(({ cid }) => cid));
+  return pins.filter(({ cid }) => found.has(cid));
+}
+
+/** A filtered page may be short or empty although `next` is not null. */
+export async function listPins(
+  deps: PinsetDeps,
+  { after, limit, ...filter }: PinFilter & { after?: string | null | undefined; limit: number },
+): Promise<{ pins: ShownPin[]; next: string | null }> {
+  let size = Object.keys(filter).length === 0 ? limit : scannedPageSize;
+  const members = filter.state === 'outside-rule' ? await deps.stores().taggedMembers() : [];
+  const part = filter.name?.toLowerCase();
+  const pins: ShownPin[] = [];
+  let next = after ?? null;
+  for (let pages = 0; pages < scannedPagesMax; pages++) {
+    const page = await deps.pins(next, size);
+    const matching = page.pins.map(showGiven).filter((pin) => matches(pin, filter, members));
+    pins.push(...(part === undefined ? matching : await namedLike(deps, matching, part)));
+    next = pins.length > limit ? (pins[limit - 1]?.cid ?? null) : page.next;
+    if (next === null || pins.length >= limit) break;
+    // The page had pins of packs. Larger ones reach the end of a long run of them.
+    size = Math.max(size, Math.min(scannedPageSize, 2 * size));
+  }
+  return { pins: pins.slice(0, limit), next };
+}
+
+/** The pin as it is, or null. */
+export async function pinNow(deps: Pick<PinsetDeps, 'pin'>, cid: string): Promise<ShownPin | null> {
+  try {
+    return showGiven(await deps.pin(cid));
+  } catch (thrown) {
+    if (thrown instanceof AgentError && thrown.code === 'not-found') return null;
+    throw thrown;
+  }
+}
+
+/** Throws `not-found`. */
+export async function existingPinRecord(
+  deps: PinsetDeps,
+  text: string,
+  how: Reading = localRead,
+): Promise<PinRecord> {
+  const cid = await resolveCid(deps, text, how);
+  const { value } = await deps.query('pins.get', { cid }, how);
+  if (value === null) throw new AgentError('not-found', `no pin ${cid}`);
+  return value;
+}
+
+/** Lets the next local reads see every earlier write, if there is a leader to ask. */
+export async function catchUpWithLeader(deps: PinsetDeps): Promise<void> {
+  if (deps.leader().leader !== null) await deps.query('pins.getMany', { cids: [] }, latestRead());
+}
+
+/** The pin after every earlier write, or null. A CID may have a path. */
+export async function latestPin(deps: PinsetDeps, text: string): Promise<StoredPin | null> {
+  await catchUpWithLeader(deps);
+  const cid = await resolvePathCid(deps, text);
+  const { value } = await deps.query('pins.get', { cid }, localRead);
+  return value && showGiven(value);
+}
+
+/** Whether a user asked for this pin. Those of search results and unpinned uploads are ours. */
+export function isUsersPin(pin: StoredPin | ShownPin): boolean {
+  const expiresAtMs =
+    'expiresAt' in pin ? pin.expiresAt && Date.parse(pin.expiresAt) : pin.expiresAtMs;
+  const kind = pinKindOf({ ...pin, expiresAtMs: expiresAtMs || null });
+  return kind !== 'pack' && kind !== 'upload';
+}
+
+/** Every pin that a user asked for, after every earlier write. */
+export async function* usersPins(deps: PinsetDeps): AsyncGenerator<StoredPin> {
+  await catchUpWithLeader(deps);
+  const read = async (after: string | null) =>
+    (await deps.query('pins.list', { after, limit: scannedPageSize }, localRead)).value;
+  for await (const { pins } of pagesOf(read)) yield* pins.map(showGiven).filter(isUsersPin);
+}

@@ -1,0 +1,64 @@
+/**
+ * How a change of a pin's copies concerns the names that hold the pin. Given as `@NAME`, it sets
+ * that name's policy. It never takes the pin below what any other name asks for.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { AgentError } from '../base/error.ts';
+import { type NameRecord, policyOf, writeName } from '../catalog/names.ts';
+import { type PinPut, withKept } from '../catalog/pin-request.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { localRead, type PinsetDeps } from './api.ts';
+import type { Change, Planned } from './rules.ts';
+
+const setsCopies = ({ keeps = [], on }: PinPut): boolean =>
+  !keeps.includes('min') || !keeps.includes('max') || on !== undefined;
+
+function policyCommands(
+  record: NameRecord,
+  put: PinPut,
+  { pin }: Planned['holds'],
+): SimpleCommand[] {
+  const before = policyOf(record, pin, put);
+  const {
+    min,
+    max,
+    on = [],
+  } = withKept(put, { ...before, name: '', labels: {}, expiresAtMs: null });
+  const settings = { ...record.settings, copies: { min, max, on } };
+  if (isDeepStrictEqual(settings, record.settings)) return [];
+  return writeName(record.name, record, { versions: record.versions, settings });
+}
+
+async function withPolicies(
+  deps: PinsetDeps,
+  change: Change | undefined,
+  planned: Planned,
+): Promise<Planned> {
+  const { holds, command } = planned;
+  if (command instanceof AgentError || command.type !== 'pin.put' || !setsCopies(command))
+    return planned;
+  const ofName = change?.action === 'pin' ? change.ofName : undefined;
+  const names = new Set([...holds.names, ...(ofName === undefined ? [] : [ofName])]);
+  if (names.size === 0 || !(await deps.features.has('name-policies'))) return planned;
+  let { min, max } = command;
+  let forName: SimpleCommand[] = [];
+  for (const name of names) {
+    const { value: record } = await deps.query('names.get', { name }, localRead);
+    if (record !== null && name === ofName) forName = policyCommands(record, command, holds);
+    else if (record?.settings.copies !== undefined) {
+      min = Math.max(min, record.settings.copies.min);
+      max = Math.max(max, record.settings.copies.max);
+    }
+  }
+  return { holds, command: { ...command, min, max }, forName };
+}
+
+export async function withNamePolicies(
+  deps: PinsetDeps,
+  changes: readonly Change[],
+  planned: readonly Planned[],
+): Promise<Planned[]> {
+  const all: Planned[] = [];
+  for (const [at, one] of planned.entries()) all.push(await withPolicies(deps, changes[at], one));
+  return all;
+}

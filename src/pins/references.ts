@@ -1,0 +1,171 @@
+/** Finds what a user's text stands for: a CID in any spelling, or `@NAME`, each with a path. */
+import type { CID } from 'multiformats/cid';
+import type { CidText, Ms } from '../base/brand.ts';
+import { AgentError, asAgentError, errorText } from '../base/error.ts';
+import { wrongField } from '../base/problem-error.ts';
+import type { NameRecord } from '../catalog/names.ts';
+import { derivedPut } from '../catalog/pin-sizes.ts';
+import { cidOf, cidReferenceOf, exactReferenceOf } from '../content/formats/cid-reference.ts';
+import { cidText, inlineBytes, parseCid, pinnableCid } from '../content/formats/cid-text.ts';
+import {
+  asVersionReference,
+  isNameReference,
+  type VersionReference,
+  versionReferenceOf,
+} from '../content/formats/name-reference.ts';
+import type { PutCondition } from '../content/formats/tree-edit/changes.ts';
+import { noName, versionOf } from '../names/rules.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { latestRead, localRead, type PinsetDeps, type Reading } from './api.ts';
+import type { Target } from './rules.ts';
+
+type Deps = Pick<PinsetDeps, 'query' | 'reads'>;
+
+/** Throws `not-found`. */
+export async function existingName(
+  deps: Pick<Deps, 'query'>,
+  name: string,
+  how: Reading,
+): Promise<NameRecord> {
+  const { value } = await deps.query('names.get', { name }, how);
+  if (value === null) throw noName(name);
+  return value;
+}
+
+/** Throws `not-found` if the name does not keep the version. */
+const placeIn = (record: NameRecord, { version, path }: VersionReference): string =>
+  (version === undefined ? record.versions[0] : versionOf(record, version)).cid + path;
+
+/** Replaces `@NAME[:VERSION]` with its CID, and keeps the path. Other text passes unchanged. */
+export async function resolveName(
+  deps: Pick<Deps, 'query'>,
+  text: string,
+  how: Reading = localRead,
+): Promise<string> {
+  const reference = versionReferenceOf(text);
+  if (reference === null) return text;
+  return placeIn(await existingName(deps, reference.name, how), reference);
+}
+
+/** Like `resolveName`, but with the version that search has, which may be behind a run of edits. */
+export async function resolveSearched(deps: Deps, text: string, how: Reading): Promise<string> {
+  const reference = versionReferenceOf(text);
+  if (reference === null) return text;
+  if (reference.version !== undefined) return resolveName(deps, text, how);
+  const { value: cid } = await deps.query('names.searched', { name: reference.name }, how);
+  if (cid === null) throw noName(reference.name);
+  return cid + reference.path;
+}
+
+/** The CID at a path below a root. Throws `not-found`. */
+export async function resolveBelow(deps: Deps, root: string, path: string): Promise<CidText> {
+  const { resolvePath } = await import('../content/formats/resolve-path.ts');
+  const start = parseCid(root, 'cid');
+  const names = path.split('/').filter(Boolean);
+  return cidText(await resolvePath(start, names, blockLoader(deps, start)));
+}
+
+/**
+ * Throws `conflict` if the name's current version fails the condition of a put. It lets a door
+ * refuse an upload before its body. The edit checks the condition again in its turn.
+ */
+export async function checkPutCondition(
+  deps: Deps,
+  name: string,
+  put: PutCondition,
+  timeoutMs: Ms,
+): Promise<void> {
+  const { checkCondition } = await import('../content/formats/tree-edit/changes.ts');
+  const { value: record } = await deps.query('names.get', { name }, latestRead(timeoutMs));
+  const root = record && parseCid(record.versions[0].cid, 'cid');
+  await checkCondition(root, put, (cid) => blockLoader(deps, root ?? cid)(cid));
+}
+
+/** The CID that the path had in a version of the name. null if the name does not keep that one. */
+export async function resolveInVersion(
+  deps: Deps,
+  { name, root, path }: { readonly name: string; readonly root: string; readonly path: string },
+): Promise<CidText | null> {
+  const { versions } = await existingName(deps, name, localRead);
+  const isKept = versions.some(({ cid }) => cid === root);
+  return isKept ? resolveBelow(deps, root, path) : null;
+}
+
+/** Loads blocks at and below `root`, from other nodes if need be. */
+export const blockLoader =
+  (deps: Pick<Deps, 'reads'>, root: CID) =>
+  async (cid: CID): Promise<Uint8Array> =>
+    inlineBytes(cid) ?? deps.reads.block({ cid: cidText(cid), root: cidText(root) });
+
+/** Returns the CID at the path, or a text without a path as it is. The root need not be pinned. */
+async function followPath(deps: Deps, text: string): Promise<string> {
+  const { cid: root, names } = exactReferenceOf(text);
+  if (names.length === 0) return text;
+  const { resolvePath } = await import('../content/formats/resolve-path.ts');
+  const start = parseCid(root, 'cid');
+  return String(await resolvePath(start, names, blockLoader(deps, start)));
+}
+
+/** White space at the end of a pasted path belongs to it only if such a file exists. */
+const followPasted = (deps: Deps, text: string): Promise<string> =>
+  followPath(deps, text).catch((thrown: unknown) => {
+    if (text === text.trimEnd() || asAgentError(thrown).code !== 'not-found') throw thrown;
+    return followPath(deps, text.trimEnd());
+  });
+
+/** Replaces `@NAME[/path]` with the CID that lies there. Other text passes unchanged. */
+export async function resolveToText(deps: Deps, text: string, how: Reading): Promise<string> {
+  const resolved = await resolveName(deps, text, how);
+  return resolved === text ? text : cidOf(await followPasted(deps, resolved));
+}
+
+/** The CID of a pin that is meant by a CID without a path, or by `@NAME[/path]`. */
+export const resolveCid = async (deps: Deps, text: string, how = localRead): Promise<CidText> =>
+  cidOf(await resolveToText(deps, text, how));
+
+/** Like `resolveCid`, but a CID may have a path too. */
+export const resolvePathCid = async (deps: Deps, text: string, how = localRead): Promise<CidText> =>
+  cidOf(await followPasted(deps, await resolveToText(deps, text, how)));
+
+/** The CID of a text without a path, if the nodes can hold its content. Throws `bad-request`. */
+export function pinTargetOf(text: string): Target {
+  const cid = cidOf(text);
+  try {
+    pinnableCid(cid, 'It');
+  } catch (thrown) {
+    throw wrongField('cid', text, errorText(thrown).replace(/ ".*?"/, ''));
+  }
+  return { cid, spelling: cidReferenceOf(text).spelling };
+}
+
+/** What is to be pinned for a CID or `@NAME`, with or without a path. */
+export async function resolveTarget(deps: Deps, text: string, how: Reading): Promise<Target> {
+  const given = await resolveToText(deps, text, how);
+  const found = await followPasted(deps, given).catch((cause: unknown) => {
+    if (asAgentError(cause).code !== 'unavailable') throw cause;
+    const advice = 'nothing is pinned. A path is not sought on the IPFS network, so pin its root';
+    throw new AgentError('unavailable', `${errorText(cause)}; ${advice}`, { cause });
+  });
+  return pinTargetOf(found);
+}
+
+/** Whether the text leaves it to the cluster to find the CID. */
+export const isDerived = (text: string): boolean =>
+  isNameReference(text) || exactReferenceOf(text).names.length > 0;
+
+/**
+ * The commands that keep a derived CID off the IPFS network, since it may be private. A search that
+ * somebody has asked for by that very CID goes on.
+ */
+export async function markDerived(deps: Deps, cid: CidText): Promise<SimpleCommand[]> {
+  const { value: terms } = await deps.query('pins.networkTerms', { cid }, localRead);
+  return terms === null ? [derivedPut(cid)] : [];
+}
+
+/** Users' own graph nodes may begin with `@` too, so only an existing name is replaced. */
+export async function resolveGraphNode(deps: Deps, node: string, how: Reading): Promise<string> {
+  const reference = asVersionReference(node);
+  if (reference === null) return node;
+  const { value: record } = await deps.query('names.get', { name: reference.name }, how);
+  return record === null ? node : placeIn(record, reference);
+}

@@ -1,0 +1,97 @@
+/** Has the nodes re-hash, retry, collect or measure now. Each node's result stands alone. */
+
+import type { PeerId } from '../base/brand.ts';
+import { AgentError, asAgentError, type ErrorCode } from '../base/error.ts';
+import { isStoring } from '../replication/plan/observed.ts';
+import type { Certificate } from '../wire/member.ts';
+import type { Tagged } from '../wire/pin-rule.ts';
+import type { UpkeepAnswers, UpkeepRequest } from '../wire/upkeep-message.ts';
+import { localRead, type PinsetDeps } from './api.ts';
+import { existingPinRecord } from './listing.ts';
+
+type NodeResult<Type extends UpkeepRequest['type']> =
+  | ({ node: string; ok: true } & UpkeepAnswers[Type])
+  | { node: string; ok: false; code: ErrorCode; detail: string };
+
+type Member = Certificate & Tagged;
+
+const storingMembers = async (deps: PinsetDeps): Promise<Member[]> =>
+  (await deps.stores().taggedMembers()).filter(({ role }) => isStoring(role));
+
+async function peerNamed(deps: PinsetDeps, name: string): Promise<PeerId> {
+  const members = await storingMembers(deps);
+  const member = members.find((one) => one.name === name);
+  if (member !== undefined) return member.peerId;
+  const known = members.map((one) => one.name).sort();
+  throw new AgentError('not-found', `no node named ${name} holds copies; ${known.join(', ')} do`);
+}
+
+/** Asks the storing members among `peers`, or all of them. */
+async function askAll<Request extends UpkeepRequest>(
+  deps: PinsetDeps,
+  peers: readonly PeerId[] | null,
+  request: Request,
+): Promise<NodeResult<Request['type']>[]> {
+  const members = (await storingMembers(deps)).filter(
+    ({ peerId }) => peers?.includes(peerId) ?? true,
+  );
+  async function ask({ name: node, peerId }: Certificate): Promise<NodeResult<Request['type']>> {
+    try {
+      return { node, ok: true, ...(await deps.stores().upkeep(peerId, request)) };
+    } catch (thrown) {
+      const { code, message } = asAgentError(thrown);
+      return { node, ok: false, code, detail: message.replaceAll(peerId, node) };
+    }
+  }
+  return Promise.all(members.sort((a, b) => (a.name < b.name ? -1 : 1)).map(ask));
+}
+
+/** Has every holder read and hash its copy. */
+export async function verifyPin(
+  deps: PinsetDeps,
+  text: string,
+): Promise<{ cid: string; nodes: NodeResult<'verify'>[] }> {
+  const { cid, allocation } = await existingPinRecord(deps, text);
+  return { cid, nodes: await askAll(deps, allocation.peers, { type: 'verify', cid }) };
+}
+
+/** Has failed copies tried again: those of one pin or of all, on one node or on all. */
+export async function retryPins(
+  deps: PinsetDeps,
+  { cid, peer }: { readonly cid?: string | undefined; readonly peer?: PeerId | undefined },
+): Promise<NodeResult<'retry'>[]> {
+  const pin = cid === undefined ? null : await existingPinRecord(deps, cid);
+  const peers = peer === undefined ? (pin?.allocation.peers ?? null) : [peer];
+  return askAll(deps, peers, { type: 'retry', cid: pin?.cid ?? null });
+}
+
+/** The node's running pass, or else its last one. With `begins`, a pass starts now. */
+export const scrubNode = async (
+  deps: PinsetDeps,
+  name: string,
+  begins: boolean,
+): Promise<UpkeepAnswers['scrub']> =>
+  deps.stores().upkeep(await peerNamed(deps, name), { type: 'scrub', begins });
+
+export async function collectOnNodes(
+  deps: PinsetDeps,
+  { node, inUsersKubo }: { readonly node?: string | undefined; readonly inUsersKubo: boolean },
+): Promise<NodeResult<'collect'>[]> {
+  const peers = node === undefined ? null : [await peerNamed(deps, node)];
+  return askAll(deps, peers, { type: 'collect', inUsersKubo });
+}
+
+/** What each storing member holds. `usage` is null for one that does not answer. */
+export async function usageOfStores(
+  deps: PinsetDeps,
+): Promise<(Member & { pins: number; usage: UpkeepAnswers['usage'] | null })[]> {
+  const members = await storingMembers(deps);
+  const { value: pins } = await deps.query('allocations.counts', {}, localRead);
+  const ask = (peer: PeerId) => deps.stores().upkeep(peer, { type: 'usage' });
+  return Promise.all(
+    members.map(async (member) => {
+      const usage = await ask(member.peerId).catch(() => null);
+      return { ...member, pins: pins[member.peerId] ?? 0, usage };
+    }),
+  );
+}

@@ -1,0 +1,69 @@
+/** Makes pins public or private, and tells what is public. */
+
+import type { CidText, Ms } from '../base/brand.ts';
+import { asAgentError } from '../base/error.ts';
+import type { PublicRoots } from '../catalog/public.ts';
+import { parseCid } from '../content/formats/cid-text.ts';
+import { commit } from '../node/replica/commit.ts';
+import { latestRead, localRead, type PinsetDeps, type Reading } from '../pins/api.ts';
+import { blockLoader, resolveCid } from '../pins/references.ts';
+import { within } from '../system/deadline.ts';
+import type { Command, CommandResult } from '../wire/command.ts';
+import { publishCommands, unpublishCommands } from './rules.ts';
+
+/** Content that no node has yet must not hold up the answer to a change. */
+const checkMsMax: Ms = 2000;
+
+/** Whether the CID is a public pin or a public name's current version. */
+export const isPublicRoot = async (
+  deps: PinsetDeps,
+  cid: CidText,
+  how: Reading = localRead,
+): Promise<boolean> => (await deps.query('public.has', { cid }, how)).value;
+
+export async function withPublicMarks<T extends { readonly cid: CidText }>(
+  deps: PinsetDeps,
+  items: readonly T[],
+): Promise<(T & { readonly public: boolean })[]> {
+  const cids = items.map(({ cid }) => cid);
+  const found = new Set((await deps.query('public.among', { cids }, localRead)).value);
+  return items.map((item) => ({ ...item, public: found.has(item.cid) }));
+}
+
+export const publicRoots = async (deps: PinsetDeps): Promise<PublicRoots> =>
+  (await deps.query('public.list', {}, localRead)).value;
+
+/** Names the lines of a site's `_redirects` and `_headers` that the gateway does not honour. */
+export async function siteWarnings(deps: PinsetDeps, cid: CidText): Promise<string[]> {
+  const { readSiteRules } = await import('../content/formats/site/site-rules.ts');
+  const root = parseCid(cid, 'cid');
+  const reading = readSiteRules(root, blockLoader(deps, root));
+  try {
+    return [...(await within(checkMsMax, 'reading them', reading)).warnings];
+  } catch (thrown) {
+    return [`_redirects and _headers are not checked: ${asAgentError(thrown).message}`];
+  }
+}
+
+/** A public name's current version stays public in any case, and the answer says so. */
+export async function setPublic(
+  deps: PinsetDeps,
+  text: string,
+  { isPublic, timeoutMs }: { readonly isPublic: boolean; readonly timeoutMs: Ms },
+): Promise<{ cid: CidText; public: boolean }> {
+  const how = latestRead(timeoutMs);
+  const cid = await resolveCid(deps, text, how);
+  async function propose(command: Command): Promise<CommandResult> {
+    const result = await deps.propose(command, { idempotency: null, timeoutMs });
+    // Another request has removed a row that this one read.
+    const isOutdated = !result.ok && result.code === 'not-found';
+    return isOutdated ? { ...result, code: 'conflict', version: 0 } : result;
+  }
+  await commit(propose, async () => {
+    const { value: pin } = await deps.query('pins.get', { cid }, how);
+    const roots = await publicRoots(deps);
+    const commands = isPublic ? publishCommands(cid, pin, roots) : unpublishCommands(cid, roots);
+    return { commands, result: () => null };
+  });
+  return { cid, public: await isPublicRoot(deps, cid, how) };
+}

@@ -1,0 +1,48 @@
+/**
+ * The leader's round that releases what shares hold: everything once a share has ended, and the pin
+ * that it was taken from once its own is verified. A refused change is tried in the next round.
+ */
+import type { CidText } from '../../base/brand.ts';
+import { release } from '../../catalog/holds.ts';
+import { createTryCommit, mayRelease } from '../../names/releases.ts';
+import { localRead, type PinsetDeps } from '../../pins/api.ts';
+import { pinCountOf } from '../../pins/changes.ts';
+import { pinNow } from '../../pins/listing.ts';
+import { supersedes } from '../../pins/rules.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import type { Row } from '../../wire/row.ts';
+import { type ShareRow, shareRows } from '../../wire/share.ts';
+import { hasEnded } from './rules.ts';
+import { allShares } from './shares.ts';
+
+async function planRelease(deps: PinsetDeps, cids: CidText[]): Promise<SimpleCommand[]> {
+  const { value: held } = await deps.query('holds.get', { cids }, localRead);
+  const ofPins = await pinCountOf(deps);
+  return held.flatMap((holds) => release(holds, { isShare: true, ofPins }));
+}
+
+async function planShare(deps: PinsetDeps, row: Row<ShareRow>): Promise<SimpleCommand[]> {
+  const { id, value: share, version } = row;
+  const { cid, sourceCid } = share;
+  // Content may be deleted, so both the leader's clock and a majority must have reached the time.
+  if (hasEnded(share, Math.min(Date.now(), deps.reachedWallMs()))) {
+    const cids = sourceCid === null ? [cid] : [cid, sourceCid];
+    return [shareRows.remove(id, version), ...(await planRelease(deps, cids))];
+  }
+  if (sourceCid === null) return [];
+  const own = await pinNow(deps, cid);
+  if (!supersedes(own, await pinNow(deps, sourceCid))) return [];
+  const settled = shareRows.put(id, { ...share, sourceCid: null }, version);
+  return [settled, ...(await planRelease(deps, [sourceCid]))];
+}
+
+export async function releaseShares(deps: PinsetDeps): Promise<void> {
+  if (!deps.leader().acting) return;
+  const tryCommit = createTryCommit(deps);
+  for (const row of await allShares(deps, localRead)) {
+    const commands = await planShare(deps, row);
+    if (commands.length === 0) continue;
+    if (!(await mayRelease(deps))) return;
+    await tryCommit(commands);
+  }
+}

@@ -1,0 +1,110 @@
+/** Makes, lists and removes shares: secret links to a file or folder as it was at that moment. */
+import { hash, randomBytes } from 'node:crypto';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { exactReferenceOf } from '../../content/formats/cid-reference.ts';
+import { parseCid } from '../../content/formats/cid-text.ts';
+import { versionReferenceOf } from '../../content/formats/name-reference.ts';
+import { pathInside } from '../../content/formats/tar-folder.ts';
+import type { Rights } from '../../node/access/api.ts';
+import { commit } from '../../node/replica/commit.ts';
+import {
+  latestRead,
+  localRead,
+  type PinsetDeps,
+  plainWrite,
+  type Reading,
+} from '../../pins/api.ts';
+import { holdsOf, proposerOf } from '../../pins/changes.ts';
+import { blockLoader, pinTargetOf, resolveName } from '../../pins/references.ts';
+import { rowPages } from '../../pins/requests/rows.ts';
+import { checkUnlimited } from '../../pins/rights.ts';
+import type { Row } from '../../wire/row.ts';
+import { type ShareRow, shareRows, shareSecretBytes, shareSecretPrefix } from '../../wire/share.ts';
+import { checkNewShare, hasEnded, shareCommands, sourcePinOf } from './rules.ts';
+
+export interface ShareRequest {
+  /** A pin's CID or `@NAME`, with or without a path. */
+  readonly path: string;
+  readonly ttlMs: Ms;
+  readonly timeoutMs: Ms;
+}
+
+/** The time by which shares end. One wrong clock, even this node's, does not change it. */
+export function shareClockMs(deps: Pick<PinsetDeps, 'reachedWallMs' | 'clusterWallMs'>): Ms {
+  const reachedMs = deps.reachedWallMs();
+  return Number.isFinite(reachedMs) ? Math.floor(reachedMs) : deps.clusterWallMs();
+}
+
+/** With those that have ended, but still hold their content. */
+export async function allShares(deps: PinsetDeps, how: Reading): Promise<Row<ShareRow>[]> {
+  return (await Array.fromAsync(rowPages(deps, shareRows, how))).flat();
+}
+
+/** Newest first. */
+export async function listShares(deps: PinsetDeps, how: Reading): Promise<ShareRow[]> {
+  const rows = (await allShares(deps, how)).map(({ value }) => value);
+  const lasting = rows.filter((row) => !hasEnded(row, shareClockMs(deps)));
+  return lasting.sort((a, b) => b.createdAtMs - a.createdAtMs);
+}
+
+/** What lies at a path, and the pin that the path starts at. */
+async function locate(deps: PinsetDeps, path: string, how: Reading) {
+  const { cid: root, names: given } = exactReferenceOf(await resolveName(deps, path, how));
+  const names = pathInside(given.join('/'), 'path')?.split('/') ?? [];
+  const pin = sourcePinOf(await holdsOf(deps, root, how));
+  const { loadEntry, readError, resolvePath } = await import(
+    '../../content/formats/resolve-path.ts'
+  );
+  const start = parseCid(root, 'cid');
+  const load = blockLoader(deps, start);
+  const target = await resolvePath(start, names, load);
+  const { type } = await loadEntry(target, load).catch((thrown: unknown) => {
+    throw readError(thrown, path);
+  });
+  const cid: CidText = pinTargetOf(`${target}`).cid;
+  const name = names.at(-1) ?? versionReferenceOf(path)?.name ?? pin.name.split('/').at(-1) ?? '';
+  return { root, cid, name, isFolder: type === 'directory' || type === 'object' };
+}
+
+/** The secret is returned here and stored nowhere. */
+export async function createShare(
+  deps: PinsetDeps,
+  caller: Rights,
+  { path, ttlMs, timeoutMs }: ShareRequest,
+): Promise<{ share: ShareRow; secret: string }> {
+  checkUnlimited(caller, 'write');
+  const how = latestRead(timeoutMs);
+  await deps.features.require('shares');
+  checkNewShare((await listShares(deps, how)).length);
+  const secret = shareSecretPrefix + randomBytes(shareSecretBytes).toString('hex');
+  return commit(proposerOf(deps, { ...plainWrite, timeoutMs }), async () => {
+    const { root, ...found } = await locate(deps, path, how);
+    const createdAtMs = shareClockMs(deps);
+    const share: ShareRow = {
+      ...found,
+      sha256: hash('sha256', secret, 'hex'),
+      sourceCid: found.cid === root ? null : root,
+      path,
+      createdAtMs,
+      createdBy: caller.id,
+      expiresAtMs: Math.round(createdAtMs + ttlMs),
+      isRemoved: false,
+    };
+    const own = await holdsOf(deps, found.cid, localRead);
+    const source = await holdsOf(deps, root, localRead);
+    return { commands: shareCommands(share, own, source), result: () => ({ share, secret }) };
+  });
+}
+
+/** Only marks the row, so that neither a pause nor the guard against mass removals can delay it. */
+export function removeShare(deps: PinsetDeps, id: string, timeoutMs: Ms): Promise<ShareRow> {
+  return commit(proposerOf(deps, { ...plainWrite, timeoutMs }), async () => {
+    const { value } = await deps.query('index.get', shareRows.at(id), latestRead(timeoutMs));
+    const row = shareRows.read(value);
+    if (row === null || row.value.isRemoved)
+      throw new AgentError('not-found', `no share ${id}; 'bellwether share ls' lists them`);
+    const removed = { ...row.value, isRemoved: true };
+    return { commands: [shareRows.put(id, removed, row.version)], result: () => removed };
+  });
+}

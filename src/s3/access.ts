@@ -1,0 +1,57 @@
+/** What the operations on a bucket share: the caller's rights, the name's record, and an edit. */
+import { AgentError } from '../base/error.ts';
+import { ProblemError } from '../base/problem-error.ts';
+import type { NameRecord } from '../catalog/names.ts';
+import { isName } from '../content/formats/name-reference.ts';
+import type { Edits, FileChange, NameEdit } from '../names/edits.ts';
+import type { Rights } from '../node/access/api.ts';
+import type { PinsetDeps } from '../pins/api.ts';
+import { S3Error } from './error.ts';
+import { conditionFails, noBucket, writeMs } from './rules.ts';
+import type { SharedReads } from './shared-reads.ts';
+
+export interface BucketDeps extends SharedReads {
+  readonly deps: PinsetDeps;
+  readonly edit: Edits['edit'];
+}
+
+export interface ObjectName {
+  readonly bucket: string;
+  readonly key: string;
+}
+
+/** Throws `NoSuchBucket`. */
+export async function bucketOf(
+  { latest }: Pick<BucketDeps, 'latest'>,
+  caller: Rights,
+  name: string,
+): Promise<NameRecord> {
+  if (caller.only !== null && caller.only !== name)
+    throw new S3Error('AccessDenied', `this key reaches only the bucket ${caller.only}`);
+  const record = isName(name) ? await latest(name) : null;
+  if (record === null) throw noBucket(name);
+  return record;
+}
+
+function refusalOfEdit(bucket: string, thrown: unknown): unknown {
+  const members = thrown instanceof ProblemError ? thrown.members : {};
+  if ('missingName' in members) return noBucket(bucket);
+  if (!(thrown instanceof AgentError) || thrown.code !== 'conflict') return thrown;
+  if ('currentCid' in members) return conditionFails('another write came first');
+  return new S3Error('InvalidRequest', thrown.message);
+}
+
+/** Makes changes to a bucket that exists. */
+export async function editBucket(
+  { edit }: BucketDeps,
+  caller: Rights,
+  how: Omit<NameEdit, 'bucket'>,
+  changes: readonly FileChange[],
+): Promise<void> {
+  if (!isName(how.name)) throw noBucket(how.name);
+  await edit(caller, { ...how, bucket: 'existing', timeoutMs: writeMs }, changes).catch(
+    (thrown: unknown) => {
+      throw refusalOfEdit(how.name, thrown);
+    },
+  );
+}

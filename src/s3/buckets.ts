@@ -1,0 +1,136 @@
+/** Everything that S3 can do. A bucket is a name, and each operation checks its caller. */
+import { ProblemError } from '../base/problem-error.ts';
+import type { NameRecord } from '../catalog/names.ts';
+import { mtimeOfMs } from '../content/formats/attributes.ts';
+import { isName } from '../content/formats/name-reference.ts';
+import { checkNewName, removeName } from '../names/changes.ts';
+import { checkScope, type Rights } from '../node/access/api.ts';
+import { commit } from '../node/replica/commit.ts';
+import {
+  latestRead,
+  localRead,
+  type PinsetDeps,
+  plainWrite,
+  type Reading,
+  timeoutMsDefault,
+} from '../pins/api.ts';
+import { bound } from '../pins/bound.ts';
+import { proposerOf } from '../pins/changes.ts';
+import { checkEditor } from '../pins/rights.ts';
+import { pagesOf } from '../system/pages.ts';
+import { type CorsRule, corsRows } from '../wire/cors-rules.ts';
+import { type BucketDeps, bucketOf } from './access.ts';
+import { S3Error } from './error.ts';
+import * as objects from './objects.ts';
+import { checkBucketName, writeMs } from './rules.ts';
+import { createSharedReads } from './shared-reads.ts';
+import { endUpload } from './upload-ends.ts';
+import * as uploads from './uploads.ts';
+
+const hasMoved = (thrown: unknown): boolean =>
+  thrown instanceof ProblemError && 'currentVersion' in thrown.members;
+
+/** The names that the caller reaches, in alphabetical order. */
+async function list({ deps }: BucketDeps, { only }: Rights): Promise<NameRecord[]> {
+  const pages = pagesOf(async (after: string | null) => {
+    const how = after === null ? latestRead() : localRead;
+    return (await deps.query('names.list', { after }, how)).value;
+  });
+  const all = (await Array.fromAsync(pages)).flatMap(({ names }) => names);
+  return all.filter(({ name }) => only === null || name === only);
+}
+
+async function create({ deps, edit }: BucketDeps, caller: Rights, name: string): Promise<void> {
+  checkEditor(caller, name, false);
+  checkBucketName(name);
+  const exists = new S3Error('BucketAlreadyOwnedByYou', `the bucket ${name} exists already`);
+  if ((await deps.query('names.get', { name }, latestRead())).value !== null) throw exists;
+  await checkNewName(deps);
+  const how = { name, bucket: 'new', expectedVersion: 0, timeoutMs: writeMs } as const;
+  // Without an mtime, all new buckets would be one pin, and so begin on the same holders.
+  const root = { type: 'mark-folder', path: '', mtime: mtimeOfMs(Date.now()) } as const;
+  await edit(caller, how, [root]).catch((thrown: unknown) => {
+    throw hasMoved(thrown) ? exists : thrown;
+  });
+}
+
+/** Removes the name with its earlier versions, as `name rm` does. */
+async function remove(context: BucketDeps, caller: Rights, name: string): Promise<void> {
+  const { deps } = context;
+  if (caller.only !== null)
+    throw new S3Error('AccessDenied', "a key for one bucket can't delete a bucket");
+  checkScope(caller, 'write');
+  const { versions, settings } = await bucketOf(context, caller, name);
+  const [{ cid, version }] = versions;
+  const notEmpty = new S3Error('BucketNotEmpty', `the bucket ${name} is not empty`);
+  if (!(await objects.isEmptyFolder(deps, cid))) throw notEmpty;
+  if (settings.ipns !== null && !settings.ipns.isKeyMissing)
+    throw new S3Error(
+      'InvalidBucketState',
+      `the bucket has the secret key of /ipns/${settings.ipns.id}, which would be lost; ` +
+        `remove it with 'bellwether name rm ${name} --delete-key'`,
+    );
+  const open = await uploads.listUploads(context, caller, name);
+  const change = { name, expectedVersion: version, timeoutMs: timeoutMsDefault };
+  await removeName(deps, { ...change, confirmMany: false }).catch((thrown: unknown) => {
+    throw hasMoved(thrown) ? notEmpty : thrown;
+  });
+  for (const { id } of open) await endUpload(deps, { bucket: name, id });
+}
+
+/** A browser's preflight has no caller. Returns null if the bucket has no rules. */
+async function corsOf({ deps }: BucketDeps, name: string, how: Reading) {
+  if (!isName(name)) return null;
+  return corsRows.read((await deps.query('index.get', corsRows.at(name), how)).value);
+}
+
+/** The rule may have been set through another node a moment ago, so a miss asks the leader. */
+async function findCorsRule(context: BucketDeps, name: string, fits: (rule: CorsRule) => boolean) {
+  const find = async () => (await corsOf(context, name, localRead))?.value.rules.find(fits);
+  return (await find()) ?? (isName(name) ? context.latest(name).then(find) : undefined);
+}
+
+/** null removes the rules. */
+async function setCors(
+  context: BucketDeps,
+  caller: Rights,
+  name: string,
+  rules: CorsRule[] | null,
+): Promise<void> {
+  const { deps } = context;
+  checkEditor(caller, name, false);
+  await commit(proposerOf(deps, plainWrite), async () => {
+    await bucketOf(context, caller, name);
+    const old = await corsOf(context, name, localRead);
+    const command = corsRows.write(name, rules && { rules }, old?.version ?? 0);
+    return { commands: old === null && rules === null ? [] : [command], result: () => undefined };
+  });
+}
+
+export type Buckets = ReturnType<typeof createBuckets>;
+
+export const createBuckets = (deps: PinsetDeps, edit: BucketDeps['edit']) =>
+  bound(
+    { deps, edit, ...createSharedReads(deps) },
+    {
+      list,
+      get: bucketOf,
+      create,
+      remove,
+      corsOf,
+      findCorsRule,
+      setCors,
+      findObject: objects.findObject,
+      listObjects: objects.listObjects,
+      putObject: objects.putObject,
+      putFolder: objects.putFolder,
+      deleteObject: objects.deleteObject,
+      deleteObjects: objects.deleteObjects,
+      beginUpload: uploads.beginUpload,
+      listUploads: uploads.listUploads,
+      listParts: uploads.listParts,
+      putPart: uploads.putPart,
+      abortUpload: uploads.abortUpload,
+      completeUpload: uploads.completeUpload,
+    },
+  );

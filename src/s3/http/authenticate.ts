@@ -1,0 +1,62 @@
+/** Finds the caller of an S3 request, and slows down those who guess. */
+import type { IncomingMessage } from 'node:http';
+import { LRUCache } from 'lru-cache';
+import { AgentError } from '../../base/error.ts';
+import { refill, type TokenBucket } from '../../base/token-bucket.ts';
+import { visitorOf } from '../../http/gateway/public/visitors.ts';
+import type { ApiTokens, Caller } from '../../node/access/api.ts';
+import { idInAccessKey } from '../../wire/s3-key.ts';
+import { S3Error } from '../error.ts';
+import type { S3Request } from './request.ts';
+import {
+  type Credential,
+  checkSignature,
+  checkTime,
+  credentialOf,
+  type SignatureCheck,
+  signatureCheckOf,
+} from './signature.ts';
+
+/** For one address. */
+const failures = { burst: 30, pauseMs: 100 };
+
+export interface Signed {
+  readonly caller: Caller;
+  readonly credential: Credential;
+  readonly isSigned: SignatureCheck;
+}
+
+export type Authenticate = (request: S3Request, raw: IncomingMessage) => Promise<Signed>;
+
+export function createAuthenticator(tokens: ApiTokens): Authenticate {
+  const allowances = new LRUCache<string, TokenBucket>({ max: 10_000 });
+
+  /** A right signature is never refused, or whoever knows a key's id could lock its owner out. */
+  function countFailure(raw: IncomingMessage): void {
+    const guesser = visitorOf(raw.socket.remoteAddress ?? '');
+    const nowMs = performance.now();
+    const allowance = allowances.get(guesser) ?? { left: failures.burst, countedMs: nowMs };
+    allowances.set(guesser, allowance);
+    refill(allowance, failures.burst, failures.pauseMs, nowMs);
+    if (allowance.left < 1)
+      throw new S3Error('SlowDown', 'too many wrong keys or signatures from this address');
+    allowance.left -= 1;
+  }
+
+  return async (request, raw) => {
+    const credential = credentialOf(request);
+    checkTime(credential, Date.now());
+    const id = idInAccessKey(credential.accessKeyId);
+    const secret = id === null ? null : await tokens.secretOf(id);
+    try {
+      if (id === null || secret === null)
+        throw new AgentError('unauthorized', 'this cluster has no S3 key with that access key id');
+      const isSigned = signatureCheckOf(credential, secret);
+      checkSignature(request, raw.headersDistinct, credential, isSigned);
+      return tokens.callerOfKey(id).then((caller) => ({ caller, credential, isSigned }));
+    } catch (thrown) {
+      countFailure(raw);
+      throw thrown;
+    }
+  };
+}

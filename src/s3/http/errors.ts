@@ -1,0 +1,36 @@
+/** Turns any failure into an error of S3. Clients repeat a request after a status of 500 or 503. */
+import type { ErrorCode } from '../../base/error.ts';
+import { problemOf, withNodeNames } from '../../http/server/problem.ts';
+import { type S3Code, S3Error } from '../error.ts';
+import { type Answer, xmlAnswer } from './call.ts';
+
+/** Any other failure passes by itself, or on another node. */
+const codes: Partial<Record<ErrorCode, S3Code>> = {
+  'bad-request': 'InvalidRequest',
+  conflict: 'InvalidRequest',
+  'too-large': 'InvalidRequest',
+  unauthorized: 'InvalidAccessKeyId',
+  forbidden: 'AccessDenied',
+  'needs-confirmation': 'AccessDenied',
+  'not-built': 'NotImplemented',
+  'disk-full': 'InsufficientStorage',
+  overloaded: 'SlowDown',
+  damaged: 'InternalError',
+  internal: 'InternalError',
+};
+
+export interface Failure {
+  readonly answer: Answer;
+  readonly isBug: boolean;
+}
+
+export function failureOf(thrown: unknown, nameOf: (peer: string) => string): Failure {
+  const problem = withNodeNames(problemOf(thrown), nameOf);
+  const code = 'quotaBytes' in problem ? 'QuotaExceeded' : codes[problem.code];
+  const { s3Code, status, message } =
+    thrown instanceof S3Error ? thrown : new S3Error(code ?? 'ServiceUnavailable', problem.detail);
+  // No XML parser of a client takes a control character.
+  const Message = message.toWellFormed().replace(/[\p{Cc}\ufffe\uffff]/gu, '?');
+  const answer = { ...xmlAnswer('Error', { Code: s3Code, Message }), status };
+  return { answer, isBug: problem.code === 'internal' };
+}

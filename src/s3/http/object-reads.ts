@@ -1,0 +1,106 @@
+/** GetObject, HeadObject and GetObjectTagging, and the source of a copy. */
+import type { FoundObject } from '../../content/api.ts';
+import { cidText, parseCid } from '../../content/formats/cid-text.ts';
+import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
+import { mediaTypeOf } from '../../http/gateway/file-type.ts';
+import type { StoredHeaders } from '../../wire/object-info.ts';
+import type { ObjectName } from '../access.ts';
+import { S3Error } from '../error.ts';
+import { conditionFails, noKey } from '../rules.ts';
+import { type Call, dateOf, type Handler, quoted, xmlAnswer } from './call.ts';
+import { checksumHeaders } from './checksums.ts';
+import { isUnchanged, partCountOf, spanIn } from './conditions.ts';
+import { cidHeader, sentHeadersOf } from './object-headers.ts';
+import { unescapedText } from './request.ts';
+
+/** A bucket has no versioning, so the only version of an object is `null`. */
+export function checkVersionId(versionId: string | null | undefined): void {
+  if (!versionId || versionId === 'null') return;
+  throw new S3Error('NoSuchVersion', "objects have no versions; see 'bellwether name history'");
+}
+
+async function existing(call: Call, name: ObjectName, wantsBytes = false): Promise<FoundObject> {
+  const found = await call.buckets.findObject(call.caller, name, wantsBytes);
+  if (found === null) throw noKey(name.key);
+  return found;
+}
+
+/** Files that came another way have the type of their extension. */
+export function storedHeadersIn({ info, type, key }: StoredObject): StoredHeaders {
+  if (info !== null) return { 'content-type': 'binary/octet-stream', ...info.headers };
+  return { 'content-type': type === 'folder' ? 'application/x-directory' : mediaTypeOf(key) };
+}
+
+/** A stored page must not run as a page of this host. Browsers show no PDF in a sandbox. */
+const guardsOf = (type: string | undefined): Record<string, string> => ({
+  'x-content-type-options': 'nosniff',
+  ...(type !== 'application/pdf' && { 'content-security-policy': 'sandbox' }),
+});
+
+const asVersion1 = (cid: string): string =>
+  cid.startsWith('Qm') ? cidText(parseCid(cid, 'cid')) : cid;
+
+export const getObject: Handler = async (call) => {
+  const { bucket, key, method, query } = call;
+  checkVersionId(query.get('versionId'));
+  const { object, bytes } = await existing(call, { bucket, key }, method === 'GET');
+  const own = sentHeadersOf(storedHeadersIn(object), call);
+  const validators = {
+    etag: quoted(object.etag),
+    'last-modified': dateOf(object).toUTCString(),
+  };
+  if (isUnchanged(call, object)) {
+    const kept = Object.entries(own).filter(([name]) => /^(cache-control|expires)$/.test(name));
+    return { status: 304, headers: { ...validators, ...Object.fromEntries(kept) } };
+  }
+  const span = spanIn(call, object);
+  const { offset, length } = span ?? { offset: 0, length: object.bytes };
+  const isPart = span !== null && length > 0;
+  const wantsChecksum = call.headers.get('x-amz-checksum-mode') === 'ENABLED' && span === null;
+  const hasParts = query.has('partNumber') && object.info?.parts !== undefined;
+  const headers = {
+    ...own,
+    ...validators,
+    ...guardsOf(own['content-type']),
+    ...(wantsChecksum && checksumHeaders(object.info?.checksum)),
+    ...(hasParts && { 'x-amz-mp-parts-count': `${partCountOf(object)}` }),
+    ...(isPart && { 'content-range': `bytes ${offset}-${offset + length - 1}/${object.bytes}` }),
+    [cidHeader]: asVersion1(object.content),
+    'accept-ranges': 'bytes',
+    'content-length': `${length}`,
+  };
+  const status = isPart ? 206 : 200;
+  if (method === 'HEAD') return { status, headers };
+  if (length === 0) return { status, headers, body: new Uint8Array() };
+  const body = bytes?.subarray(offset, offset + length);
+  return { status, headers, body: body ?? call.read(object.content, { offset, length }) };
+};
+
+/** The AWS CLI asks for the tags before it copies a large object. No object has any. */
+export const getObjectTagging: Handler = async (call) => {
+  await existing(call, { bucket: call.bucket, key: call.key });
+  return xmlAnswer('Tagging', { TagSet: '' });
+};
+
+export interface CopySource {
+  readonly bucket: string;
+  readonly object: StoredObject;
+}
+
+export async function copySourceOf(call: Call): Promise<CopySource> {
+  const header = call.headers.get('x-amz-copy-source') ?? '';
+  const [, path = '', versionId] = /^(.*?)(?:\?versionId=([^?]*))?$/s.exec(header) ?? [];
+  const [, bucket, key] = /^\/?([^/]+)\/(.+)$/s.exec(unescapedText(path)) ?? [];
+  if (bucket === undefined || key === undefined)
+    throw new S3Error('InvalidArgument', 'x-amz-copy-source takes BUCKET/KEY');
+  checkVersionId(versionId);
+  if (bucket !== call.bucket && (await call.buckets.get(call.caller, call.bucket)).settings.public)
+    throw new S3Error(
+      'AccessDenied',
+      `the bucket ${call.bucket} is public, so the copy would be too; use 'bellwether cp --yes'`,
+    );
+  const { object } = await existing(call, { bucket, key });
+  if (isUnchanged(call, object, 'x-amz-copy-source-'))
+    throw conditionFails(`${key} has not changed`);
+  return { bucket, object };
+}

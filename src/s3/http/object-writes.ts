@@ -1,0 +1,154 @@
+/** PutObject, CopyObject, DeleteObject and DeleteObjects. */
+import { hash } from 'node:crypto';
+import type { StoredObject } from '../../content/formats/objects/stored-object.ts';
+import type { Checksum } from '../../wire/object-info.ts';
+import { S3Error } from '../error.ts';
+import { checkBodyBytes } from '../rules.ts';
+import { type Call, type Handler, noContent, quoted, xmlAnswer } from './call.ts';
+import { algorithmOf, checksumHeaders, checksumXml } from './checksums.ts';
+import { writeConditionsOf } from './conditions.ts';
+import { storedHeadersOf } from './object-headers.ts';
+import { checkVersionId, copySourceOf, storedHeadersIn } from './object-reads.ts';
+import { digesting, type Payload } from './payload.ts';
+import { childrenNamed, malformedXml, readXml, textOf, type XmlElement } from './xml-reader.ts';
+
+const emptyEtag = hash('md5', '', 'hex');
+const deletedMax = 1000;
+const deleteXmlBytesMax = 4 * 1024 * 1024;
+
+export function lengthOfBody({ bytes }: Payload): number {
+  if (bytes === null) throw new S3Error('MissingContentLength', 'the body must state its length');
+  checkBodyBytes(bytes);
+  return bytes;
+}
+
+function checkFolderBytes(bytes: number): void {
+  if (bytes === 0) return;
+  throw new S3Error('InvalidRequest', 'a key that ends with a slash is a folder, without bytes');
+}
+
+export const putObject: Handler = async (call) => {
+  const { buckets, caller, bucket, key, payload, signal } = call;
+  const bytes = lengthOfBody(payload);
+  const headers = storedHeadersOf(call);
+  const conditions = writeConditionsOf(call);
+  const body = payload.open();
+  if (key.endsWith('/')) {
+    checkFolderBytes(bytes);
+    await Array.fromAsync(body.content);
+    await buckets.putFolder(caller, { bucket, key }, conditions);
+    return { headers: { etag: quoted(emptyEtag) } };
+  }
+  function describe() {
+    const { etag, checksum } = body.describe();
+    return { etag, headers, checksum: checksum ?? undefined };
+  }
+  const content = { file: body.content };
+  await buckets.putObject(caller, { bucket, key, content, bytes, describe, conditions, signal });
+  const { etag, checksum } = body.describe();
+  return { headers: { etag: quoted(etag), ...checksumHeaders(checksum) } };
+};
+
+async function* bytesOfObject(call: Call, { content, bytes }: StoredObject) {
+  if (bytes > 0) yield* call.read(content, { offset: 0, length: bytes });
+}
+
+/** The source's checksum, unless the copy asks for another one. Only that reads the bytes. */
+async function checksumOfCopy(call: Call, source: StoredObject): Promise<Checksum | undefined> {
+  const asked = call.headers.get('x-amz-checksum-algorithm');
+  const own = source.info?.checksum;
+  if (asked === undefined || algorithmOf(asked) === own?.algorithm) return own;
+  const body = digesting(bytesOfObject(call, source), algorithmOf(asked));
+  for await (const _ of body.content) call.signal.throwIfAborted();
+  return body.describe().checksum ?? undefined;
+}
+
+function replacesMetadata({ headers }: Call): boolean {
+  const directive = headers.get('x-amz-metadata-directive') ?? 'COPY';
+  if (directive === 'COPY' || directive === 'REPLACE') return directive === 'REPLACE';
+  throw new S3Error('InvalidArgument', 'x-amz-metadata-directive takes COPY or REPLACE');
+}
+
+/** The copy links the source's blocks. */
+export const copyObject: Handler = async (call) => {
+  const { buckets, caller, bucket, key, signal } = call;
+  const isReplacing = replacesMetadata(call);
+  const asked = writeConditionsOf(call);
+  const { bucket: from, object: source } = await copySourceOf(call);
+  const { bytes, etag, type } = source;
+  const answer = (wallMs: number, checksum?: Checksum) =>
+    xmlAnswer('CopyObjectResult', {
+      LastModified: new Date(wallMs).toISOString(),
+      ETag: quoted(etag),
+      ...checksumXml(checksum),
+    });
+  if (key.endsWith('/')) {
+    checkFolderBytes(bytes);
+    return answer(await buckets.putFolder(caller, { bucket, key }, asked));
+  }
+  const isInPlace = from === bucket && source.key === key;
+  const changes = ['x-amz-checksum-algorithm', 'x-amz-storage-class'].some((one) =>
+    call.headers.has(one),
+  );
+  if (isInPlace && !isReplacing && !changes)
+    throw new S3Error(
+      'InvalidRequest',
+      'a copy of an object onto itself must replace its metadata',
+    );
+  const headers = isReplacing ? storedHeadersOf(call) : storedHeadersIn(source);
+  const checksum = await checksumOfCopy(call, source);
+  const describe = () => ({ etag, headers, checksum, parts: source.info?.parts });
+  const content =
+    type === 'object' || type === 'file'
+      ? { source: source.content, isOwn: from === bucket }
+      : { file: bytesOfObject(call, source) };
+  // A change of metadata must not bring back bytes that were replaced meanwhile.
+  const isGuarded = isInPlace && asked.ifMatch === undefined && !asked.mustBeNew;
+  const conditions = isGuarded ? { ifMatch: [etag] } : asked;
+  const put = { bucket, key, content, bytes, describe, conditions, signal };
+  const wallMs = await buckets.putObject(caller, put).catch((thrown: unknown) => {
+    const isRace = isGuarded && thrown instanceof S3Error && thrown.status === 412;
+    throw isRace
+      ? new S3Error('SlowDown', `${key} has changed during the copy; try again`)
+      : thrown;
+  });
+  return answer(wallMs, checksum);
+};
+
+export const deleteObject: Handler = async (call) => {
+  const { buckets, caller, bucket, key, query } = call;
+  checkVersionId(query.get('versionId'));
+  await buckets.deleteObject(caller, { bucket, key }, writeConditionsOf(call));
+  return noContent;
+};
+
+function deletionOf(element: XmlElement) {
+  const key = textOf(element, 'Key');
+  if (key === undefined) throw malformedXml('an Object needs a Key');
+  const item = { Key: key, VersionId: textOf(element, 'VersionId') };
+  try {
+    checkVersionId(item.VersionId);
+    if (element.children.every(({ name }) => name in item)) return { item, refusal: null };
+    throw new S3Error(
+      'NotImplemented',
+      'a batch takes no conditions; use DeleteObject with If-Match',
+    );
+  } catch (thrown) {
+    if (!(thrown instanceof S3Error)) throw thrown;
+    return { item, refusal: { ...item, Code: thrown.s3Code, Message: thrown.message } };
+  }
+}
+
+export const deleteObjects: Handler = async ({ buckets, caller, bucket, payload, subjects }) => {
+  const root = await readXml(payload, 'Delete', deleteXmlBytesMax);
+  const asked = root === null ? [] : childrenNamed(root, 'Object').map(deletionOf);
+  if (root === null || asked.length === 0 || asked.length > deletedMax)
+    throw malformedXml(`Delete takes 1 to ${deletedMax} objects`);
+  const deleted = asked.flatMap(({ item, refusal }) => (refusal === null ? item : []));
+  subjects.push(...deleted.map(({ Key }) => Key));
+  await buckets.deleteObjects(caller, bucket, subjects);
+  return xmlAnswer('DeleteResult', {
+    Deleted: textOf(root, 'Quiet')?.trim().toLowerCase() === 'true' ? [] : deleted,
+    Error: asked.flatMap(({ refusal }) => refusal ?? []),
+  });
+};

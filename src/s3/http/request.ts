@@ -1,0 +1,87 @@
+/** Reads the bucket, the key, the query and the headers of an S3 request. */
+import { isUtf8 } from 'node:buffer';
+import type { IncomingMessage } from 'node:http';
+import { isIP } from 'node:net';
+import { hostNameOf } from '../../http/server/access.ts';
+import { S3Error } from '../error.ts';
+
+export interface S3Request {
+  readonly method: string;
+  /** As it was sent, with its escapes. */
+  readonly path: string;
+  /** Empty for a request to the service. */
+  readonly bucket: string;
+  /** Empty for a request to a bucket. */
+  readonly key: string;
+  readonly query: URLSearchParams;
+  /** With the `x-amz-` fields of the query, which is where a presigned URL has them. */
+  readonly headers: ReadonlyMap<string, string>;
+}
+
+/** Undoes the percent escapes of text that has one character for each byte. */
+export function unescapedText(text: string): string {
+  if (!/[%\x80-\xff]/.test(text)) return text;
+  const byteOf = (_: string, hex: string): string => String.fromCharCode(Number.parseInt(hex, 16));
+  const bytes = Buffer.from(text.replace(/%([0-9a-f]{2})/gi, byteOf), 'latin1');
+  if (isUtf8(bytes) && !/%(?![0-9a-f]{2})/i.test(text)) return bytes.toString();
+  throw new S3Error('InvalidURI', 'a path and a query must be UTF-8 with percent escapes');
+}
+
+/** A header's value has one character for each byte. */
+export const asHeaderValue = (text: string): string => Buffer.from(text).toString('latin1');
+
+function queryOf(text: string): URLSearchParams {
+  if (text === '') return new URLSearchParams();
+  const pairs = text.split('&').flatMap((pair): [string, string][] => {
+    const [name = '', ...value] = pair.replaceAll('+', ' ').split('=');
+    return pair === '' ? [] : [[unescapedText(name), unescapedText(value.join('='))]];
+  });
+  return new URLSearchParams(pairs);
+}
+
+/**
+ * The bucket in the host name, or null. An unknown name of several labels is refused: if it had a
+ * bucket after all, the start of the key would be taken for another one.
+ */
+function bucketInHost(
+  header: string | undefined,
+  isOurs: (name: string) => boolean,
+): string | null {
+  const name = hostNameOf(header) ?? '';
+  const dot = name.indexOf('.');
+  if (dot < 0 || isIP(name) !== 0 || isOurs(name)) return null;
+  if (isOurs(name.slice(dot + 1))) return name.slice(0, dot);
+  throw new S3Error(
+    'InvalidRequest',
+    `Host '${name}' is none of this node's names, with or without a bucket; ` +
+      "add the endpoint's name to 'httpHosts' in its config (BELLWETHER_HTTP_HOSTS)",
+  );
+}
+
+export function s3RequestOf(
+  raw: IncomingMessage,
+  url: string,
+  isOurs: (name: string) => boolean,
+): S3Request {
+  const [, path, search = ''] = /^(\/[^?]*)(?:\?(.*))?$/s.exec(url) ?? [];
+  if (path === undefined) throw new S3Error('InvalidURI', 'the path must begin with a slash');
+  const query = queryOf(search);
+  const headers = new Map<string, string>();
+  const sent = raw.headersDistinct;
+  for (const name in sent) headers.set(name, sent[name]?.join(',') ?? '');
+  for (const [name, value] of query)
+    if (/^x-amz-/i.test(name)) headers.set(name.toLowerCase(), asHeaderValue(value));
+  const hosted = bucketInHost(raw.headers.host, isOurs);
+  const [first = '', ...others] = unescapedText(path).slice(1).split('/');
+  const bucket = hosted ?? first;
+  const key = (hosted === null ? others : [first, ...others]).join('/');
+  return { method: raw.method ?? '', path, bucket, key, query, headers };
+}
+
+/** A whole number in the query, or undefined. */
+export function numberIn({ query }: S3Request, name: string): number | undefined {
+  const text = query.get(name);
+  if (text === null) return undefined;
+  if (/^\d{1,10}$/.test(text)) return Number(text);
+  throw new S3Error('InvalidArgument', `${name} takes a whole number`);
+}

@@ -1,0 +1,184 @@
+/** Reads, lists, writes and deletes the objects of a bucket. Each write is an edit of its name. */
+import type { CidText } from '../base/brand.ts';
+import { asAgentError } from '../base/error.ts';
+import type { FoundObject } from '../content/api.ts';
+import { mtimeOfMs } from '../content/formats/attributes.ts';
+import { parseCid } from '../content/formats/cid-text.ts';
+import type { ObjectPage, ObjectQuery } from '../content/formats/objects/list-objects.ts';
+import { entryNodeOf } from '../content/formats/objects/stored-object.ts';
+import { type EditContent, smallBytesMax } from '../names/edit-content.ts';
+import type { FileChange } from '../names/edits.ts';
+import { checkRoom } from '../names/quota.ts';
+import type { Rights } from '../node/access/api.ts';
+import type { PinsetDeps } from '../pins/api.ts';
+import { blockLoader } from '../pins/references.ts';
+import { checkEditor } from '../pins/rights.ts';
+import type { ObjectInfo } from '../wire/object-info.ts';
+import { type BucketDeps, bucketOf, editBucket, type ObjectName } from './access.ts';
+import { checkNewKey, conditionFails, keyFault, noKey, pathOfKey } from './rules.ts';
+
+const readsMax = 3;
+/** The keys of one edit, so that it stays within the size of a batch. */
+const keyCharactersMax = 256 * 1024;
+
+/** Reads the current state. Edits release a state at once, so a read may have to take the next. */
+async function readState<T>(
+  context: BucketDeps,
+  caller: Rights,
+  bucket: string,
+  read: (root: CidText) => Promise<T>,
+): Promise<T> {
+  let root = (await bucketOf(context, caller, bucket)).versions[0].cid;
+  for (let count = 1; ; count++)
+    try {
+      return await read(root);
+    } catch (thrown) {
+      if (count === readsMax || asAgentError(thrown).code !== 'unavailable') throw thrown;
+      const { cid } = (await bucketOf(context, caller, bucket)).versions[0];
+      if (cid === root) throw thrown;
+      root = cid;
+    }
+}
+
+/** Reads the likely state while the leader confirms which state is the current one. */
+export function findObject(
+  context: BucketDeps,
+  caller: Rights,
+  { bucket, key }: ObjectName,
+  wantsBytes = false,
+): Promise<FoundObject | null> {
+  const read = (root: CidText) => context.objectAt({ root, key, wantsBytes });
+  const likely = (caller.only ?? bucket) === bucket ? context.likelyRoot(bucket) : undefined;
+  const early = likely === undefined ? null : read(likely);
+  // Nobody awaits it if the guess was wrong.
+  early?.catch(() => undefined);
+  return readState(context, caller, bucket, (root) => (root === likely && early) || read(root));
+}
+
+/** A name may also point to a file, which has no objects either. */
+export async function isEmptyFolder(deps: PinsetDeps, cid: CidText): Promise<boolean> {
+  const root = parseCid(cid, 'cid');
+  const node = await entryNodeOf(root, blockLoader(deps, root));
+  return node?.type === 'folder' && node.isEmpty;
+}
+
+export const listObjects = (
+  context: BucketDeps,
+  caller: Rights,
+  bucket: string,
+  query: ObjectQuery,
+): Promise<ObjectPage> => readState(context, caller, bucket, (root) => context.pageOf(root, query));
+
+export interface WriteConditions {
+  /** The ETags of which the object must have one; `*` stands for any. */
+  readonly ifMatch?: readonly string[] | undefined;
+  readonly mustBeNew?: boolean | undefined;
+}
+
+/**
+ * Checks the conditions now, which saves an upload. The edit checks the result again in its turn,
+ * so of two racing writers one wins.
+ */
+export async function expectedOf(
+  context: BucketDeps,
+  caller: Rights,
+  name: ObjectName,
+  { ifMatch, mustBeNew }: WriteConditions,
+): Promise<{ expectedCid?: CidText | null; mustExist?: true }> {
+  if (ifMatch === undefined && !mustBeNew) return {};
+  const old = (await findObject(context, caller, name))?.object;
+  if (mustBeNew && old !== undefined) throw conditionFails(`${name.key} exists already`);
+  if (ifMatch === undefined) return { expectedCid: null };
+  if (old === undefined) throw noKey(name.key);
+  if (ifMatch.includes('*')) return { mustExist: true };
+  if (ifMatch.includes(old.etag)) return { expectedCid: old.node };
+  throw conditionFails(`${name.key} has the ETag "${old.etag}"`);
+}
+
+export interface ObjectPut extends ObjectName {
+  readonly content: EditContent;
+  readonly bytes: number;
+  /** Is called once the content has arrived. */
+  readonly describe: () => ObjectInfo | Promise<ObjectInfo>;
+  readonly conditions: WriteConditions;
+  readonly signal: AbortSignal;
+}
+
+/** Resolves with the object's mtime once the edit has committed. */
+export async function putObject(
+  context: BucketDeps,
+  caller: Rights,
+  { bucket, key, content, bytes, conditions, signal, ...put }: ObjectPut,
+): Promise<number> {
+  checkEditor(caller, bucket, false);
+  checkNewKey(key);
+  const expected = await expectedOf(context, caller, { bucket, key }, conditions);
+  if (bytes > smallBytesMax)
+    await checkRoom(context.deps, await bucketOf(context, caller, bucket), async () => {
+      const old = await findObject(context, caller, { bucket, key });
+      return bytes - (old?.object.bytes ?? 0);
+    });
+  let modifiedAtMs = 0;
+  async function describe() {
+    modifiedAtMs = Date.now();
+    return { bytes, modifiedAtMs, info: await put.describe() };
+  }
+  const change = { type: 'put', path: key, content, describe, ...expected } as const;
+  await editBucket(context, caller, { name: bucket, signal }, [change]);
+  return modifiedAtMs;
+}
+
+/** Gives the folder of a key that ends with a slash an mtime, which keeps it while it is empty. */
+export async function putFolder(
+  context: BucketDeps,
+  caller: Rights,
+  name: ObjectName,
+  conditions: WriteConditions,
+): Promise<number> {
+  checkEditor(caller, name.bucket, false);
+  checkNewKey(name.key);
+  await expectedOf(context, caller, name, conditions);
+  const wallMs = Date.now();
+  const { path } = pathOfKey(name.key);
+  await editBucket(context, caller, { name: name.bucket }, [
+    { type: 'mark-folder', path, mtime: mtimeOfMs(wallMs), mustBeNew: conditions.mustBeNew },
+  ]);
+  return wallMs;
+}
+
+/** A key that no object has, or can have, counts as deleted. */
+export async function deleteObjects(
+  context: BucketDeps,
+  caller: Rights,
+  bucket: string,
+  keys: readonly string[],
+): Promise<void> {
+  checkEditor(caller, bucket, false);
+  let characters = 0;
+  const groups = Map.groupBy(
+    keys.filter((key) => keyFault(key) === null),
+    (key) => {
+      characters += JSON.stringify(key).length;
+      return Math.floor(characters / keyCharactersMax);
+    },
+  );
+  if (groups.size === 0) await bucketOf(context, caller, bucket);
+  for (const group of groups.values()) {
+    const changes = group.map((key): FileChange => ({ type: 'delete', ...pathOfKey(key) }));
+    await editBucket(context, caller, { name: bucket }, changes);
+  }
+}
+
+export async function deleteObject(
+  context: BucketDeps,
+  caller: Rights,
+  name: ObjectName,
+  conditions: WriteConditions,
+): Promise<void> {
+  checkEditor(caller, name.bucket, false);
+  const { expectedCid } = await expectedOf(context, caller, name, conditions);
+  if (expectedCid === undefined) return deleteObjects(context, caller, name.bucket, [name.key]);
+  await editBucket(context, caller, { name: name.bucket }, [
+    { type: 'delete', ...pathOfKey(name.key), expectedCid },
+  ]);
+}
