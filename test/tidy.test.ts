@@ -24,7 +24,14 @@ const pureLayers: Record<string, readonly string[]> = {
   'replication/leader': ['base', 'wire', 'catalog', 'replication/machine', 'replication/plan'],
   'daemons/supervise': ['base', 'wire', 'wording'],
   'search/plan': ['base', 'wire', 'search'],
-  edits: ['base', 'wire', 'catalog', 'replication/machine', 'replication/plan', 'search/plan'],
+  'names/edit': [
+    'base',
+    'wire',
+    'catalog',
+    'replication/machine',
+    'replication/plan',
+    'search/plan',
+  ],
   'monitoring/rules': ['base', 'wire', 'wording'],
 };
 const pure = Object.keys(pureLayers);
@@ -40,6 +47,8 @@ const belowNode = [
   'content',
 ];
 const features = ['daemons', 'node', 'health', 'replication', 'operations', 'search', 'monitoring'];
+const contentFeatures = ['pins', 'publish', 'names', 's3', 'backup'];
+const belowPins = ['base', 'wire', 'system', 'catalog', 'content', 'node'];
 const belowDoors = [
   'base',
   'wire',
@@ -50,7 +59,7 @@ const belowDoors = [
   'content',
   ...features,
   'status',
-  'pinset',
+  ...contentFeatures,
 ];
 
 /** A layer may import from itself and from the layers named here, with their subfolders. */
@@ -71,7 +80,12 @@ const layers: Record<string, readonly string[]> = {
   client: ['base'],
   mcp: ['base', 'wire', 'system', 'daemons', 'search', 'client'],
   status: [...belowNode, ...features],
-  pinset: [...belowNode, ...features, 'status', 'edits'],
+  pins: [...belowPins, 'daemons', 'health', 'replication', 'operations', 'search', 'status'],
+  publish: [...belowPins, 'health/rules', 'pins'],
+  names: [...belowPins, 'daemons', 'replication', 'search/plan', 'pins', 'publish'],
+  s3: [...belowPins, 'pins', 'names'],
+  backup: [...belowPins, 'store', 'replication', 'operations', 'pins'],
+  's3/http': [...belowPins, 'wording', 'status', 'pins', 's3', 'http'],
   http: [...belowDoors, 'mcp', 'client'],
   agent: [...belowDoors, 'store', 'consensus', 'http', 'client'],
   cli: [
@@ -82,7 +96,7 @@ const layers: Record<string, readonly string[]> = {
     'content/formats',
     ...features,
     'status',
-    'pinset',
+    ...contentFeatures,
     'agent',
     'http',
     'mcp',
@@ -115,7 +129,7 @@ const bans: readonly (readonly [RegExp, string])[] = [
 const owners: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['mesh', 'content/transfer', 'content/ipns']],
   [/^(@helia\/|ipfs-unixfs|blockstore-fs|@ipld\/)/, ['content']],
-  [/^fastify/, ['http']],
+  [/^fastify/, ['http', 's3/http']],
   [/^commander/, ['cli']],
 ];
 
@@ -213,7 +227,7 @@ const doorBans: readonly (readonly [RegExp, string])[] = [
 const responseTimers = ['src/http/server/access.ts', 'src/http/v1/event.ts'];
 
 test('http/ only translates', () => {
-  const doors = sources.filter(({ layer }) => layer === 'http');
+  const doors = sources.filter(({ layer }) => layer === 'http' || layer === 's3/http');
   const wrong = doors.flatMap(({ path, text }) =>
     doorBans.flatMap(([pattern, what]) => (pattern.test(code(text)) ? `${path} ${what}` : [])),
   );
@@ -269,9 +283,9 @@ test('pure code has no I/O, clock or randomness', () => {
   expect(wrong).toEqual([]);
 });
 
-test('the rules of pinset/ wait for nothing, and read no clock', () => {
+test('the rules of pins, names, buckets and publishing wait for nothing, and read no clock', () => {
   const rules = sources.filter(({ path }) =>
-    /^src\/pinset\/\w+\/(rules|placement)\.ts$/.test(path),
+    /^src\/(pins|names|s3|publish)\/(?!edit\/)(\w+\/)?(rules|placement)\.ts$/.test(path),
   );
   const impure = /\b(async|await|Promise|deps|performance|random)\b|Date\.now|Date\(\)/;
   expect(rules.length).toBeGreaterThan(0);

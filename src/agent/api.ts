@@ -1,11 +1,11 @@
 /** The agent as the program that runs it sees it. The doors get only `Agent`. */
 
 import type { Agent } from '../http/agent.ts';
+import type { NameDeps } from '../names/api.ts';
 import type { TlsCredentials } from '../node/access/tls-files.ts';
 import type { DiskRecovery } from '../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../operations/recovery/recovery.ts';
 import type { UpdateHooks } from '../operations/update/api.ts';
-import type { PinsetDeps } from '../pins/api.ts';
 import type { PublicAddress } from '../publish/address.ts';
 import type { StatusPage } from '../status/status-document.ts';
 
@@ -23,7 +23,7 @@ export interface AgentControls {
 }
 
 /** What the services offer: to the doors, and to the operations on content. */
-export type Facade = Omit<Agent, 'pinset'> & PinsetDeps;
+export type Facade = Omit<Agent, 'pinset'> & NameDeps;
 
 export type RunningAgent = Agent & Facade & AgentControls;
 

@@ -1,7 +1,7 @@
 /** What the step machine that edits names reads from this node, and how it reaches the others. */
 
+import type { EditPorts } from '../names/api.ts';
 import { relayedCalls } from '../names/edit-relay.ts';
-import type { EditPorts } from '../pins/api.ts';
 import type { Context } from './context.ts';
 import { started } from './parts.ts';
 import type { Services } from './services.ts';

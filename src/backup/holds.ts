@@ -1,10 +1,10 @@
 /** Begins, renews and ends the holds of running backups. The leader ends the expired ones. */
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import { createTryCommit } from '../names/releases.ts';
 import { commit } from '../node/replica/commit.ts';
-import { latestRead, localRead, type PinsetDeps, plainWrite, type Reading } from '../pins/api.ts';
+import { latestRead, localRead, plainWrite, type Reading } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
+import { createTryCommit } from '../pins/release-rounds.ts';
 import { rowPages } from '../pins/requests/rows.ts';
 import {
   type BackupHold,
@@ -13,13 +13,14 @@ import {
   backupHoldsMax,
 } from '../wire/backup-hold.ts';
 import type { Row } from '../wire/row.ts';
+import type { BackupDeps } from './api.ts';
 
-const allHolds = async (deps: PinsetDeps, how: Reading): Promise<Row<BackupHold>[]> =>
+const allHolds = async (deps: BackupDeps, how: Reading): Promise<Row<BackupHold>[]> =>
   (await Array.fromAsync(rowPages(deps, backupHoldRows, how))).flat();
 
 /** Resolves with the time at which the hold ends. */
 export async function putHold(
-  deps: PinsetDeps,
+  deps: BackupDeps,
   id: string,
   snapshot: BackupHold['snapshot'],
 ): Promise<Ms> {
@@ -35,12 +36,12 @@ export async function putHold(
   });
 }
 
-export async function endHold(deps: PinsetDeps, id: string): Promise<void> {
+export async function endHold(deps: BackupDeps, id: string): Promise<void> {
   const result = await proposerOf(deps, plainWrite)(backupHoldRows.remove(id), 1);
   if (!result.ok && result.code !== 'not-found') throw new AgentError(result.code, result.detail);
 }
 
-export async function endExpiredHolds(deps: PinsetDeps): Promise<void> {
+export async function endExpiredHolds(deps: BackupDeps): Promise<void> {
   if (!deps.leader().acting) return;
   const nowMs = Math.min(Date.now(), deps.reachedWallMs());
   const tryCommit = createTryCommit(deps);

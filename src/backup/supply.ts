@@ -5,11 +5,12 @@
 import type { CidText } from '../base/brand.ts';
 import { pinPut } from '../catalog/pin-request.ts';
 import { temporaryMs } from '../pins/adds.ts';
-import { latestRead, type PinsetDeps } from '../pins/api.ts';
+import { latestRead } from '../pins/api.ts';
 import { pinNow } from '../pins/listing.ts';
 import type { PlanAdd } from '../replication/add.ts';
 import type { Rule } from '../wire/pin-rule.ts';
 import { temporaryName } from '../wire/reserved-keys.ts';
+import type { BackupDeps } from './api.ts';
 
 export interface Supply {
   readonly car: AsyncIterable<Uint8Array>;
@@ -21,7 +22,7 @@ export interface Supply {
 
 /** The CIDs that are pinned, and of which no node is known to have a whole copy. */
 export async function pinsWithoutCopy(
-  deps: PinsetDeps,
+  deps: BackupDeps,
   cids: readonly CidText[],
 ): Promise<CidText[]> {
   const pins = await Promise.all(cids.map((cid) => pinNow(deps, cid)));
@@ -30,7 +31,7 @@ export async function pinsWithoutCopy(
 
 /** Resolves with the roots that had no pin. Each of those gets one that lasts a day. */
 export async function supplyContent(
-  deps: PinsetDeps,
+  deps: BackupDeps,
   { car, bytes, on }: Supply,
 ): Promise<CidText[]> {
   const plan: PlanAdd<CidText[]> = async (roots) => {

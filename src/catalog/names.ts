@@ -33,7 +33,7 @@ export interface NameVersion {
   readonly hasPreviousFiles?: true;
   /** Set if the edits since such a move have removed no path, so that the lending goes on. */
   readonly keepsPreviousFiles?: true;
-  /** Set if an edit made it: the end of a run of edits, or a state within one (names/edit/runs.ts). */
+  /** Set if an edit made it: the end of a run of edits, or a state within one. */
   readonly edit?: 'last' | 'step' | 'passed';
   /** Set if those edits have deleted S3 objects. */
   readonly isDeletion?: true;

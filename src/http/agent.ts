@@ -3,12 +3,13 @@
  * proposes: content is changed through `pinset`, and the cluster through `operations`.
  */
 
-import type { Pinset } from '../agent/features.ts';
+import type { BackupOperations } from '../backup/feature.ts';
 import type { PeerId } from '../base/brand.ts';
 import type { ContentReads } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Monitoring } from '../monitoring/api.ts';
+import type { NameOperations } from '../names/feature.ts';
 import type { AccessServices } from '../node/access/api.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
@@ -18,17 +19,26 @@ import type { AskDaemons } from '../operations/daemons/daemon-relay.ts';
 import type { DaemonServices } from '../operations/daemons/daemon-services.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
 import type { WhatIf } from '../operations/what-if.ts';
-import type { CatalogReader, PinsetDeps } from '../pins/api.ts';
+import type { CatalogReader, PinDeps } from '../pins/api.ts';
+import type { PinOperations } from '../pins/feature.ts';
+import type { PublishOperations } from '../publish/feature.ts';
 import type { Task } from '../replication/tasks.ts';
+import type { S3Operations } from '../s3/feature.ts';
 import type { SearchApi } from '../search/api.ts';
 import type { Readiness } from '../status/mode.ts';
 import type { MemberDetail, StatusPage } from '../status/status-document.ts';
 import type { Resources } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
 
-export interface Agent extends CatalogReader, Pick<PinsetDeps, 'clusterWallMs' | 'reachedWallMs'> {
-  /** Everything that can be done with content. */
-  readonly pinset: Omit<Pinset, 'loops'>;
+/** Everything that can be done with content. */
+export type Pinset = PinOperations &
+  NameOperations &
+  S3Operations &
+  PublishOperations &
+  BackupOperations;
+
+export interface Agent extends CatalogReader, Pick<PinDeps, 'clusterWallMs' | 'reachedWallMs'> {
+  readonly pinset: Pinset;
   /** Throws `unavailable` before the agent has joined. */
   search(): SearchApi;
   /** History, alerts and settings. Throws `unavailable` before the agent has joined. */

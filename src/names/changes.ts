@@ -1,8 +1,10 @@
 /** Moves, changes and removes names: reads what their rules need, and commits the result. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { belongsToHolders } from '../catalog/holds.ts';
+import { noName, versionOf } from '../catalog/name-versions.ts';
 import {
   type Follow,
   furtherDomainsOf,
@@ -19,7 +21,7 @@ import { copiesOf, type PinPut } from '../catalog/pin-request.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
 import { commit, type Plan } from '../node/replica/commit.ts';
 import { placementBeforeUpload } from '../pins/adds.ts';
-import { latestRead, localRead, type PinsetDeps, plainWrite } from '../pins/api.ts';
+import { type CatalogWriter, latestRead, localRead, plainWrite } from '../pins/api.ts';
 import { holdsOf, pinCountOf, proposerOf } from '../pins/changes.ts';
 import { pinNow } from '../pins/listing.ts';
 import { isDerived, markDerived, pinTargetOf, resolveTarget } from '../pins/references.ts';
@@ -28,6 +30,7 @@ import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { corsRows } from '../wire/cors-rules.ts';
 import type { Rule } from '../wire/pin-rule.ts';
+import type { NameDeps, PolicyDeps } from './api.ts';
 import {
   checkNameCount,
   checkVersion,
@@ -73,21 +76,21 @@ export interface Moved extends Pick<NameVersion, 'cid' | 'version'> {
   readonly moved: boolean;
 }
 
-export const readName = async (deps: PinsetDeps, { name, timeoutMs }: NameChange) =>
+export const readName = async (deps: CatalogWriter, { name, timeoutMs }: NameChange) =>
   (await deps.query('names.get', { name }, latestRead(timeoutMs))).value;
 
 /**
  * A follower learns the result of a change before it applies it, and its gateway would serve the
  * old state meanwhile. The change holds even if this read fails.
  */
-async function appliedHere<T>(deps: PinsetDeps, change: NameChange, result: T): Promise<T> {
+async function appliedHere<T>(deps: CatalogWriter, change: NameChange, result: T): Promise<T> {
   await Promise.allSettled([readName(deps, change)]);
   return result;
 }
 
 /** Commits what `plan` makes of the name as it is, and waits until this node has applied that. */
 export async function changeName<T>(
-  deps: PinsetDeps,
+  deps: CatalogWriter,
   change: NameChange,
   plan: (old: NameRecord | null) => Promise<Plan<T>>,
 ): Promise<T> {
@@ -100,7 +103,7 @@ export async function changeName<T>(
   return appliedHere(deps, change, result);
 }
 
-export async function checkNewName(deps: PinsetDeps): Promise<void> {
+export async function checkNewName(deps: CatalogWriter): Promise<void> {
   const { value: names } = await deps.query('names.count', {}, localRead);
   await deps.features.require('names');
   checkNameCount(names);
@@ -108,12 +111,12 @@ export async function checkNewName(deps: PinsetDeps): Promise<void> {
 
 /** The pin of the name's current version. */
 export const currentPinOf = async (
-  deps: PinsetDeps,
+  deps: CatalogWriter,
   old: NameRecord | null,
 ): Promise<PinRecord | null> => old && (await holdsOf(deps, old.versions[0].cid, localRead)).pin;
 
 /** The copies and the rule of the name's next version. */
-export async function policyOfName(deps: PinsetDeps, old: NameRecord | null): Promise<NamePolicy> {
+export async function policyOfName(deps: PolicyDeps, old: NameRecord | null): Promise<NamePolicy> {
   const pin = old?.settings.copies === undefined ? await currentPinOf(deps, old) : null;
   return policyOf(old, pin, deps.copiesDefault);
 }
@@ -121,7 +124,7 @@ export async function policyOfName(deps: PinsetDeps, old: NameRecord | null): Pr
 /** Releases before 0.3 take no rule, so an empty one is left out. */
 export const ruleOf = ({ on }: NamePolicy): Rule | undefined => (on.length > 0 ? on : undefined);
 
-async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | null) {
+async function checkedSettings(deps: NameDeps, move: Move, old: NameRecord | null) {
   const { name, gatewayDomain = null } = move;
   const before = old?.settings ?? settingsDefault;
   const after = rules.nameSettingsOf(name, old, { ...move.settings, follow: move.follow?.(old) });
@@ -137,7 +140,7 @@ async function checkedSettings(deps: PinsetDeps, move: Move, old: NameRecord | n
 
 /** The commands for the rows of further domains. `after` is null if the name is removed. */
 async function planDomains(
-  deps: PinsetDeps,
+  deps: CatalogWriter,
   name: string,
   old: NameRecord | null,
   after: NameSettings | null,
@@ -151,7 +154,7 @@ async function planDomains(
 
 /** `making` are the commands that pin the new version if it has no pin. They have its policy. */
 async function planMove(
-  deps: PinsetDeps,
+  deps: NameDeps,
   move: Move,
   old: NameRecord | null,
   making: readonly [PinPut, ...SimpleCommand[]],
@@ -180,24 +183,24 @@ async function planMove(
 }
 
 async function destinationOf(
-  deps: PinsetDeps,
+  deps: NameDeps,
   name: string,
   to: Destination,
   old: NameRecord | null,
 ): Promise<Target> {
   if ('cid' in to) return resolveTarget(deps, to.cid, localRead);
-  if (old === null) throw rules.noName(name);
-  return pinTargetOf(rules.versionOf(old, to.version).cid);
+  if (old === null) throw noName(name);
+  return pinTargetOf(versionOf(old, to.version).cid);
 }
 
 /** A name that is made for a user's own pin begins with the copies and the rule of that pin. */
-async function firstPolicyOf(deps: PinsetDeps, { cid }: Target): Promise<NamePolicy> {
+async function firstPolicyOf(deps: NameDeps, { cid }: Target): Promise<NamePolicy> {
   const holds = await holdsOf(deps, cid, localRead);
   const isUsers = holds.names.length === 0 && !belongsToHolders(holds);
   return policyOf(null, isUsers ? holds.pin : null, deps.copiesDefault);
 }
 
-export function moveName(deps: PinsetDeps, move: Move, to: Destination): Promise<Moved> {
+export function moveName(deps: NameDeps, move: Move, to: Destination): Promise<Moved> {
   const { name, keyed = null, expectedVersion = null } = move;
   return changeName(deps, move, async (old) => {
     const repeated = old && keyed && rules.versionMadeBy(old, keyed);
@@ -229,7 +232,7 @@ export interface VersionUpload {
 
 /** Stores a CAR as the next version of a name. One log entry pins it and moves the name. */
 export async function addVersion(
-  deps: PinsetDeps,
+  deps: NameDeps,
   move: Move,
   { car, min, max, index, bytes }: VersionUpload,
 ): Promise<Moved> {
@@ -270,12 +273,12 @@ export async function addVersion(
 
 /** Resolves with the current version. */
 export function changeSettings(
-  deps: PinsetDeps,
+  deps: NameDeps,
   change: NameChange,
   changed: (old: NameSettings) => NameSettings,
 ): Promise<NameVersion> {
   return changeName(deps, change, async (old) => {
-    if (old === null) throw rules.noName(change.name);
+    if (old === null) throw noName(change.name);
     const { name, versions } = old;
     const settings = changed(old.settings);
     const isSame = isDeepStrictEqual(settings, old.settings);
@@ -286,12 +289,12 @@ export function changeSettings(
   });
 }
 
-export const unfollow = (deps: PinsetDeps, change: NameChange): Promise<NameVersion> =>
+export const unfollow = (deps: NameDeps, change: NameChange): Promise<NameVersion> =>
   changeSettings(deps, change, (old) => ({ ...old, follow: null }));
 
 /** The commands that leave the name these of its versions. Without any, they remove it. */
 export async function planVersionRelease(
-  deps: PinsetDeps,
+  deps: CatalogWriter,
   old: NameRecord,
   { kept, confirmMany }: { readonly kept: readonly NameVersion[]; readonly confirmMany: boolean },
 ): Promise<SimpleCommand[]> {
@@ -312,13 +315,13 @@ export interface Removed {
 }
 
 export function removeName(
-  deps: PinsetDeps,
+  deps: CatalogWriter,
   change: NameChange & { readonly confirmMany: boolean },
 ): Promise<Removed> {
   const { name, expectedVersion = null, confirmMany } = change;
   return changeName(deps, change, async (old) => {
     checkVersion(name, old, expectedVersion);
-    if (old === null) throw rules.noName(name);
+    if (old === null) throw noName(name);
     const commands = await planVersionRelease(deps, old, { kept: [], confirmMany });
     commands.push(...(await planDomains(deps, name, old, null)));
     const { value: cors } = await deps.query('index.get', corsRows.at(name), localRead);

@@ -12,11 +12,12 @@ import type { BuiltFile } from '../content/formats/objects/joined-file.ts';
 import { encodeObjectNode, type ObjectFacts } from '../content/formats/objects/object-node.ts';
 import type { Linked } from '../content/formats/tree-edit/folder-blocks.ts';
 import { importFileNode } from '../content/formats/unixfs-import.ts';
-import { localRead, type PinsetDeps } from '../pins/api.ts';
+import { localRead } from '../pins/api.ts';
 import type { PlacedPin } from '../pins/placement.ts';
 import { resolveTarget } from '../pins/references.ts';
 import type { AddOptions } from '../replication/add.ts';
 import type { Edit } from '../wire/edit-message.ts';
+import type { NameDeps, PolicyDeps } from './api.ts';
 import { policyOfName, ruleOf } from './changes.ts';
 
 export const smallBytesMax = 64 * 1024;
@@ -40,7 +41,7 @@ export interface Home {
 }
 
 export async function homeOf(
-  deps: PinsetDeps,
+  deps: PolicyDeps,
   name: string,
   record: NameRecord | null,
 ): Promise<Home> {
@@ -90,7 +91,7 @@ export interface Staging {
 }
 
 export function createStaging(
-  deps: PinsetDeps,
+  deps: NameDeps,
   keeper: Keeper,
   readHome: () => Promise<Home>,
 ): Staging {

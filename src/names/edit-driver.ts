@@ -1,14 +1,15 @@
 /** Connects the step machine that edits names to this node's catalog, blocks and peers. */
 import { AgentError } from '../base/error.ts';
-import { localRead, type PinsetDeps } from '../pins/api.ts';
+import { localRead } from '../pins/api.ts';
 import { type Driver, type Handlers, startDriver } from '../replication/drivers/driver.ts';
+import type { NameDeps } from './api.ts';
 import type { EditCalls, EditEvent, EditServices } from './edit/api.ts';
 import { createEditMachine } from './edit/machine.ts';
 import { applyToTree } from './edit-tree.ts';
 
 export type EditDriver = Driver<EditServices, EditEvent>;
 
-export function startEditDriver(deps: PinsetDeps, stop: AbortSignal): EditDriver {
+export function startEditDriver(deps: NameDeps, stop: AbortSignal): EditDriver {
   const { view, clock, calls, onFailure } = deps.editPorts();
   const machine = createEditMachine({
     ...view,

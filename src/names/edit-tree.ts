@@ -6,9 +6,9 @@ import { cidOfWalkKey } from '../content/formats/dag-walk.ts';
 import { applyChanges } from '../content/formats/tree-edit/changes.ts';
 import { asFolder, type Draft, newFolder, writeDraft } from '../content/formats/tree-edit/draft.ts';
 import { createFolderBlocks, linkedOf } from '../content/formats/tree-edit/folder-blocks.ts';
-import type { PinsetDeps } from '../pins/api.ts';
 import { blockLoader } from '../pins/references.ts';
 import type { Refusal } from '../wire/edit-message.ts';
+import type { NameDeps } from './api.ts';
 import type { AppliedTree, EditCalls } from './edit/api.ts';
 import { checkQuota } from './edit/rules.ts';
 import { refusalOf } from './edit/waiting.ts';
@@ -19,7 +19,7 @@ const treeBytesMax = 2 ** 50;
 type TreeEdits = Parameters<EditCalls['tree.apply']>[0];
 
 export async function applyToTree(
-  deps: Pick<PinsetDeps, 'reads'>,
+  deps: Pick<NameDeps, 'reads'>,
   { name, base: baseText, edits, quota }: TreeEdits,
 ): Promise<AppliedTree> {
   if (edits.length === 0) return { root: null, blocks: [], hasLoss: false, refusals: [] };

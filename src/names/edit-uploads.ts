@@ -4,8 +4,8 @@ import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
 import { cidText, parseCid } from '../content/formats/cid-text.ts';
 import { type Linked, linkedOf } from '../content/formats/tree-edit/folder-blocks.ts';
-import type { PinsetDeps } from '../pins/api.ts';
 import { blockLoader } from '../pins/references.ts';
+import type { NameDeps } from './api.ts';
 import type { Upload } from './edit/api.ts';
 import { uploadMarginMs } from './edit/uploads.ts';
 import { addOptionsOf, type Home, type Keeper } from './edit-content.ts';
@@ -20,7 +20,7 @@ interface Terms {
 }
 
 export function keepOnLeases(
-  deps: PinsetDeps,
+  deps: NameDeps,
   driver: Pick<EditDriver, 'request' | 'post'>,
   { timeoutMs, signal }: Terms,
 ): Keeper {

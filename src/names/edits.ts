@@ -15,7 +15,7 @@ import { versionReferenceOf } from '../content/formats/name-reference.ts';
 import type { ObjectFacts } from '../content/formats/objects/object-node.ts';
 import type { Rights } from '../node/access/api.ts';
 import { currentCallerCheck } from '../node/access/caller-check.ts';
-import { latestRead, localRead, type PinsetDeps } from '../pins/api.ts';
+import { latestRead, localRead } from '../pins/api.ts';
 import { checkEditor } from '../pins/rights.ts';
 import { createBatcher } from '../system/batcher.ts';
 import { within } from '../system/deadline.ts';
@@ -29,6 +29,7 @@ import {
 } from '../wire/edit-message.ts';
 import type { SignedEdit, Take, Taken } from '../wire/edit-protocol.ts';
 import { errorCodeOf } from '../wire/frame.ts';
+import type { NameDeps } from './api.ts';
 import type { Moved, NameChange } from './changes.ts';
 import { logMsMax } from './edit/api.ts';
 import { checkEdit } from './edit/rules.ts';
@@ -105,7 +106,7 @@ function signed(
 
 /** Adds the name's settings to what an edit has made. Equal edits that end together share that. */
 function createCompletion(
-  deps: PinsetDeps,
+  deps: NameDeps,
 ): (made: Made & { readonly name: string }) => Promise<Moved> {
   return createBatcher<Made & { readonly name: string }, Moved>({
     run: async (batch) => {
@@ -123,7 +124,7 @@ function createCompletion(
 
 /** `outside` runs work without the context of a request, such as the check of its token. */
 export function createEdits(
-  deps: PinsetDeps,
+  deps: NameDeps,
   stop: AbortSignal,
   outside: ReturnType<typeof AsyncLocalStorage.snapshot>,
 ): Edits {

@@ -2,6 +2,7 @@
 import type { CidText, LogIndex } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { belongsToHolders, type Holds } from '../catalog/holds.ts';
+import { versionOf } from '../catalog/name-versions.ts';
 import {
   type NameRecord,
   type NameSettings,
@@ -11,11 +12,11 @@ import {
 import { parseCid } from '../content/formats/cid-text.ts';
 import { createPace } from '../content/formats/pace.ts';
 import type { Difference, Tree } from '../content/formats/tree-diff.ts';
-import { localRead, type PinsetDeps } from '../pins/api.ts';
+import { localRead } from '../pins/api.ts';
 import { blockLoader } from '../pins/references.ts';
 import { isSameRule } from '../wire/pin-rule.ts';
+import type { NameDeps } from './api.ts';
 import type { PathState } from './path-history.ts';
-import { versionOf } from './rules.ts';
 
 export interface KeptVersion extends NameVersion {
   /** Who the pin belongs to. */
@@ -28,7 +29,7 @@ function ownerOf(holds: Holds | undefined): KeptVersion['pin'] {
   return belongsToHolders(holds) ? 'name' : 'user';
 }
 
-export async function historyOf(deps: PinsetDeps, record: NameRecord): Promise<KeptVersion[]> {
+export async function historyOf(deps: NameDeps, record: NameRecord): Promise<KeptVersion[]> {
   const versions = shownVersions(record.versions);
   const cids = versions.map(({ cid }) => cid);
   const { value: holds } = await deps.query('holds.get', { cids }, localRead);
@@ -37,7 +38,7 @@ export async function historyOf(deps: PinsetDeps, record: NameRecord): Promise<K
 
 /** The kept versions in which a path changed. Throws `not-found` if none has it. */
 export async function historyAt(
-  deps: PinsetDeps,
+  deps: NameDeps,
   record: NameRecord,
   path: string,
   signal: AbortSignal,
@@ -58,7 +59,7 @@ export interface DiffRange {
 
 /** The first `limit` differences between two versions, whose blocks may be on other nodes. */
 export async function diffOf(
-  deps: PinsetDeps,
+  deps: NameDeps,
   record: NameRecord,
   range: DiffRange,
   signal: AbortSignal,
@@ -84,7 +85,7 @@ export async function diffOf(
 
 /** Says so if the pin of the name's current version does not follow the name's rule. */
 export async function ruleConflictOf(
-  deps: PinsetDeps,
+  deps: NameDeps,
   { name, cid, settings }: { name: string; cid: CidText; settings: NameSettings },
 ): Promise<string | null> {
   const wanted = settings.copies?.on ?? [];

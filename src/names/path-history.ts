@@ -9,10 +9,10 @@ import { sizeOf } from '../content/formats/file-bytes.ts';
 import { createPace } from '../content/formats/pace.ts';
 import { loadEntry, resolvePath } from '../content/formats/resolve-path.ts';
 import { type Difference, differences, type Tree } from '../content/formats/tree-diff.ts';
-import type { PinsetDeps } from '../pins/api.ts';
 import { blockLoader } from '../pins/references.ts';
 import { within } from '../system/deadline.ts';
 import { createSemaphore } from '../system/semaphore.ts';
+import type { NameDeps } from './api.ts';
 
 const changesMax = 3;
 const versionsAtOnce = 8;
@@ -84,7 +84,7 @@ function isUnchanged(now: Found, old: Found | undefined): boolean {
 
 /** `versions` are newest first. For the top folder all of them are returned. */
 export async function pathHistoryOf<Version extends { readonly cid: CidText }>(
-  deps: Pick<PinsetDeps, 'reads'>,
+  deps: Pick<NameDeps, 'reads'>,
   versions: readonly Version[],
   path: string,
   signal: AbortSignal,

@@ -2,19 +2,22 @@
 import type { CidText } from '../base/brand.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { parseCid } from '../content/formats/cid-text.ts';
-import { localRead, type PinsetDeps } from '../pins/api.ts';
+import { localRead } from '../pins/api.ts';
 import { blockLoader } from '../pins/references.ts';
+import type { NameDeps } from './api.ts';
 import { checkQuota } from './edit/rules.ts';
 
+type Deps = Pick<NameDeps, 'query' | 'reads'>;
+
 /** The bytes of all blocks below the root, as that states them. A block counts each time. */
-async function treeBytesOf(deps: PinsetDeps, cid: CidText): Promise<number> {
+async function treeBytesOf(deps: Deps, cid: CidText): Promise<number> {
   const { linkedOf } = await import('../content/formats/tree-edit/folder-blocks.ts');
   const root = parseCid(cid, 'cid');
   return (await linkedOf(root, blockLoader(deps, root))).size;
 }
 
 async function check(
-  deps: PinsetDeps,
+  deps: Deps,
   { name, old, quotaBytes }: { name: string; old: NameRecord | null; quotaBytes: number },
   bytesAfter: (before: number) => Promise<number> | number,
 ): Promise<void> {
@@ -25,7 +28,7 @@ async function check(
 
 /** Throws `too-large` if the name may not move to this CID. */
 export async function checkQuotaOfVersion(
-  deps: PinsetDeps,
+  deps: Deps,
   { name, cid, quotaBytes }: { name: string; cid: CidText; quotaBytes: number | null },
   old: NameRecord | null,
 ): Promise<void> {
@@ -35,7 +38,7 @@ export async function checkQuotaOfVersion(
 
 /** Throws `too-large` if the name has no room for the bytes that `growth` gives. */
 export async function checkRoom(
-  deps: PinsetDeps,
+  deps: Deps,
   old: NameRecord,
   growth: () => Promise<number> | number,
 ): Promise<void> {

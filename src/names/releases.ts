@@ -1,9 +1,6 @@
-/**
- * The leader's rounds that release the old versions of names and the pins that requests have
- * replaced, once what came after them is verified. They keep no state, so a restart or a new leader
- * goes on from the rows. A change that is refused is tried again in the next round.
- */
-import type { LogIndex, Ms } from '../base/brand.ts';
+/** The leader's round that releases the old versions of names, once a later one is verified. */
+
+import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import {
   hasTooMany,
@@ -13,46 +10,17 @@ import {
   unexpiredCount,
 } from '../catalog/names.ts';
 import { commit } from '../node/replica/commit.ts';
-import { latestRead, localRead, type PinsetDeps, plainWrite } from '../pins/api.ts';
+import { localRead, plainWrite } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
 import { pinNow, type ShownPin } from '../pins/listing.ts';
-import { planRequestRelease } from '../pins/requests/requests.ts';
-import {
-  type Replaced,
-  readRequestRow,
-  replacedRows,
-  requestRows,
-  rowPages,
-} from '../pins/requests/rows.ts';
+import { mayRelease } from '../pins/release-rounds.ts';
 import { supersedes } from '../pins/rules.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import type { Row } from '../wire/row.ts';
+import type { NameDeps } from './api.ts';
 import { planVersionRelease } from './changes.ts';
 import { type Held, planFold, versionsInUse } from './edit/runs.ts';
 import { versionsNeeded } from './rules.ts';
-
-/** Resolves with the entry's index, or null if it was refused. */
-type TryCommit = (commands: SimpleCommand[]) => Promise<LogIndex | null>;
-
-/** For one round. Once the guard has refused a removal, no further one is proposed. */
-export function createTryCommit(deps: PinsetDeps): TryCommit {
-  let isGuarded = false;
-  return async (commands) => {
-    if (isGuarded && commands.some(({ type }) => type === 'pin.rm')) return null;
-    try {
-      const result = await proposerOf(deps, plainWrite)({ type: 'batch', commands }, 1);
-      return result.ok ? result.index : null;
-    } catch (thrown) {
-      if (asAgentError(thrown).code !== 'needs-confirmation') throw thrown;
-      isGuarded = true;
-      return null;
-    }
-  };
-}
-
-export const mayRelease = async (deps: PinsetDeps): Promise<boolean> =>
-  deps.leader().acting && (await deps.operations.paused()) === null;
 
 /** The longest time that an old version stays for the sake of search. */
 const indexingMsMax: Ms = 5 * 60_000;
@@ -61,7 +29,7 @@ const indexingMsMax: Ms = 5 * 60_000;
  * The number of newest versions that search needs. It indexes the current version as a difference
  * from the newest one that it has indexed.
  */
-async function countForSearch(deps: PinsetDeps, { versions }: NameRecord): Promise<number> {
+async function countForSearch(deps: NameDeps, { versions }: NameRecord): Promise<number> {
   const cids = versions.map(({ cid }) => cid);
   const { value: states } = await deps.query('names.indexing', { cids }, localRead);
   const indexed = states.indexOf('done');
@@ -71,11 +39,11 @@ async function countForSearch(deps: PinsetDeps, { versions }: NameRecord): Promi
 }
 
 /** Content is deleted, so both the leader's clock and a majority must have reached the age. */
-const countByAge = (deps: PinsetDeps, record: NameRecord): number =>
+const countByAge = (deps: NameDeps, record: NameRecord): number =>
   unexpiredCount(record, Math.min(Date.now(), deps.reachedWallMs()));
 
 /** The name's own settings ask for this, so the guard against mass removals counts none. */
-async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | null): Promise<void> {
+async function trim(deps: NameDeps, record: NameRecord, current: ShownPin | null): Promise<void> {
   const { versions } = record;
   const wanted = Math.min(keptCount(record), countByAge(deps, record));
   const keep = Math.max(wanted, await countForSearch(deps, record));
@@ -91,13 +59,13 @@ async function trim(deps: PinsetDeps, record: NameRecord, current: ShownPin | nu
   });
 }
 
-async function heldOf(deps: PinsetDeps, { cid, version }: NameVersion): Promise<Held> {
+async function heldOf(deps: NameDeps, { cid, version }: NameVersion): Promise<Held> {
   const copies = (await pinNow(deps, cid))?.copies ?? [];
   return { version, copies: copies.filter(({ status }) => status !== null) };
 }
 
 /** Releases the states that edits have passed. They are no versions, so the guard counts none. */
-async function fold(deps: PinsetDeps, record: NameRecord): Promise<void> {
+async function fold(deps: NameDeps, record: NameRecord): Promise<void> {
   const verifiedUpTo = record.versions[0].version;
   const inUse = versionsInUse(await Promise.all(record.versions.map((one) => heldOf(deps, one))));
   await changeVersions(deps, record, async (now) => {
@@ -121,7 +89,7 @@ async function fold(deps: PinsetDeps, record: NameRecord): Promise<void> {
  * the name is judged again in the next round.
  */
 async function changeVersions(
-  deps: PinsetDeps,
+  deps: NameDeps,
   { name, versions: [judged] }: NameRecord,
   commandsOf: (record: NameRecord) => Promise<SimpleCommand[]>,
 ): Promise<void> {
@@ -135,7 +103,7 @@ async function changeVersions(
   });
 }
 
-export async function releaseOldVersions(deps: PinsetDeps): Promise<void> {
+export async function releaseOldVersions(deps: NameDeps): Promise<void> {
   if (!deps.leader().acting) return;
   for (const name of (await deps.query('names.withSurplus', {}, localRead)).value) {
     if (!(await mayRelease(deps))) return;
@@ -147,42 +115,4 @@ export async function releaseOldVersions(deps: PinsetDeps): Promise<void> {
     if (record.versions.some(({ edit }) => edit !== undefined)) await fold(deps, record);
     await trim(deps, record, current);
   }
-}
-
-async function settle(deps: PinsetDeps, row: Row<Replaced>, tryCommit: TryCommit): Promise<void> {
-  const { createdMs, cids } = row.value;
-  const request = await readRequestRow(deps, requestRows, createdMs, latestRead());
-  if (request === null) {
-    // A node of release 0.2.0 removed the request, perhaps for one that is not verified yet.
-    const releases = await planRequestRelease(deps, cids, { keepPin: true });
-    await tryCommit([replacedRows.remove(row.id, row.version), ...releases]);
-    return;
-  }
-  const pins = await Promise.all([...cids, request.value.cid].map((cid) => pinNow(deps, cid)));
-  let left = cids;
-  let { version } = row;
-  for (const [at, cid] of cids.entries()) {
-    const old = pins[at] ?? null;
-    if (old !== null && !pins.slice(at + 1).some((pin) => supersedes(pin, old))) continue;
-    const others = left.filter((one) => one !== cid);
-    const committed = await tryCommit([
-      others.length === 0
-        ? replacedRows.remove(row.id, version)
-        : replacedRows.put(row.id, { createdMs, cids: others }, version),
-      ...(await planRequestRelease(deps, [cid], { keepPin: old === null })),
-    ]);
-    if (committed === null) continue;
-    left = others;
-    version = committed;
-  }
-}
-
-export async function releaseReplacedPins(deps: PinsetDeps): Promise<void> {
-  if (!deps.leader().acting) return;
-  const tryCommit = createTryCommit(deps);
-  for await (const page of rowPages(deps, replacedRows, localRead))
-    for (const row of page) {
-      if (!(await mayRelease(deps))) return;
-      await settle(deps, row, tryCommit);
-    }
 }

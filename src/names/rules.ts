@@ -3,7 +3,7 @@
  * writes the name and the holds on its pins. A move removes no pin: the release loop does.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { type Holds, release } from '../catalog/holds.ts';
 import {
@@ -17,7 +17,6 @@ import {
   type NameVersion,
   type NewVersion,
   settingsDefault,
-  shownVersions,
   writeName,
 } from '../catalog/names.ts';
 import { type Replicated, supersedes } from '../pins/rules.ts';
@@ -44,9 +43,6 @@ export type WantedSettings = {
   /** These domains replace all that the name has. The others redirect to the first. */
   readonly domain?: string | readonly string[] | null | undefined;
 };
-
-export const noName = (name: string): AgentError =>
-  new AgentError('not-found', `no name ${name}; 'bellwether name ls' lists them`);
 
 function domainSettingsOf(
   wanted: string | readonly string[] | null,
@@ -157,21 +153,6 @@ export function moveCommands(
   };
   const versions = [newest, ...(old?.versions ?? [])];
   return [...writeName(name, old, { versions, settings }), ...hold];
-}
-
-/** A version that the name still has; by default the newest one with other content than now. */
-export function versionOf(
-  { name, versions }: { readonly name: string; readonly versions: readonly NameVersion[] },
-  version?: LogIndex,
-): NameVersion {
-  const shown = shownVersions(versions);
-  const found = shown.find((one) =>
-    version === undefined ? one.cid !== versions[0]?.cid : one.version === version,
-  );
-  if (found !== undefined) return found;
-  const missing = version === undefined ? 'earlier version' : `version ${version}`;
-  const advice = `'bellwether name history ${name}' lists those it keeps`;
-  throw new AgentError('not-found', `name ${name} has no ${missing}; ${advice}`);
 }
 
 /**

@@ -3,12 +3,13 @@
  * than that, because it was cut off, can no longer learn what became of its edits.
  */
 import type { LogIndex, Ms } from '../base/brand.ts';
-import { localRead, type PinsetDeps, plainWrite } from '../pins/api.ts';
+import { localRead, plainWrite } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
+import type { NameDeps } from './api.ts';
 
 const ticketLastsMs: Ms = 30_000;
 
-export function createTicketExpiry(deps: PinsetDeps): () => Promise<void> {
+export function createTicketExpiry(deps: NameDeps): () => Promise<void> {
   /** The applied index at each of the last rounds, the oldest first. */
   const seen: { readonly index: LogIndex; readonly atMs: Ms }[] = [];
   let expiredBelow: LogIndex = 0;

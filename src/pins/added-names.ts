@@ -5,7 +5,7 @@ import { belongsToHolders, type Holds } from '../catalog/holds.ts';
 import { commit } from '../node/replica/commit.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { isPackPin, temporaryName } from '../wire/reserved-keys.ts';
-import { localRead, type PinsetDeps, plainWrite } from './api.ts';
+import { localRead, type PinDeps, plainWrite } from './api.ts';
 import { proposerOf } from './changes.ts';
 
 /**
@@ -24,7 +24,7 @@ export function keepNames(holds: Holds, added: string): SimpleCommand[] {
 }
 
 /** The leader's round. No listing shows these rows meanwhile. */
-export async function removeOrphanedNames(deps: PinsetDeps): Promise<void> {
+export async function removeOrphanedNames(deps: PinDeps): Promise<void> {
   if (!deps.leader().acting) return;
   const { value: ids } = await deps.query('addedNames.orphaned', {}, localRead);
   const commands = ids.map((id) => addedNameRows.remove(id));

@@ -11,7 +11,7 @@ import type { SimpleCommand } from '../wire/command.ts';
 import type { PinFields } from '../wire/pin-fields.ts';
 import { temporaryName } from '../wire/reserved-keys.ts';
 import { keepNames } from './added-names.ts';
-import { type PinsetDeps, plainWrite } from './api.ts';
+import { type PinDeps, plainWrite } from './api.ts';
 import { fleetOf, orThrow, planChanges, repeatCommand } from './changes.ts';
 import { catchUpWithLeader } from './listing.ts';
 import { type PlacedPin, placementOf, type RulePolicy, type RuleRequest } from './placement.ts';
@@ -51,7 +51,7 @@ export interface Added {
 
 /** Refuses a request that no nodes can meet before its content is read. */
 export async function placementBeforeUpload(
-  deps: PinsetDeps,
+  deps: PinDeps,
   request: RuleRequest,
   inherited: PlacedPin | null,
 ): Promise<RulePolicy> {
@@ -61,7 +61,7 @@ export async function placementBeforeUpload(
   return judge().catch(() => catchUpWithLeader(deps).then(judge));
 }
 
-function wantedOf(deps: PinsetDeps, { fields, place }: Upload): WantedPin {
+function wantedOf(deps: PinDeps, { fields, place }: Upload): WantedPin {
   if (fields === null) {
     const expiresAtMs = deps.clusterWallMs() + temporaryMs;
     return { name: temporaryName, expiresAtMs, keepsExisting: true };
@@ -72,7 +72,7 @@ function wantedOf(deps: PinsetDeps, { fields, place }: Upload): WantedPin {
 }
 
 /** Spares most adds a read. If a pin exists after all, the catalog refuses the plan. */
-async function planAsNew(deps: PinsetDeps, changes: readonly PinChange[]): Promise<Planned[]> {
+async function planAsNew(deps: PinDeps, changes: readonly PinChange[]): Promise<Planned[]> {
   const fleet = await fleetOf(
     deps,
     changes.map(({ wanted }) => wanted),
@@ -99,11 +99,7 @@ function pinCommands({ holds, command }: Planned, name: string | undefined): Sim
   return holds.pin === null ? [{ ...put, expectedVersion: 0 }] : [put, ...keepNames(holds, name)];
 }
 
-export async function addContent(
-  deps: PinsetDeps,
-  content: Content,
-  upload: Upload,
-): Promise<Added> {
+export async function addContent(deps: PinDeps, content: Content, upload: Upload): Promise<Added> {
   const { bytesTotal = null, profile, replaces, idempotencyKey = null } = upload;
   const wanted = wantedOf(deps, upload);
   const { name, keepsExisting } = wanted;

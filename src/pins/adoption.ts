@@ -28,7 +28,7 @@ import {
   takeOver,
 } from '../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { latestRead, localRead, type PinsetDeps, plainWrite } from './api.ts';
+import { latestRead, localRead, type PinDeps, plainWrite } from './api.ts';
 import { pinCountOf, proposerOf } from './changes.ts';
 import { type AdoptedRequest, planAdoptedRequests } from './requests/adopted.ts';
 
@@ -62,19 +62,19 @@ export interface ShownAdoption {
 }
 
 async function stateOf(
-  deps: PinsetDeps,
+  deps: PinDeps,
   how = fresh,
 ): Promise<(AdoptionState & { version: number }) | null> {
   const row = adoptionState.read((await deps.query('index.get', adoptionState.at(), how)).value);
   return row && { ...row.value, version: row.version };
 }
 
-const sharesPinset = async (deps: PinsetDeps): Promise<boolean> =>
+const sharesPinset = async (deps: PinDeps): Promise<boolean> =>
   (await deps.status()).content.engine === 'ipfs-cluster';
 
-const proposerFor = (deps: PinsetDeps): Propose => proposerOf(deps, { ...plainWrite, timeoutMs });
+const proposerFor = (deps: PinDeps): Propose => proposerOf(deps, { ...plainWrite, timeoutMs });
 
-async function progressOf(deps: PinsetDeps, node: PeerId, version: number) {
+async function progressOf(deps: PinDeps, node: PeerId, version: number) {
   const { value } = await deps.query('index.get', adoptionProgress.at(node), fresh);
   const row = adoptionProgress.read(value);
   if (row?.value.stateVersion !== version) return null;
@@ -82,11 +82,7 @@ async function progressOf(deps: PinsetDeps, node: PeerId, version: number) {
   return progress;
 }
 
-async function shown(
-  deps: PinsetDeps,
-  state: AdoptionState,
-  version: number,
-): Promise<ShownAdoption> {
+async function shown(deps: PinDeps, state: AdoptionState, version: number): Promise<ShownAdoption> {
   const { members } = await deps.status();
   const peers = state.peers.map(async ({ id, name, node }) => {
     const member = members.find((each) => each.peerId === node);
@@ -99,7 +95,7 @@ async function shown(
 
 /** Finds the member on each peer's kubo. A peer that is down stays as it was last seen. */
 async function matched(
-  deps: PinsetDeps,
+  deps: PinDeps,
   peers: readonly TheirPeer[],
   old: AdoptionState | null,
 ): Promise<AdoptionState> {
@@ -125,7 +121,7 @@ async function matched(
   return { peers: withNodes, isFinishing: false };
 }
 
-export async function matchPeers(deps: PinsetDeps, peers: readonly TheirPeer[], isDryRun: boolean) {
+export async function matchPeers(deps: PinDeps, peers: readonly TheirPeer[], isDryRun: boolean) {
   const isShared = await sharesPinset(deps);
   return commit(proposerFor(deps), async () => {
     const old = await stateOf(deps);
@@ -141,7 +137,7 @@ export async function matchPeers(deps: PinsetDeps, peers: readonly TheirPeer[], 
 
 /** Reads the pins, and commits what `decide` makes of them in as many entries as that takes. */
 async function decideAll<T extends { readonly commands: readonly SimpleCommand[] }>(
-  deps: PinsetDeps,
+  deps: PinDeps,
   cids: readonly string[],
   isDryRun: boolean,
   decide: (known: readonly SharedPin[]) => T[] | Promise<T[]>,
@@ -164,7 +160,7 @@ async function decideAll<T extends { readonly commands: readonly SimpleCommand[]
   return decided;
 }
 
-export async function takePins(deps: PinsetDeps, body: TheirPins) {
+export async function takePins(deps: PinDeps, body: TheirPins) {
   const listed = Map.groupBy(body.pins, ourCidOf);
   const context = {
     nodes: new Map(Object.entries(body.nodes)),
@@ -188,7 +184,7 @@ function requestOf(known: SharedPin, nowMs: Ms): AdoptedRequest[] {
   return [{ id: row.requestId, pin, ownsPin: followsRemoval(known, nowMs) && !row.isOwn }];
 }
 
-export async function followRemovals(deps: PinsetDeps, body: TheirRemovals) {
+export async function followRemovals(deps: PinDeps, body: TheirRemovals) {
   const total = await pinCountOf(deps, fresh);
   const nowMs = deps.clusterWallMs();
   // With one pinset, a pin that was made here is theirs to remove too.
@@ -219,7 +215,7 @@ export async function followRemovals(deps: PinsetDeps, body: TheirRemovals) {
   };
 }
 
-async function existingState(deps: PinsetDeps) {
+async function existingState(deps: PinDeps) {
   const state = await stateOf(deps);
   if (state !== null) return state;
   const restart = (await sharesPinset(deps)) ? 'restart the agents with the engine kubo, and ' : '';
@@ -227,17 +223,17 @@ async function existingState(deps: PinsetDeps) {
   throw new AgentError('not-found', text);
 }
 
-export async function current(deps: PinsetDeps): Promise<ShownAdoption> {
+export async function current(deps: PinDeps): Promise<ShownAdoption> {
   const state = await existingState(deps);
   return shown(deps, state, state.version);
 }
 
 /** A page of the CIDs that ipfs-cluster listed when it was last read. */
-export const listedCids = async (deps: PinsetDeps, after: string | null, limit: number) =>
+export const listedCids = async (deps: PinDeps, after: string | null, limit: number) =>
   (await deps.query('clusterPins.list', { after, limit }, fresh)).value;
 
 /** Our node for each of their peers that has one, by their id. */
-export async function adoptedNodes(deps: PinsetDeps): Promise<Map<string, PeerId>> {
+export async function adoptedNodes(deps: PinDeps): Promise<Map<string, PeerId>> {
   const peers = (await stateOf(deps, localRead))?.peers ?? [];
   return new Map(peers.flatMap(({ id, node }) => (node === null ? [] : [[id, node]])));
 }
@@ -246,7 +242,7 @@ export async function adoptedNodes(deps: PinsetDeps): Promise<Map<string, PeerId
  * A peer without a node, such as somebody's follower, can't change a kubo of ours and is not asked.
  * Only its own node can reach a peer that listens on loopback or behind a firewall.
  */
-async function addressOf(deps: PinsetDeps, peer: AdoptionState['peers'][number], self: string) {
+async function addressOf(deps: PinDeps, peer: AdoptionState['peers'][number], self: string) {
   if (peer.node === null) return null;
   const isLocal = peer.node === self;
   const seen = (await listeningAt(peer, isLocal)) ?? null;
@@ -254,7 +250,7 @@ async function addressOf(deps: PinsetDeps, peer: AdoptionState['peers'][number],
 }
 
 /** Throws `conflict`. */
-async function mustHaveStopped(deps: PinsetDeps, { peers }: AdoptionState): Promise<void> {
+async function mustHaveStopped(deps: PinDeps, { peers }: AdoptionState): Promise<void> {
   if (await sharesPinset(deps))
     throw new AgentError('conflict', 'restart the agents with the engine kubo first');
   const { node: self } = await deps.status();
@@ -268,7 +264,7 @@ async function mustHaveStopped(deps: PinsetDeps, { peers }: AdoptionState): Prom
   if (names !== '') throw new AgentError('conflict', `stop these ipfs-cluster peers: ${names}`);
 }
 
-export async function finish(deps: PinsetDeps): Promise<ShownAdoption> {
+export async function finish(deps: PinDeps): Promise<ShownAdoption> {
   return commit(proposerFor(deps), async () => {
     const { version, ...state } = await existingState(deps);
     if (!state.isFinishing) await mustHaveStopped(deps, state);
@@ -281,7 +277,7 @@ export async function finish(deps: PinsetDeps): Promise<ShownAdoption> {
 }
 
 /** The pins in the kubo of the member with this name that no agent made. Throws `not-found`. */
-export async function leftovers(deps: PinsetDeps, name: string): Promise<Leftovers> {
+export async function leftovers(deps: PinDeps, name: string): Promise<Leftovers> {
   const member = (await deps.status()).members.find((each) => each.name === name);
   if (member === undefined) throw new AgentError('not-found', `there is no member ${name}`);
   return deps.daemons.leftoversOf(member.peerId);

@@ -1,27 +1,21 @@
 /** What the operations on content need from the layers below, and what their callers can choose. */
-import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
-import type { Clock } from '../base/clock.ts';
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { Copies } from '../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
 import type { ContentReads } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
-import type { EditCalls, EditView } from '../names/edit/api.ts';
 import type { Features } from '../node/features.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
-import type { IdentityApi } from '../node/trust/api.ts';
 import type { Operations } from '../operations/api.ts';
 import type { DaemonServices } from '../operations/daemons/daemon-services.ts';
 import type { Adding } from '../replication/add.ts';
 import type { Replication, ReplicationSummary } from '../replication/api.ts';
 import type { WaitForCopies } from '../replication/copy-waits.ts';
-import type { Handlers } from '../replication/drivers/driver.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { SearchApi } from '../search/api.ts';
 import type { StatusPage } from '../status/status-document.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
-import type { EditOutcome, EditRequest } from '../wire/edit-message.ts';
-import type { Role } from '../wire/member.ts';
 
 export const timeoutMsDefault: Ms = 10_000;
 
@@ -73,30 +67,12 @@ export interface CatalogReader {
   freshness(): Freshness;
 }
 
-/** The parts of a node that the step machine of edits needs besides the catalog and the blocks. */
-export interface EditPorts {
-  readonly clock: Clock;
-  readonly view: Omit<EditView, 'copiesDefault' | 'wallMs'>;
-  readonly calls: Omit<Handlers<EditCalls>, 'query' | 'propose' | 'tree.apply'>;
-  readonly onFailure: (text: string, error: unknown) => void;
-}
-
-export interface PinsetDeps extends CatalogReader, Adding {
+/** Changes the catalog, and knows when this node may release what it lists. */
+export interface CatalogWriter extends CatalogReader {
   /** Resolves once this node has applied every write that was acknowledged before the call. */
   readIndex(timeoutMs: Ms): Promise<unknown>;
   /** Proposes through the leader; resolves with the result of applying it. */
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
-  readonly reads: ContentReads;
-  /** A pin with its copies. Throws `not-found`. */
-  pin(cid: CidText): Promise<PinReport>;
-  pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
-  readonly waitForCopies: WaitForCopies;
-  /** The nodes' tags and stores. */
-  stores(): Pick<Replication, 'taggedMembers' | 'upkeep'>;
-  /** The cluster's counts of pins and copies; null while they are unknown. */
-  replication(): ReplicationSummary | null;
-  /** The copies of a new pin whose request names none. They follow the cluster-wide settings. */
-  readonly copiesDefault: Copies;
   readonly features: Features;
   /**
    * The time from which a pin's expiry is counted: this node's clock, or the voters' clocks if they
@@ -105,18 +81,24 @@ export interface PinsetDeps extends CatalogReader, Adding {
   clusterWallMs(): Ms;
   /** The latest time that most voters' clocks have reached; -Infinity while that is unknown. */
   reachedWallMs(): Ms;
-  readonly role: Role;
-  /** null until this node has joined. */
-  peerId(): PeerId | null;
-  /** Throws `unavailable` before this node has joined. */
-  editPorts(): EditPorts;
-  /** Has another member apply edits as release 0.4 does, and gives the outcome of each. */
-  passEdits(to: PeerId, request: EditRequest, timeoutMs: Ms): Promise<EditOutcome[]>;
   leader(): LeaderAnswer;
+  readonly operations: Pick<Operations, 'paused'>;
+  /** A pin with its copies. Throws `not-found`. */
+  pin(cid: CidText): Promise<PinReport>;
+}
+
+export interface PinDeps extends CatalogWriter, Adding {
+  readonly reads: ContentReads;
+  pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
+  readonly waitForCopies: WaitForCopies;
+  /** The nodes' tags and stores. */
+  stores(): Pick<Replication, 'taggedMembers' | 'upkeep'>;
+  /** The cluster's counts of pins and copies; null while they are unknown. */
+  replication(): ReplicationSummary | null;
+  /** The copies of a new pin whose request names none. They follow the cluster-wide settings. */
+  readonly copiesDefault: Copies;
   status(): Promise<StatusPage>;
   mesh(): MeshReport | null;
   search(): Pick<SearchApi, 'isEnabled'>;
-  identity(): Pick<IdentityApi, 'vault'>;
-  readonly operations: Pick<Operations, 'paused'>;
   readonly daemons: Pick<DaemonServices, 'one' | 'kuboIdOf' | 'adoptedPeerAt' | 'leftoversOf'>;
 }

@@ -11,7 +11,7 @@ import { AgentError } from '../base/error.ts';
 import { type BlockKey, blockKey, cidText, inlineBytes } from '../content/formats/cid-text.ts';
 import { linksOf } from '../content/formats/dag.ts';
 import { createPace } from '../content/formats/pace.ts';
-import { localRead, type PinsetDeps } from './api.ts';
+import { localRead, type PinDeps } from './api.ts';
 
 const rememberedMax = 50_000;
 export const pinCidCharactersMax = 128;
@@ -32,7 +32,7 @@ export interface PinnedBlocks extends Blocks {
 }
 
 export function createPinnedBlocks(
-  deps: Pick<PinsetDeps, 'query' | 'reads'>,
+  deps: Pick<PinDeps, 'query' | 'reads'>,
 ): (...asked: Parameters<OpenBlocks>) => Promise<PinnedBlocks> {
   const pinOf = new LRUCache<BlockKey, CidText>({
     maxSize: rememberedMax,

@@ -2,6 +2,7 @@
  * Pins and unpins CIDs. A list of changes is planned on one read and committed as one log entry,
  * and a single change is a list of one.
  */
+
 import { present } from '../base/assert.ts';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -13,10 +14,11 @@ import { requestIndexing } from '../search/plan/rows.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import type { PinFields } from '../wire/pin-fields.ts';
 import { temporaryName } from '../wire/reserved-keys.ts';
+import type { CatalogReader } from './api.ts';
 import {
   latestRead,
   localRead,
-  type PinsetDeps,
+  type PinDeps,
   plainWrite,
   type Reading,
   type WriteOptions,
@@ -85,24 +87,24 @@ export function orThrow<T>(outcome: T | AgentError): T {
 }
 
 export const proposerOf =
-  (deps: Pick<PinsetDeps, 'propose'>, options: WriteOptions, request: object = {}): Propose =>
+  (deps: Pick<PinDeps, 'propose'>, options: WriteOptions, request: object = {}): Propose =>
   (command, attempt) => {
     const idempotency = idempotencyOf(options.idempotencyKey, request, attempt);
     return deps.propose(command, { idempotency, timeoutMs: options.timeoutMs });
   };
 
-export async function holdsOf(deps: PinsetDeps, cid: CidText, how: Reading): Promise<Holds> {
+export async function holdsOf(deps: CatalogReader, cid: CidText, how: Reading): Promise<Holds> {
   const { value } = await deps.query('holds.get', { cids: [cid] }, how);
   return present(value[0], 'the holds of one CID');
 }
 
 /** The number that the guard against removing many pins compares with. */
-export const pinCountOf = async (deps: PinsetDeps, how = localRead): Promise<number> =>
+export const pinCountOf = async (deps: CatalogReader, how = localRead): Promise<number> =>
   usersPinsIn((await deps.query('stats', {}, how)).value);
 
 /** `ruled` are the requests and the pins that are to be judged. */
 export async function fleetOf(
-  deps: PinsetDeps,
+  deps: PinDeps,
   ruled: readonly ({ readonly on?: unknown; readonly name?: unknown } | null)[],
 ): Promise<Fleet> {
   const usual = deps.copiesDefault;
@@ -119,7 +121,7 @@ export async function fleetOf(
  * rests on a read that has seen every earlier write.
  */
 export async function planChanges(
-  deps: PinsetDeps,
+  deps: PinDeps,
   changes: readonly Change[],
   { timeoutMs, confirmMany }: WriteOptions,
 ): Promise<Planned[]> {
@@ -153,7 +155,7 @@ export async function planChanges(
  * refuse the command itself. Otherwise it gives null.
  */
 export async function repeatCommand(
-  deps: PinsetDeps,
+  deps: PinDeps,
   { key: given, attempt }: { readonly key: string | null; readonly attempt: number },
   cid: CidText,
 ): Promise<SimpleCommand | null> {
@@ -165,7 +167,7 @@ export async function repeatCommand(
 
 /** Resolves each item's CID and checks its fields. */
 async function changesOf(
-  deps: PinsetDeps,
+  deps: PinDeps,
   items: readonly Asked[],
   { timeoutMs }: WriteOptions,
 ): Promise<(Change | AgentError)[]> {
@@ -196,7 +198,7 @@ async function changesOf(
 }
 
 /** Throws `overloaded` if the list would add to a backlog of pins that cannot be fetched. */
-function checkBacklog(deps: PinsetDeps, planned: readonly Planned[]): void {
+function checkBacklog(deps: PinDeps, planned: readonly Planned[]): void {
   const { underReplicated = 0, failed = 0 } = deps.replication() ?? {};
   if (underReplicated <= backlogMax.underReplicated || failed <= backlogMax.failed) return;
   const makesPin = ({ holds, command }: Planned): boolean =>
@@ -220,7 +222,7 @@ function requestOf(items: readonly Asked[], changes: readonly Change[]): object 
 }
 
 export async function changePins(
-  deps: PinsetDeps,
+  deps: PinDeps,
   items: readonly Asked[],
   options: ChangeOptions,
 ): Promise<Changed> {
@@ -302,7 +304,7 @@ export async function changePins(
 
 /** Waits until the pin has its copies, since it may need blocks that only the old one keeps. */
 export async function unpinReplaced(
-  deps: PinsetDeps,
+  deps: PinDeps,
   { old, next }: { readonly old: CidText; readonly next: { cid: CidText; min: number } },
   options: WriteOptions & { readonly waitMs: Ms; readonly signal: AbortSignal },
 ): Promise<void> {

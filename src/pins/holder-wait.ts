@@ -4,7 +4,7 @@ import { AgentError } from '../base/error.ts';
 import { copiesNeeded } from '../catalog/pin-request.ts';
 import { CopiesTimeout } from '../replication/copy-waits.ts';
 import { isStoring } from '../replication/plan/observed.ts';
-import type { PinsetDeps } from './api.ts';
+import type { PinDeps } from './api.ts';
 
 interface Terms {
   readonly bytes: number;
@@ -15,7 +15,7 @@ interface Terms {
 
 /** A cluster with fewer nodes than `min` has a copy on each. Throws `unavailable`. */
 export async function waitForHolders(
-  deps: PinsetDeps,
+  deps: Pick<PinDeps, 'stores' | 'waitForCopies'>,
   { cid, min }: { readonly cid: CidText; readonly min: number },
   { bytes, signal, withinMs = 60_000 }: Terms,
 ): Promise<void> {

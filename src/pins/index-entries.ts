@@ -5,7 +5,7 @@ import { appliedOf } from '../node/replica/commit.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { IndexType } from '../wire/fields.ts';
 import { isReserved } from '../wire/reserved-keys.ts';
-import type { PinsetDeps, WriteOptions } from './api.ts';
+import type { PinDeps, WriteOptions } from './api.ts';
 import { proposerOf } from './changes.ts';
 
 export interface EntryChange {
@@ -25,7 +25,7 @@ function commandOf(index: IndexType, change: EntryChange): SimpleCommand {
 
 /** Writes one entry, or a list whose changes are applied together or not at all. */
 export async function writeEntries(
-  deps: PinsetDeps,
+  deps: PinDeps,
   index: IndexType,
   changes: EntryChange | EntryChange[],
   options: WriteOptions,

@@ -5,20 +5,20 @@ import type { PinRecord } from '../catalog/query-pins.ts';
 import { commit } from '../node/replica/commit.ts';
 import { requestIndexing } from '../search/plan/rows.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
-import { latestRead, type PinsetDeps } from './api.ts';
+import { latestRead, type PinDeps } from './api.ts';
 import { existingPinRecord } from './listing.ts';
 
 export const reindexedAtOnce = 1000;
 
 /** Throws if this node must not ask for indexing. */
-export function checkIndexing(deps: PinsetDeps): void {
+export function checkIndexing(deps: PinDeps): void {
   if (!deps.search().isEnabled)
     throw new AgentError('forbidden', 'this node does not index: index.enabled is false');
 }
 
 /** Has one pin indexed anew, or without `cid` the next page of all pins. */
 export async function reindex(
-  deps: PinsetDeps,
+  deps: PinDeps,
   {
     cid,
     after = null,

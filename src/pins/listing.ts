@@ -10,7 +10,7 @@ import { pagesOf } from '../system/pages.ts';
 import { pinKindOf } from '../wire/pin-kind.ts';
 import { matches as isAllowed, type Tagged } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
-import { latestRead, localRead, type PinsetDeps, type Reading } from './api.ts';
+import { latestRead, localRead, type PinDeps, type Reading } from './api.ts';
 import { resolveCid, resolvePathCid } from './references.ts';
 
 /** A pin with its copies. */
@@ -73,7 +73,7 @@ const matches = (
   (node === undefined || pin.copies.some((copy) => copy.node === node || copy.peerId === node));
 
 /** The pins that have `part` in their name, or in another name under which they were added. */
-async function namedLike(deps: PinsetDeps, pins: ShownPin[], part: string): Promise<ShownPin[]> {
+async function namedLike(deps: PinDeps, pins: ShownPin[], part: string): Promise<ShownPin[]> {
   const cids = pins.map(({ cid }) => cid);
   const { value: others } = await deps.query('addedNames.others', { cids }, localRead);
   const hits = [...pins, ...others].filter(({ name }) => name.toLowerCase().includes(part));
@@ -83,7 +83,7 @@ async function namedLike(deps: PinsetDeps, pins: ShownPin[], part: string): Prom
 
 /** A filtered page may be short or empty although `next` is not null. */
 export async function listPins(
-  deps: PinsetDeps,
+  deps: PinDeps,
   { after, limit, ...filter }: PinFilter & { after?: string | null | undefined; limit: number },
 ): Promise<{ pins: ShownPin[]; next: string | null }> {
   let size = Object.keys(filter).length === 0 ? limit : scannedPageSize;
@@ -104,7 +104,7 @@ export async function listPins(
 }
 
 /** The pin as it is, or null. */
-export async function pinNow(deps: Pick<PinsetDeps, 'pin'>, cid: string): Promise<ShownPin | null> {
+export async function pinNow(deps: Pick<PinDeps, 'pin'>, cid: string): Promise<ShownPin | null> {
   try {
     return showGiven(await deps.pin(cid));
   } catch (thrown) {
@@ -115,7 +115,7 @@ export async function pinNow(deps: Pick<PinsetDeps, 'pin'>, cid: string): Promis
 
 /** Throws `not-found`. */
 export async function existingPinRecord(
-  deps: PinsetDeps,
+  deps: PinDeps,
   text: string,
   how: Reading = localRead,
 ): Promise<PinRecord> {
@@ -126,12 +126,12 @@ export async function existingPinRecord(
 }
 
 /** Lets the next local reads see every earlier write, if there is a leader to ask. */
-export async function catchUpWithLeader(deps: PinsetDeps): Promise<void> {
+export async function catchUpWithLeader(deps: PinDeps): Promise<void> {
   if (deps.leader().leader !== null) await deps.query('pins.getMany', { cids: [] }, latestRead());
 }
 
 /** The pin after every earlier write, or null. A CID may have a path. */
-export async function latestPin(deps: PinsetDeps, text: string): Promise<StoredPin | null> {
+export async function latestPin(deps: PinDeps, text: string): Promise<StoredPin | null> {
   await catchUpWithLeader(deps);
   const cid = await resolvePathCid(deps, text);
   const { value } = await deps.query('pins.get', { cid }, localRead);
@@ -147,7 +147,7 @@ export function isUsersPin(pin: StoredPin | ShownPin): boolean {
 }
 
 /** Every pin that a user asked for, after every earlier write. */
-export async function* usersPins(deps: PinsetDeps): AsyncGenerator<StoredPin> {
+export async function* usersPins(deps: PinDeps): AsyncGenerator<StoredPin> {
   await catchUpWithLeader(deps);
   const read = async (after: string | null) =>
     (await deps.query('pins.list', { after, limit: scannedPageSize }, localRead)).value;

@@ -7,7 +7,7 @@ import { AgentError } from '../base/error.ts';
 import { type NameRecord, policyOf, writeName } from '../catalog/names.ts';
 import { type PinPut, withKept } from '../catalog/pin-request.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { localRead, type PinsetDeps } from './api.ts';
+import { localRead, type PinDeps } from './api.ts';
 import type { Change, Planned } from './rules.ts';
 
 const setsCopies = ({ keeps = [], on }: PinPut): boolean =>
@@ -30,7 +30,7 @@ function policyCommands(
 }
 
 async function withPolicies(
-  deps: PinsetDeps,
+  deps: PinDeps,
   change: Change | undefined,
   planned: Planned,
 ): Promise<Planned> {
@@ -54,7 +54,7 @@ async function withPolicies(
 }
 
 export async function withNamePolicies(
-  deps: PinsetDeps,
+  deps: PinDeps,
   changes: readonly Change[],
   planned: readonly Planned[],
 ): Promise<Planned[]> {

@@ -3,6 +3,7 @@ import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError, errorText } from '../base/error.ts';
 import { wrongField } from '../base/problem-error.ts';
+import { noName, versionOf } from '../catalog/name-versions.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { derivedPut } from '../catalog/pin-sizes.ts';
 import { cidOf, cidReferenceOf, exactReferenceOf } from '../content/formats/cid-reference.ts';
@@ -14,12 +15,11 @@ import {
   versionReferenceOf,
 } from '../content/formats/name-reference.ts';
 import type { PutCondition } from '../content/formats/tree-edit/changes.ts';
-import { noName, versionOf } from '../names/rules.ts';
 import type { SimpleCommand } from '../wire/command.ts';
-import { latestRead, localRead, type PinsetDeps, type Reading } from './api.ts';
+import { latestRead, localRead, type PinDeps, type Reading } from './api.ts';
 import type { Target } from './rules.ts';
 
-type Deps = Pick<PinsetDeps, 'query' | 'reads'>;
+type Deps = Pick<PinDeps, 'query' | 'reads'>;
 
 /** Throws `not-found`. */
 export async function existingName(

@@ -3,7 +3,7 @@ import type { CidText, Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import type { QueryArgs } from '../catalog/queries.ts';
 import { within } from '../system/deadline.ts';
-import { localRead, type PinsetDeps } from './api.ts';
+import { localRead, type PinDeps } from './api.ts';
 
 const countMsMax: Ms = 5000;
 
@@ -16,7 +16,7 @@ const sumOf = (rows: Iterable<Sized>): number =>
   [...rows].reduce((sum, { bytes }) => sum + bytes, 0);
 
 /** The bytes that the sum of these rows has more than once. Only copies on this node show them. */
-async function repeatedBytesOf(deps: PinsetDeps, rows: readonly Sized[]): Promise<number> {
+async function repeatedBytesOf(deps: PinDeps, rows: readonly Sized[]): Promise<number> {
   const distinct = new Map(rows.map((row) => [row.cid, row]));
   const ofSameCids = sumOf(rows) - sumOf(distinct.values());
   if (distinct.size < 2) return ofSameCids;
@@ -31,7 +31,7 @@ async function repeatedBytesOf(deps: PinsetDeps, rows: readonly Sized[]): Promis
   return ofSameCids + Math.max(0, plainBytes - counted.bytes);
 }
 
-export async function listPinTree(deps: PinsetDeps, query: QueryArgs<'tree.sorted'>) {
+export async function listPinTree(deps: PinDeps, query: QueryArgs<'tree.sorted'>) {
   const { value, ...fresh } = await deps.query('tree.sorted', query, localRead);
   const { largest, ...page } = value;
   const bytes = page.bytes - (await repeatedBytesOf(deps, largest));

@@ -6,7 +6,7 @@ import { isStoring } from '../replication/plan/observed.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
 import type { UpkeepAnswers, UpkeepRequest } from '../wire/upkeep-message.ts';
-import { localRead, type PinsetDeps } from './api.ts';
+import { localRead, type PinDeps } from './api.ts';
 import { existingPinRecord } from './listing.ts';
 
 type NodeResult<Type extends UpkeepRequest['type']> =
@@ -15,10 +15,10 @@ type NodeResult<Type extends UpkeepRequest['type']> =
 
 type Member = Certificate & Tagged;
 
-const storingMembers = async (deps: PinsetDeps): Promise<Member[]> =>
+const storingMembers = async (deps: PinDeps): Promise<Member[]> =>
   (await deps.stores().taggedMembers()).filter(({ role }) => isStoring(role));
 
-async function peerNamed(deps: PinsetDeps, name: string): Promise<PeerId> {
+async function peerNamed(deps: PinDeps, name: string): Promise<PeerId> {
   const members = await storingMembers(deps);
   const member = members.find((one) => one.name === name);
   if (member !== undefined) return member.peerId;
@@ -28,7 +28,7 @@ async function peerNamed(deps: PinsetDeps, name: string): Promise<PeerId> {
 
 /** Asks the storing members among `peers`, or all of them. */
 async function askAll<Request extends UpkeepRequest>(
-  deps: PinsetDeps,
+  deps: PinDeps,
   peers: readonly PeerId[] | null,
   request: Request,
 ): Promise<NodeResult<Request['type']>[]> {
@@ -48,7 +48,7 @@ async function askAll<Request extends UpkeepRequest>(
 
 /** Has every holder read and hash its copy. */
 export async function verifyPin(
-  deps: PinsetDeps,
+  deps: PinDeps,
   text: string,
 ): Promise<{ cid: string; nodes: NodeResult<'verify'>[] }> {
   const { cid, allocation } = await existingPinRecord(deps, text);
@@ -57,7 +57,7 @@ export async function verifyPin(
 
 /** Has failed copies tried again: those of one pin or of all, on one node or on all. */
 export async function retryPins(
-  deps: PinsetDeps,
+  deps: PinDeps,
   { cid, peer }: { readonly cid?: string | undefined; readonly peer?: PeerId | undefined },
 ): Promise<NodeResult<'retry'>[]> {
   const pin = cid === undefined ? null : await existingPinRecord(deps, cid);
@@ -67,14 +67,14 @@ export async function retryPins(
 
 /** The node's running pass, or else its last one. With `begins`, a pass starts now. */
 export const scrubNode = async (
-  deps: PinsetDeps,
+  deps: PinDeps,
   name: string,
   begins: boolean,
 ): Promise<UpkeepAnswers['scrub']> =>
   deps.stores().upkeep(await peerNamed(deps, name), { type: 'scrub', begins });
 
 export async function collectOnNodes(
-  deps: PinsetDeps,
+  deps: PinDeps,
   { node, inUsersKubo }: { readonly node?: string | undefined; readonly inUsersKubo: boolean },
 ): Promise<NodeResult<'collect'>[]> {
   const peers = node === undefined ? null : [await peerNamed(deps, node)];
@@ -83,7 +83,7 @@ export async function collectOnNodes(
 
 /** What each storing member holds. `usage` is null for one that does not answer. */
 export async function usageOfStores(
-  deps: PinsetDeps,
+  deps: PinDeps,
 ): Promise<(Member & { pins: number; usage: UpkeepAnswers['usage'] | null })[]> {
   const members = await storingMembers(deps);
   const { value: pins } = await deps.query('allocations.counts', {}, localRead);

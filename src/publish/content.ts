@@ -11,9 +11,10 @@ import { AgentError } from '../base/error.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { cidText, inlineBytes } from '../content/formats/cid-text.ts';
 import { ipnsIdOf } from '../content/ipns/ipns-id.ts';
-import { type Fresh, localRead, type PinsetDeps } from '../pins/api.ts';
+import { type Fresh, localRead } from '../pins/api.ts';
 import { type Blocks, type OpenBlocks, pinCidCharactersMax } from '../pins/blocks.ts';
 import { createCatalogCache } from '../pins/catalog-cache.ts';
+import type { PublishDeps } from './api.ts';
 import { createBlockIndex } from './block-index.ts';
 import { createShareFinder, type FindShare, type ShareDeps } from './shares/shared-content.ts';
 
@@ -38,7 +39,7 @@ export interface PublicContent {
   close(): void;
 }
 
-type Deps = ShareDeps & Pick<PinsetDeps, 'reads'>;
+type Deps = ShareDeps & Pick<PublishDeps, 'reads'>;
 
 export function createPublicContent(deps: Deps): PublicContent {
   const cached = createCatalogCache<boolean>(deps);

@@ -5,10 +5,11 @@ import { asAgentError } from '../base/error.ts';
 import type { PublicRoots } from '../catalog/public.ts';
 import { parseCid } from '../content/formats/cid-text.ts';
 import { commit } from '../node/replica/commit.ts';
-import { latestRead, localRead, type PinsetDeps, type Reading } from '../pins/api.ts';
+import { latestRead, localRead, type Reading } from '../pins/api.ts';
 import { blockLoader, resolveCid } from '../pins/references.ts';
 import { within } from '../system/deadline.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
+import type { PublishDeps } from './api.ts';
 import { publishCommands, unpublishCommands } from './rules.ts';
 
 /** Content that no node has yet must not hold up the answer to a change. */
@@ -16,13 +17,13 @@ const checkMsMax: Ms = 2000;
 
 /** Whether the CID is a public pin or a public name's current version. */
 export const isPublicRoot = async (
-  deps: PinsetDeps,
+  deps: PublishDeps,
   cid: CidText,
   how: Reading = localRead,
 ): Promise<boolean> => (await deps.query('public.has', { cid }, how)).value;
 
 export async function withPublicMarks<T extends { readonly cid: CidText }>(
-  deps: PinsetDeps,
+  deps: PublishDeps,
   items: readonly T[],
 ): Promise<(T & { readonly public: boolean })[]> {
   const cids = items.map(({ cid }) => cid);
@@ -30,11 +31,11 @@ export async function withPublicMarks<T extends { readonly cid: CidText }>(
   return items.map((item) => ({ ...item, public: found.has(item.cid) }));
 }
 
-export const publicRoots = async (deps: PinsetDeps): Promise<PublicRoots> =>
+export const publicRoots = async (deps: PublishDeps): Promise<PublicRoots> =>
   (await deps.query('public.list', {}, localRead)).value;
 
 /** Names the lines of a site's `_redirects` and `_headers` that the gateway does not honour. */
-export async function siteWarnings(deps: PinsetDeps, cid: CidText): Promise<string[]> {
+export async function siteWarnings(deps: PublishDeps, cid: CidText): Promise<string[]> {
   const { readSiteRules } = await import('../content/formats/site/site-rules.ts');
   const root = parseCid(cid, 'cid');
   const reading = readSiteRules(root, blockLoader(deps, root));
@@ -47,7 +48,7 @@ export async function siteWarnings(deps: PinsetDeps, cid: CidText): Promise<stri
 
 /** A public name's current version stays public in any case, and the answer says so. */
 export async function setPublic(
-  deps: PinsetDeps,
+  deps: PublishDeps,
   text: string,
   { isPublic, timeoutMs }: { readonly isPublic: boolean; readonly timeoutMs: Ms },
 ): Promise<{ cid: CidText; public: boolean }> {

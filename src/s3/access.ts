@@ -5,13 +5,13 @@ import type { NameRecord } from '../catalog/names.ts';
 import { isName } from '../content/formats/name-reference.ts';
 import type { Edits, FileChange, NameEdit } from '../names/edits.ts';
 import type { Rights } from '../node/access/api.ts';
-import type { PinsetDeps } from '../pins/api.ts';
+import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
 import { conditionFails, noBucket, writeMs } from './rules.ts';
 import type { SharedReads } from './shared-reads.ts';
 
 export interface BucketDeps extends SharedReads {
-  readonly deps: PinsetDeps;
+  readonly deps: S3Deps;
   readonly edit: Edits['edit'];
 }
 

@@ -6,20 +6,14 @@ import { isName } from '../content/formats/name-reference.ts';
 import { checkNewName, removeName } from '../names/changes.ts';
 import { checkScope, type Rights } from '../node/access/api.ts';
 import { commit } from '../node/replica/commit.ts';
-import {
-  latestRead,
-  localRead,
-  type PinsetDeps,
-  plainWrite,
-  type Reading,
-  timeoutMsDefault,
-} from '../pins/api.ts';
+import { latestRead, localRead, plainWrite, type Reading, timeoutMsDefault } from '../pins/api.ts';
 import { bound } from '../pins/bound.ts';
 import { proposerOf } from '../pins/changes.ts';
 import { checkEditor } from '../pins/rights.ts';
 import { pagesOf } from '../system/pages.ts';
 import { type CorsRule, corsRows } from '../wire/cors-rules.ts';
 import { type BucketDeps, bucketOf } from './access.ts';
+import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
 import * as objects from './objects.ts';
 import { checkBucketName, writeMs } from './rules.ts';
@@ -109,7 +103,7 @@ async function setCors(
 
 export type Buckets = ReturnType<typeof createBuckets>;
 
-export const createBuckets = (deps: PinsetDeps, edit: BucketDeps['edit']) =>
+export const createBuckets = (deps: S3Deps, edit: BucketDeps['edit']) =>
   bound(
     { deps, edit, ...createSharedReads(deps) },
     {

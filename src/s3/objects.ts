@@ -10,11 +10,11 @@ import { type EditContent, smallBytesMax } from '../names/edit-content.ts';
 import type { FileChange } from '../names/edits.ts';
 import { checkRoom } from '../names/quota.ts';
 import type { Rights } from '../node/access/api.ts';
-import type { PinsetDeps } from '../pins/api.ts';
 import { blockLoader } from '../pins/references.ts';
 import { checkEditor } from '../pins/rights.ts';
 import type { ObjectInfo } from '../wire/object-info.ts';
 import { type BucketDeps, bucketOf, editBucket, type ObjectName } from './access.ts';
+import type { S3Deps } from './api.ts';
 import { checkNewKey, conditionFails, keyFault, noKey, pathOfKey } from './rules.ts';
 
 const readsMax = 3;
@@ -56,7 +56,7 @@ export function findObject(
 }
 
 /** A name may also point to a file, which has no objects either. */
-export async function isEmptyFolder(deps: PinsetDeps, cid: CidText): Promise<boolean> {
+export async function isEmptyFolder(deps: S3Deps, cid: CidText): Promise<boolean> {
   const root = parseCid(cid, 'cid');
   const node = await entryNodeOf(root, blockLoader(deps, root));
   return node?.type === 'folder' && node.isEmpty;

@@ -9,10 +9,11 @@ import type { CidText, Ms } from '../base/brand.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import type { ContentReads, FoundObject } from '../content/api.ts';
 import type { ObjectPage } from '../content/formats/objects/list-objects.ts';
-import { localRead, type PinsetDeps, timeoutMsDefault } from '../pins/api.ts';
+import { localRead, timeoutMsDefault } from '../pins/api.ts';
 import { createCatalogCache } from '../pins/catalog-cache.ts';
 import { createBatcher } from '../system/batcher.ts';
 import { atMost } from '../system/deadline.ts';
+import type { S3Deps } from './api.ts';
 
 /** A confirmation costs as much as five reads. After a shared one, the next waits for more. */
 const gatherMsMax: Ms = 5;
@@ -21,7 +22,7 @@ const objectBytesMax = 32 * 1024;
 const keptMs: Ms = 10_000;
 const pagesAheadMax = 4;
 
-type ReadDeps = Pick<PinsetDeps, 'query' | 'freshness' | 'readIndex' | 'reads'>;
+type ReadDeps = Pick<S3Deps, 'query' | 'freshness' | 'readIndex' | 'reads'>;
 
 export interface SharedReads {
   /** Sees every write that was acknowledged before the call. */

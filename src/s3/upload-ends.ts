@@ -13,13 +13,14 @@ import {
   uploadRows,
   uploadsLastMs,
 } from '../catalog/upload-rows.ts';
-import { mayRelease } from '../names/releases.ts';
 import { commit } from '../node/replica/commit.ts';
-import { latestRead, localRead, type PinsetDeps, plainWrite } from '../pins/api.ts';
+import { latestRead, localRead, plainWrite } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
+import { mayRelease } from '../pins/release-rounds.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 import { pinKindOf } from '../wire/pin-kind.ts';
 import type { Row } from '../wire/row.ts';
+import type { S3Deps } from './api.ts';
 
 export const uploadsEveryMs: Ms = 10_000;
 const partsAtOnce = 200;
@@ -31,7 +32,7 @@ const unpinCommands = ({ cid, pin, count }: Holds): SimpleCommand[] =>
     : [];
 
 export async function planUnpins(
-  deps: PinsetDeps,
+  deps: S3Deps,
   parts: readonly Row<PartRow>[],
 ): Promise<SimpleCommand[]> {
   const cids = parts.map(({ value }) => value.cid);
@@ -39,7 +40,7 @@ export async function planUnpins(
 }
 
 /** Resolves with whether more rows may be left. */
-function removeRows(deps: PinsetDeps, place: UploadPlace): Promise<boolean> {
+function removeRows(deps: S3Deps, place: UploadPlace): Promise<boolean> {
   const rowId = uploadRowId(place);
   return commit(proposerOf(deps, plainWrite), async () => {
     const { value: open } = await deps.query('index.get', uploadRows.at(rowId), latestRead());
@@ -55,11 +56,11 @@ function removeRows(deps: PinsetDeps, place: UploadPlace): Promise<boolean> {
   });
 }
 
-export async function endUpload(deps: PinsetDeps, place: UploadPlace): Promise<void> {
+export async function endUpload(deps: S3Deps, place: UploadPlace): Promise<void> {
   for (let hasMore = true; hasMore; ) hasMore = await removeRows(deps, place);
 }
 
-export async function endForgottenUploads(deps: PinsetDeps): Promise<void> {
+export async function endForgottenUploads(deps: S3Deps): Promise<void> {
   if (!deps.leader().acting) return;
   // Content is deleted, so both the leader's clock and a majority must have reached the time.
   const beforeMs = Math.max(0, Math.min(Date.now(), deps.reachedWallMs()) - uploadsLastMs);

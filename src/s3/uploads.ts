@@ -26,7 +26,7 @@ import { addOptionsOf, homeOf } from '../names/edit-content.ts';
 import { checkRoom } from '../names/quota.ts';
 import type { Rights } from '../node/access/api.ts';
 import { commit } from '../node/replica/commit.ts';
-import { localRead, type PinsetDeps, plainWrite } from '../pins/api.ts';
+import { localRead, plainWrite } from '../pins/api.ts';
 import { proposerOf } from '../pins/changes.ts';
 import { waitForHolders } from '../pins/holder-wait.ts';
 import { blockLoader } from '../pins/references.ts';
@@ -36,6 +36,7 @@ import type { Checksum, ObjectInfo } from '../wire/object-info.ts';
 import { temporaryName } from '../wire/reserved-keys.ts';
 import type { Row, RowKind } from '../wire/row.ts';
 import { type BucketDeps, bucketOf, editBucket, type ObjectName } from './access.ts';
+import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
 import { expectedOf, findObject, type WriteConditions } from './objects.ts';
 import {
@@ -63,7 +64,7 @@ export interface OpenUpload extends UploadRow {
 }
 
 async function rowsBelow<Value extends object>(
-  deps: PinsetDeps,
+  deps: S3Deps,
   kind: RowKind<Value>,
   start: string,
 ): Promise<Row<Value>[]> {
@@ -123,7 +124,7 @@ export async function listUploads(
   return (await rowsBelow(context.deps, uploadRows, bucket)).map(openOf);
 }
 
-const partsOf = async (deps: PinsetDeps, name: UploadName): Promise<PartRow[]> =>
+const partsOf = async (deps: S3Deps, name: UploadName): Promise<PartRow[]> =>
   (await rowsBelow(deps, partRows, uploadRowId(name))).map(({ value }) => value);
 
 export async function listParts(

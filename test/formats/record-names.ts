@@ -9,12 +9,12 @@ import { present } from '../../src/base/assert.ts';
 import { pinPut } from '../../src/catalog/pin-request.ts';
 import { markPublic } from '../../src/catalog/public.ts';
 import { queries } from '../../src/catalog/queries.ts';
+import type { NameDeps } from '../../src/names/api.ts';
 import { type Move, moveName, readName } from '../../src/names/changes.ts';
 import { renewRecord } from '../../src/names/ipns/keys.ts';
 import { moveByEdit } from '../../src/names/legacy/edit-move.ts';
 import { createVault, vaultRow } from '../../src/node/trust/ca/vault.ts';
 import { generateAuthority } from '../../src/node/trust/signatures.ts';
-import type { PinsetDeps } from '../../src/pins/api.ts';
 import type { Command } from '../../src/wire/command.ts';
 import { temporaryName } from '../../src/wire/reserved-keys.ts';
 import { createBench } from '../unit/catalog/log-writer.ts';
@@ -38,7 +38,7 @@ const vault = createVault({
   read: async () => queries['index.get'](bench.db, vaultRow),
   propose,
 });
-const query: PinsetDeps['query'] = async (name, args) => ({
+const query: NameDeps['query'] = async (name, args) => ({
   value: queries[name](bench.db, args),
   appliedIndex: bench.log.index(),
   staleMs: 0,
@@ -54,7 +54,7 @@ const agent = {
   search: () => search,
   clusterWallMs: () => 0,
   identity: () => ({ vault }),
-} as unknown as PinsetDeps;
+} as unknown as NameDeps;
 
 const changeOf = (name: string) => ({ name, expectedVersion: null, timeoutMs: 1000 });
 const move = (name: string, cid: string, more: Partial<Move> = {}) =>

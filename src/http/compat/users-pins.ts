@@ -1,6 +1,5 @@
 /** The pins as the ports of ipfs-cluster and kubo show them: only those that a user asked for. */
 
-import type { Pinset } from '../../agent/features.ts';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { cidOf } from '../../content/formats/cid-reference.ts';
@@ -8,6 +7,7 @@ import type { WriteOptions } from '../../pins/api.ts';
 import { isUsersPin, type ShownPin, type StoredPin } from '../../pins/listing.ts';
 import { directLabel, rawCidOf } from '../../replication/adoption/their-pins.ts';
 import type { PinFields } from '../../wire/pin-fields.ts';
+import type { Pinset } from '../agent.ts';
 import { mapped } from './streams.ts';
 
 type Pins = Pinset['pins'];

@@ -1,9 +1,9 @@
 /** The routes behind `adopt ipfs-cluster`. */
 import { z } from 'zod';
-import type { Pinset } from '../../agent/features.ts';
 import { allocationSchema } from '../../daemons/cluster/rest.ts';
 import { theirPeerSchema } from '../../wire/adoption-rows.ts';
 import { cid, peerId } from '../../wire/fields.ts';
+import type { Pinset } from '../agent.ts';
 import { after, limit } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 

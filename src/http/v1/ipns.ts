@@ -1,7 +1,7 @@
 /** The routes for the IPNS keys of names, and for following other people's names. */
 
 import { z } from 'zod';
-import type { Pinset } from '../../agent/features.ts';
+import type { Pinset } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
 import { nameField, timeoutMs } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { ProblemError } from '../../base/problem-error.ts';
+import { noName } from '../../catalog/name-versions.ts';
 import {
   domainsOf,
   hasEdits,
@@ -15,7 +16,7 @@ import {
 } from '../../catalog/names.ts';
 import { carType } from '../../content/formats/media-type.ts';
 import type { Destination, Move, Moved } from '../../names/changes.ts';
-import { domainsMax, keepMax, noName } from '../../names/rules.ts';
+import { domainsMax, keepMax } from '../../names/rules.ts';
 import type { Reading } from '../../pins/api.ts';
 import { type PublicAddress, type PublicGateway, publicUrlOf } from '../../publish/address.ts';
 import { timeText } from '../../system/time-text.ts';

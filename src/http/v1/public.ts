@@ -1,11 +1,11 @@
 /** The routes of the HTTP API that mark pins as public, and list all that is public. */
 import { z } from 'zod';
-import type { Pinset } from '../../agent/features.ts';
 import type { Lending } from '../../catalog/names.ts';
 import { unlessOver } from '../../names/rules.ts';
 import { type PublicAddress, publicUrlOf } from '../../publish/address.ts';
 import { timeText } from '../../system/time-text.ts';
 import { cidField } from '../../wire/pin-fields.ts';
+import type { Pinset } from '../agent.ts';
 import { timeoutMs } from '../server/fields.ts';
 import { type Route, route } from '../server/route.ts';
 

@@ -1,11 +1,11 @@
 /** The routes that make, list and remove secret links. */
 import { z } from 'zod';
-import type { Pinset } from '../../agent/features.ts';
 import { type PublicAddress, shareUrlOf } from '../../publish/address.ts';
 import { shareSecondsMax } from '../../publish/shares/rules.ts';
 import { timeText } from '../../system/time-text.ts';
 import { cidField } from '../../wire/pin-fields.ts';
 import { type ShareRow, shareId, shareIdOf, sharePathPrefix } from '../../wire/share.ts';
+import type { Pinset } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
 import { consistency, orDuration, timeoutMs } from '../server/fields.ts';
 import { type Route, route, type Sent } from '../server/route.ts';

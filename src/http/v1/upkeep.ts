@@ -1,7 +1,7 @@
 /** Routes that have the nodes re-hash, retry or collect now. Each node's result stands alone. */
 import { z } from 'zod';
-import type { Pinset } from '../../agent/features.ts';
 import { cidField } from '../../wire/pin-fields.ts';
+import type { Pinset } from '../agent.ts';
 import { type Route, route } from '../server/route.ts';
 
 const nodeName = z.string().min(1).max(63);

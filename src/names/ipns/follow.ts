@@ -8,8 +8,8 @@ import { wrongField } from '../../base/problem-error.ts';
 import type { Follow, NameRecord, SeenRecord } from '../../catalog/names.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { verifyRecord } from '../../content/ipns/records.ts';
-import type { PinsetDeps } from '../../pins/api.ts';
 import { asciiDomain, isSiteDomain } from '../../wire/domain.ts';
+import type { NameDeps } from '../api.ts';
 import { changeSettings, type Moved, moveName, type NameChange } from '../changes.ts';
 import type { Sources } from './sources.ts';
 
@@ -108,7 +108,7 @@ function advanced(before: Follow | null, source: string, seen: readonly SeenReco
 
 /** `check` may refuse the name as it is when the move is planned. */
 export async function followName(
-  deps: PinsetDeps,
+  deps: NameDeps,
   sources: Sources,
   change: NameChange & { readonly source: string },
   check: (old: NameRecord | null) => void = () => undefined,
@@ -124,7 +124,7 @@ export async function followName(
 
 /** One check of a followed name. A failure leaves its version, and is stored for `name ls`. */
 export async function checkFollowed(
-  deps: PinsetDeps,
+  deps: NameDeps,
   sources: Sources,
   change: NameChange & { readonly source: string },
 ): Promise<void> {

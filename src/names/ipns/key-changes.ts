@@ -1,12 +1,12 @@
 /** Takes the IPNS key from a private name, to delete it or to give it to another. No file goes. */
 import { AgentError } from '../../base/error.ts';
 import { wrongField } from '../../base/problem-error.ts';
+import { noName } from '../../catalog/name-versions.ts';
 import { type Ipns, type NameRecord, writeName } from '../../catalog/names.ts';
 import { isName, takesName } from '../../content/formats/name-reference.ts';
-import type { PinsetDeps } from '../../pins/api.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
+import type { NameDeps } from '../api.ts';
 import { changeName, moveName, type NameChange, readName } from '../changes.ts';
-import { noName } from '../rules.ts';
 
 function checkPrivate({ name, settings }: NameRecord): void {
   if (settings.public)
@@ -23,7 +23,7 @@ function takeKey(name: string, old: NameRecord | null): { ipns: Ipns; commands: 
 }
 
 /** Resolves with the IPNS name. */
-export const removeKey = (deps: PinsetDeps, change: NameChange): Promise<string> =>
+export const removeKey = (deps: NameDeps, change: NameChange): Promise<string> =>
   changeName(deps, change, async (old) => {
     const { ipns, commands } = takeKey(change.name, old);
     return { commands, result: () => ipns.id };
@@ -31,7 +31,7 @@ export const removeKey = (deps: PinsetDeps, change: NameChange): Promise<string>
 
 /** A name `to` that is missing begins with the same content, so the key's record stays renewed. */
 export async function moveKey(
-  deps: PinsetDeps,
+  deps: NameDeps,
   change: NameChange,
   { to, replaces }: { readonly to: string; readonly replaces: boolean },
 ): Promise<{ id: string; replaced: boolean }> {

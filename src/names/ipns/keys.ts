@@ -2,6 +2,7 @@
 
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { noName } from '../../catalog/name-versions.ts';
 import { type Ipns, type NameRecord, wantsRecord, writeName } from '../../catalog/names.ts';
 import {
   generateNameKey,
@@ -9,10 +10,10 @@ import {
   readNameKey,
   signRecord,
 } from '../../content/ipns/records.ts';
-import { latestRead, localRead, type PinsetDeps } from '../../pins/api.ts';
+import { latestRead, localRead } from '../../pins/api.ts';
 import { existingName } from '../../pins/references.ts';
+import type { NameDeps } from '../api.ts';
 import { changeName, type NameChange } from '../changes.ts';
-import { noName } from '../rules.ts';
 import { isDue, lifetimeMs, ttlMs } from './schedule.ts';
 
 const missingKey = (name: string): AgentError =>
@@ -42,7 +43,7 @@ const withIpns = (old: NameRecord, ipns: Ipns) =>
   writeName(old.name, old, { versions: old.versions, settings: { ...old.settings, ipns } });
 
 /** Signs the name's record if one is due. If its key is missing, notes that and throws. */
-export async function renewRecord(deps: PinsetDeps, change: NameChange): Promise<void> {
+export async function renewRecord(deps: NameDeps, change: NameChange): Promise<void> {
   const isKeyMissing = await changeName(deps, change, async (old) => {
     if (old === null || !isDue(old, Date.now())) return { commands: [], result: () => false };
     const { vault } = deps.identity();
@@ -65,7 +66,7 @@ export async function renewRecord(deps: PinsetDeps, change: NameChange): Promise
 
 /** Resolves with the IPNS name. */
 export async function importKey(
-  deps: PinsetDeps,
+  deps: NameDeps,
   change: NameChange,
   { file, replaces }: { readonly file: Uint8Array; readonly replaces: boolean },
 ): Promise<string> {
@@ -87,7 +88,7 @@ export async function importKey(
   });
 }
 
-export async function exportKey(deps: PinsetDeps, name: string, timeoutMs: Ms): Promise<NameKey> {
+export async function exportKey(deps: NameDeps, name: string, timeoutMs: Ms): Promise<NameKey> {
   const { ipns } = (await existingName(deps, name, latestRead(timeoutMs))).settings;
   if (ipns === null)
     throw new AgentError('not-found', `name ${name} has no key; it gets one when it is public`);

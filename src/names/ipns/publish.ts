@@ -11,10 +11,11 @@ import { isName, takesName } from '../../content/formats/name-reference.ts';
 import { ipnsIdOf } from '../../content/ipns/ipns-id.ts';
 import { generateNameKey } from '../../content/ipns/records.ts';
 import type { Rights } from '../../node/access/api.ts';
-import { latestRead, localRead, type PinsetDeps } from '../../pins/api.ts';
+import { latestRead, localRead } from '../../pins/api.ts';
 import { existingName, resolvePathCid } from '../../pins/references.ts';
 import { checkUnlimited } from '../../pins/rights.ts';
 import { pagesOf } from '../../system/pages.ts';
+import type { NameDeps } from '../api.ts';
 import { moveName, type NameChange } from '../changes.ts';
 import type { Edits } from '../edits.ts';
 import { importKey, renewRecord } from './keys.ts';
@@ -26,19 +27,19 @@ export interface ListedKey {
 }
 
 /** The name with this name, domain or IPNS name, in any spelling. */
-async function findName(deps: PinsetDeps, text: string, timeoutMs: Ms): Promise<NameRecord | null> {
+async function findName(deps: NameDeps, text: string, timeoutMs: Ms): Promise<NameRecord | null> {
   const id = ipnsIdOf(text) ?? text;
   return (await deps.query('names.find', { id }, latestRead(timeoutMs))).value;
 }
 
-function checkMaster({ role }: PinsetDeps): void {
+function checkMaster({ role }: NameDeps): void {
   if (role === 'master') return;
   throw new AgentError('conflict', `only a master makes a key, and this node is a ${role}`);
 }
 
 /** A name that does not exist begins as an empty folder. */
 export async function generateKey(
-  deps: PinsetDeps,
+  deps: NameDeps,
   edit: Edits['edit'],
   caller: Rights,
   change: NameChange,
@@ -55,7 +56,7 @@ export async function generateKey(
   return { name, id: await importKey(deps, change, { file, replaces: false }) };
 }
 
-export async function listKeys(deps: PinsetDeps, timeoutMs: Ms): Promise<ListedKey[]> {
+export async function listKeys(deps: NameDeps, timeoutMs: Ms): Promise<ListedKey[]> {
   const keys: ListedKey[] = [];
   const page = async (after: string | null) =>
     (await deps.query('names.list', { after }, latestRead(timeoutMs))).value;
@@ -77,7 +78,7 @@ export interface Publication {
 
 /** Moves the name to the value. A public name would serve it, so that must point there already. */
 export async function publishRecord(
-  deps: PinsetDeps,
+  deps: NameDeps,
   { key, creates, value, timeoutMs }: Publication,
 ): Promise<{ id: string; path: string }> {
   const found = await findName(deps, key, timeoutMs);
@@ -110,7 +111,7 @@ export async function publishRecord(
 
 /** What a public name points to, or what was last published for a private one; otherwise null. */
 export async function publishedPath(
-  deps: PinsetDeps,
+  deps: NameDeps,
   text: string,
   timeoutMs: Ms,
 ): Promise<string | null> {

@@ -6,7 +6,8 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { NetworkService } from '../../content/transfer/network/network-service.ts';
 import { type Ask, type Endpoint, withClient } from '../../daemons/daemon-client.ts';
-import type { PinsetDeps } from '../../pins/api.ts';
+import { runningKubo } from '../../pins/running-kubo.ts';
+import type { NameDeps } from '../api.ts';
 import { recordBytesMax, recordFromGateway } from './gateway-record.ts';
 
 /** kubo waits for the DHT in both directions. */
@@ -16,11 +17,6 @@ export interface Sources {
   /** One answer from each source. None of them is trusted. */
   records(id: string): Promise<Uint8Array>[];
   txt(host: string): Promise<string[][]>;
-}
-
-export function runningKubo(deps: Pick<PinsetDeps, 'daemons'>): Endpoint | null {
-  const kubo = deps.daemons.one('ipfs');
-  return kubo.view().state === 'running' ? kubo.endpoint() : null;
 }
 
 const deadlineOf = (stop: AbortSignal): AbortSignal =>
@@ -41,7 +37,7 @@ export async function putRecord(kubo: Endpoint, id: string, record: Uint8Array, 
 }
 
 export function createIpnsSources(
-  deps: Pick<PinsetDeps, 'daemons'>,
+  deps: Pick<NameDeps, 'daemons'>,
   gateways: readonly string[],
   stop: AbortSignal,
   dht: NetworkService | null = null,

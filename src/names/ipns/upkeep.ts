@@ -11,10 +11,12 @@ import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import { currentRecordOf, type NameRecord, namesMax } from '../../catalog/names.ts';
-import { localRead, type PinsetDeps, timeoutMsDefault } from '../../pins/api.ts';
+import { localRead, timeoutMsDefault } from '../../pins/api.ts';
+import { runningKubo } from '../../pins/running-kubo.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
+import type { NameDeps } from '../api.ts';
 import { isDue } from './schedule.ts';
-import { putRecord, runningKubo, type Sources } from './sources.ts';
+import { putRecord, type Sources } from './sources.ts';
 
 /** How long a name is left alone after a failure, and after a check of what it follows. */
 const pauseMs: Ms = 60_000;
@@ -36,7 +38,7 @@ export type NameUpkeep = Readonly<Record<'sign' | 'hand' | 'follow', () => Promi
 const createPauses = (): LRUCache<string, true> =>
   new LRUCache({ max: 2 * namesMax, ttlResolution: 0, ttl: pauseMs });
 
-export function createNameUpkeep(deps: PinsetDeps, options: UpkeepOptions): NameUpkeep {
+export function createNameUpkeep(deps: NameDeps, options: UpkeepOptions): NameUpkeep {
   const { sources, stop, onFailure } = options;
   const timeoutMs = timeoutMsDefault;
   const paused = { sign: createPauses(), hand: createPauses(), follow: createPauses() };

@@ -7,9 +7,10 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { NameRecord } from '../../catalog/names.ts';
 import { carHeader, sectionHead } from '../../content/formats/car-file.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
-import { type PinsetDeps, timeoutMsDefault } from '../../pins/api.ts';
+import { timeoutMsDefault } from '../../pins/api.ts';
 import { waitForHolders } from '../../pins/holder-wait.ts';
 import type { Edit, EditOutcome, Refusal } from '../../wire/edit-message.ts';
+import type { NameDeps } from '../api.ts';
 import { readName } from '../changes.ts';
 import { checkEdit } from '../edit/rules.ts';
 import { refusalOf } from '../edit/waiting.ts';
@@ -38,7 +39,7 @@ async function* carOf(root: CidText, blocks: Edit['blocks']): AsyncGenerator<Uin
 
 /** Returns null if the name has changed meanwhile, so that the edits must be applied again. */
 async function attempt(
-  deps: PinsetDeps,
+  deps: NameDeps,
   name: string,
   edits: readonly Edit[],
   signal: AbortSignal,
@@ -81,7 +82,7 @@ const ownFaults = ['bad-request', 'too-large', 'not-found'];
 
 /** Gives one outcome for each edit, and never rejects. Only the first may expect a version. */
 export async function applyEdits(
-  deps: PinsetDeps,
+  deps: NameDeps,
   name: string,
   edits: readonly Edit[],
   signal: AbortSignal,

@@ -6,11 +6,12 @@ import { holdTemporary } from '../../catalog/holds.ts';
 import { type NameRecord, settingsDefault, writeName } from '../../catalog/names.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import { commit, type Plan } from '../../node/replica/commit.ts';
-import { localRead, type PinsetDeps, plainWrite } from '../../pins/api.ts';
+import { localRead, plainWrite } from '../../pins/api.ts';
 import { holdsOf, proposerOf } from '../../pins/changes.ts';
 import { isUsersPin } from '../../pins/listing.ts';
 import type { PlacedPin } from '../../pins/placement.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
+import type { NameDeps } from '../api.ts';
 import { checkNewName, type Moved, type NameChange, readName } from '../changes.ts';
 import { checkVersionCount, holdCommands } from '../edit/rules.ts';
 import { beforeEdit } from '../edit/runs.ts';
@@ -25,7 +26,7 @@ export interface EditedState {
 }
 
 /** Whether search has any version of the name. One that was synced without it stays out. */
-async function isIndexed(deps: PinsetDeps, old: NameRecord | null): Promise<boolean> {
+async function isIndexed(deps: NameDeps, old: NameRecord | null): Promise<boolean> {
   if (old === null || !deps.search().isEnabled) return deps.search().isEnabled;
   const cids = old.versions.map(({ cid }) => cid);
   return (await deps.query('names.indexing', { cids }, localRead)).value.some(
@@ -35,7 +36,7 @@ async function isIndexed(deps: PinsetDeps, old: NameRecord | null): Promise<bool
 
 /** Resolves with null if the name is no longer as the edits found it, or the state has no pin. */
 export function moveByEdit(
-  deps: PinsetDeps,
+  deps: NameDeps,
   change: NameChange,
   { cid, base, policy, hasLoss }: EditedState,
 ): Promise<Omit<Moved, 'settings'> | null> {

@@ -6,7 +6,7 @@ import { LRUCache } from 'lru-cache';
 import { present } from '../../base/assert.ts';
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
-import { latestRead, localRead, type PinsetDeps } from '../../pins/api.ts';
+import { latestRead, localRead } from '../../pins/api.ts';
 import { pinNow } from '../../pins/listing.ts';
 import { createBatcher, type Waiting } from '../../system/batcher.ts';
 import { editsMax } from '../../wire/edit-command.ts';
@@ -16,6 +16,7 @@ import {
   type EditOutcome,
   type EditRequest,
 } from '../../wire/edit-message.ts';
+import type { NameDeps } from '../api.ts';
 import { batchBytesMax, bytesOfEdit } from '../edit/waiting.ts';
 import { applyEdits } from './edit-batch.ts';
 
@@ -69,7 +70,7 @@ function byName<T>(run: (name: string, edits: Edit[]) => Promise<T[]>) {
   };
 }
 
-export function createLegacyEdits(deps: PinsetDeps, stop: AbortSignal): LegacyEdits {
+export function createLegacyEdits(deps: NameDeps, stop: AbortSignal): LegacyEdits {
   const editors = new LRUCache<string, PeerId>({ max: 1000, ttl: editorLastsMs });
   const applyHere = byName((name, edits) => applyEdits(deps, name, edits, stop));
   const take: LegacyEdits['take'] = ({ name, edits }) =>

@@ -7,13 +7,14 @@ import { pinPut, replacing } from '../../catalog/pin-request.ts';
 import { cidText, parseCid } from '../../content/formats/cid-text.ts';
 import { type Linked, linkedOf } from '../../content/formats/tree-edit/folder-blocks.ts';
 import { commit, type Plan } from '../../node/replica/commit.ts';
-import { localRead, type PinsetDeps, plainWrite } from '../../pins/api.ts';
+import { localRead, plainWrite } from '../../pins/api.ts';
 import { holdsOf, proposerOf } from '../../pins/changes.ts';
 import { waitForHolders } from '../../pins/holder-wait.ts';
 import { blockLoader } from '../../pins/references.ts';
 import type { PlanAdd, StoredRoot } from '../../replication/add.ts';
 import { featureRefusal } from '../../wire/features.ts';
 import { temporaryName } from '../../wire/reserved-keys.ts';
+import type { NameDeps } from '../api.ts';
 import { addOptionsOf, type Home, type Keeper } from '../edit-content.ts';
 
 /** If its node dies, a temporary pin goes after this time. */
@@ -33,7 +34,7 @@ export interface Pinned {
 }
 
 async function planTemporary(
-  deps: PinsetDeps,
+  deps: NameDeps,
   home: Home,
   root: Pick<StoredRoot, 'cid' | 'commands'> & Partial<StoredRoot>,
 ): Promise<Plan<Pinned>> {
@@ -50,18 +51,18 @@ async function planTemporary(
 }
 
 export const temporaryPlanOf =
-  (deps: PinsetDeps, home: Home): PlanAdd<Pinned> =>
+  (deps: NameDeps, home: Home): PlanAdd<Pinned> =>
   ([root]) =>
     planTemporary(deps, home, root);
 
 /** A pin that has changed since belongs to someone else. One that stays expires. */
-export async function removeTemporary(deps: PinsetDeps, made: TemporaryPin | null): Promise<void> {
+export async function removeTemporary(deps: NameDeps, made: TemporaryPin | null): Promise<void> {
   if (made === null) return;
   const command = { type: 'pin.rm', cid: made.cid, expectedVersion: made.version } as const;
   await proposerOf(deps, plainWrite)(command, 1).catch(() => undefined);
 }
 
-export function keepInPins(deps: PinsetDeps, signal: AbortSignal): Keeper {
+export function keepInPins(deps: NameDeps, signal: AbortSignal): Keeper {
   const made: (TemporaryPin | null)[] = [];
 
   async function copied(pinned: Pinned, root: CID): Promise<Linked> {

@@ -5,8 +5,8 @@
 
 import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
 import { connectTo, kuboAddresses } from '../../daemons/kubo/kubo-rpc.ts';
-import { runningKubo } from '../../names/ipns/sources.ts';
-import type { PinsetDeps } from '../api.ts';
+import type { PinDeps } from '../api.ts';
+import { runningKubo } from '../running-kubo.ts';
 
 const delegatesMax = 20;
 const keptMs = 30_000;
@@ -20,7 +20,7 @@ export interface ProviderHints {
   dial(origins: readonly string[]): void;
 }
 
-export function createProviderHints(deps: PinsetDeps): ProviderHints {
+export function createProviderHints(deps: PinDeps): ProviderHints {
   let known: { readonly atMs: number; readonly addresses: Promise<string[] | null> } | null = null;
   let dials = 0;
 

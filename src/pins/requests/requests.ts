@@ -7,7 +7,7 @@ import { commit, type Plan } from '../../node/replica/commit.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { RequestedPin } from '../../wire/pinning.ts';
 import type { Row } from '../../wire/row.ts';
-import { latestRead, localRead, type PinsetDeps, plainWrite } from '../api.ts';
+import { latestRead, localRead, type PinDeps, plainWrite } from '../api.ts';
 import { holdsOf, pinCountOf, proposerOf } from '../changes.ts';
 import { pinNow } from '../listing.ts';
 import { isDerived, markDerived, pinTargetOf, resolveToText } from '../references.ts';
@@ -35,7 +35,7 @@ export interface PinningRequests {
 
 /** The commands that end a request's hold on each CID. With the last hold a pin goes. */
 export async function planRequestRelease(
-  deps: PinsetDeps,
+  deps: PinDeps,
   cids: readonly CidText[],
   { keepPin }: { readonly keepPin: boolean },
 ): Promise<SimpleCommand[]> {
@@ -49,7 +49,7 @@ function timeIn(id: string): Ms | null {
   return time === undefined ? null : Number(time);
 }
 
-export function createPinningRequests(deps: PinsetDeps, hints: ProviderHints): PinningRequests {
+export function createPinningRequests(deps: PinDeps, hints: ProviderHints): PinningRequests {
   const queues = new Map<CidText, Promise<unknown>>();
   let newestMs = 0;
 

@@ -4,24 +4,25 @@
  */
 import type { CidText } from '../../base/brand.ts';
 import { release } from '../../catalog/holds.ts';
-import { createTryCommit, mayRelease } from '../../names/releases.ts';
-import { localRead, type PinsetDeps } from '../../pins/api.ts';
+import { localRead } from '../../pins/api.ts';
 import { pinCountOf } from '../../pins/changes.ts';
 import { pinNow } from '../../pins/listing.ts';
+import { createTryCommit, mayRelease } from '../../pins/release-rounds.ts';
 import { supersedes } from '../../pins/rules.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { Row } from '../../wire/row.ts';
 import { type ShareRow, shareRows } from '../../wire/share.ts';
+import type { PublishDeps } from '../api.ts';
 import { hasEnded } from './rules.ts';
 import { allShares } from './shares.ts';
 
-async function planRelease(deps: PinsetDeps, cids: CidText[]): Promise<SimpleCommand[]> {
+async function planRelease(deps: PublishDeps, cids: CidText[]): Promise<SimpleCommand[]> {
   const { value: held } = await deps.query('holds.get', { cids }, localRead);
   const ofPins = await pinCountOf(deps);
   return held.flatMap((holds) => release(holds, { isShare: true, ofPins }));
 }
 
-async function planShare(deps: PinsetDeps, row: Row<ShareRow>): Promise<SimpleCommand[]> {
+async function planShare(deps: PublishDeps, row: Row<ShareRow>): Promise<SimpleCommand[]> {
   const { id, value: share, version } = row;
   const { cid, sourceCid } = share;
   // Content may be deleted, so both the leader's clock and a majority must have reached the time.
@@ -36,7 +37,7 @@ async function planShare(deps: PinsetDeps, row: Row<ShareRow>): Promise<SimpleCo
   return [settled, ...(await planRelease(deps, [sourceCid]))];
 }
 
-export async function releaseShares(deps: PinsetDeps): Promise<void> {
+export async function releaseShares(deps: PublishDeps): Promise<void> {
   if (!deps.leader().acting) return;
   const tryCommit = createTryCommit(deps);
   for (const row of await allShares(deps, localRead)) {

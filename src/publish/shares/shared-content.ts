@@ -7,16 +7,11 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { refill } from '../../base/token-bucket.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
-import {
-  type Fresh,
-  latestRead,
-  localRead,
-  type PinsetDeps,
-  type Reading,
-} from '../../pins/api.ts';
+import { type Fresh, latestRead, localRead, type Reading } from '../../pins/api.ts';
 import type { OpenBlocks } from '../../pins/blocks.ts';
 import { createCatalogCache } from '../../pins/catalog-cache.ts';
 import { type ShareRow, shareIdOf, shareRows } from '../../wire/share.ts';
+import type { PublishDeps } from '../api.ts';
 import { hasEnded } from './rules.ts';
 import { shareClockMs } from './shares.ts';
 
@@ -34,7 +29,10 @@ export interface OpenShare {
 /** Resolves with null for a wrong secret and for a share that has ended. */
 export type FindShare = (secret: string) => Promise<OpenShare | null>;
 
-export type ShareDeps = Pick<PinsetDeps, 'query' | 'freshness' | 'reachedWallMs' | 'clusterWallMs'>;
+export type ShareDeps = Pick<
+  PublishDeps,
+  'query' | 'freshness' | 'reachedWallMs' | 'clusterWallMs'
+>;
 
 export const noShare = (): AgentError =>
   new AgentError('not-found', 'this link is wrong, has expired or was removed');

@@ -8,19 +8,14 @@ import { versionReferenceOf } from '../../content/formats/name-reference.ts';
 import { pathInside } from '../../content/formats/tar-folder.ts';
 import type { Rights } from '../../node/access/api.ts';
 import { commit } from '../../node/replica/commit.ts';
-import {
-  latestRead,
-  localRead,
-  type PinsetDeps,
-  plainWrite,
-  type Reading,
-} from '../../pins/api.ts';
+import { latestRead, localRead, plainWrite, type Reading } from '../../pins/api.ts';
 import { holdsOf, proposerOf } from '../../pins/changes.ts';
 import { blockLoader, pinTargetOf, resolveName } from '../../pins/references.ts';
 import { rowPages } from '../../pins/requests/rows.ts';
 import { checkUnlimited } from '../../pins/rights.ts';
 import type { Row } from '../../wire/row.ts';
 import { type ShareRow, shareRows, shareSecretBytes, shareSecretPrefix } from '../../wire/share.ts';
+import type { PublishDeps } from '../api.ts';
 import { checkNewShare, hasEnded, shareCommands, sourcePinOf } from './rules.ts';
 
 export interface ShareRequest {
@@ -31,25 +26,25 @@ export interface ShareRequest {
 }
 
 /** The time by which shares end. One wrong clock, even this node's, does not change it. */
-export function shareClockMs(deps: Pick<PinsetDeps, 'reachedWallMs' | 'clusterWallMs'>): Ms {
+export function shareClockMs(deps: Pick<PublishDeps, 'reachedWallMs' | 'clusterWallMs'>): Ms {
   const reachedMs = deps.reachedWallMs();
   return Number.isFinite(reachedMs) ? Math.floor(reachedMs) : deps.clusterWallMs();
 }
 
 /** With those that have ended, but still hold their content. */
-export async function allShares(deps: PinsetDeps, how: Reading): Promise<Row<ShareRow>[]> {
+export async function allShares(deps: PublishDeps, how: Reading): Promise<Row<ShareRow>[]> {
   return (await Array.fromAsync(rowPages(deps, shareRows, how))).flat();
 }
 
 /** Newest first. */
-export async function listShares(deps: PinsetDeps, how: Reading): Promise<ShareRow[]> {
+export async function listShares(deps: PublishDeps, how: Reading): Promise<ShareRow[]> {
   const rows = (await allShares(deps, how)).map(({ value }) => value);
   const lasting = rows.filter((row) => !hasEnded(row, shareClockMs(deps)));
   return lasting.sort((a, b) => b.createdAtMs - a.createdAtMs);
 }
 
 /** What lies at a path, and the pin that the path starts at. */
-async function locate(deps: PinsetDeps, path: string, how: Reading) {
+async function locate(deps: PublishDeps, path: string, how: Reading) {
   const { cid: root, names: given } = exactReferenceOf(await resolveName(deps, path, how));
   const names = pathInside(given.join('/'), 'path')?.split('/') ?? [];
   const pin = sourcePinOf(await holdsOf(deps, root, how));
@@ -69,7 +64,7 @@ async function locate(deps: PinsetDeps, path: string, how: Reading) {
 
 /** The secret is returned here and stored nowhere. */
 export async function createShare(
-  deps: PinsetDeps,
+  deps: PublishDeps,
   caller: Rights,
   { path, ttlMs, timeoutMs }: ShareRequest,
 ): Promise<{ share: ShareRow; secret: string }> {
@@ -98,7 +93,7 @@ export async function createShare(
 }
 
 /** Only marks the row, so that neither a pause nor the guard against mass removals can delay it. */
-export function removeShare(deps: PinsetDeps, id: string, timeoutMs: Ms): Promise<ShareRow> {
+export function removeShare(deps: PublishDeps, id: string, timeoutMs: Ms): Promise<ShareRow> {
   return commit(proposerOf(deps, { ...plainWrite, timeoutMs }), async () => {
     const { value } = await deps.query('index.get', shareRows.at(id), latestRead(timeoutMs));
     const row = shareRows.read(value);

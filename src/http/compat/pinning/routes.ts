@@ -1,7 +1,7 @@
 /** The routes of the IPFS Pinning Service API. All of them need the token, also on loopback. */
 import { z } from 'zod';
-import type { Pinset } from '../../../agent/features.ts';
 import type { RequestedPin } from '../../../wire/pinning.ts';
+import type { Pinset } from '../../agent.ts';
 import { type Exchange, type Route, route } from '../../server/route.ts';
 import { listQuery, pinBody } from './schemas.ts';
 

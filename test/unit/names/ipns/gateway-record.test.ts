@@ -1,13 +1,13 @@
 /** IPNS records from the gateways of `content.gateways`. */
 import { expect, onTestFinished, test } from 'vitest';
+import type { NameDeps } from '../../../../src/names/api.ts';
 import { createIpnsSources } from '../../../../src/names/ipns/sources.ts';
-import type { PinsetDeps } from '../../../../src/pins/api.ts';
 import { serve } from '../../../http-server.ts';
 
 type Answer = Parameters<typeof serve>[0];
 
 const daemons = { one: () => ({ view: () => ({ state: 'stopped' }) }) };
-const withoutKubo = { daemons } as unknown as PinsetDeps;
+const withoutKubo = { daemons } as unknown as NameDeps;
 
 async function served(answer: Answer): Promise<string> {
   const { url, close } = await serve(answer);

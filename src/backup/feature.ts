@@ -1,0 +1,21 @@
+/** The agent's side of backups: its operations, and the round that ends expired holds. */
+import { needing } from '../pins/rights.ts';
+import { expireEveryMs, type Round } from '../pins/rounds.ts';
+import type { BackupDeps } from './api.ts';
+import { endExpiredHolds, endHold, putHold } from './holds.ts';
+import { pinsWithoutCopy, supplyContent } from './supply.ts';
+
+export type BackupOperations = ReturnType<typeof createBackups>['operations'];
+
+export function createBackups(deps: BackupDeps) {
+  const rounds: Round[] = [{ run: () => endExpiredHolds(deps), everyMs: expireEveryMs }];
+  const operations = {
+    backups: {
+      hold: needing('admin', putHold.bind(null, deps)),
+      endHold: needing('admin', endHold.bind(null, deps)),
+      withoutCopy: needing('admin', pinsWithoutCopy.bind(null, deps)),
+      supply: needing('admin', supplyContent.bind(null, deps)),
+    },
+  };
+  return { operations, rounds };
+}

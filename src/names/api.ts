@@ -1,0 +1,30 @@
+/** What the operations on names need, beyond what those on pins do. */
+import type { Ms, PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import type { IdentityApi } from '../node/trust/api.ts';
+import type { CatalogWriter, PinDeps } from '../pins/api.ts';
+import type { Handlers } from '../replication/drivers/driver.ts';
+import type { EditOutcome, EditRequest } from '../wire/edit-message.ts';
+import type { Role } from '../wire/member.ts';
+import type { EditCalls, EditView } from './edit/api.ts';
+
+/** The parts of a node that the step machine of edits needs besides the catalog and the blocks. */
+export interface EditPorts {
+  readonly clock: Clock;
+  readonly view: Omit<EditView, 'copiesDefault' | 'wallMs'>;
+  readonly calls: Omit<Handlers<EditCalls>, 'query' | 'propose' | 'tree.apply'>;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export type PolicyDeps = CatalogWriter & Pick<PinDeps, 'copiesDefault'>;
+
+export interface NameDeps extends PinDeps {
+  readonly role: Role;
+  /** null until this node has joined. */
+  peerId(): PeerId | null;
+  /** Throws `unavailable` before this node has joined. */
+  editPorts(): EditPorts;
+  /** Has another member apply edits as release 0.4 does, and gives the outcome of each. */
+  passEdits(to: PeerId, request: EditRequest, timeoutMs: Ms): Promise<EditOutcome[]>;
+  identity(): Pick<IdentityApi, 'vault'>;
+}
