@@ -182,7 +182,6 @@ export function createEdits(
     const edit = { ...terms, changes: staged, blocks: staging.blocks };
     if (bytesOfEdit(edit) > batchBytesMax)
       throw new AgentError('too-large', 'the paths of this edit are too long; split it');
-    await currentCallerCheck()?.(timeoutMs);
     return edit;
   }
 
@@ -208,6 +207,8 @@ export function createEdits(
       : keepOnLeases(deps, machine, { timeoutMs, signal });
     try {
       const edit = await stage(change, changes, keeper);
+      // The entry of an edit checks for a revocation, except in the way of release 0.4.
+      await currentCallerCheck()?.(isLegacy ? (change.timeoutMs ?? logMsMax) : undefined);
       if (isLegacy) return await outside(legacy.submit, name, edit);
       const args = { name, edit: signed(caller, change, edit), withinMs: timeoutMs };
       return await tracked(machine.request('edit', args));

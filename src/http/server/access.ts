@@ -214,7 +214,7 @@ export function createAccess(rules: AccessRules): Access {
     whileValid(request, handle) {
       if (callerOf(request) === owner) return handle();
       const token = tokenOf(request) ?? '';
-      const check = (timeoutMs: Ms): Promise<void> => tokens.confirm(token, timeoutMs);
+      const check = (timeoutMs?: Ms): Promise<void> => tokens.confirm(token, timeoutMs);
       return tokens.verify(token, true).then(() => withCallerCheck(check, handle));
     },
     endWithToken(request, { raw }) {

@@ -151,7 +151,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     verify,
 
     async confirm(text, timeoutMs) {
-      await deps.catchUp(timeoutMs);
+      if (timeoutMs !== undefined) await deps.catchUp(timeoutMs);
       await verify(text, false);
     },
 

@@ -50,8 +50,8 @@ export interface ApiTokens {
    * changes nothing once its revocation has been acknowledged.
    */
   verify(text: string, isChange: boolean): Promise<Caller>;
-  /** Like `verify`, but throws `no-quorum` rather than decide without the leader. */
-  confirm(text: string, timeoutMs: Ms): Promise<void>;
+  /** Like `verify`. With a time, it throws `no-quorum` rather than decide without the leader. */
+  confirm(text: string, timeoutMs?: Ms): Promise<void>;
   /** The secret of an S3 key, in whatever state that is. null if there is no such key. */
   secretOf(id: string): Promise<string | null>;
   /** Like `verify`, for an S3 key whose signature has matched. With a time, like `confirm`. */

@@ -5,8 +5,11 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Ms } from '../../base/brand.ts';
 
-/** Rejects if the caller may no longer make changes, or if that is unknown after the timeout. */
-export type CallerCheck = (timeoutMs: Ms) => Promise<void>;
+/**
+ * Rejects if the caller may no longer make changes, or if that is unknown after the timeout.
+ * Without a timeout it does not ask the leader, and may miss a recent revocation.
+ */
+export type CallerCheck = (timeoutMs?: Ms) => Promise<void>;
 
 const current = new AsyncLocalStorage<{ check: CallerCheck | null }>();
 

@@ -152,7 +152,7 @@ function createResponder(agent: Agent, buckets: Buckets, { host, names, onBug }:
       },
     };
     if (isChange) {
-      const check = async (timeoutMs: Ms) => void (await tokens.callerOfKey(caller.id, timeoutMs));
+      const check = async (timeoutMs?: Ms) => void (await tokens.callerOfKey(caller.id, timeoutMs));
       return withCallerCheck(check, () => handler(call)).catch((thrown: unknown) => {
         throw refusal ?? thrown;
       });
