@@ -8,7 +8,7 @@ import { bound } from './bound.ts';
 import { changePins, unpinReplaced } from './changes.ts';
 import { writeEntries } from './index-entries.ts';
 import { reindex } from './indexing.ts';
-import { catchUpWithLeader, latestPin, listPins, pinNow, usersPins } from './listing.ts';
+import { catchUpWithLeader, findPin, latestPin, listPins, pinNow, usersPins } from './listing.ts';
 import {
   checkPutCondition,
   resolveBelow,
@@ -42,6 +42,7 @@ export function createPins(deps: PinDeps) {
         change: changePins,
         unpinReplaced,
         withCopies: pinNow,
+        find: findPin,
         latest: latestPin,
         page: listPins,
         tree: listPinTree,

@@ -11,7 +11,7 @@ import { pinKindOf } from '../wire/pin-kind.ts';
 import { matches as isAllowed, type Tagged } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
 import { latestRead, localRead, type PinDeps, type Reading } from './api.ts';
-import { resolveCid, resolvePathCid } from './references.ts';
+import { followingName, resolvePathCid } from './references.ts';
 
 /** A pin with its copies. */
 export type ShownPin = PinReport & { readonly given: string };
@@ -119,11 +119,20 @@ export async function existingPinRecord(
   text: string,
   how: Reading = localRead,
 ): Promise<PinRecord> {
-  const cid = await resolveCid(deps, text, how);
-  const { value } = await deps.query('pins.get', { cid }, how);
-  if (value === null) throw new AgentError('not-found', `no pin ${cid}`);
-  return value;
+  const read = async (cid: string) => (await deps.query('pins.get', { cid }, how)).value;
+  const { cid, result } = await followingName(deps, text, read, { hasMissed: isNull, how });
+  if (result === null) throw new AgentError('not-found', `no pin ${cid}`);
+  return result;
 }
+
+const isNull = (value: unknown): boolean => value === null;
+
+/** The pin of a CID or of `@NAME` with its copies, or null. */
+export const findPin = (
+  deps: PinDeps,
+  text: string,
+): Promise<{ cid: string; result: ShownPin | null }> =>
+  followingName(deps, text, (cid) => pinNow(deps, cid), { hasMissed: isNull });
 
 /** Lets the next local reads see every earlier write, if there is a leader to ask. */
 export async function catchUpWithLeader(deps: PinDeps): Promise<void> {

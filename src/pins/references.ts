@@ -123,6 +123,27 @@ export async function resolveToText(deps: Deps, text: string, how: Reading): Pro
 export const resolveCid = async (deps: Deps, text: string, how = localRead): Promise<CidText> =>
   cidOf(await resolveToText(deps, text, how));
 
+const followsMax = 20;
+
+/**
+ * Runs `use` on the CID that the text stands for. An edit may release the state of `@NAME` at any
+ * moment, so a result that has missed it is tried again with the name's next state.
+ */
+export async function followingName<T>(
+  deps: Deps,
+  text: string,
+  use: (cid: CidText) => Promise<T>,
+  { hasMissed, how }: { readonly hasMissed: (result: T) => boolean; readonly how?: Reading },
+): Promise<{ cid: CidText; result: T }> {
+  let cid = await resolveCid(deps, text, how);
+  for (let tries = 1; ; tries++) {
+    const result = await use(cid);
+    const next = hasMissed(result) && tries < followsMax ? await resolveCid(deps, text) : cid;
+    if (next === cid) return { cid, result };
+    cid = next;
+  }
+}
+
 /** Like `resolveCid`, but a CID may have a path too. */
 export const resolvePathCid = async (deps: Deps, text: string, how = localRead): Promise<CidText> =>
   cidOf(await followPasted(deps, await resolveToText(deps, text, how)));

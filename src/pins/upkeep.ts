@@ -8,6 +8,7 @@ import type { Tagged } from '../wire/pin-rule.ts';
 import type { UpkeepAnswers, UpkeepRequest } from '../wire/upkeep-message.ts';
 import { localRead, type PinDeps } from './api.ts';
 import { existingPinRecord } from './listing.ts';
+import { followingName } from './references.ts';
 
 type NodeResult<Type extends UpkeepRequest['type']> =
   | ({ node: string; ok: true } & UpkeepAnswers[Type])
@@ -46,13 +47,27 @@ async function askAll<Request extends UpkeepRequest>(
   return Promise.all(members.sort((a, b) => (a.name < b.name ? -1 : 1)).map(ask));
 }
 
+/** A slow holder of a busy name skips states. It is asked until it has the one that is current. */
+async function verifyOn(
+  deps: PinDeps,
+  peer: PeerId,
+  text: string,
+): Promise<NodeResult<'verify'>[]> {
+  const ask = (cid: string) => askAll(deps, [peer], { type: 'verify', cid });
+  const hasMissed = (results: NodeResult<'verify'>[]): boolean =>
+    results.some((one) => !one.ok && one.code === 'not-found');
+  return (await followingName(deps, text, ask, { hasMissed })).result;
+}
+
 /** Has every holder read and hash its copy. */
 export async function verifyPin(
   deps: PinDeps,
   text: string,
 ): Promise<{ cid: string; nodes: NodeResult<'verify'>[] }> {
   const { cid, allocation } = await existingPinRecord(deps, text);
-  return { cid, nodes: await askAll(deps, allocation.peers, { type: 'verify', cid }) };
+  const results = await Promise.all(allocation.peers.map((peer) => verifyOn(deps, peer, text)));
+  const nodes = results.flat().sort((a, b) => (a.node < b.node ? -1 : 1));
+  return { cid, nodes };
 }
 
 /** Has failed copies tried again: those of one pin or of all, on one node or on all. */

@@ -68,7 +68,7 @@ const batchAnswerOf = ({ index, results }: Changed): Sent<'PinBatchResult'> => (
 });
 
 export function createPinRoutes(agent: Pick<Agent, 'pinset' | 'freshness'>): Route[] {
-  const { pins, published, references } = agent.pinset;
+  const { pins, published } = agent.pinset;
   let batches = 0;
 
   async function change(
@@ -121,9 +121,8 @@ export function createPinRoutes(agent: Pick<Agent, 'pinset' | 'freshness'>): Rou
         404: { description: 'Not pinned, as far as this node knows: `appliedIndex`' },
       },
       handle: async ({ params }, { reply }) => {
-        const cid = await references.resolveCid(params.cid);
         const fresh = agent.freshness();
-        const pin = await pins.withCopies(cid);
+        const { cid, result: pin } = await pins.find(params.cid);
         if (pin === null)
           throw new ProblemError('not-found', `no pin ${cid}`, withFreshness(reply, fresh, {}));
         reply.header('etag', `"${pin.version}"`);

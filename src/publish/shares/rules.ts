@@ -34,12 +34,20 @@ function checkLasts({ cid, pin }: Holds, { expiresAtMs }: ShareRow): void {
   );
 }
 
-/** A part of a pin gets a pin of its own, with the copies and the rule of the whole. */
-export function shareCommands(row: ShareRow, own: Holds, source: Holds): SimpleCommand[] {
-  const { min, max, on } = sourcePinOf(source);
-  const put = pinPut(row.cid, { name: `shared: ${row.name}`, min, max, on, expiresAtMs: null });
+/**
+ * A part of a pin gets a pin of its own, with the copies and the rule of the whole. `found` is the
+ * whole as it was first read. The state of a name is pinned again if an edit has passed it since.
+ */
+export function shareCommands(
+  row: ShareRow,
+  own: Holds,
+  source: Holds,
+  found: PinRecord,
+): SimpleCommand[] {
+  const { min, max, on } = found.kind === 'state' ? found : sourcePinOf(source);
+  const request = { name: `shared: ${row.name}`, min, max, on, expiresAtMs: null };
   const held = row.sourceCid === null ? [own] : [own, source];
   for (const holds of held) checkLasts(holds, row);
-  const holding = held.flatMap((holds) => holdForShare(holds, put));
+  const holding = held.flatMap((holds) => holdForShare(holds, pinPut(holds.cid, request)));
   return [shareRows.put(shareIdOf(row.sha256), row, 0), ...holding];
 }

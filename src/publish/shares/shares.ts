@@ -2,6 +2,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import type { Holds } from '../../catalog/holds.ts';
 import { exactReferenceOf } from '../../content/formats/cid-reference.ts';
 import { parseCid } from '../../content/formats/cid-text.ts';
 import { versionReferenceOf } from '../../content/formats/name-reference.ts';
@@ -10,7 +11,7 @@ import type { Rights } from '../../node/access/api.ts';
 import { commit } from '../../node/replica/commit.ts';
 import { latestRead, localRead, plainWrite, type Reading } from '../../pins/api.ts';
 import { holdsOf, proposerOf } from '../../pins/changes.ts';
-import { blockLoader, pinTargetOf, resolveName } from '../../pins/references.ts';
+import { blockLoader, followingName, pinTargetOf, resolveName } from '../../pins/references.ts';
 import { rowPages } from '../../pins/requests/rows.ts';
 import { checkUnlimited } from '../../pins/rights.ts';
 import type { Row } from '../../wire/row.ts';
@@ -43,11 +44,21 @@ export async function listShares(deps: PublishDeps, how: Reading): Promise<Share
   return lasting.sort((a, b) => b.createdAtMs - a.createdAtMs);
 }
 
+/** The holds of the pin that a path starts at. Follows a name whose edits pass that pin. */
+async function sourceOf(deps: PublishDeps, path: string, root: CidText): Promise<Holds> {
+  const read = (cid: CidText): Promise<Holds> => holdsOf(deps, cid, localRead);
+  const reference = versionReferenceOf(path);
+  if (reference === null || reference.version !== undefined) return read(root);
+  const hasMissed = ({ pin }: Holds): boolean => pin === null;
+  return (await followingName(deps, `@${reference.name}`, read, { hasMissed })).result;
+}
+
 /** What lies at a path, and the pin that the path starts at. */
 async function locate(deps: PublishDeps, path: string, how: Reading) {
-  const { cid: root, names: given } = exactReferenceOf(await resolveName(deps, path, how));
+  const { cid: first, names: given } = exactReferenceOf(await resolveName(deps, path, how));
   const names = pathInside(given.join('/'), 'path')?.split('/') ?? [];
-  const pin = sourcePinOf(await holdsOf(deps, root, how));
+  const pin = sourcePinOf(await sourceOf(deps, path, first));
+  const root = pin.cid;
   const { loadEntry, readError, resolvePath } = await import(
     '../../content/formats/resolve-path.ts'
   );
@@ -59,7 +70,7 @@ async function locate(deps: PublishDeps, path: string, how: Reading) {
   });
   const cid: CidText = pinTargetOf(`${target}`).cid;
   const name = names.at(-1) ?? versionReferenceOf(path)?.name ?? pin.name.split('/').at(-1) ?? '';
-  return { root, cid, name, isFolder: type === 'directory' || type === 'object' };
+  return { root, pin, cid, name, isFolder: type === 'directory' || type === 'object' };
 }
 
 /** The secret is returned here and stored nowhere. */
@@ -73,8 +84,8 @@ export async function createShare(
   await deps.features.require('shares');
   checkNewShare((await listShares(deps, how)).length);
   const secret = shareSecretPrefix + randomBytes(shareSecretBytes).toString('hex');
+  const { root, pin, ...found } = await locate(deps, path, how);
   return commit(proposerOf(deps, { ...plainWrite, timeoutMs }), async () => {
-    const { root, ...found } = await locate(deps, path, how);
     const createdAtMs = shareClockMs(deps);
     const share: ShareRow = {
       ...found,
@@ -86,9 +97,9 @@ export async function createShare(
       expiresAtMs: Math.round(createdAtMs + ttlMs),
       isRemoved: false,
     };
-    const own = await holdsOf(deps, found.cid, localRead);
+    const own = await holdsOf(deps, found.cid, how);
     const source = await holdsOf(deps, root, localRead);
-    return { commands: shareCommands(share, own, source), result: () => ({ share, secret }) };
+    return { commands: shareCommands(share, own, source, pin), result: () => ({ share, secret }) };
   });
 }
 
