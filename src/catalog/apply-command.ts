@@ -7,6 +7,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import { unreachable } from '../base/assert.ts';
 import type { Command, CommandOf, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { IndexWrite, IndexWrites } from '../wire/index-write.ts';
+import { applyAllocation, applyAllocationAdvance } from './apply-allocations.ts';
 import { type ApplyContext, done, refused, versionConflict } from './apply-context.ts';
 import { applyEditClaim, applyEditFence, applyEditSettle } from './apply-edits.ts';
 import {
@@ -31,7 +32,7 @@ import {
   applyUndrain,
   whyPaused,
 } from './apply-operations.ts';
-import { applyAllocation, applyPinPut, applyPinRemove } from './apply-pins.ts';
+import { applyPinPut, applyPinRemove } from './apply-pins.ts';
 import { applyBallot, applyTakeover } from './apply-records.ts';
 
 /** The secret is set once, by the first such command in the log. */
@@ -78,6 +79,8 @@ function applySimple(context: ApplyContext, command: SimpleCommand): CommandResu
       return applyPinRemove(context, command);
     case 'allocation.set':
       return applyAllocation(context, command);
+    case 'allocation.advance':
+      return applyAllocationAdvance(context, command);
     case 'index.put':
       return applyIndexPut(context, command);
     case 'index.rm':

@@ -25,7 +25,7 @@ import {
 
 const sweptMax = 1000;
 
-function valueAt<Value>(
+export function valueAt<Value>(
   { tables }: ApplyContext,
   at: { index: string; key: string },
 ): Value | null {

@@ -1,14 +1,7 @@
 /**
- * Applies commands for pins and their allocations. Copies are deleted only because of an entry
- * applied here, so the rules that protect the last copy are enforced here as well as in the
- * planner:
- * - An allocation changes by compare-and-set on its own version. Peers leave it only if the entry
- *   names enough verified copies that remain.
- * - The copies that an allocation relied on are recorded until the next one. A node outside the
- *   allocation may drop its copy only while that record names enough others: a node that has just
- *   added content holds the only copy and is not allocated yet.
- * - A removed pin leaves a tombstone, because absence alone does not prove that a node may delete.
- *   The state of a name needs none: its holders have it on a lease (replication/holder/leases.ts).
+ * Applies the commands that make and remove pins. A removed pin leaves a tombstone, because absence
+ * alone does not prove that a node may delete. The state of a name needs none: its holders have it
+ * on a lease (replication/holder/leases.ts).
  */
 import type { CommandOf, CommandResult } from '../wire/command.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
@@ -96,59 +89,7 @@ export function applyPinRemove(context: ApplyContext, command: CommandOf<'pin.rm
   return done(context, null);
 }
 
-export function applyAllocation(
-  context: ApplyContext,
-  command: CommandOf<'allocation.set'>,
-): CommandResult {
-  const { tables, index } = context;
-  const old = tables.pins.get(command.cid);
-  if (old === null) return versionConflict(context, `pin ${command.cid}`, 0);
-  if (old.allocation_version !== command.expectedVersion)
-    return versionConflict(context, `the allocation of ${command.cid}`, old.allocation_version);
-  const peers = [...new Set(command.peers)].sort();
-  const problem = allocationProblem(context, old, peers, command.reliesOn);
-  if (problem !== null) return refused(context, 'bad-request', problem);
-  const before = allocatedPeersOf(old);
-  for (const peer of before) if (!peers.includes(peer)) tables.deallocate(peer, old.cid);
-  for (const peer of peers) if (!before.includes(peer)) tables.allocate(peer, old.cid);
-  const row: PinRow = {
-    ...old,
-    peers: JSON.stringify(peers),
-    copies: peers.length,
-    allocation_version: index,
-    relies_on: JSON.stringify([...new Set(command.reliesOn)].sort()),
-    allocation_term: command.term,
-    allocation_reason: command.reason,
-  };
-  writePin(context, row, old);
-  return done(context, index);
-}
-
-/** Why this allocation is invalid, or null. `peers` has no duplicates. */
-function allocationProblem(
-  context: ApplyContext,
-  old: PinRow,
-  peers: readonly string[],
-  reliesOn: readonly string[],
-): string | null {
-  const before = allocatedPeersOf(old);
-  for (const peer of peers) {
-    if (before.includes(peer)) continue;
-    const role = context.tables.roles.of(peer);
-    if (role === 'leecher' || role === 'witness') return `a ${role} holds no copies (${peer})`;
-  }
-  const relied = new Set(reliesOn);
-  for (const peer of relied) {
-    if (!before.includes(peer)) return `relies on ${peer}, which holds no copy by this allocation`;
-    if (!peers.includes(peer)) return `relies on ${peer}, which it removes`;
-  }
-  const removed = before.filter((peer) => !peers.includes(peer));
-  const needed = Math.max(1, old.copies_min);
-  if (removed.length === 0 || relied.size >= needed) return null;
-  return `removes ${removed.length} copies but relies on ${relied.size}; it needs ${needed}`;
-}
-
-function writePin(context: ApplyContext, row: PinRow, old: PinRow | null): void {
+export function writePin(context: ApplyContext, row: PinRow, old: PinRow | null): void {
   if (old !== null) count(context, old, -1);
   count(context, row, 1);
   context.tables.pins.put(row, old);

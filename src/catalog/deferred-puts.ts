@@ -38,8 +38,10 @@ export function withDeferredPuts<R extends Row>(table: Table<R>): DeferredPuts<R
       if (!isDeferring) write();
     },
     remove: (old) => {
-      write();
-      table.remove(old);
+      if (waiting?.row[column] !== old[column]) write();
+      const stored = waiting === null ? old : waiting.stored;
+      waiting = null;
+      if (stored !== null) table.remove(stored);
     },
     defer: () => {
       isDeferring = true;

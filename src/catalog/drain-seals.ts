@@ -8,6 +8,7 @@ import type { LogIndex, PeerId } from '../base/brand.ts';
 import type { Command } from '../wire/command.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
 import { defineRow } from '../wire/row.ts';
+import { fenceOfAll } from './edit-rows.ts';
 import { defineQuery, rowsOf } from './query.ts';
 import { readRow } from './query-index.ts';
 
@@ -39,8 +40,5 @@ export const sealedPeersOf = (db: DatabaseSync): PeerId[] =>
 /** The fence refuses the edits that chose their holders earlier. Their editors try again. */
 export const sealOf = ({ peer, drainIndex }: Drain): Command => ({
   type: 'batch',
-  commands: [
-    sealRows.put(peer, { drainIndex }),
-    { type: 'edit.fence', leases: Number.MAX_SAFE_INTEGER, tickets: 0 },
-  ],
+  commands: [sealRows.put(peer, { drainIndex }), fenceOfAll],
 });

@@ -3,6 +3,7 @@
  * `$bw/edit/SINCE/ID` says what has become of the edits of a ticket, until the fence passes it.
  */
 import type { CidText, LogIndex } from '../base/brand.ts';
+import type { SimpleCommand } from '../wire/command.ts';
 import type { Ticket } from '../wire/edit-command.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
 import { anyValue, defineRow } from '../wire/row.ts';
@@ -13,6 +14,13 @@ export interface Fence {
 }
 
 export const noFence: Fence = { leases: 0, tickets: 0 };
+
+/** Refuses every edit that has read its name before this entry. Its editor tries again. */
+export const fenceOfAll: SimpleCommand = {
+  type: 'edit.fence',
+  leases: Number.MAX_SAFE_INTEGER,
+  tickets: 0,
+};
 
 /** What an edit has made of its name. */
 export interface Made {

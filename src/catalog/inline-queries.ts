@@ -37,6 +37,7 @@ export const inlineQueries: ReadonlySet<QueryName> = new Set([
 export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'pins.getMany',
   'pins.changed',
+  'pins.changedHeads',
   'pins.packs',
   'sizes.missing',
   'sizes.unused',

@@ -136,7 +136,7 @@ export interface NameValue {
   readonly settings: NameSettings;
 }
 
-const nameRows = defineRow(`${reservedPrefix}name/`, anyValue<NameValue>());
+export const nameRows = defineRow(`${reservedPrefix}name/`, anyValue<NameValue>());
 const surplusRows = defineRow(`${reservedPrefix}name-surplus/`, z.object({}));
 const aliasRows = defineRow(`${reservedPrefix}name-alias/`, z.object({ name: z.string() }));
 const domainRows = defineRow(`${reservedPrefix}name-domain/`, z.object({ name: z.string() }));

@@ -1,17 +1,19 @@
 /**
- * A pin's rule, its kind and the pin that it replaces are stored among its labels, so they are
- * written and removed with it and need no new schema. The rule and the kind are lists, which no
- * user's label can be.
+ * A pin's rule, its kind, its holders' positions and the pin that it replaces are stored among its
+ * labels, so they are written and removed with it and need no new schema. The first three are
+ * lists, which no user's label can be.
  */
 import type { CidText } from '../base/brand.ts';
 import type { StoredKind } from '../wire/pin-kind.ts';
 import type { Rule } from '../wire/pin-rule.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
+import type { Positions } from './positions.ts';
 
 type Labels = Readonly<Record<string, string>>;
 
 const ruleLabel = `${reservedPrefix}on`;
 const kindLabel = `${reservedPrefix}kind`;
+const positionsLabel = `${reservedPrefix}positions`;
 export const replacesLabel = `${reservedPrefix}replaces`;
 const ruleMark = `"${ruleLabel}":[`;
 
@@ -23,12 +25,17 @@ const kindMark = `"${kindLabel}":[`;
 /** Whether a row of `pins` has a stored kind, in SQL. */
 export const hasKindSql = `instr(labels, '${kindMark}') > 0`;
 
+/** Whether a row of `pins` is the newest state that edits have made of a name, in SQL. */
+export const isHeadSql = `instr(labels, '"head":{"') > 0`;
+
 export interface StoredLabels {
   readonly labels: Labels;
   /** Absent if the pin may be on any node. */
   readonly on?: Rule;
   readonly replaces?: CidText;
   readonly kind?: StoredKind;
+  /** Set by an edit. Like the kind, they last until the pin's next `pin.put`. */
+  readonly positions?: Positions;
 }
 
 export function parseLabels(text: string): StoredLabels {
@@ -42,11 +49,13 @@ export function parseLabels(text: string): StoredLabels {
   }
   const on = takeList(ruleLabel);
   const [kind] = takeList(kindLabel) ?? [];
+  const [positions] = takeList(positionsLabel) ?? [];
   return {
     labels,
     ...(on !== undefined && { on }),
     ...(replaces !== undefined && { replaces }),
     ...(kind !== undefined && { kind }),
+    ...(positions !== undefined && { positions }),
   };
 }
 
@@ -64,3 +73,6 @@ export function labelsText(labels: Labels, on: Rule, kind?: StoredKind): string 
   const pairs = Object.entries(all).sort(([a], [b]) => (a < b ? -1 : 1));
   return JSON.stringify(Object.fromEntries(pairs));
 }
+
+export const withPositions = (text: string, positions: Positions): string =>
+  JSON.stringify({ ...JSON.parse(text), [positionsLabel]: [positions] });

@@ -21,6 +21,7 @@ import { type Holds, holdsGet } from './holds.ts';
 import { type Indexing, type NameRecord, namesCount, namesGet, namesIndexing } from './names.ts';
 import { defineQuery, pageLimitMax, statement } from './query.ts';
 import { indexGet, indexKeys, readRow } from './query-index.ts';
+import { type Stopping, stoppingOf } from './query-operations.ts';
 import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
 
 const fenceOf = (db: DatabaseSync): Fence => readRow(db, fenceRow, '')?.value ?? noFence;
@@ -51,6 +52,8 @@ export interface EditBase {
   readonly fence: Fence;
   /** The nodes whose drain is sealed. */
   readonly drained: readonly PeerId[];
+  /** The node with the stop reservation, even if that has expired. */
+  readonly stopping: Stopping | null;
   /** This list and the next have the order of the question. */
   readonly tickets: readonly TicketRecord[];
   readonly keys: readonly (UsedKey | null)[];
@@ -72,6 +75,7 @@ export const editsBase = defineQuery(
       pin: record && pinsGet(db, { cid: record.versions[0].cid }),
       fence: fenceOf(db),
       drained: sealedPeersOf(db),
+      stopping: stoppingOf(db),
       tickets: tickets.map(
         (one) => readRow(db, ticketRows, ticketRowId(one))?.value ?? unusedTicket,
       ),

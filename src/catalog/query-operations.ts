@@ -1,4 +1,5 @@
 /** Queries drains, the cluster-wide pause and the stop reservation. All are small tables. */
+import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
 import { clusterScope, stopScope } from './apply-operations.ts';
@@ -48,3 +49,13 @@ export const operationRecords = defineQuery(z.object({}), (db): OperationRecords
   const [stopping = null] = rowsOf<StopReservationRow>(db, stoppingSql, stopScope);
   return { drains: rowsOf<Drain>(db, drainsSql), pause, stopping };
 });
+
+export interface Stopping {
+  readonly peer: PeerId;
+  readonly expiresAtMs: number;
+}
+
+export function stoppingOf(db: DatabaseSync): Stopping | null {
+  const sql = 'SELECT owner AS peer, expires_at_ms AS expiresAtMs FROM pauses WHERE scope = ?';
+  return rowsOf<Stopping>(db, sql, stopScope)[0] ?? null;
+}

@@ -5,7 +5,7 @@ import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { above } from '../wire/reserved-keys.ts';
 import { isPackPinSql } from './packs.ts';
 import { createdAtMsOf } from './pin-date.ts';
-import { parseLabels, type StoredLabels } from './pin-labels.ts';
+import { isHeadSql, parseLabels, type StoredLabels } from './pin-labels.ts';
 import { pinSizeSql } from './pin-sizes.ts';
 import { defineQuery, pageArgs, pageLimitMax, pageOfRows, statement } from './query.ts';
 import type { PinRow } from './schema.ts';
@@ -238,6 +238,13 @@ export const pinsChanged = defineQuery(
     return { changes: items, next };
   },
 );
+
+/** The newest states of names that were made or reallocated above log index `above`. */
+export const pinsChangedHeads = defineQuery(z.object({ above: z.int().min(0) }), (db, args) => {
+  const sql = `SELECT ${columns} FROM pins
+    WHERE max(version, allocation_version) > ? AND ${isHeadSql} LIMIT ${pageLimitMax}`;
+  return { pins: statement(db, sql).all(args.above).map(pinRecord) };
+});
 
 /** How many pins have changed above log index `above`. */
 export const pinsChangedCount = defineQuery(z.object({ above: z.int().min(0) }), (db, args) => {

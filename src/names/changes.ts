@@ -182,6 +182,19 @@ async function planMove(
   return { commands, result: (index) => ({ cid, version: index ?? 0, settings, moved: true }) };
 }
 
+/** The newest state that running nodes have of a name whose current one they lack, or null. */
+async function strandedStateOf(
+  deps: NameDeps,
+  { name, versions }: NameRecord,
+): Promise<CidText | null> {
+  const state = deps.replication()?.stranded?.find((one) => one.name === name);
+  if (state === undefined) return null;
+  // The summary may be older than a holder's return, and knows only the states of edits.
+  for (const { cid } of versions.filter(({ version }) => version > state.index))
+    if ((await pinNow(deps, cid))?.verified) return cid === versions[0].cid ? null : cid;
+  return state.cid;
+}
+
 async function destinationOf(
   deps: NameDeps,
   name: string,
@@ -190,7 +203,8 @@ async function destinationOf(
 ): Promise<Target> {
   if ('cid' in to) return resolveTarget(deps, to.cid, localRead);
   if (old === null) throw noName(name);
-  return pinTargetOf(versionOf(old, to.version).cid);
+  const stranded = to.version === undefined ? await strandedStateOf(deps, old) : null;
+  return pinTargetOf(stranded ?? versionOf(old, to.version).cid);
 }
 
 /** A name that is made for a user's own pin begins with the copies and the rule of that pin. */
@@ -211,9 +225,10 @@ export function moveName(deps: NameDeps, move: Move, to: Destination): Promise<M
     const policy = await (old === null ? firstPolicyOf(deps, target) : policyOfName(deps, old));
     const put = newPin(target, { name, on: ruleOf(policy) }, policy);
     const indexing = deps.search().isEnabled ? [requestIndexing(target.cid)] : [];
+    const isKept = old?.versions.some(({ cid }) => cid === target.cid);
     const how = {
       isRollback: 'version' in to,
-      isDerived: move.isDerived || ('cid' in to && isDerived(to.cid)),
+      isDerived: move.isDerived || ('cid' in to ? isDerived(to.cid) : !isKept),
     };
     return planMove(deps, { ...move, ...how }, old, [put, ...indexing]);
   });

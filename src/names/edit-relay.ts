@@ -20,6 +20,9 @@ import {
   preparedSchema,
   prepareRequest,
   prepareSchema,
+  standInsAnswerSchema,
+  standInsRequest,
+  standInsWantedSchema,
   type Take,
   type Taken,
   takenSchema,
@@ -31,7 +34,7 @@ import type { EditCalls } from './edit/api.ts';
 
 const endUploadTimeoutMs = 5000;
 
-type Holder = Pick<Replication, 'prepare' | 'endUpload'>;
+type Holder = Pick<Replication, 'prepare' | 'endUpload' | 'standIns'>;
 
 interface Editor {
   takeEdits(request: Take): Promise<Taken>;
@@ -59,6 +62,9 @@ export function serveEdits(
     await holder.endUpload(decodeNodeMessage('upload', endUploadSchema, body));
     return {};
   });
+  serve(standInsRequest, (body) =>
+    holder.standIns(decodeNodeMessage('stand-ins', standInsWantedSchema, body)),
+  );
   serve(editRequest, async (body) => {
     const request = decodeNodeMessage('edits', editRequestSchema, body);
     return { outcomes: await editor.takeLegacyEdits(request) };
@@ -68,7 +74,7 @@ export function serveEdits(
 export function relayedCalls(
   { mesh, self }: Pick<Node, 'mesh' | 'self'>,
   holder: Holder & Pick<Replication, 'sendLimit'>,
-): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload'> {
+): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload' | 'standIns'> {
   return {
     take: async ({ to, request, timeoutMs }) => {
       const bytes = encode(request);
@@ -82,6 +88,11 @@ export function relayedCalls(
       await holder.sendLimit.turn(to, blockBytes);
       const body = await mesh.request(to, prepareRequest, encode(request), { timeoutMs });
       return decodeNodeMessage('prepare answer', preparedSchema, body).copy;
+    },
+    standIns: async ({ to, request, timeoutMs }) => {
+      if (to === self) return holder.standIns(request);
+      const body = await mesh.request(to, standInsRequest, encode(request), { timeoutMs });
+      return decodeNodeMessage('stand-ins answer', standInsAnswerSchema, body);
     },
     endUpload: ({ to, request }) =>
       to === self

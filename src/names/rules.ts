@@ -144,11 +144,13 @@ export function moveCommands(
   }
   if (!isFollowing) checkUnfollowed(name, settings);
   const staysPublic = old?.settings.public === true && settings.public;
-  const restored = isRollback ? old?.versions.find((one) => one.cid === cid) : undefined;
+  const restored = old?.versions.find((one) => one.cid === cid);
+  // Only the state of an edit can be restored without being a version.
+  const restoresEdits = isRollback && (restored === undefined || hasEdits(restored));
   const newest: NewVersion = {
     cid,
     ...keyed,
-    ...(restored && hasEdits(restored) && { restoresEdits: true }),
+    ...(restoresEdits && { restoresEdits }),
     ...(staysPublic && settings.previousFilesMs > 0 && !isRollback && { hasPreviousFiles: true }),
   };
   const versions = [newest, ...(old?.versions ?? [])];

@@ -22,6 +22,7 @@ import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.ts';
 import { createElectionAccounts } from './election-history.ts';
+import { fenceEdits } from './fence-edits.ts';
 import { createLeave, createOwnRemoval } from './leave.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
 import {
@@ -122,6 +123,8 @@ export function createOperations(
     reservation: async () => (await maintenanceState.read()).stopping,
     propose: (command, timeoutMs) =>
       replica.proposer.propose(command, { idempotency: null, timeoutMs }),
+    fenceEdits: (afterIndex) => fenceEdits(node, afterIndex),
+    appliedIndex: () => node.stores.catalog.appliedIndex(),
     cuts: deps.cuts,
     isBehind: deps.isBehind,
     leaseMs: deps.config.timing.leaseMs,

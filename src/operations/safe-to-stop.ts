@@ -6,7 +6,7 @@
  * reservation has expired.
  */
 
-import type { Ms, PeerId } from '../base/brand.ts';
+import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { plural } from '../base/words.ts';
 import type { StopReservationRow } from '../catalog/query-operations.ts';
@@ -29,6 +29,7 @@ const waitMsUsual: Ms = 5000;
 const waitMsOlder: Ms = 1000;
 /** A reservation outlasts its duration by the time that a death may go unnoticed. */
 const reservationGraceMs: Ms = 10_000;
+const confirmMs: Ms = 3000;
 const proposeTimeoutMs: Ms = 5000;
 
 export interface SafetyDeps {
@@ -41,6 +42,12 @@ export interface SafetyDeps {
   readonly isBehind: (peer: PeerId) => boolean;
   /** The stop reservation in the local catalog. */
   readonly reservation: () => Promise<StopReservationRow | null>;
+  /**
+   * Refuses the edits that have chosen their holders by now. Resolves with whether any name has
+   * moved after that entry.
+   */
+  readonly fenceEdits: (afterIndex: LogIndex) => Promise<boolean>;
+  readonly appliedIndex: () => LogIndex;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
 }
 
@@ -133,8 +140,22 @@ export function createSafety(deps: SafetyDeps): Safety {
     };
   }
 
+  /**
+   * Editors do not rely on the member with the reservation. The edits between the first answer and
+   * that entry need a second one. The member gives back a reservation that ends in a no.
+   */
+  async function confirm(
+    peer: PeerId,
+    first: SafetyAnswer,
+    askedIndex: LogIndex,
+  ): Promise<SafetyAnswer> {
+    const found = (await deps.fenceEdits(askedIndex)) ? await answer(peer, confirmMs) : first;
+    return found.acting && found.reasons.length === 0 ? { ...found, reserved: true } : found;
+  }
+
   async function reserve(peer: PeerId, forMs: Ms, endMs: Ms): Promise<SafetyAnswer> {
     const before = await deps.reservation();
+    const askedIndex = deps.appliedIndex();
     const found = await answer(peer, Math.max(0, endMs - nowMs()));
     if (!found.acting || found.reasons.length > 0) return found;
     // A non-voter may stop alongside others. It can't write, so it couldn't release a reservation.
@@ -144,7 +165,7 @@ export function createSafety(deps: SafetyDeps): Safety {
     const result = await node.peers.pace.write(peer, 'safety', () =>
       deps.propose(command, proposeTimeoutMs),
     );
-    if (result.ok) return { ...found, reserved: true };
+    if (result.ok) return confirm(peer, found, askedIndex);
     if (result.code !== 'conflict') throw new AgentError(result.code, result.detail);
     return { ...found, reasons: [{ code: 'reserved', detail: result.detail }] };
   }

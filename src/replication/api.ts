@@ -3,7 +3,7 @@
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import type { Answer } from '../wire/answers/answer.ts';
-import type { EndUpload, Prepare } from '../wire/edit-protocol.ts';
+import type { EndUpload, Prepare, StandInsAnswer, StandInsWanted } from '../wire/edit-protocol.ts';
 import type { CopyStatus, GapsAnswer, TakersAnswer } from '../wire/node-message.ts';
 import type { Adding } from './add.ts';
 import type { WaitForCopies } from './copy-waits.ts';
@@ -27,6 +27,8 @@ export interface Replication {
   readonly waitForCopies: WaitForCopies;
   /** The nodes that take new copies, as the leader said a moment ago. */
   takers(): Promise<TakersAnswer>;
+  /** On the leader: gives a name further holders for an edit. Throws `not-leader`. */
+  standIns(wanted: StandInsWanted): Promise<StandInsAnswer>;
   /** Stores a name's new state or an upload here, on a lease (holder/leases.ts). */
   prepare(request: Prepare): Promise<CopyStatus>;
   endUpload(upload: EndUpload): Promise<unknown>;

@@ -13,7 +13,7 @@ import type { CatalogQuery } from '../store/api.ts';
 import { timeText } from '../system/time-text.ts';
 import type { Answer } from '../wire/answers/answer.ts';
 import { shownStatusOf } from '../wire/network-status.ts';
-import type { CopiesAnswer } from '../wire/node-message.ts';
+import type { Copies, CopiesAnswer } from '../wire/node-message.ts';
 
 export interface PinReportsDeps {
   readonly self: PeerId;
@@ -21,7 +21,10 @@ export interface PinReportsDeps {
   readonly query: CatalogQuery;
   readonly nameOf: (peer: PeerId) => string;
   /** null if no leader answers. */
-  readonly askLeader: (cids: readonly CidText[]) => Promise<CopiesAnswer | null>;
+  readonly askLeader: (
+    cids: readonly CidText[],
+    how: Pick<Copies, 'names'>,
+  ) => Promise<CopiesAnswer | null>;
 }
 
 export interface PinReports {
@@ -55,7 +58,9 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
   async function reportsOf(pins: readonly PinRecord[]): Promise<PinReport[]> {
     if (pins.length === 0) return [];
     const cids = pins.map(({ cid }) => cid);
-    const fromLeader = await deps.askLeader(cids);
+    const states = pins.filter(({ kind }) => kind === 'state');
+    const names = Object.fromEntries(states.map(({ cid, name }) => [cid, name]));
+    const fromLeader = await deps.askLeader(cids, { names });
     const answer = fromLeader?.leads ? fromLeader : await ownOnly(cids);
     const known = new Map(answer.pins.map((pin) => [pin.cid, pin]));
     return pins.map((pin) => report(pin, known.get(pin.cid) ?? { copies: [] }, answer));

@@ -272,6 +272,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     addCar: (car, options, plan) => content.ready().then(() => adding.addCar(car, options, plan)),
     waitForCopies: createCopyWaits(requests.copies, deps.paused),
     takers: createTakerList(takerSource),
+    standIns: (wanted) => leader.request('standIns', wanted),
     prepare: (request) => content.ready().then(() => holder.request('prepare', request)),
     endUpload: (upload) => holder.request('endUpload', upload),
     sendLimit,

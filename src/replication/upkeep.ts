@@ -33,7 +33,7 @@ export interface Upkeep {
 }
 
 export interface UpkeepParts {
-  readonly engine: Pick<ContentEngine, 'usage' | 'verify' | 'retry' | 'reclaim'>;
+  readonly engine: Pick<ContentEngine, 'usage' | 'retry' | 'reclaim'>;
   readonly holder: Pick<HolderDriver, 'request'>;
 }
 
@@ -46,7 +46,7 @@ export function createContentUpkeep(
       case 'usage':
         return engine.usage();
       case 'verify':
-        return { blocks: (await engine.verify(request.cid)).blocks };
+        return holder.request('verify', request);
       case 'scrub':
         return holder.request('scrub', request);
       case 'retry':

@@ -11,7 +11,7 @@ import { argumentEnd, matchesAt, readArgument } from './canonical-scan.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { nestingOf } from './cbor-items.ts';
 import { briefly, checked, fromCbor } from './decode-checked.ts';
-import { editCommands, requestKeySchema } from './edit-command.ts';
+import { editCommands, leavingSchema, requestKeySchema } from './edit-command.ts';
 import { entryBytesMax } from './entry.ts';
 import { clusterDaemonSchema } from './federation-message.ts';
 import { cid, fingerprintSchema, hex32, indexTypes, networkKeyHex, peerId } from './fields.ts';
@@ -76,6 +76,12 @@ const allocationSet = z.looseObject({
   reason: z.string().max(200),
   /** Needs state version 3. A client's write waits for it, so a pause does not refuse it. */
   isAwaited: z.boolean().optional(),
+  /**
+   * This and the next need state version 4. With a name, the change follows the edits that have
+   * passed `cid`, and `expectedVersion` is that of the name's holders.
+   */
+  name: z.string().max(64).optional(),
+  leaving: leavingSchema.optional(),
 });
 
 const indexPut = z.looseObject({

@@ -3,7 +3,7 @@
  * 3. catalog/apply-edits.ts has their rules.
  */
 import { z } from 'zod';
-import { cid } from './fields.ts';
+import { cid, peerId } from './fields.ts';
 
 export const editsMax = 256;
 
@@ -51,4 +51,23 @@ const editFence = z.looseObject({
   tickets: logIndex,
 });
 
-export const editCommands = [editClaim, editSettle, editFence] as const;
+const peers = z.array(peerId).max(100);
+
+/** Holders that a name's next edit takes out of its allocation, which then gets this reason. */
+export const leavingSchema = z.object({ peers, reason: z.string().max(200) });
+export type Leaving = z.infer<typeof leavingSchema>;
+
+/** Passes a name's allocation on to the pin of its next state. Needs state version 4. */
+const allocationAdvance = z.looseObject({
+  type: z.literal('allocation.advance'),
+  from: cid,
+  cid,
+  /** The holders that the edit relies on. catalog/positions.ts describes this and the next two. */
+  stored: peers.min(1),
+  close: peers,
+  failing: peers,
+  /** The holders that the name's rule forbids new content. */
+  outside: peers,
+});
+
+export const editCommands = [editClaim, editSettle, editFence, allocationAdvance] as const;

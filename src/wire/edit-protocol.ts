@@ -2,12 +2,13 @@
 import { z } from 'zod';
 import { editsMax, requestKeySchema, ticketSchema } from './edit-command.ts';
 import { blocksSchema, editSchema, outcomeSchema } from './edit-message.ts';
-import { cid } from './fields.ts';
+import { cid, peerId } from './fields.ts';
 import { pinStatusSchema } from './node-message.ts';
 
 export const takeRequest = 'take-edits';
 export const prepareRequest = 'prepare';
 export const endUploadRequest = 'end-upload';
+export const standInsRequest = 'stand-ins';
 
 const name = z.string().max(64);
 const durationMs = z.number().min(0);
@@ -53,3 +54,20 @@ export const preparedSchema = z.looseObject({ copy: pinStatusSchema });
 /** An upload no longer needs the copy that it has had prepared. */
 export const endUploadSchema = z.looseObject({ cid, upload });
 export type EndUpload = z.infer<typeof endUploadSchema>;
+
+const peers = z.array(peerId).max(1000);
+
+/** An editor asks the leader for more holders, because fewer than `needed` take its edit. */
+export const standInsWantedSchema = z.looseObject({
+  name,
+  needed: z.int().min(1).max(100),
+  /** The nodes on which the edit can't rely. */
+  lacking: peers,
+  /** The name's rule. The pin of its state may be shared, and have another. */
+  on: z.array(z.string()).readonly(),
+});
+export type StandInsWanted = z.infer<typeof standInsWantedSchema>;
+
+/** All holders on which an edit may now rely. */
+export const standInsAnswerSchema = z.looseObject({ peers });
+export type StandInsAnswer = z.infer<typeof standInsAnswerSchema>;

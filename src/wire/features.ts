@@ -3,7 +3,7 @@ import { AgentError } from '../base/error.ts';
 import { isOlder } from '../base/version-order.ts';
 
 /** The state version with which the log records that every member has reached a release. */
-const stateVersions = { '0.3': 1, '0.4': 2, '0.5': 3 } as const;
+const stateVersions = { '0.3': 1, '0.4': 2, '0.5': 3, '0.6': 4 } as const;
 export type Release = keyof typeof stateVersions;
 const releases = Object.keys(stateVersions) as Release[];
 
@@ -47,6 +47,8 @@ const features = {
   'name-limits': { release: '0.5', what: 'a name can get a quota or an age' },
   // Refuse the edits of objects.
   s3: { release: '0.5', what: 'an S3 key can be made' },
+  // Stop applying the log, and choose the holders of each state anew.
+  'name-allocations': { release: '0.6', what: 'the leader places a name' },
 } as const satisfies Record<string, { release: Release; what: string }>;
 export type Feature = keyof typeof features;
 
@@ -76,3 +78,7 @@ export function featureRefusal(feature: Feature, obstacle: string | null = null)
       "See 'bellwether members'",
   );
 }
+
+/** Whether a log of this state version records that every member has the feature. */
+export const isRecorded = (stateVersion: number, feature: Feature): boolean =>
+  stateVersion >= stateVersionFor(releaseOfFeature(feature));

@@ -133,6 +133,15 @@ export const lastStatesMax = 200;
 const lastStateSchema = z.object({ cid, name: z.string().max(64), version: z.int().min(0) });
 export type LastState = z.infer<typeof lastStateSchema>;
 
+/** A node's newest whole state of a name whose current one it lacks. */
+const lagSchema = z.object({
+  name: z.string().max(64),
+  cid,
+  /** The state has every edit up to this entry. */
+  index: z.int().min(0),
+});
+export type NameLag = z.infer<typeof lagSchema>;
+
 /** Observed state for the leader: everything (`full`) or what changed since the last report. */
 export const reportSchema = z.looseObject({
   epoch: hex32,
@@ -145,6 +154,7 @@ export const reportSchema = z.looseObject({
   more: z.boolean().default(false),
   pins: z.array(pinStatusSchema).max(reportPinsMax),
   gone: z.array(cid).max(reportPinsMax),
+  lags: z.array(lagSchema).max(lastStatesMax).optional(),
   usage: z.object({
     bytesStored: z.number().min(0),
     bytesFree: z.number().min(0),
@@ -196,6 +206,11 @@ const summarySchema = z.object({
   overReplicated: z.int().min(0),
   /** Pins that keep a copy outside their rule, because too few nodes match it. Absent if none. */
   outsideRule: z.int().min(0).optional(),
+  /** The newest states of the names whose current one no running node has. Absent if none. */
+  stranded: z
+    .array(lagSchema.extend({ node: z.string() }))
+    .max(lastStatesMax)
+    .optional(),
   fetching: z.int().min(0),
   /** What the copies that are being fetched still lack. Absent if nothing. */
   bytesWaiting: z.number().min(0).optional(),
@@ -236,6 +251,8 @@ export type ReportAnswer = z.infer<typeof reportAnswerSchema>;
 
 /** Who holds these pins? Asked of the leader, which hears every node's reports. */
 export const copiesSchema = z.looseObject({
+  /** The names of those pins that edits may have passed by now. Their current states answer. */
+  names: z.record(cid, z.string().max(64)).optional(),
   cids: z.array(cid).max(1000),
   /** A client has been waiting for these copies for a while. */
   awaited: z.boolean().optional(),

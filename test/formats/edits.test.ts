@@ -5,14 +5,19 @@ import { queries } from '../../src/catalog/queries.ts';
 import { cidOf, createBench } from '../unit/catalog/log-writer.ts';
 import { readJson } from './readers.ts';
 
-test('edits-1', () => {
-  const file = join(import.meta.dirname, '../fixtures/formats/edits-1/edits.json');
+function replay(recording: string) {
+  const file = join(import.meta.dirname, '../fixtures/formats', recording, 'edits.json');
   const steps = readJson(file) as { entry: string; result: { ok: boolean }; digest: string }[];
   const { apply, log, catalog, db } = createBench();
   for (const { entry, result, digest } of steps) {
     expect(apply(log.raw('command', new Uint8Array(Buffer.from(entry, 'base64'))))).toEqual(result);
     expect(catalog.digest()).toBe(digest);
   }
+  return { steps, db };
+}
+
+test('edits-1', () => {
+  const { steps, db } = replay('edits-1');
   expect(steps.filter(({ result }) => !result.ok)).toHaveLength(4);
   expect(queries['names.get'](db, { name: 'home' })).toMatchObject({
     versions: [{ cid: cidOf(5) }],
@@ -21,4 +26,16 @@ test('edits-1', () => {
   expect(queries['pins.list'](db, {}).pins).toMatchObject([{ cid: cidOf(5), kind: 'state' }]);
   expect(queries['tombstones.list'](db, {}).tombstones).toEqual([]);
   expect(queries['edits.oldestTicket'](db, {})).toBeNull();
+});
+
+test('edits-2', () => {
+  const { steps, db } = replay('edits-2');
+  expect(steps.slice(-4).map(({ result }) => result.ok)).toEqual([true, true, true, false]);
+  expect(queries['pins.list'](db, {}).pins).toMatchObject([
+    {
+      cid: cidOf(7),
+      allocation: { peers: ['peer-1', 'peer-3'] },
+      positions: { stored: ['peer-1'], head: { close: [], leaving: { peers: ['peer-1'] } } },
+    },
+  ]);
 });

@@ -2848,6 +2848,13 @@ export interface Replication {
   overReplicated: number;
   /** Pins whose rule too few nodes match; absent if none */
   outsideRule?: number;
+  /** The newest state of each name whose current one no running node has */
+  stranded?: {
+    name: string;
+    cid: string;
+    index: number;
+    node: string;
+  }[];
   fetching: number;
   /** What those copies still lack; absent if nothing */
   bytesWaiting?: number;

@@ -80,6 +80,7 @@ export interface Situation {
   readonly replication: {
     readonly underReplicated: number;
     readonly outsideRule?: number | undefined;
+    readonly stranded?: readonly { name: string; cid: string; node: string }[] | undefined;
     readonly fetching: number;
     readonly unknown?: readonly UnknownCopies[];
   } | null;
@@ -511,6 +512,19 @@ function rulesUnmet({ replication, outlook }: Situation): Incident[] {
   return [{ code: 'outside-rule', severity: 'warning', nodes: [], forMs: null, text }];
 }
 
+function namesStranded({ replication }: Situation): Incident[] {
+  const [first, ...others] = replication?.stranded ?? [];
+  if (first === undefined) return [];
+  const { name, cid, node } = first;
+  const more = others.length === 0 ? '' : `, nor that of ${plural(others.length, 'other name')}`;
+  const text = textOf([
+    `No running node has the current version of ${name}${more}.`,
+    `The newest one that is left is ${cid}, on ${node}.`,
+    `Start its other holders, or give up the later writes with ${run(`name rollback ${name}`)}.`,
+  ]);
+  return [{ code: 'name-unavailable', severity: 'critical', nodes: [], forMs: null, text }];
+}
+
 function versionsHeldBack({ namesHeldBack = [], pause }: Situation): Incident[] {
   const [first, ...others] = namesHeldBack;
   if (first === undefined) return [];
@@ -727,6 +741,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...healthReasons(situation),
     ...pinsShort(situation),
     ...rulesUnmet(situation),
+    ...namesStranded(situation),
     ...versionsHeldBack(situation),
     ...otherAlerts(situation, ofStores),
   ];

@@ -7,10 +7,19 @@ import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
 import type { Machine } from '../../replication/machine/api.ts';
 import type { CatalogCalls, Query } from '../../replication/machine/catalog-calls.ts';
-import type { Runtime } from '../../replication/machine/runtime.ts';
+import type { Procedure, Runtime } from '../../replication/machine/runtime.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { Edit, EditOutcome, Refusal } from '../../wire/edit-message.ts';
-import type { EndUpload, Prepare, SignedEdit, Take, Taken } from '../../wire/edit-protocol.ts';
+import type {
+  EndUpload,
+  Prepare,
+  SignedEdit,
+  StandInsAnswer,
+  StandInsWanted,
+  Take,
+  Taken,
+} from '../../wire/edit-protocol.ts';
+import type { Feature } from '../../wire/features.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { CopyStatus, TakersAnswer } from '../../wire/node-message.ts';
 import type { Quota } from './rules.ts';
@@ -29,6 +38,22 @@ export interface AppliedTree {
   readonly hasLoss: boolean;
   /** For each edit its refusal, or null. */
   readonly refusals: readonly (Refusal | null)[];
+}
+
+/** The nodes that are asked to store a DAG. */
+export interface Holders {
+  /** The number of copies that must be stored before the entry. */
+  readonly needed: number;
+  /** The nodes that are to hold the name. */
+  readonly chosen: readonly PeerId[];
+  /** Holders that may stop at any moment. They get each state, but their copies do not count. */
+  readonly uncounted?: readonly PeerId[];
+  /** Asks the leader to replace these holders. Returns all on which the edit may then rely. */
+  readonly standIns?: (lacking: readonly PeerId[]) => Procedure<readonly PeerId[]>;
+  /** Only where the editor chooses: present holders that count until others have caught up. */
+  readonly leaving?: readonly PeerId[];
+  /** Likewise: the further nodes that are tried if holders fail. */
+  readonly spares?: readonly PeerId[];
 }
 
 interface Timed {
@@ -53,6 +78,7 @@ export interface EditCalls extends CatalogCalls {
   }): AppliedTree;
   /** The nodes that take new copies. There are none during a pause, or without a leader. */
   takers(args: null): TakersAnswer;
+  standIns(args: Timed & { to: PeerId; request: StandInsWanted }): StandInsAnswer;
   take(args: Timed & { to: PeerId; request: Take }): Taken;
   prepare(args: Timed & { to: PeerId; request: Prepare }): CopyStatus;
   endUpload(args: { to: PeerId; request: EndUpload }): unknown;
@@ -96,6 +122,8 @@ export interface EditView {
   readonly isReachable: (peer: PeerId) => boolean;
   /** Whether blocks to this member wait for the send limit. @default false */
   readonly isSendLimited?: (peer: PeerId) => boolean;
+  /** Whether the log records that every member has the feature. */
+  readonly hasFeature: (feature: Feature) => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly copiesDefault: () => Copies;
   readonly isSearchEnabled: () => boolean;

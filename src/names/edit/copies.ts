@@ -6,19 +6,30 @@
  * and catches up.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { withoutCode } from '../../base/error.ts';
 import type { Outcome } from '../../replication/machine/api.ts';
 import { attempt, type Procedure } from '../../replication/machine/runtime.ts';
 import { editBlocksMax, type Refusal } from '../../wire/edit-message.ts';
 import type { Prepare } from '../../wire/edit-protocol.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
-import type { EditContext } from './api.ts';
-import type { Holders } from './placement.ts';
-import { notMade } from './waiting.ts';
+import {
+  blamesContent,
+  hasFailed,
+  isComing,
+  isFull,
+  isWhole,
+  type Shortfall,
+  shortfallOf,
+} from './answers.ts';
+import type { EditContext, Holders } from './api.ts';
+import { createStandInSearch } from './stand-in-search.ts';
 
 const prepareTimeoutMs: Ms = 15_000;
 /** A holder that has not answered for this long is no longer counted on, and a spare is asked. */
 export const silentMs: Ms = 1500;
+/** The same for a stand-in, which has to copy the whole name. */
+const standInAfterMs: Ms = 3000;
+/** A holder that has stored a state of this age is close. */
+const closeMs: Ms = 5000;
 const watchEveryMs: Ms = 100;
 /** A request carries at most this much, so that it holds up no heartbeat for long. */
 const requestBytesMax = 512 * 1024;
@@ -30,6 +41,7 @@ type Blocks = Prepare['blocks'];
 /** A DAG that holders are asked for, with their last answers. */
 interface Offer {
   readonly request: Prepare;
+  readonly madeMs: Ms;
   readonly answers: Map<PeerId, Outcome<CopyStatus>>;
   readonly onAnswer: () => void;
 }
@@ -41,6 +53,10 @@ interface Link {
   askedMs: Ms;
   /** What the holder has of a DAG that it is fetching, and when that last grew; otherwise null. */
   fetched: { readonly bytes: number; readonly grownMs: Ms } | null;
+  /** The last DAG that the holder has stored, unless it has failed since. */
+  whole: { readonly cid: CidText; readonly madeMs: Ms } | null;
+  /** The holder answers, but could not store the last DAG that it has ended. */
+  isFailing: boolean;
   next: Offer | null;
   /** The blocks that the holder has not been sent, the oldest first. */
   unsent: Blocks;
@@ -53,18 +69,12 @@ export interface Gathered {
   readonly failed: readonly PeerId[];
 }
 
-export interface Shortfall {
-  readonly refusal: Refusal;
-  /** Waiting would not help: the holders are full, or no node has a block. */
-  readonly isFinal: boolean;
-}
-
 export interface Gathering {
   /** Requests of one stream replace each other: the states of a name, or one upload. */
   readonly stream: string;
   readonly request: Prepare;
   readonly holders: Holders;
-  /** Is told what is missing so far, and returns whether to wait on. */
+  /** Called with the missing copies. Return false to stop waiting. */
   readonly goesOn: (shortfall: Refusal) => boolean;
 }
 
@@ -74,6 +84,9 @@ export interface Copying {
   inUse(stream: string): Set<CidText>;
   /** Whether the holder has stored the last DAG of the stream that it was sent. */
   isInStep(stream: string, peer: PeerId): boolean;
+  /** Whether the holder has stored `base`, or a DAG that was offered a moment ago. */
+  isClose(stream: string, peer: PeerId, base: CidText): boolean;
+  isFailing(stream: string, peer: PeerId): boolean;
   /** Whether a holder is still fetching, and has got further since that time. */
   hasAdvanced(stream: string, sinceMs: Ms): boolean;
   /** Sends no further request of the stream. Returns the holders that have had one. */
@@ -101,36 +114,9 @@ function countWithin(blocks: Blocks, bytesMax: number): number {
 const newestOf = (blocks: Blocks): Blocks =>
   blocks.slice(blocks.length - countWithin(blocks.toReversed(), skippedBytesMax));
 
-const isComing = (answer: Outcome<CopyStatus> | undefined): boolean =>
-  answer?.ok === true && (answer.value.state === 'queued' || answer.value.state === 'fetching');
-
-const isWhole = (answer: Outcome<CopyStatus> | undefined): boolean =>
-  answer?.ok === true && answer.value.state === 'pinned';
-
-const hasFailed = (answer: Outcome<CopyStatus> | undefined): boolean =>
-  answer !== undefined && !isComing(answer) && !isWhole(answer);
-
-function isFull(answer: Outcome<CopyStatus> | undefined): boolean {
-  if (answer === undefined) return false;
-  return answer.ok
-    ? !!answer.value.lastError?.startsWith('disk-full')
-    : answer.error.code === 'disk-full';
-}
-
-/** Whether the holder would answer the same again: no node has a block, or it refuses the DAG. */
-function isLasting(answer: Outcome<CopyStatus> | undefined): boolean {
-  if (answer === undefined) return false;
-  if (answer.ok) return answer.value.state === 'unavailable' && answer.value.attempts > 1;
-  return ['bad-request', 'too-large', 'internal'].includes(answer.error.code);
-}
-
-function causeOf(answer: Outcome<CopyStatus> | undefined): string {
-  if (answer === undefined) return 'has not answered';
-  if (isComing(answer)) return 'is still fetching it';
-  const why = answer.ok
-    ? withoutCode(answer.value.lastError ?? answer.value.state)
-    : answer.error.message;
-  return `${isFull(answer) ? 'is full' : 'has failed'} (${why})`;
+function noteEnd(link: Link, { request, madeMs }: Offer, answer: Outcome<CopyStatus>): void {
+  link.whole = isWhole(answer) ? { cid: request.cid, madeMs } : null;
+  link.isFailing = link.whole === null && (answer.ok || isFull(answer));
 }
 
 export function createCopying(context: EditContext): Copying {
@@ -171,6 +157,7 @@ export function createCopying(context: EditContext): Copying {
       if (more && answer.ok) continue;
       offer.answers.set(to, answer);
       noteProgress(to, link, answer);
+      if (!isComing(answer)) noteEnd(link, offer, answer);
       if (isWhole(answer)) stream.inStep.add(to);
       else stream.inStep.delete(to);
       offer.onAnswer();
@@ -192,6 +179,8 @@ export function createCopying(context: EditContext): Copying {
       storing: null,
       askedMs: 0,
       fetched: null,
+      whole: null,
+      isFailing: false,
       next: null,
       unsent: [],
     };
@@ -204,23 +193,6 @@ export function createCopying(context: EditContext): Copying {
     runtime.spawn('a holder was not asked for a copy', sendAll(stream, to, link));
   }
 
-  function shortfallOf({ answers }: Offer, asked: readonly PeerId[], needed: number): Shortfall {
-    const lacking = asked.filter((peer) => !isWhole(answers.get(peer)));
-    const nameOf = (peer: PeerId): string =>
-      context.members().find(({ peerId }) => peerId === peer)?.name ?? peer;
-    const causes = lacking.map((peer) => `${nameOf(peer)} ${causeOf(answers.get(peer))}`);
-    if (asked.length < needed) causes.push('no further node takes a copy');
-    const stored = asked.length - lacking.length;
-    const count = `${stored} of the ${needed} copies that it needs are stored`;
-    const fullCount = lacking.filter((peer) => isFull(answers.get(peer))).length;
-    const hasNoRoom = fullCount > 0 && asked.length - fullCount < needed;
-    const isFutile = asked.length > 0 && asked.every((peer) => isLasting(answers.get(peer)));
-    return {
-      refusal: notMade([count, ...causes].join('; '), hasNoRoom ? 'disk-full' : 'unavailable'),
-      isFinal: hasNoRoom || isFutile,
-    };
-  }
-
   function* gather({
     stream: id,
     request,
@@ -229,11 +201,25 @@ export function createCopying(context: EditContext): Copying {
   }: Gathering): Procedure<Gathered | Shortfall> {
     const stream = streamOf(id);
     const answered = runtime.signal();
-    const offer: Offer = { request, answers: new Map(), onAnswer: answered.raise };
+    const offer: Offer = {
+      request,
+      madeMs: runtime.nowMs(),
+      answers: new Map(),
+      onAnswer: answered.raise,
+    };
     const { answers } = offer;
-    const { needed } = holders;
+    const { needed, chosen, leaving = [], uncounted = [], standIns } = holders;
+    const patienceMs = standIns ? standInAfterMs : silentMs;
     const asked: PeerId[] = [];
-    const spares = [...holders.spares];
+    const spares = [...(holders.spares ?? [])];
+    /** The stand-ins that have not been asked yet. */
+    const granted: PeerId[] = [];
+    const search =
+      standIns &&
+      createStandInSearch(runtime, standIns, (peers) => {
+        granted.push(...peers.filter((peer) => !asked.includes(peer)));
+        answered.raise();
+      });
 
     function add(peer: PeerId): void {
       asked.push(peer);
@@ -245,23 +231,42 @@ export function createCopying(context: EditContext): Copying {
       if (isWhole(answer) || hasFailed(answer)) return isWhole(answer);
       const silentForMs = runtime.nowMs() - (stream.links.get(peer)?.askedMs ?? 0);
       // A spare would only lengthen the queue of the send limit.
-      const isPatient = silentForMs < silentMs || context.isSendLimited?.(peer) === true;
+      const isPatient = silentForMs < patienceMs || context.isSendLimited?.(peer) === true;
       return context.isReachable(peer) && isPatient;
     }
 
-    for (const peer of [...holders.chosen, ...holders.leaving]) add(peer);
+    /** A holder that has returned needs only what it missed, so it may overtake its stand-in. */
+    function askAgain(peer: PeerId): void {
+      const link = stream.links.get(peer);
+      const isDue = link?.storing === null && runtime.nowMs() - link.askedMs >= silentMs;
+      if (isDue && context.isReachable(peer)) ask(stream, peer, offer);
+    }
+
+    function seekStandIns(failed: readonly PeerId[], hasCopy: boolean): void {
+      for (const peer of failed) askAgain(peer);
+      if (!hasCopy && failed.some((peer) => blamesContent(answers.get(peer)))) return;
+      const lacking = asked.filter((peer) => !isCountedOn(peer));
+      const isLate = lacking.length > 0 && runtime.nowMs() - offer.madeMs >= silentMs;
+      if (isLate || asked.length - lacking.length < needed) search?.ask(lacking);
+    }
+
+    for (const peer of [...chosen, ...leaving]) add(peer);
+    for (const peer of uncounted) ask(stream, peer, offer);
     for (;;) {
+      for (const peer of granted.splice(0)) add(peer);
       const confirmed = asked.filter((peer) => isWhole(answers.get(peer)));
       const failed = asked.filter((peer) => hasFailed(answers.get(peer)));
       const first = answers.get(confirmed[0] ?? '');
       if (first?.ok && confirmed.length >= needed) return { confirmed, failed, copy: first.value };
       while (asked.filter(isCountedOn).length < needed && spares.length > 0)
         add(spares.shift() ?? '');
-      const shortfall = shortfallOf(offer, asked, needed);
+      if (search) seekStandIns(failed, confirmed.length > 0);
+      const shortfall = shortfallOf(context, answers, asked, needed);
       const isWaiting = (peer: PeerId): boolean => isCountedOn(peer) && !confirmed.includes(peer);
       const isHopeless = asked.filter((peer) => !hasFailed(answers.get(peer))).length < needed;
       if (!goesOn(shortfall.refusal)) return { ...shortfall, isFinal: false };
-      if (isHopeless && !asked.some(isWaiting)) return shortfall;
+      const expectsMore = granted.length > 0 || search?.isAsking() === true;
+      if (isHopeless && !asked.some(isWaiting) && !expectsMore) return shortfall;
       yield* answered.wait(watchEveryMs);
       answered.clear();
     }
@@ -272,6 +277,11 @@ export function createCopying(context: EditContext): Copying {
     inUse: (id) =>
       new Set([...(streams.get(id)?.links.values() ?? [])].flatMap(({ storing }) => storing ?? [])),
     isInStep: (id, peer) => streams.get(id)?.inStep.has(peer) ?? false,
+    isClose: (id, peer, base) => {
+      const whole = streams.get(id)?.links.get(peer)?.whole ?? null;
+      return whole !== null && (whole.cid === base || runtime.nowMs() - whole.madeMs < closeMs);
+    },
+    isFailing: (id, peer) => streams.get(id)?.links.get(peer)?.isFailing ?? false,
     hasAdvanced: (id, sinceMs) =>
       [...(streams.get(id)?.links.values() ?? [])].some(
         ({ fetched }) => fetched !== null && fetched.grownMs > sinceMs,

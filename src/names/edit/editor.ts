@@ -8,7 +8,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { backoffMs } from '../../base/backoff.ts';
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import type { ErrorCode } from '../../base/error.ts';
 import { isOpen } from '../../catalog/edit-rows.ts';
 import { type NameRecord, writeName } from '../../catalog/names.ts';
@@ -18,11 +18,10 @@ import type { CommandOf, SimpleCommand } from '../../wire/command.ts';
 import { editsMax } from '../../wire/edit-command.ts';
 import type { Edit, EditOutcome, Refusal } from '../../wire/edit-message.ts';
 import type { Prepare } from '../../wire/edit-protocol.ts';
-import { type AppliedTree, type EditContext, settleMs } from './api.ts';
+import { type AppliedTree, type EditContext, type Holders, settleMs } from './api.ts';
 import type { Copying, Gathered } from './copies.ts';
 import { planEntry } from './entry.ts';
 import { place } from './holders.ts';
-import type { Holders } from './placement.ts';
 import { checkEdit, type Quota } from './rules.ts';
 import {
   createQueues,
@@ -255,30 +254,15 @@ export function createEditor(
     tell(batch);
   }
 
-  /**
-   * The holders of the new state. Those that are leaving stay until the chosen ones are in step.
-   */
-  function allocationOf(
-    { name, base }: Round,
-    holders: Holders,
-    { confirmed, failed }: Gathered,
-  ): PeerId[] {
-    const before = base.pin?.allocation.peers ?? [];
-    const chosen = holders.chosen.filter((peer) => before.includes(peer) || !failed.includes(peer));
-    const isInStep = holders.chosen.every((peer) => copying.isInStep(name, peer));
-    return [...new Set([...confirmed, ...chosen, ...(isInStep ? [] : holders.leaving)])];
-  }
-
   function* move(round: Round, cid: CidText): Procedure {
     const { name, base, leaseIndex, tree } = round;
-    const { policy, holders, term } = yield* place(context, name, base);
+    const { policy, holders, allocationOf } = yield* place(context, name, base);
     const storing = store(round, { cid, wantedBy: { name, index: leaseIndex } }, holders);
     const [gathered, rows] = yield* both(runtime, storing, query('edits.rows', { name, cid }));
     if (gathered === null) return;
     if (!isDeepStrictEqual(termsOf(rows.record), termsOf(base.record)))
       return end(round.batch, null);
     const { bytesDone: bytes, blocks } = gathered.copy;
-    const peers = allocationOf(round, holders, gathered);
     const types = round.accepted.flatMap(({ edit }) => edit.changes.map(({ type }) => type));
     const isDeletion = tree.hasLoss && types.includes('delete');
     const hasRemoval = isDeletion || types.includes('remove') || types.includes('move');
@@ -288,8 +272,7 @@ export function createEditor(
       bytes,
       blocks,
       policy,
-      peers,
-      term,
+      allocation: allocationOf(cid, gathered, copying),
       hasLoss: tree.hasLoss,
       hasRemoval,
       isDeletion,

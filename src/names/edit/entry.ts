@@ -2,7 +2,7 @@
  * Plans the commands with which an edit moves a name. They pin the new state where it is stored,
  * and let go of the states that it has passed.
  */
-import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
 import { holdTemporary, release } from '../../catalog/holds.ts';
 import {
   type NamePolicy,
@@ -13,7 +13,6 @@ import {
 } from '../../catalog/names.ts';
 import { type PinPut, pinPut, replacing } from '../../catalog/pin-request.ts';
 import type { EditRows } from '../../catalog/query-edits.ts';
-import { firstAllocation } from '../../replication/plan/first-allocation.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { pinKindOf } from '../../wire/pin-kind.ts';
@@ -27,8 +26,8 @@ export interface NewState {
   readonly bytes: number;
   readonly blocks: number;
   readonly policy: NamePolicy;
-  readonly peers: readonly PeerId[];
-  readonly term: Term;
+  /** Gives the state its holders, unless it has a pin already. */
+  readonly allocation: SimpleCommand;
   /** Whether the edits have replaced or removed something. */
   readonly hasLoss: boolean;
   /** Whether a path is gone. The previous version must not serve its file in that case. */
@@ -56,9 +55,7 @@ function pinCommands(
   const succeeding = record === null ? put : replacing(put, record.versions[0].cid);
   // A node that has not acted on the tombstone yet has a copy without a lease.
   const made: PinPut = hasTombstone ? succeeding : { ...succeeding, kind: 'state' };
-  const first = firstAllocation(cid, state.peers, state.term);
-  const allocation = { ...first, reason: 'edit', isAwaited: true };
-  return holdCommands(name, holds, [made, allocation]);
+  return holdCommands(name, holds, [made, state.allocation]);
 }
 
 /** Throws if the name may not get this state. */

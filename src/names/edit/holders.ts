@@ -1,25 +1,91 @@
-/** Reads what the choice of a name's holders depends on. */
+/**
+ * Finds the holders of a name's next state. They are those of the name's allocation, which only the
+ * leader changes. The editor chooses only for a new name (first-holders.ts).
+ */
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { type NamePolicy, policyOf } from '../../catalog/names.ts';
 import type { EditBase } from '../../catalog/query-edits.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Procedure } from '../../replication/machine/runtime.ts';
-import type { EditContext } from './api.ts';
-import { chooseHolders, type Holders } from './placement.ts';
+import { firstAllocation } from '../../replication/plan/first-allocation.ts';
+import { stayingPeersOf } from '../../replication/plan/name-copies.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import type { EditContext, Holders } from './api.ts';
+import type { Copying, Gathered } from './copies.ts';
+import { eligibleOf, type Situation } from './eligible.ts';
+import { chooseHolders } from './first-holders.ts';
+
+const standInsTimeoutMs: Ms = 3000;
 
 export interface Placed {
   readonly policy: NamePolicy;
   readonly holders: Holders;
-  /** The term of the leader which named the takers. */
-  readonly term: number;
+  /** The command that allocates the stored state. */
+  allocationOf(cid: CidText, gathered: Gathered, copying: Copying): SimpleCommand;
 }
 
-export function* place(
-  context: EditContext,
-  name: string,
-  { record, pin, drained }: EditBase,
-): Procedure<Placed> {
-  const policy = policyOf(record, pin, context.copiesDefault());
+function byAllocation(context: EditContext, situation: Situation, pin: PinRecord): Placed {
+  const { name, policy, drained } = situation;
+  const { needed, usable, outside } = eligibleOf(context, situation);
+  const isUsable = (peer: PeerId): boolean => usable.some(({ peerId }) => peerId === peer);
+  const { peers } = pin.allocation;
+  const staying = stayingPeersOf(pin).filter((peer) => !outside.includes(peer));
+
+  function* standIns(failed: readonly PeerId[]): Procedure<PeerId[]> {
+    const to = context.leader();
+    if (to === null) return [];
+    const lacking = [...failed, ...[...peers, ...drained].filter((peer) => !isUsable(peer))];
+    const request = { name, needed, lacking, on: policy.on };
+    const timeoutMs = standInsTimeoutMs;
+    const answer = yield* context.runtime.call('standIns', { to, request, timeoutMs });
+    return answer.peers.filter(isUsable);
+  }
+
+  const uncounted = staying.filter((peer) => drained.includes(peer) && !isUsable(peer));
+  return {
+    policy,
+    holders: { needed, chosen: staying.filter(isUsable), uncounted, standIns },
+    allocationOf: (cid, { confirmed }, copying) => {
+      const slower = staying.filter((peer) => !confirmed.includes(peer));
+      return {
+        type: 'allocation.advance',
+        from: pin.cid,
+        cid,
+        stored: [...confirmed],
+        close: slower.filter((peer) => copying.isClose(name, peer, pin.cid)),
+        failing: slower.filter((peer) => copying.isFailing(name, peer)),
+        outside: peers.filter((peer) => outside.includes(peer)),
+      };
+    },
+  };
+}
+
+function* byTakers(context: EditContext, situation: Situation): Procedure<Placed> {
+  const { name, policy, pin } = situation;
   const { term, takers } = yield* context.runtime.call('takers', null);
+  const holders = chooseHolders(context, { ...situation, takers });
+  const { chosen, leaving = [] } = holders;
+  const before = pin?.allocation.peers ?? [];
+  return {
+    policy,
+    holders,
+    allocationOf: (cid, { confirmed, failed }, copying) => {
+      const kept = chosen.filter((peer) => before.includes(peer) || !failed.includes(peer));
+      const isInStep = chosen.every((peer) => copying.isInStep(name, peer));
+      const peers = new Set([...confirmed, ...kept, ...(isInStep ? [] : leaving)]);
+      return { ...firstAllocation(cid, [...peers], term), reason: 'edit', isAwaited: true };
+    },
+  };
+}
+
+export function* place(context: EditContext, name: string, base: EditBase): Procedure<Placed> {
+  const { record, pin, stopping } = base;
+  const policy = policyOf(record, pin, context.copiesDefault());
   const tags = policy.on.length === 0 ? {} : yield* context.query('nodes.tags', {});
-  const holders = chooseHolders(context, { name, policy, pin, takers, tags, drained });
-  return { policy, term, holders };
+  const isPlaced = context.hasFeature('name-allocations');
+  const isStopping = isPlaced && stopping !== null && context.wallMs() < stopping.expiresAtMs;
+  const drained = isStopping ? [...base.drained, stopping.peer] : base.drained;
+  const situation = { name, policy, pin, tags, drained };
+  if (isPlaced && pin !== null) return byAllocation(context, situation, pin);
+  return yield* byTakers(context, situation);
 }

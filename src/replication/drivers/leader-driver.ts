@@ -10,7 +10,7 @@ import { createPrng } from '../../base/prng.ts';
 import { createClusterClock } from '../../node/replica/cluster-clock.ts';
 import type { CatalogQuery } from '../../store/api.ts';
 import { stateVersionOf } from '../../wire/configuration.ts';
-import { releaseOfFeature, stateVersionFor } from '../../wire/features.ts';
+import { isRecorded } from '../../wire/features.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import type { Leader, LeaderCalls, LeaderEvent, LeaderServices } from '../leader/api.ts';
 import { createLeader } from '../leader/leader.ts';
@@ -62,8 +62,7 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
         term,
         mayAct: () => replica.mayAct()?.term === term,
         paused: deps.paused,
-        hasFeature: (feature) =>
-          stateVersionOf(directory.configuration()) >= stateVersionFor(releaseOfFeature(feature)),
+        hasFeature: (feature) => isRecorded(stateVersionOf(directory.configuration()), feature),
         appliedIndex: node.stores.catalog.appliedIndex,
         members: () => directory.configuration().members,
         nameOf: directory.nameOf,

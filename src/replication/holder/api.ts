@@ -89,6 +89,8 @@ export interface HolderCalls extends CatalogCalls {
 }
 
 export interface HolderServices {
+  /** Re-hashes a copy for an operator. The state of a name stays until that has ended. */
+  verify(args: { cid: CidText }): { blocks: number };
   /** Executes an order that has passed the fence. */
   order(args: Order['order']): OrderResult;
   /** Stores a name's new state or an upload on a lease. */

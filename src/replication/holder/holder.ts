@@ -77,6 +77,7 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     state,
     garbageForMs: garbage.forMs,
     lastStates: leases.offered,
+    lags: leases.lags,
     onReleased: (cids, sentMs) => {
       drops.release(cids, sentMs);
       if (!view.paused()) tracker.recheck(cids);
@@ -159,6 +160,10 @@ export function createHolderMachine(view: HolderView, options: HolderOptions): H
     onSuspended: drops.revokeReleases,
     services: {
       order: (order) => executeOrder(order, { runtime, tracker, drops, leases }),
+      *verify({ cid }) {
+        const { blocks } = yield* leases.keepDuring(cid, runtime.call('store.verify', { cid }));
+        return { blocks };
+      },
       prepare: leases.prepare,
       endUpload: (upload) => {
         leases.endUpload(upload);

@@ -25,6 +25,8 @@ export interface Lease {
   /** The re-hashes that are reading the copy for the leader. */
   rehashes: number;
   standing: Standing;
+  /** The copy is whole, and this node has no later state of its name. */
+  isLast: boolean;
 }
 
 /** Unless it is `kept`, the lease is closed and its copy has no pin. */

@@ -16,7 +16,12 @@ import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { EndUpload, Prepare } from '../../wire/edit-protocol.ts';
-import { type CopyStatus, type LastState, lastStatesMax } from '../../wire/node-message.ts';
+import {
+  type CopyStatus,
+  type LastState,
+  lastStatesMax,
+  type NameLag,
+} from '../../wire/node-message.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { HolderContext } from './api.ts';
@@ -65,6 +70,8 @@ export interface Leases {
   isSpent(cid: CidText): boolean;
   /** The last states of names that wait for the leader's release. */
   offered(): LastState[];
+  /** The last whole states of the names whose current one this node lacks. */
+  lags(): NameLag[];
   /** Keeps a leased copy until its re-hash has ended, even if edits pass it meanwhile. */
   keepDuring<T>(cid: CidText, rehash: Procedure<T>): Procedure<T>;
   dropped(cid: CidText): void;
@@ -101,6 +108,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
       isOfEpoch: true,
       rehashes: 0,
       standing: kept,
+      isLast: false,
     };
     leases.set(cid, lease);
     lease.changes += 1;
@@ -250,10 +258,11 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     for (const [verdict, group] of by)
       for (const one of group)
         one.lease.standing = standingOf(one.lease, verdict, lastStates.get(one));
+    for (const one of seen) one.lease.isLast = lastStates.has(one) && one.copy?.state === 'pinned';
     if (
+      lastStates.size > 0 ||
       by.has('wait') ||
       by.has('store') ||
-      by.has('offer') ||
       seen.some(({ lease }) => isOpen(lease))
     )
       restsAt = null;
@@ -308,6 +317,13 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     return states.slice(0, lastStatesMax);
   }
 
+  function lags(): NameLag[] {
+    const states: NameLag[] = [];
+    for (const [cid, { name, index, isLast, isFenced }] of leases)
+      if (isLast && isFenced) states.push({ name, cid, index });
+    return states.slice(0, lastStatesMax);
+  }
+
   function* keepDuring<T>(cid: CidText, rehash: Procedure<T>): Procedure<T> {
     const lease = leases.get(cid);
     if (lease === undefined) return yield* rehash;
@@ -343,6 +359,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     },
     isSpent,
     offered,
+    lags,
     keepDuring,
     dropped: (cid) => void leases.delete(cid),
     *judgeAll() {

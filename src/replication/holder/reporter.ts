@@ -12,6 +12,7 @@ import type {
   CopyStatus,
   HolderState,
   LastState,
+  NameLag,
   Report,
   ReportAnswer,
   Unvouched,
@@ -35,6 +36,7 @@ export interface ReporterDeps {
   readonly state: () => HolderState;
   readonly garbageForMs: () => Ms | null;
   readonly lastStates: () => LastState[];
+  readonly lags: () => NameLag[];
   /** The leader has answered a report that was sent at `sentMs`. */
   readonly onReleased: (cids: readonly CidText[], sentMs: Ms) => void;
 }
@@ -75,6 +77,7 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
     const sentMs = runtime.nowMs();
     const garbageForMs = deps.garbageForMs();
     const lastStates = deps.lastStates();
+    const lags = deps.lags();
     seq += 1;
     const report: Report = {
       full: false,
@@ -87,6 +90,7 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
       usage: deps.store.usage() ?? noUsage,
       ...(garbageForMs !== null && { garbageForMs }),
       ...(lastStates.length > 0 && { lastStates }),
+      ...(lags.length > 0 && { lags }),
       epoch: context.epoch(),
       incarnation: context.incarnation,
       holdsContent: context.holdsContent(),

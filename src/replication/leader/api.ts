@@ -5,6 +5,7 @@
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
+import type { StandInsAnswer, StandInsWanted } from '../../wire/edit-protocol.ts';
 import type { Feature } from '../../wire/features.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type {
@@ -71,6 +72,7 @@ export interface LeaderServices {
   /** Where the copies of these pins are. `awaited`: a client has been waiting for them. */
   copies(args: {
     cids: readonly CidText[];
+    names?: Readonly<Record<CidText, string>> | undefined;
     awaited?: boolean | undefined;
     waitMs?: Ms | undefined;
   }): CopiesAnswer;
@@ -78,6 +80,7 @@ export interface LeaderServices {
   gaps(args: { after: CidText | null }): GapsAnswer;
   /** The nodes that take the first copies of new content. */
   takers(args: null): TakersAnswer;
+  standIns(args: StandInsWanted): StandInsAnswer;
   /**
    * What the cluster would lack without this member. Waits up to `waitMs` for copies in flight, and
    * seals the member's drain once the others are ready.

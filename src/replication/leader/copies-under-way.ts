@@ -3,8 +3,9 @@
  * examine. Rebalancing waits for the first, and limits the second.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import { isFailing } from '../plan/copy-state.ts';
 import { moveOf } from '../plan/moves.ts';
-import { isFailing, type PinCopies } from '../plan/pin-copies.ts';
+import type { PinCopies } from '../plan/pin-copies.ts';
 import { waitingPeersOf } from './surplus.ts';
 
 /** Repairs count as running for this long after one was planned, since more usually follow. */
@@ -19,6 +20,7 @@ const repairReasons: ReadonlySet<string> = new Set(['below-min', 'below-max', 'r
 export interface CopiesUnderWay {
   note(states: PinCopies): void;
   forget(cid: CidText): void;
+  cids(): CidText[];
   /** A round has begun or put off a repair. */
   noteRepair(): void;
   noteMove(cid: CidText, bytes: number): void;
@@ -80,6 +82,7 @@ export function createCopiesUnderWay(nowMs: () => Ms): CopiesUnderWay {
       repairs.delete(cid);
       endMove(cid);
     },
+    cids: () => [...repairs, ...moves.keys()],
     noteRepair: () => {
       repairedMs = nowMs();
     },

@@ -17,7 +17,7 @@ import {
 import { explainCopies } from '../plan/explain-copies.ts';
 import { isStoring, type ListedCopy, type NodeView } from '../plan/observed.ts';
 import { type Cluster, clusterOf, pinCopiesOf } from '../plan/pin-copies.ts';
-import type { LeaderContext } from './api.ts';
+import type { LeaderContext, LeaderServices } from './api.ts';
 
 const holdingsTimeoutMs: Ms = 700;
 
@@ -77,20 +77,50 @@ function describe(context: LeaderContext, pin: PinRecord, cluster: Cluster): Des
   return { cid: pin.cid, copies, states, ...(why !== null && { why }) };
 }
 
-export function* knownCopies(
-  context: LeaderContext,
-  cids: readonly CidText[],
-  waitMs: Ms = 0,
-): Procedure<CopiesAnswer> {
+type Question = Parameters<LeaderServices['copies']>[0];
+
+/** The pin for each CID that has one. A passed state of a name stands for the current one. */
+function* pinsFor(
+  { query }: LeaderContext,
+  { cids, names = {} }: Question,
+): Procedure<Map<CidText, PinRecord>> {
+  const { pins } = yield* query('pins.getMany', { cids });
+  const passed = cids.flatMap((cid, at) => (pins[at] ? [] : (names[cid] ?? [])));
+  const heads = passed.length === 0 ? [] : yield* query('names.heads', { names: passed });
+  const found = new Map<CidText, PinRecord>();
+  for (const [at, cid] of cids.entries()) {
+    const pin = pins[at] ?? heads.find(({ name }) => name === names[cid])?.pin;
+    if (pin !== undefined) found.set(cid, pin);
+  }
+  return found;
+}
+
+/** The states that the node had stored, and has released because edits passed them meanwhile. */
+function* releasedOf(
+  { query }: LeaderContext,
+  peer: PeerId,
+  lacking: readonly PinRecord[],
+): Procedure<CopyStatus[]> {
+  const stored = lacking.filter(({ positions }) => positions?.stored.includes(peer));
+  if (stored.length === 0) return [];
+  const { pins } = yield* query('pins.getMany', { cids: stored.map(({ cid }) => cid) });
+  return stored.filter((_, at) => pins[at] === null).map(completeStatus);
+}
+
+export function* knownCopies(context: LeaderContext, question: Question): Procedure<CopiesAnswer> {
   const { runtime } = context;
   const readIndex = context.appliedIndex();
-  const pins = (yield* context.query('pins.getMany', { cids })).pins.filter((pin) => pin !== null);
+  const { waitMs = 0 } = question;
+  const found = yield* pinsFor(context, question);
+  const pins = [...found.values()];
   const answers = new Map<PeerId, readonly CopyStatus[]>();
   function* ask(node: NodeView): Procedure {
     const own = pins.filter((pin) => concerns(pin, node)).map(({ cid }) => cid);
     if (own.length === 0 || node.state !== 'alive' || node.claim.type === 'listing') return;
     const asked = { to: node.peer, cids: own, timeoutMs: holdingsTimeoutMs + waitMs, waitMs };
-    answers.set(node.peer, yield* runtime.call('holdings', asked));
+    const held = yield* runtime.call('holdings', asked);
+    const lacking = pins.filter((pin) => pin.positions && !held.some(({ cid }) => cid === pin.cid));
+    answers.set(node.peer, [...held, ...(yield* releasedOf(context, node.peer, lacking))]);
   }
   yield* runtime.all([...context.cluster().nodes.values()].map(ask));
   const cluster = context.cluster();
@@ -104,7 +134,7 @@ export function* knownCopies(
   return {
     leads: true,
     gathering: views.some(({ role, state }) => isStoring(role) && state === 'suspect'),
-    pins: pins.map((pin) => describe(context, pin, answered)),
+    pins: [...found].map(([cid, pin]) => ({ ...describe(context, pin, answered), cid })),
   };
 }
 

@@ -29,6 +29,7 @@ import { createRebalancer } from './rebalancer.ts';
 import { createReconciler } from './reconciler.ts';
 import { takeReport } from './report-intake.ts';
 import { sampleCopies } from './samples.ts';
+import { createStandIns } from './stand-ins.ts';
 import { stopImpactOf } from './stop-impact.ts';
 
 const periodMs: Ms = 5000;
@@ -72,7 +73,8 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     },
     burstSeconds: repairBurstSeconds,
   });
-  const reconciler = createReconciler(context, { proofs, budget, underWay });
+  const standIns = createStandIns(context);
+  const reconciler = createReconciler(context, { proofs, budget, underWay, standIns });
   const rebalancer = createRebalancer(context, {
     underWay,
     budget,
@@ -147,15 +149,17 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
           byException: true,
         };
       },
-      copies: ({ cids, awaited, waitMs }) => {
+      copies: (question) => {
+        const { cids, awaited } = question;
         if (awaited) {
           reconciler.noteAwaited(cids);
           onCopies(cids);
         }
-        return knownCopies(context, cids, waitMs);
+        return knownCopies(context, question);
       },
       gaps: ({ after }) => knownGaps(context, after),
       takers: () => immediately(listTakers(context)),
+      standIns: standIns.grant,
       stopImpact: (question) => stopImpactOf(context, question, stopDeps),
     },
   });

@@ -47,6 +47,7 @@ export function nodeViews(input: NodeViewsInput): NodeView[] {
       checks: node?.checks ?? nothing,
       goneForMs: state === 'alive' ? null : goneForMs,
       steadyForMs: node === null ? 0 : nowMs - node.steadySinceMs,
+      steadySinceIndex: node?.steadySinceIndex ?? 0,
       returnedAtIndex: input.rebalances() ? (node?.steadySinceIndex ?? 0) : 0,
       draining: input.isDraining(member.peerId),
       flapping: flapsForMs > 0,

@@ -44,6 +44,7 @@ interface KeptNode {
   steadySinceIndex: LogIndex;
   holdsContent: boolean;
   usage: Report['usage'];
+  lags: Report['lags'];
   /** When it dropped the oldest copy whose blocks `usage` still counts, or null. */
   garbageSinceMs: Ms | null;
   claim: Claim;
@@ -119,6 +120,7 @@ function begin(from: PeerId, report: Report, claim: Claim): KeptNode {
     steadySinceIndex: 0,
     holdsContent: report.holdsContent,
     usage: report.usage,
+    lags: report.lags,
     garbageSinceMs: null,
     claim,
     listedAtIndex: 0,
@@ -209,6 +211,7 @@ export function createObserved(): Observed {
       node.reportedMs = nowMs;
       node.holdsContent = report.holdsContent;
       node.usage = report.usage;
+      node.lags = report.lags;
       node.garbageSinceMs = report.garbageForMs === undefined ? null : nowMs - report.garbageForMs;
       const changed = new Set<CidText>();
       for (const status of report.pins) {

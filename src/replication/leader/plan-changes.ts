@@ -73,7 +73,8 @@ export function* commitChanges(
     `${change.type} ${change.reason.code} ${ok}`;
   const shown = outcomes.filter(({ change }) => handlers.isShown(change.cid));
   for (const [{ change, ok }, count] of summarized(shown, kindOf)) {
-    const { type, cid, reason } = change;
+    const { cid, reason } = change;
+    const type = change.type === 'retire' ? 'trim' : change.type;
     const peers = 'peers' in change ? change.peers : undefined;
     runtime.event(`plan-${type}`, { cid, peers, reason, ok, ...count });
   }

@@ -4,6 +4,7 @@
  * because time alone changes what they need. A resting pin is never examined.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import { createPinChanges } from '../machine/pin-changes.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import type { LeaderContext } from './api.ts';
@@ -27,6 +28,11 @@ export interface PlanScope {
   /** Some work was done, so postponed pins are worth waiting for. */
   progressed(): void;
   next(situation: Situation, wallMs: Ms): Procedure<CidText[]>;
+  /**
+   * The names that have changed since the last call, as the pins of their newest states. A list of
+   * CIDs would be outdated before its pins are read.
+   */
+  heads(): Procedure<readonly PinRecord[]>;
   /** The pins that the last `next` took from the list of changes, and the index before them. */
   changed(): { readonly cids: readonly CidText[]; readonly above: LogIndex };
   /** How many pins are waiting to be examined, at most. */
@@ -37,7 +43,7 @@ export interface PlanScope {
   hasSwept(): boolean;
 }
 
-/** `deviating`: the pins whose state differs from what their placement lets one expect. */
+/** `deviating`: the pins that are on the move, or not as their placement lets one expect. */
 export function createPlanScope(
   context: LeaderContext,
   deviating: () => Iterable<CidText>,
@@ -54,6 +60,9 @@ export function createPlanScope(
   /** The index up to which each node vouched in the last round. */
   let vouching = new Map<PeerId, LogIndex>();
   let changed: ReturnType<PlanScope['changed']> = { cids: [], above: 0 };
+  let headsAbove: LogIndex | null = null;
+  /** These may go without a tombstone, so the next round looks at them again. */
+  let lastHeads: readonly CidText[] = [];
   let seenHolders = '';
   let retryAtMs: Ms = 0;
   let progressMs: Ms = 0;
@@ -143,7 +152,15 @@ export function createPlanScope(
         }
         for (const cid of cids) waiting.delete(cid);
       }
-      return [...cids];
+      return [...new Set([...cids, ...lastHeads])];
+    },
+    *heads() {
+      const index = context.appliedIndex();
+      const above = headsAbove ?? index;
+      const pins = above < index ? (yield* query('pins.changedHeads', { above })).pins : [];
+      headsAbove = index;
+      lastHeads = pins.map(({ cid }) => cid);
+      return pins;
     },
     changed: () => changed,
     hasSwept: sweep.hasEnded,

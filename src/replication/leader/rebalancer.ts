@@ -13,8 +13,9 @@ import type { CopySize, Rebalance } from '../../wire/node-message.ts';
 import { isPackPin, temporaryName } from '../../wire/reserved-keys.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { type Aim, type Balance, createBalance, fewMoves } from '../plan/balance.ts';
+import { holderCopiesOf, targetOf } from '../plan/name-copies.ts';
 import { isNearlyFull, isStoring, type NodeView } from '../plan/observed.ts';
-import { nodeStateOf, type PinCopies, pinCopiesOf } from '../plan/pin-copies.ts';
+import { nodeStateOf, type PinCopies } from '../plan/pin-copies.ts';
 import { takesCopies } from '../plan/placement.ts';
 import type { RepairBudget } from '../plan/repair-budget.ts';
 import { type AdoptionHold, adoptionHoldOf } from './adoption-hold.ts';
@@ -171,7 +172,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
       .filter(({ name, expiresAtMs }) => name !== temporaryName || expiresAtMs === null);
     const before = context.cluster();
     let levels: readonly Level[] = balance.levels(aim);
-    const candidates = pins.map((pin) => pinCopiesOf(pin, before));
+    const candidates = pins.map((pin) => holderCopiesOf(pin, before));
     const sizes = yield* measure(candidates, (states) => balance.giversOf(states, levels));
     // An adoption is recorded before its pins, so this sees one that began during the pass.
     yield* readAdoption();
@@ -184,7 +185,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
       const { cid, allocation } = pin;
       if (allowed <= 0) later.push(cid);
       const how = { aim, levels, sizes: sizes.get(cid) ?? new Map() };
-      const chosen = allowed > 0 ? balance.choose(pinCopiesOf(pin, cluster), how) : null;
+      const chosen = allowed > 0 ? balance.choose(holderCopiesOf(pin, cluster), how) : null;
       if (chosen === null) continue;
       const { from, to, bytes } = chosen;
       levels = balance.levels(aim);
@@ -193,12 +194,11 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
       budget.spend(bytes, cluster.nowMs);
       changes.push({
         type: 'reallocate',
-        cid,
+        ...targetOf(pin),
         peers: [...allocation.peers, to],
         added: [to],
         move: { from, to },
         bytes,
-        expectedVersion: allocation.version,
         reason: { code: 'rebalance', standing: pin.max, wanted: 1, lost: [] },
       });
     }

@@ -15,6 +15,7 @@ import { reportLastsMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { causeOf, defaultStateOf } from '../plan/copy-state.ts';
 import { moveOf } from '../plan/moves.ts';
+import { holderCopiesOf } from '../plan/name-copies.ts';
 import { isStoring } from '../plan/observed.ts';
 import {
   type Cluster,
@@ -33,7 +34,9 @@ import { createPlanScope } from './plan-scope.ts';
 import type { Proofs } from './proofs.ts';
 import { peersToProve } from './proofs.ts';
 import { createShortfallEvents, recordFirstAllocations } from './round-events.ts';
+import type { StandIns } from './stand-ins.ts';
 import { createStoredSizes } from './stored-sizes.ts';
+import { strandedNames } from './stranded-names.ts';
 import { createSurplus } from './surplus.ts';
 import { createDeviations } from './under-replicated.ts';
 
@@ -70,6 +73,7 @@ export interface ReconcilerDeps {
   readonly proofs: Proofs;
   readonly budget: RepairBudget;
   readonly underWay: CopiesUnderWay;
+  readonly standIns: Pick<StandIns, 'isAwaited'>;
 }
 
 interface Round {
@@ -120,10 +124,10 @@ function createAwaitedPins(most: number): AwaitedPins {
 }
 
 export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): Reconciler {
-  const { proofs, budget, underWay } = deps;
+  const { proofs, budget, underWay, standIns } = deps;
   const { runtime, query, observed, limits } = context;
   const deviations = createDeviations();
-  const scope = createPlanScope(context, deviations.cids);
+  const scope = createPlanScope(context, () => [...deviations.cids(), ...underWay.cids()]);
   const pacing = createPacing(context);
   const awaited = createAwaitedPins(limits.touched);
   const surplus = createSurplus(limits.report);
@@ -139,7 +143,8 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const behind = copies.copies.find(({ state }) => causeOf(state) === 'behind');
     if (behind !== undefined) scope.waitFor(cid, behind.peer, allocation.version);
     if (!surplus.note(copies, round.cluster)) scope.postpone(cid);
-    underWay.note(copies);
+    if (standIns.isAwaited(copies.pin)) scope.postpone(cid);
+    underWay.note(copies.pin.positions?.head ? holderCopiesOf(copies.pin, round.cluster) : copies);
   }
 
   /** Adds to `into` the pins that the unallocated ones of a page replace. */
@@ -164,14 +169,25 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       sizes: sizes.known,
       predecessors,
       awaited: { cids: awaited.at(cluster.nowMs), graceMs: reportLastsMs(cluster.nodes.size) },
+      keepsHolders: standIns.isAwaited,
       wallMs: round.wallMs,
       repairBytes: budget.available(cluster.nowMs),
       prng: context.prng,
       actionsMax: limits.actions,
     });
     const examined = new Map<CidText, PinCopies>();
-    for (let at = 0; at < cids.length; at += limits.page) {
-      const page = cids.slice(at, at + limits.page);
+    function examine(pins: readonly PinRecord[]): void {
+      for (const copies of planner.page(pins)) {
+        examined.set(copies.pin.cid, copies);
+        note(copies, round);
+      }
+    }
+    const heads = yield* scope.heads();
+    for (const { cid, allocation } of heads) observed.keepDoubts(cid, allocation.peers);
+    examine(heads);
+    const others = cids.filter((cid) => !examined.has(cid));
+    for (let at = 0; at < others.length; at += limits.page) {
+      const page = others.slice(at, at + limits.page);
       const { pins } = yield* query('pins.getMany', { cids: page });
       for (const [i, cid] of page.entries()) {
         observed.keepDoubts(cid, pins[i]?.allocation.peers ?? []);
@@ -182,10 +198,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       }
       const existing = pins.filter((pin) => pin !== null);
       yield* findPredecessors(existing, predecessors);
-      for (const copies of planner.page(existing)) {
-        examined.set(copies.pin.cid, copies);
-        note(copies, round);
-      }
+      examine(existing);
     }
     return { made: planner.finish(), examined };
   }
@@ -253,6 +266,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
 
   function* count(survey: Survey, { cluster }: Round): Procedure {
     const { short, checking } = deviations.counts(survey, yield* scope.backlog());
+    const stranded = short > 0 ? yield* strandedNames(context) : [];
     // A node that is down fetches nothing, whatever it last reported.
     const totals = [...cluster.nodes.values()]
       .filter(({ state }) => state === 'alive')
@@ -263,6 +277,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       underReplicated: short,
       overReplicated: survey.aboveMax,
       ...(survey.outsideRule > 0 && { outsideRule: survey.outsideRule }),
+      ...(stranded.length > 0 && { stranded }),
       fetching: totals.reduce((sum, { fetching }) => sum + fetching, 0),
       ...(bytesWaiting > 0 && { bytesWaiting }),
       failed: totals.reduce((sum, { failed }) => sum + failed, 0),

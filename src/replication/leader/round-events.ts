@@ -83,7 +83,9 @@ export function recordFirstAllocations(
   );
   for (const _ of pins) scheduler.count('plan_actions');
   // An event for each edit would push all others out of the history.
-  const added = pins.filter(({ allocation }) => allocation.reason !== 'edit');
+  const added = pins.filter(
+    ({ allocation, positions }) => !positions && allocation.reason !== 'edit',
+  );
   for (const [{ cid, max, allocation }, count] of summarized(added, () => 'new-pin')) {
     const reason = { code: 'new-pin', wanted: max } as const;
     scheduler.event('plan-allocate', { cid, peers: allocation.peers, reason, ok: true, ...count });

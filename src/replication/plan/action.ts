@@ -5,7 +5,7 @@
  */
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { type Move, moveReason } from './moves.ts';
+import { type Move, moveReason, standInReason } from './moves.ts';
 
 export type ExclusionCode =
   | 'role' // leechers and witnesses hold no copies
@@ -44,6 +44,19 @@ export interface LostCopy {
   readonly goneForMs: Ms | null;
 }
 
+/** The allocation that a change is for. With `name`, it follows the edits of that name. */
+export interface Target {
+  readonly cid: CidText;
+  readonly name?: string;
+  readonly expectedVersion: LogIndex;
+}
+
+interface TrimReason {
+  /** `-failed`: a copy that was added for that reason is removed, as it cannot be fetched. */
+  readonly code: 'above-max' | 'rule' | 'moved' | 'move-failed' | 'zone-failed';
+  readonly max: number;
+}
+
 export type Action =
   | {
       readonly type: 'allocate';
@@ -54,23 +67,23 @@ export type Action =
       /** Set if it is to pass a pause. */
       readonly isAwaited?: true;
     }
-  | {
+  | (Target & {
       readonly type: 'reallocate';
-      readonly cid: CidText;
       /** All of the old allocation and the added ones: copies are added before any is dropped. */
       readonly peers: readonly PeerId[];
       readonly added: readonly PeerId[];
       readonly bytes: number;
       /** The added copy takes the place of another. */
       readonly move?: Move;
-      readonly expectedVersion: LogIndex;
+      /** Set for the stand-ins that an edit waits for. They pass a pause. */
+      readonly isAwaited?: true;
       readonly reason: {
         readonly code: 'below-min' | 'below-max' | 'rule' | 'zone' | 'rebalance';
         readonly standing: number;
         readonly wanted: number;
         readonly lost: readonly LostCopy[];
       };
-    }
+    })
   | {
       readonly type: 'trim';
       readonly cid: CidText;
@@ -79,12 +92,17 @@ export type Action =
       /** The remaining verified copies. The entry is proposed only once all are proved. */
       readonly reliesOn: readonly PeerId[];
       readonly expectedVersion: LogIndex;
-      readonly reason: {
-        /** `-failed`: a copy that was added for that reason is removed, as it cannot be fetched. */
-        readonly code: 'above-max' | 'rule' | 'moved' | 'move-failed' | 'zone-failed';
-        readonly max: number;
-      };
+      readonly reason: TrimReason;
     }
+  | (Target & {
+      /** Marks holders of a name as leaving (name-copies.ts). It lets nobody delete anything. */
+      readonly type: 'retire';
+      readonly peers: readonly PeerId[];
+      readonly remove: readonly PeerId[];
+      readonly reason: TrimReason;
+      /** The allocation's reason until they have left. */
+      readonly during: string;
+    })
   | {
       /** The allocation stays; copies outside of it may go, since these are verified. */
       readonly type: 'release';
@@ -117,6 +135,11 @@ export interface Shortfall {
   readonly excluded: readonly Exclusion[];
 }
 
+function reasonOf(action: Extract<Action, { type: 'reallocate' }>): string {
+  if (action.move !== undefined) return moveReason(action.move);
+  return action.isAwaited ? standInReason(action.added) : action.reason.code;
+}
+
 /** The command that an action proposes, or null for a hint. */
 export function commandOf(action: Action, term: Term): SimpleCommand | null {
   switch (action.type) {
@@ -131,8 +154,21 @@ export function commandOf(action: Action, term: Term): SimpleCommand | null {
         expectedVersion: action.expectedVersion,
         reliesOn: 'reliesOn' in action ? [...action.reliesOn] : [],
         term,
-        reason: 'move' in action && action.move ? moveReason(action.move) : action.reason.code,
+        reason: action.type === 'reallocate' ? reasonOf(action) : action.reason.code,
+        ...('name' in action && { name: action.name }),
         ...('isAwaited' in action && { isAwaited: true }),
+      };
+    case 'retire':
+      return {
+        type: 'allocation.set',
+        cid: action.cid,
+        name: action.name,
+        peers: [...action.peers, ...action.remove],
+        expectedVersion: action.expectedVersion,
+        reliesOn: [],
+        term,
+        reason: action.during,
+        leaving: { peers: [...action.remove], reason: action.reason.code },
       };
     case 'expire':
       return {

@@ -25,13 +25,16 @@ export type CopyState =
   /** With a cause, it has been unknown for the whole grace time. */
   | { readonly type: 'absent'; readonly cause: UnknownCause | null };
 
-type Pin = Pick<PinRecord, 'cid' | 'allocation'>;
+type Pin = Pick<PinRecord, 'cid' | 'allocation' | 'positions' | 'createdIndex'>;
 
 const vouched: CopyState = { type: 'vouched' };
 const absent: CopyState = { type: 'absent', cause: null };
 
 /** Whether the copy counts towards the pin's minimum. */
 export const isVerified = ({ type }: CopyState): boolean => type === 'proved' || type === 'vouched';
+
+export const isFailing = (state: CopyState): boolean =>
+  state.type === 'incomplete' && ['failed', 'unavailable'].includes(state.status.state);
 
 /** Whether the node's store works, so that its list and its re-hashes can be believed. */
 export const isCredibleClaim = (claim: Claim): boolean =>
@@ -66,9 +69,25 @@ function claimOn({ cid, allocation }: Pin, claim: Claim): Claim {
   return { type: 'vouching', through: rehashed.through, behindSinceMs: null };
 }
 
+/**
+ * Whether the entry of an edit is newer evidence than the node's reports, and relies on this copy.
+ * A node that has restarted since may have lost it.
+ */
+function isStoredByEdit({ positions, createdIndex }: Pin, node: NodeEvidence): boolean {
+  const { claim, peer, steadySinceIndex = 0 } = node;
+  if (claim.type !== 'vouching' || !positions?.stored.includes(peer)) return false;
+  return claim.through < createdIndex && steadySinceIndex < createdIndex;
+}
+
+/** The node may have listed the state while it was still storing it for the edit. */
+const isFirstFetch = ({ state, lastError }: CopyStatus): boolean =>
+  (state === 'queued' || state === 'fetching') && lastError === null;
+
 export function copyStateOf(pin: Pin, node: NodeEvidence, moment: Moment): CopyState {
   const claim = claimOn(pin, node.claim);
-  const listed = node.listed.get(pin.cid);
+  const isStored = isStoredByEdit(pin, node);
+  const reported = node.listed.get(pin.cid);
+  const listed = isStored && reported && isFirstFetch(reported.status) ? undefined : reported;
   if (listed === undefined && !pin.allocation.peers.includes(node.peer)) return absent;
   const byDefault = defaultStateOf(claim, moment);
   if (!isHeard(claim) || (!isCredibleClaim(claim) && byDefault.type === 'absent')) return byDefault;
@@ -83,8 +102,10 @@ export function copyStateOf(pin: Pin, node: NodeEvidence, moment: Moment): CopyS
   if (check?.type === 'doubted') return unknown('doubted', check.sinceMs, moment);
   if (check !== undefined && proves(check, pin, node, moment.nowMs)) return { type: 'proved' };
   if (listed !== undefined) return vouched;
-  if (claim.type === 'vouching' && claim.through < pin.allocation.version)
-    return unknown('behind', claim.behindSinceMs ?? moment.nowMs, moment);
+  if (claim.type === 'vouching' && claim.through < pin.allocation.version) {
+    const behind = unknown('behind', claim.behindSinceMs ?? moment.nowMs, moment);
+    return isStored && behind.type === 'unknown' ? vouched : behind;
+  }
   return byDefault;
 }
 

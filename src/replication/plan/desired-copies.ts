@@ -73,12 +73,18 @@ const urgency = { 'below-min': 0, 'below-max': 1, rule: 2, zone: 3, rebalance: 4
 
 export type Repair = DesiredCopies & { readonly bytes: number };
 
-/** Repairs before top-ups, fewest copies first, then the small before the large. */
+const isHead = ({ states }: Repair): boolean => states.pin.positions?.head !== undefined;
+
+/**
+ * Repairs before top-ups, fewest copies first, then the small before the large. A name goes before
+ * its old versions, or each further version would need the same repair.
+ */
 export function byUrgency(a: Repair, b: Repair): number {
   return (
     urgency[a.code] - urgency[b.code] ||
     a.states.verified.length - b.states.verified.length ||
     a.states.counted.length - b.states.counted.length ||
+    Number(isHead(b)) - Number(isHead(a)) ||
     a.bytes - b.bytes ||
     (a.states.pin.cid < b.states.pin.cid ? -1 : 1)
   );

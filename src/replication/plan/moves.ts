@@ -22,3 +22,13 @@ export function moveOf({ allocation, max }: PinRecord): Move | null {
 /** Whether the pin's last change undid a move in this term. */
 export const hasFailedMove = ({ allocation }: PinRecord, term: Term): boolean =>
   allocation.reason === 'move-failed' && allocation.term === term;
+
+/** A reason has room for three peers. Further stand-ins are trimmed like any other copy. */
+export const standInReason = (peers: readonly PeerId[]): string =>
+  ['stand-in', ...peers.slice(0, 3)].join(' ');
+
+/** The holders that were added for an edit, in place of some that did not take it. */
+export function standInsOf({ allocation }: PinRecord): PeerId[] {
+  const [word, ...peers] = allocation.reason.split(' ');
+  return word === 'stand-in' ? peers : [];
+}

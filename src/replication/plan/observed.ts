@@ -68,6 +68,8 @@ export interface NodeEvidence {
   readonly claim: Claim;
   readonly listed: ReadonlyMap<CidText, ListedCopy>;
   readonly checks: ReadonlyMap<CidText, Check>;
+  /** The leader's applied index since which the node has reported without a break. @default 0 */
+  readonly steadySinceIndex?: LogIndex;
 }
 
 export interface NodeView extends NodeEvidence, Tagged {

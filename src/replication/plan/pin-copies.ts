@@ -17,6 +17,7 @@ import {
   copyStateOf,
   defaultStateOf,
   isChecking,
+  isFailing,
   isVerified,
   type UnknownCause,
 } from './copy-state.ts';
@@ -68,9 +69,6 @@ export function replicationStateOf({ pin, verified, checking }: PinCopies): Repl
   return verified.length + checking.length >= pin.min ? 'checking' : 'short';
 }
 
-export const isFailing = (state: CopyState): boolean =>
-  state.type === 'incomplete' && ['failed', 'unavailable'].includes(state.status.state);
-
 function lostCodeOf(cause: UnknownCause): LostCode {
   if (cause === 'silent' || cause === 'not-reported') return 'gone';
   return cause === 'doubted' ? 'copy-failed' : 'not-vouching';
@@ -113,13 +111,17 @@ export const provedPeersOf = (pin: PinRecord, cluster: Cluster): PeerId[] =>
 const verifiedNodesOf = (copies: readonly Copy[]): NodeView[] =>
   copies.flatMap(({ worth, node }) => (worth === 'verified' && node !== null ? node : []));
 
-export function pinCopiesOf(pin: PinRecord, cluster: Cluster): PinCopies {
+export function pinCopiesOf(
+  pin: PinRecord,
+  cluster: Cluster,
+  stateOf: (pin: PinRecord, node: NodeView, moment: Moment) => CopyState = copyStateOf,
+): PinCopies {
   const { peers, reason } = pin.allocation;
   const lost: LostCopy[] = [];
   const copies = peers.map((peer): Copy => {
     const node = cluster.nodes.get(peer) ?? null;
     const state: CopyState =
-      node === null ? { type: 'absent', cause: null } : copyStateOf(pin, node, cluster);
+      node === null ? { type: 'absent', cause: null } : stateOf(pin, node, cluster);
     const failed = hasFailedForGood(state, pin, cluster) ? 'copy-failed' : null;
     const code = nodeLostCode(node, state) ?? failed;
     const fit = node === null ? fits.matching : fitOf(pin.on, node);

@@ -7,11 +7,12 @@
 import { hash } from 'node:crypto';
 import type { CidText, PeerId } from '../../base/brand.ts';
 import type { Predecessor } from '../../catalog/query-fleet.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import { fitOf, fits, matches, type Rule, type Tagged } from '../../wire/pin-rule.ts';
 import type { Exclusion } from './action.ts';
-import { causeOf, defaultStateOf } from './copy-state.ts';
+import { causeOf, defaultStateOf, isFailing } from './copy-state.ts';
 import { isNearlyFull, isStoring, type Moment, type NodeView } from './observed.ts';
-import { type Cluster, isFailing, type PinCopies } from './pin-copies.ts';
+import type { Cluster, PinCopies } from './pin-copies.ts';
 
 /** What the choice among eligible nodes depends on. */
 type Weighted = Pick<NodeView, 'peer' | 'zone' | 'health' | 'bytesFree'>;
@@ -35,7 +36,12 @@ export function scoreOf(cid: CidText, node: Weighted): number {
   return -weightOf(node) / Math.log(draw(cid, node.peer));
 }
 
+/** The states of a name share most of their blocks, so they prefer the same nodes. */
+export const scoreKeyOf = ({ cid, name, kind }: PinRecord): string =>
+  kind === 'state' ? name : cid;
+
 export interface PlacementRequest {
+  /** What the nodes' scores are drawn from. */
   readonly cid: CidText;
   readonly on?: Rule | undefined;
   readonly bytes: number;
@@ -63,7 +69,7 @@ export function placementRequestOf({ pin, copies, counted, strays }: PinCopies, 
   const failing = copies.filter(({ state }) => isFailing(state) || causeOf(state) === 'doubted');
   const within = copies.filter(({ worth, fit }) => worth !== 'lost' && fit !== fits.outside);
   return {
-    cid: pin.cid,
+    cid: scoreKeyOf(pin),
     on: pin.on,
     needed: pin.min - counted.length,
     moment: cluster,

@@ -14,8 +14,15 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Action, Shortfall } from './action.ts';
 import { byUrgency, desiredCopiesOf, type Repair, wantedCopiesOf } from './desired-copies.ts';
 import { type Hint, hintsOf } from './hints.ts';
+import { holderCopiesOf, planNameTrim, targetOf } from './name-copies.ts';
 import type { Moment, NodeView } from './observed.ts';
-import { clusterOf, type PinCopies, pinCopiesOf, replicationStateOf } from './pin-copies.ts';
+import {
+  type Cluster,
+  clusterOf,
+  type PinCopies,
+  pinCopiesOf,
+  replicationStateOf,
+} from './pin-copies.ts';
 import {
   bytesOn,
   hasCandidate,
@@ -36,6 +43,8 @@ export interface PlanInput extends Moment {
   readonly predecessors?: ReadonlyMap<CidText, Predecessor>;
   /** Pins that a client waits for, and their shorter grace time while they lack copies. */
   readonly awaited?: { readonly cids: ReadonlySet<CidText>; readonly graceMs: Ms };
+  /** Whether an edit waits for the holders of this pin. @default false */
+  readonly keepsHolders?: (pin: PinRecord) => boolean;
   /** Wall time, ms, for expiry only. */
   readonly wallMs: Ms;
   /** Bytes that repairs may start to copy now; a repair is begun while any is left. */
@@ -138,11 +147,16 @@ export function createPlanRound(input: PlanInput): PlanRound {
     return chosen;
   };
 
-  const statesOf = (pin: PinRecord): PinCopies => {
+  const clusterFor = ({ pin, verified }: PinCopies): Cluster => {
     const { awaited } = input;
+    if (!awaited?.cids.has(pin.cid) || verified.length >= pin.min) return cluster;
+    return { ...cluster, graceMs: Math.min(cluster.graceMs, awaited.graceMs) };
+  };
+
+  const statesOf = (pin: PinRecord): PinCopies => {
     const states = pinCopiesOf(pin, cluster);
-    if (!awaited?.cids.has(pin.cid) || states.verified.length >= pin.min) return states;
-    return pinCopiesOf(pin, { ...cluster, graceMs: Math.min(cluster.graceMs, awaited.graceMs) });
+    const judged = clusterFor(states);
+    return judged === cluster ? states : pinCopiesOf(pin, judged);
   };
 
   const consider = (states: PinCopies): void => {
@@ -164,7 +178,9 @@ export function createPlanRound(input: PlanInput): PlanRound {
       if (peers.length > 0) act(allocation(pin, peers));
       return;
     }
-    for (const desired of desiredCopiesOf(states, fleet)) {
+    const isHead = pin.positions?.head !== undefined;
+    const holders = isHead ? holderCopiesOf(pin, clusterFor(states)) : states;
+    for (const desired of desiredCopiesOf(holders, fleet)) {
       const repair = { ...desired, bytes };
       if (hasCandidate(request(repair))) {
         repairs.push(repair);
@@ -174,8 +190,8 @@ export function createPlanRound(input: PlanInput): PlanRound {
       }
       if (isRequired(repair)) place(repair); // records the shortfall
     }
-    const drop = planTrim(states) ?? planRelease(states);
-    if (drop !== null) act(drop);
+    const drop = isHead ? planNameTrim(states, holders) : (planTrim(states) ?? planRelease(states));
+    if (drop !== null && !input.keepsHolders?.(pin)) act(drop);
   };
 
   return {
@@ -238,12 +254,11 @@ function reallocation(
   const [to] = added;
   return {
     type: 'reallocate',
-    cid: pin.cid,
+    ...targetOf(pin),
     peers: [...pin.allocation.peers, ...added],
     added,
     bytes: added.filter((peer) => !strays.includes(peer)).length * repair.bytes,
     ...(from !== undefined && to !== undefined && { move: { from, to } }),
-    expectedVersion: pin.allocation.version,
     reason: { code: repair.code, standing: counted.length, wanted: repair.count, lost },
   };
 }

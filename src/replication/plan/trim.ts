@@ -3,11 +3,14 @@
  * pin's rule. At least `min` verified copies must remain, and always at least one. The catalog
  * checks this again when it applies the entry.
  */
+
+import type { PeerId } from '../../base/brand.ts';
 import { fits } from '../../wire/pin-rule.ts';
 import type { Action } from './action.ts';
-import { type Move, moveOf } from './moves.ts';
-import { type Copy, isFailing, type PinCopies } from './pin-copies.ts';
-import { scoreOf } from './placement.ts';
+import { isFailing } from './copy-state.ts';
+import { type Move, moveOf, standInsOf } from './moves.ts';
+import type { Copy, PinCopies } from './pin-copies.ts';
+import { scoreKeyOf, scoreOf } from './placement.ts';
 import { hasFailedZone, isAwaited, zoneSize } from './zones.ts';
 
 type Trim = Extract<Action, { type: 'trim' }>;
@@ -37,11 +40,14 @@ const isVerified = ({ worth }: Copy): boolean => worth === 'verified';
 const isFailedTarget = ({ peer, node, state, worth }: Copy, move: Move | null): boolean =>
   peer === move?.to && (worth === 'lost' || isFailing(state) || node?.state === 'failed');
 
-/** Removal order: non-members, failed nodes, other lost copies, a move's, promised, verified. */
-function keepRank(copy: Copy, move: Move | null): number {
+/**
+ * Removal order: non-members, failed nodes, other lost copies, stand-ins, a move's, promised,
+ * verified. So a stand-in takes no holder's place before that one is lost.
+ */
+function keepRank(copy: Copy, move: Move | null, standIns: readonly PeerId[]): number {
   if (copy.node === null) return 0;
   if (copy.worth === 'lost') return copy.node.state === 'failed' ? 1 : 2;
-  if (isFailedTarget(copy, move)) return 3;
+  if (isFailedTarget(copy, move) || standIns.includes(copy.peer)) return 3;
   if (copy.peer === move?.from) return 4;
   return copy.worth === 'promised' ? 5 : 6;
 }
@@ -50,14 +56,16 @@ function keepRank(copy: Copy, move: Move | null): number {
 function excessOf({ pin }: PinCopies, copies: readonly Copy[]): Copy[] {
   const move = moveOf(pin);
   const awaited = move === null ? copies.filter((copy) => isAwaited(copy, copies)) : [];
-  const score = (copy: Copy): number => (copy.node === null ? 0 : scoreOf(pin.cid, copy.node));
+  const score = (copy: Copy): number =>
+    copy.node === null ? 0 : scoreOf(scoreKeyOf(pin), copy.node);
+  const standIns = standInsOf(pin);
   const kept = [...copies];
   while (kept.length > pin.max) {
     const [worst] = kept
       .filter((copy) => !awaited.includes(copy))
       .sort(
         (a, b) =>
-          keepRank(a, move) - keepRank(b, move) ||
+          keepRank(a, move, standIns) - keepRank(b, move, standIns) ||
           a.fit - b.fit ||
           // Extra copies in one zone go before a zone's only copy.
           zoneSize(b, kept) - zoneSize(a, kept) ||

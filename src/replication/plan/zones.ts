@@ -4,8 +4,9 @@
  */
 import type { Term } from '../../base/brand.ts';
 import { fits } from '../../wire/pin-rule.ts';
+import { isFailing } from './copy-state.ts';
 import type { NodeView } from './observed.ts';
-import { type Copy, isFailing, type PinCopies } from './pin-copies.ts';
+import type { Copy, PinCopies } from './pin-copies.ts';
 
 /** Copies in the same zone as this one, itself among them. */
 export function zoneSize(copy: Copy, copies: readonly Copy[]): number {

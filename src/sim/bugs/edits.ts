@@ -206,6 +206,8 @@ export const editBugs: readonly PlantedBug[] = [
     name: 'pause-stops-edits',
     what: 'a pause refuses the allocation of a state',
     directed: 'a pause stops no edit',
-    edits: [{ file: 'names/edit/entry.ts', find: 'isAwaited: true', replace: 'isAwaited: false' }],
+    edits: [
+      { file: 'names/edit/holders.ts', find: 'isAwaited: true', replace: 'isAwaited: false' },
+    ],
   },
 ];

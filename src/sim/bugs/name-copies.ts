@@ -1,4 +1,4 @@
-/** Planted bugs in the rules by which a holder of an edited name may stop, or drop its copy. */
+/** Planted bugs in the rules that place an edited name, and let its holders stop or drop it. */
 import type { PlantedBug } from './planted-bug.ts';
 
 export const nameCopyBugs: readonly PlantedBug[] = [
@@ -24,7 +24,7 @@ export const nameCopyBugs: readonly PlantedBug[] = [
     name: 'seal-without-fence',
     what: 'an edit that chose its holders before the seal commits after it',
     directed: 'an edit from before a drain does not rely on the drained node',
-    edits: [{ file: 'catalog/drain-seals.ts', find: 'Number.MAX_SAFE_INTEGER', replace: '0' }],
+    edits: [{ file: 'catalog/drain-seals.ts', find: ', fenceOfAll]', replace: ']' }],
   },
   {
     name: 'last-state-unconfirmed',
@@ -56,6 +56,68 @@ export const nameCopyBugs: readonly PlantedBug[] = [
         find: '...lastStates.releasable(peer), ',
         replace: '',
       },
+    ],
+  },
+  {
+    name: 'plan-for-one-state',
+    what: 'a change of holders applies only to the state that it was planned for',
+    directed: 'a repair of a name outlasts the edits that overtake it',
+    edits: [
+      {
+        file: 'replication/plan/name-copies.ts',
+        find: 'if (head === undefined) return { cid,',
+        replace: 'if (!head || name) return { cid,',
+      },
+    ],
+  },
+  {
+    name: 'edit-on-stranger',
+    what: 'the catalog takes an edit that relies on a node outside the allocation',
+    directed: 'no edit relies on a node that has left the allocation',
+    edits: [
+      {
+        file: 'catalog/apply-allocations.ts',
+        find: 'stranger !== undefined',
+        replace: 'stranger === null',
+      },
+    ],
+  },
+  {
+    name: 'failure-forgotten',
+    what: 'each state gives a failing holder a new grace time',
+    directed: 'a full holder of a busy name is replaced after the grace time',
+    edits: [
+      {
+        file: 'catalog/apply-allocations.ts',
+        find: 'failingSinceMs[peer] ?? atMs',
+        replace: 'atMs',
+      },
+    ],
+  },
+  {
+    name: 'stored-copies-uncounted',
+    what: 'the copies that an edit relied on count only after a report',
+    directed: 'a healthy busy name never counts as short of copies',
+    edits: [
+      {
+        file: 'replication/plan/copy-state.ts',
+        find: '= isStoredByEdit(pin, node)',
+        replace: '= false',
+      },
+    ],
+  },
+  {
+    name: 'stand-in-waits-for-pause',
+    what: 'a pause keeps an edit from its stand-in',
+    directed: 'an edit gets a stand-in during a pause',
+    edits: [{ file: 'replication/leader/stand-ins.ts', find: 'isAwaited: true,', replace: '' }],
+  },
+  {
+    name: 'stand-in-takes-place',
+    what: 'a stand-in replaces an absent holder within the grace time',
+    directed: 'an absent holder keeps its place beside a stand-in',
+    edits: [
+      { file: 'replication/plan/trim.ts', find: ' || standIns.includes(copy.peer)', replace: '' },
     ],
   },
 ];

@@ -77,11 +77,11 @@ function keyRepeated(stage: Stage): void {
 
 function timeIsUpBeforeEntry(stage: Stage): void {
   const { editor } = withName(stage);
-  const takers = stage.fleet.delay(editor, 'edit takers');
+  const applying = stage.fleet.delay(editor, 'edit tree.apply');
   const hasty = begin(stage, editor, { file: 'hasty', withinMs: 1000 });
-  stage.waitFor('the holders are chosen', takers.isCalled);
+  stage.waitFor('the edit is applied', applying.isCalled);
   const rows = stage.fleet.delay(editor, 'edit query');
-  takers.resume();
+  applying.resume();
   hasty();
   rows.resume();
   stage.run(500);

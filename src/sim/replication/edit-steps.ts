@@ -64,3 +64,11 @@ export function stalled(
     },
   };
 }
+
+export function writerOn(stage: Stage): () => CidText {
+  let count = 0;
+  return () => {
+    count += 1;
+    return edit(stage, { file: `busy${count}` });
+  };
+}

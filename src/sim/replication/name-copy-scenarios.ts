@@ -5,7 +5,7 @@ import type { StopImpact } from '../../replication/leader/api.ts';
 import { broken } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node-api.ts';
 import { isSafeToStop } from './copy-checks.ts';
-import { begin, edit, made, stalled, withName } from './edit-steps.ts';
+import { begin, made, stalled, withName, writerOn } from './edit-steps.ts';
 import type { Stage } from './stage.ts';
 import { askAboutStop } from './watch-leaders.ts';
 
@@ -18,14 +18,6 @@ function impactOf(stage: Stage, node: SimNode, meanwhile: () => unknown): StopIm
   askAboutStop(stage.fleet, leader, node.id, (impact) => answers.push(impact));
   while (answers.length === 0 && leader.mayAct()) meanwhile();
   return present(answers[0], 'an answer');
-}
-
-function writerOn(stage: Stage): () => CidText {
-  let count = 0;
-  return () => {
-    count += 1;
-    return edit(stage, { file: `busy${count}` });
-  };
 }
 
 function drain(stage: Stage, node: SimNode, meanwhile: () => unknown): void {
@@ -84,8 +76,8 @@ function replaced(stage: Stage): { away: SimNode; staying: SimNode; last: CidTex
   stage.run(1500);
   const write = writerOn(stage);
   for (let tries = 0; tries < triesMax; tries++)
-    if (!stage.allocation(write())?.peers.includes(other.id))
-      return { away: other, staying: editor, last: cid };
+    if (stage.allocation(write())?.peers.includes(other.id)) stage.run(200);
+    else return { away: other, staying: editor, last: cid };
   return broken(stage.world, 'never-replaced', other.id);
 }
 

@@ -39,7 +39,10 @@ import { type Done, type Handlers, type SimDriver, startSimDriver } from './sim-
 const reportTimeoutMs: Ms = 3000;
 const takersTimeoutMs: Ms = 100;
 
-export type CallName = keyof HolderCalls | `edit ${keyof EditCalls}`;
+export type CallName =
+  | keyof HolderCalls
+  | `edit ${keyof EditCalls}`
+  | `leader ${keyof LeaderCalls}`;
 
 export interface ReplicaProcessDeps {
   readonly world: World;
@@ -219,6 +222,16 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       askForTakers((list) => {
         queue.in(0, () => done(list.ok ? list : { ok: true, value: { term: 0, takers: [] } }));
       }),
+    standIns: (args, done) =>
+      callPeer(
+        args,
+        (peer, answer) => {
+          const driver = peer.leading()?.driver;
+          if (driver === undefined) answer(failure('not-leader'));
+          else driver.request('standIns', args.request, answer);
+        },
+        done,
+      ),
     take: (args, done) =>
       callPeer(args, (peer, answer) => peer.editor.request('take', args.request, answer), done),
     prepare: (args, done) =>
@@ -245,6 +258,8 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       return other === node || (other !== null && isLinkedTo(other));
     },
     isDraining: (peer) => node.catalog.maintenance().drained.includes(peer),
+    // An editor that lags behind the upgrade still chooses the holders itself.
+    hasFeature: () => deps.release === 'current',
     copiesDefault: deps.copiesDefault,
     isSearchEnabled: () => false,
   });
@@ -301,7 +316,14 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       },
       { limits, prng: prng.fork(), nonce: () => prng.hex(16) },
     );
-    const driver = startSimDriver(machine, { world, node, name: 'leader', isEnded, handlers });
+    const driver = startSimDriver(machine, {
+      world,
+      node,
+      name: 'leader',
+      isEnded,
+      handlers,
+      onCall: (name, begin) => deps.onCall(`leader ${name}`, begin),
+    });
     const { appliedIndex } = shared;
     return { term, sinceMs: queue.nowMs(), machine, driver, mayAct, appliedIndex };
   }

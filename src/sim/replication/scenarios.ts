@@ -10,6 +10,7 @@ import { settledMs } from './copy-checks.ts';
 import { editStories } from './edit-scenarios.ts';
 import { moveStories } from './move-scenarios.ts';
 import { nameCopyStories } from './name-copy-scenarios.ts';
+import { namePlacementStories } from './name-placement-scenarios.ts';
 import { type Stage, staged, stageLimits } from './stage.ts';
 import { askAboutStop } from './watch-leaders.ts';
 
@@ -295,4 +296,5 @@ export const replicationScenarios: readonly Scenario[] = Object.entries<(stage: 
   ...moveStories,
   ...editStories,
   ...nameCopyStories,
+  ...namePlacementStories,
 }).map(([name, play]) => ({ name, play: staged(play) }));

@@ -73,6 +73,10 @@ export const Replication = z.object({
   checking: int.nullable(),
   overReplicated: int,
   outsideRule: int.optional().describe('Pins whose rule too few nodes match; absent if none'),
+  stranded: z
+    .array(z.object({ name: text, cid: text, index: int, node: text }))
+    .optional()
+    .describe('The newest state of each name whose current one no running node has'),
   fetching: int,
   bytesWaiting: number.optional().describe('What those copies still lack; absent if nothing'),
   sending: z

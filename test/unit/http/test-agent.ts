@@ -160,10 +160,12 @@ function editPortsOf(agent: () => TestAgent): EditPorts {
       members: () => agent().members as never,
       isReachable: () => true,
       isDraining: () => false,
+      hasFeature: () => false,
       isSearchEnabled: () => agent().search().isEnabled,
     },
     calls: {
       'catalog.catchUp': async () => undefined,
+      standIns: async () => ({ peers: [] }),
       takers: async () => ({ term: 0, takers: [] }),
       take: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
       prepare: ({ request: { cid, blocks } }) =>

@@ -32,10 +32,14 @@ interface Cluster {
   /** What the leader has heard of the others. */
   readonly progress: readonly Partial<Status['progress'][number]>[];
   readonly behind?: string;
+  /** An edit lands on the asking node alone, just before its reservation. */
+  readonly isEdited?: boolean;
 }
 
 /** A leader, alone in voting unless told otherwise, asked by the others. */
-function leader({ voters, progress, behind }: Cluster = { voters: ['m1'], progress: [] }) {
+function leader(
+  { voters, progress, behind, isEdited = false }: Cluster = { voters: ['m1'], progress: [] },
+) {
   const { pace, pass } = paceOf();
   const proposed: string[] = [];
   let answer = async (_from: string, body: Uint8Array) => body;
@@ -66,7 +70,9 @@ function leader({ voters, progress, behind }: Cluster = { voters: ['m1'], progre
     reservation: async () => null,
     cuts: () => [],
     isBehind: (peer) => peer === behind,
-    holding: async () => ({ held: [], allocated: 0 }),
+    appliedIndex: () => 0,
+    fenceEdits: async () => isEdited,
+    holding: async () => ({ held: [], allocated: 0, moreAtRisk: isEdited ? proposed.length : 0 }),
     propose: async (command) => {
       proposed.push('peer' in command ? String(command.peer) : '');
       return { ok: true, index: 1, version: 1, value: null };
@@ -115,4 +121,10 @@ test('a member that asks for the turn all the time fills no log, and gets it lat
   expect(proposed).toHaveLength(10);
   pass(10_000);
   expect(await reserve('x1')).toMatchObject({ reserved: true });
+});
+
+test('a reserved yes also covers the edits between the answer and the reservation', async () => {
+  const answer = await leader({ voters: ['m1'], progress: [], isEdited: true }).reserve('x1');
+  expect(answer.reasons).toMatchObject([{ code: 'pins' }]);
+  expect(answer.reserved).toBeFalsy();
 });

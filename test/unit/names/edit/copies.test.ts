@@ -1,9 +1,8 @@
 /** When a DAG counts as stored, and which holders are asked for it. */
 import { expect, test } from 'vitest';
 import type { ErrorCode } from '../../../../src/base/error.ts';
-import type { EditCalls, EditView } from '../../../../src/names/edit/api.ts';
+import type { EditCalls, EditView, Holders } from '../../../../src/names/edit/api.ts';
 import { createCopying, type Gathering, silentMs } from '../../../../src/names/edit/copies.ts';
-import type { Holders } from '../../../../src/names/edit/placement.ts';
 import { catalogQueryOf } from '../../../../src/replication/machine/catalog-calls.ts';
 import { createRuntime } from '../../../../src/replication/machine/runtime.ts';
 import type { Prepare } from '../../../../src/wire/edit-protocol.ts';

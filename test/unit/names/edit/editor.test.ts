@@ -387,13 +387,79 @@ describe('a failure', () => {
   });
 });
 
-describe('the new state is allocated', () => {
+describe('an edit follows the allocation of its name', () => {
+  const advanceOf = (node: TestNode) =>
+    node
+      .entries()
+      .at(-1)
+      ?.find(({ type }) => type === 'allocation.advance');
+  const askedOf = (node: TestNode) =>
+    node
+      .sent('prepare')
+      .map(({ to }) => to)
+      .join('');
+
+  test('and asks the leader for nothing while `min` holders store it', () => {
+    const node = startNode({ holders: 'abc', leader: 'a' });
+    node.answers.prepare = ({ to }) => copyOf(to === 'b' ? 'failed' : 'pinned');
+    node.take([put('x')]);
+    expect(advanceOf(node)).toMatchObject({
+      from: 's',
+      stored: ['a', 'c'],
+      failing: ['b'],
+      close: [],
+    });
+    expect([...node.sent('takers'), ...node.sent('standIns')]).toEqual([]);
+  });
+
+  test('and relies on the stand-in that the leader grants', () => {
+    const node = startNode({ leader: 'a' });
+    node.answers.prepare = ({ to }) => copyOf(to === 'b' ? 'failed' : 'pinned');
+    node.take([put('x')]);
+    expect(node.sent('standIns')).toMatchObject([{ request: { needed: 2, lacking: ['b'] } }]);
+    expect(advanceOf(node)).toMatchObject({ stored: ['a', 'c'] });
+  });
+
+  test('and takes no other node without a leader', () => {
+    const node = startNode();
+    node.answers.prepare = ({ to }) => copyOf(to === 'b' ? 'failed' : 'pinned');
+    node.take([put('x')]);
+    expect([askedOf(node), node.entries()]).toEqual(['ab', []]);
+  });
+
+  test('and asks for no stand-in if no holder finds a block', () => {
+    const node = startNode({ leader: 'a' });
+    node.answers.prepare = () => copyOf('unavailable');
+    node.take([put('x')]);
+    expect(node.sent('standIns')).toEqual([]);
+  });
+
+  test.each([
+    [1, ['b', 'c']],
+    [0, ['a', 'b']],
+  ])('and does not rely on a node whose stop is reserved until %i', (expiresAtMs, stored) => {
+    const node = startNode({ holders: 'abc', base: { stopping: { peer: 'a', expiresAtMs } } });
+    node.take([put('x')]);
+    expect(askedOf(node)).toContain('a');
+    expect(advanceOf(node)).toMatchObject({ stored });
+  });
+
+  test('and sends nothing to a holder outside its rule', () => {
+    const copies = { min: 2, max: 2, on: ['node-a', 'node-c'] };
+    const node = startNode({ leader: 'a', record: recordOf('s', 5, { copies }) });
+    node.take([put('x')]);
+    expect(askedOf(node)).toBe('ac');
+    expect(advanceOf(node)).toMatchObject({ stored: ['a', 'c'], outside: ['b'] });
+  });
+});
+
+describe('beside a member of release 0.5, the new state is allocated', () => {
   test.each<[string, Partial<World>, string, string]>([
     ['to a spare, and still to the holder that has failed', {}, 'b', 'acb'],
     ['not to a new holder that has failed', { takers: 'ac' }, 'c', 'ab'],
     ['not to a holder whose successor has it', { takers: 'ac' }, 'b', 'ac'],
   ])('%s', (_, world, failed, holders) => {
-    const node = startNode(world);
+    const node = startNode({ ...world, isMixed: true });
     node.answers.prepare = ({ to }) => copyOf(to === failed ? 'failed' : 'pinned');
     node.take([put('x')]);
     expect(holdersOf(node)).toEqual([holders]);
@@ -401,7 +467,7 @@ describe('the new state is allocated', () => {
 
   test('also to a holder that is leaving, while its successor is behind', () => {
     const copies = { min: 1, max: 2, on: [] };
-    const node = startNode({ takers: 'ac', record: recordOf('s', 5, { copies }) });
+    const node = startNode({ isMixed: true, takers: 'ac', record: recordOf('s', 5, { copies }) });
     node.hold('prepare', () => node.sent('prepare').at(-1)?.to !== 'a');
     node.take([put('x')]);
     expect(holdersOf(node)).toEqual(['acb']);

@@ -12,6 +12,7 @@ import type { EditRows } from '../../../../src/catalog/query-edits.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
 import { type Moment, planEntry } from '../../../../src/names/edit/entry.ts';
 import { versionsMax } from '../../../../src/names/edit/rules.ts';
+import { firstAllocation } from '../../../../src/replication/plan/first-allocation.ts';
 import { requestIndexing } from '../../../../src/search/plan/rows.ts';
 import { temporaryName } from '../../../../src/wire/reserved-keys.ts';
 import { pin } from '../../replication/plan/cluster.ts';
@@ -47,8 +48,7 @@ function plan(
       bytes: 1,
       blocks: 1,
       policy: { min: 2, max: 2, on: [] },
-      peers: ['a', 'b'],
-      term: 1,
+      allocation: firstAllocation('new', ['a', 'b'], 1),
       hasLoss: false,
       hasRemoval: false,
       ...state,

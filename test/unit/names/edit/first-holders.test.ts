@@ -1,6 +1,6 @@
 /** The choice of the holders of a name's next state. */
 import { expect, test } from 'vitest';
-import { chooseHolders } from '../../../../src/names/edit/placement.ts';
+import { chooseHolders } from '../../../../src/names/edit/first-holders.ts';
 
 interface Case {
   present?: string;
@@ -36,7 +36,7 @@ function choose({ present, takers = '', on = [], min = 2, max = 2, ...fleet }: C
     },
   );
   const lists = [holders.chosen, holders.leaving, holders.spares];
-  return [holders.needed, ...lists.map((peers) => peers.toSorted().join(''))];
+  return [holders.needed, ...lists.map((peers = []) => peers.toSorted().join(''))];
 }
 
 test.each<[string, Case, (number | string)[]]>([

@@ -68,6 +68,7 @@ export const viewOf = (more: Partial<EditView> = {}): EditView => ({
   members: () => [...'abc'].map((id) => ({ peerId: id, name: `node-${id}`, role: 'worker' })),
   isReachable: () => true,
   isDraining: () => false,
+  hasFeature: () => true,
   copiesDefault: () => ({ min: 2, max: 2 }),
   isSearchEnabled: () => false,
   wallMs: () => 0,
@@ -80,6 +81,8 @@ const usual = {
   holders: 'ab',
   takers: 'abc',
   unreachable: '',
+  /** Whether a member runs release 0.5. */
+  isMixed: false,
   leader: null as string | null,
   appliedIndex: 10,
   committedIndex: 10,
@@ -95,6 +98,7 @@ function baseOf({ record, holders, base }: World, asked: { tickets?: []; keys?: 
     pin: record && pin(record.versions[0].cid, [...holders]),
     fence: noFence,
     drained: [],
+    stopping: null,
     tickets: tickets.map(() => unusedTicket),
     keys: keys.map(() => null),
     revoked: [],
@@ -136,6 +140,7 @@ export function answersOf(world: World): Handlers<EditCalls> {
         bytesFree: 1e9,
       })),
     }),
+    standIns: () => ({ peers: [...world.takers] }),
     take: ({ to, request }) => ({ outcomes: request.edits.map(() => made(`by ${to}`, 10)) }),
     prepare: () => copyOf('pinned'),
     endUpload: () => null,
@@ -156,6 +161,7 @@ export function startNode(given: Partial<World> = {}) {
   const view = viewOf({
     appliedIndex: () => world.appliedIndex,
     leader: () => world.leader,
+    hasFeature: () => !world.isMixed,
     isReachable: (peer) => !world.unreachable.includes(peer),
   });
   const running = runMachine(createEditMachine(view), Object.fromEntries(recording));

@@ -16,8 +16,9 @@ function spreadUntil(advancesUntilMs: number) {
     members: () => [{ peerId: 'a', name: 'a', role: 'master' }],
     isReachable: () => true,
     isDraining: () => false,
+    hasFeature: () => true,
     copiesDefault: () => ({ min: 1, max: 1 }),
-    query: () => immediately({ record: null, pin: null, drained: [], tags: {} }),
+    query: () => immediately({ record: null, pin: null, drained: [], stopping: null, tags: {} }),
     runtime: {
       nowMs: () => nowMs,
       call: (name: string) => {
@@ -88,7 +89,7 @@ test('the leases of a stored upload are renewed until it ends', () => {
 
 test('an upload that has ended gets no lease', () => {
   const node = startNode();
-  node.hold('takers');
+  node.hold('query');
   const reply = spread(node);
   endUpload(node);
   node.release();

@@ -65,7 +65,11 @@ test.each<[Evidence, string]>([
     'unknown rehashing',
   ],
 ])('%j is %s', ({ claim = vouching(7), listed, check, peers = ['n'], reliesOn = [] }, expected) => {
-  const pin = { cid: 'x', allocation: { peers, reliesOn, version: 7, term: 1, reason: '' } };
+  const pin = {
+    cid: 'x',
+    createdIndex: 1,
+    allocation: { peers, reliesOn, version: 7, term: 1, reason: '' },
+  };
   const node = {
     peer: 'n',
     claim,

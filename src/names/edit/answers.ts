@@ -1,0 +1,74 @@
+/** Reads the holders' answers to a request to store a DAG, and explains why they are too few. */
+import type { PeerId } from '../../base/brand.ts';
+import { withoutCode } from '../../base/error.ts';
+import type { Outcome } from '../../replication/machine/api.ts';
+import type { Refusal } from '../../wire/edit-message.ts';
+import type { CopyStatus } from '../../wire/node-message.ts';
+import type { EditView } from './api.ts';
+import { notMade } from './waiting.ts';
+
+type Answers = ReadonlyMap<PeerId, Outcome<CopyStatus>>;
+
+export interface Shortfall {
+  readonly refusal: Refusal;
+  /** Waiting would not help: the holders are full, or no node has a block. */
+  readonly isFinal: boolean;
+}
+
+export const isComing = (answer: Outcome<CopyStatus> | undefined): boolean =>
+  answer?.ok === true && (answer.value.state === 'queued' || answer.value.state === 'fetching');
+
+export const isWhole = (answer: Outcome<CopyStatus> | undefined): boolean =>
+  answer?.ok === true && answer.value.state === 'pinned';
+
+export const hasFailed = (answer: Outcome<CopyStatus> | undefined): boolean =>
+  answer !== undefined && !isComing(answer) && !isWhole(answer);
+
+export function isFull(answer: Outcome<CopyStatus> | undefined): boolean {
+  if (answer === undefined) return false;
+  return answer.ok
+    ? !!answer.value.lastError?.startsWith('disk-full')
+    : answer.error.code === 'disk-full';
+}
+
+/** Whether the holder would answer the same again: no node has a block, or it refuses the DAG. */
+function isLasting(answer: Outcome<CopyStatus> | undefined): boolean {
+  if (answer === undefined) return false;
+  if (answer.ok) return answer.value.state === 'unavailable' && answer.value.attempts > 1;
+  return ['bad-request', 'too-large', 'internal'].includes(answer.error.code);
+}
+
+function causeOf(answer: Outcome<CopyStatus> | undefined): string {
+  if (answer === undefined) return 'has not answered';
+  if (isComing(answer)) return 'is still fetching it';
+  const why = answer.ok
+    ? withoutCode(answer.value.lastError ?? answer.value.state)
+    : answer.error.message;
+  return `${isFull(answer) ? 'is full' : 'has failed'} (${why})`;
+}
+
+/** Whether the DAG itself may be at fault, so that a further holder would fail too. */
+export const blamesContent = (answer: Outcome<CopyStatus> | undefined): boolean =>
+  isLasting(answer) || (answer?.ok === true && answer.value.state === 'unavailable');
+
+export function shortfallOf(
+  context: Pick<EditView, 'members'>,
+  answers: Answers,
+  asked: readonly PeerId[],
+  needed: number,
+): Shortfall {
+  const lacking = asked.filter((peer) => !isWhole(answers.get(peer)));
+  const nameOf = (peer: PeerId): string =>
+    context.members().find(({ peerId }) => peerId === peer)?.name ?? peer;
+  const causes = lacking.map((peer) => `${nameOf(peer)} ${causeOf(answers.get(peer))}`);
+  if (asked.length < needed) causes.push('no further node takes a copy');
+  const stored = asked.length - lacking.length;
+  const count = `${stored} of the ${needed} copies that it needs are stored`;
+  const fullCount = lacking.filter((peer) => isFull(answers.get(peer))).length;
+  const hasNoRoom = fullCount > 0 && asked.length - fullCount < needed;
+  const isFutile = asked.length > 0 && asked.every((peer) => isLasting(answers.get(peer)));
+  return {
+    refusal: notMade([count, ...causes].join('; '), hasNoRoom ? 'disk-full' : 'unavailable'),
+    isFinal: hasNoRoom || isFutile,
+  };
+}
