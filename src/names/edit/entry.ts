@@ -20,6 +20,9 @@ import { pinKindOf } from '../../wire/pin-kind.ts';
 import { checkNameCount, checkVersionCount, holdCommands } from './rules.ts';
 import { beforeEdit, planFold } from './runs.ts';
 
+/** S3 clients expect the space of what they overwrite or delete to come back. */
+const bucketSettings = { ...settingsDefault, keepForMs: 30 * 86_400_000 };
+
 /** A state that has its copies. */
 export interface NewState {
   readonly name: string;
@@ -101,7 +104,8 @@ export function planEntry(state: NewState, rows: EditRows, moment: Moment): Simp
   checkVersionCount(name, versions.length - 1, true);
   const kept = new Set(versions.map((one) => one.cid));
   const dropped = new Map(holds.flatMap((held) => (kept.has(held.cid) ? [] : [[held.cid, held]])));
-  const settings = { ...(record?.settings ?? settingsDefault), copies: policy };
+  const first = state.isNewBucket ? bucketSettings : settingsDefault;
+  const settings = { ...(record?.settings ?? first), copies: policy };
   return [
     ...writeName(name, record, { versions, settings }),
     ...pinCommands(state, rows),
