@@ -1,4 +1,5 @@
 /** Everything that S3 can do. A bucket is a name, and each operation checks its caller. */
+import { asAgentError } from '../base/error.ts';
 import { ProblemError } from '../base/problem-error.ts';
 import type { NameRecord } from '../catalog/names.ts';
 import { mtimeOfMs } from '../content/formats/attributes.ts';
@@ -16,7 +17,7 @@ import { type BucketDeps, bucketOf } from './access.ts';
 import type { S3Deps } from './api.ts';
 import { S3Error } from './error.ts';
 import * as objects from './objects.ts';
-import { checkBucketName, writeMs } from './rules.ts';
+import { checkBucketName, isYoung, tooManyRemovals, writeMs } from './rules.ts';
 import { createSharedReads } from './shared-reads.ts';
 import { endUpload } from './upload-ends.ts';
 import * as uploads from './uploads.ts';
@@ -57,7 +58,8 @@ async function remove(context: BucketDeps, caller: Rights, name: string): Promis
   const { versions, settings } = await bucketOf(context, caller, name);
   const [{ cid, version }] = versions;
   const notEmpty = new S3Error('BucketNotEmpty', `the bucket ${name} is not empty`);
-  if (!(await objects.isEmptyFolder(deps, cid))) throw notEmpty;
+  const root = await objects.emptyFolderAt(deps, cid);
+  if (root === null) throw notEmpty;
   if (settings.ipns !== null && !settings.ipns.isKeyMissing)
     throw new S3Error(
       'InvalidBucketState',
@@ -66,7 +68,9 @@ async function remove(context: BucketDeps, caller: Rights, name: string): Promis
     );
   const open = await uploads.listUploads(context, caller, name);
   const change = { name, expectedVersion: version, timeoutMs: timeoutMsDefault };
-  await removeName(deps, { ...change, confirmMany: false }).catch((thrown: unknown) => {
+  const confirmMany = isYoung({ madeAtMs: root.modifiedAtMs, versions }, Date.now());
+  await removeName(deps, { ...change, confirmMany }).catch((thrown: unknown) => {
+    if (asAgentError(thrown).code === 'needs-confirmation') throw tooManyRemovals(name);
     throw hasMoved(thrown) ? notEmpty : thrown;
   });
   for (const { id } of open) await endUpload(deps, { bucket: name, id });

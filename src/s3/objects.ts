@@ -5,6 +5,7 @@ import type { FoundObject } from '../content/api.ts';
 import { mtimeOfMs } from '../content/formats/attributes.ts';
 import { parseCid } from '../content/formats/cid-text.ts';
 import type { ObjectPage, ObjectQuery } from '../content/formats/objects/list-objects.ts';
+import type { EntryNode } from '../content/formats/objects/object-node.ts';
 import { entryNodeOf } from '../content/formats/objects/stored-object.ts';
 import { type EditContent, smallBytesMax } from '../names/edit-content.ts';
 import type { FileChange } from '../names/edits.ts';
@@ -56,10 +57,11 @@ export function findObject(
 }
 
 /** A name may also point to a file, which has no objects either. */
-export async function isEmptyFolder(deps: S3Deps, cid: CidText): Promise<boolean> {
+/** Returns null unless the CID is that of an empty folder. */
+export async function emptyFolderAt(deps: S3Deps, cid: CidText): Promise<EntryNode | null> {
   const root = parseCid(cid, 'cid');
   const node = await entryNodeOf(root, blockLoader(deps, root));
-  return node?.type === 'folder' && node.isEmpty;
+  return node?.type === 'folder' && node.isEmpty ? node : null;
 }
 
 export const listObjects = (

@@ -17,6 +17,7 @@ const partBytesMin = 5 * 2 ** 20;
 export const writeMs: Ms = 20_000;
 export const partsMax = 10_000;
 export const uploadsMax = 1000;
+const youngMs: Ms = 3_600_000;
 
 export const noBucket = (bucket: string): S3Error =>
   new S3Error('NoSuchBucket', `there is no bucket ${bucket}`);
@@ -34,6 +35,23 @@ export function checkBucketName(bucket: string): void {
   const takes = 'a bucket name has 1 to 63 lower-case letters, digits and inner hyphens';
   throw new S3Error('InvalidBucketName', takes);
 }
+
+/**
+ * Whether the bucket was made within the hour, as those of an application's tests are. `madeAtMs`
+ * is the mtime of its root. The versions alone can't tell: a busy bucket has only recent ones.
+ */
+export const isYoung = (
+  { madeAtMs, versions }: { madeAtMs: Ms | null; versions: readonly { atMs: Ms }[] },
+  wallMs: Ms,
+): boolean =>
+  madeAtMs !== null && Math.min(madeAtMs, ...versions.map(({ atMs }) => atMs)) > wallMs - youngMs;
+
+export const tooManyRemovals = (bucket: string): S3Error =>
+  new S3Error(
+    'AccessDenied',
+    'the guard against mass removals allows no more within this hour, and the bucket would lose ' +
+      `its history; confirm with 'bellwether name rm ${bucket} --confirm-many'`,
+  );
 
 /** The place of a key in the tree. A key that ends with a slash stands for a folder. */
 export const pathOfKey = (key: string): { path: string; isFolder: boolean } => ({

@@ -14,6 +14,7 @@ import { decodeEnvelope } from '../../wire/command.ts';
 const removedFree = 100;
 const shareFree = 1 / 4;
 const hourMs: Ms = 3_600_000;
+const howToConfirm = 'pin rm --confirm-many, name rm --confirm-many, or ?confirmMany=true';
 
 export const removalsAllowed = (pins: number): number =>
   Math.max(removedFree, Math.floor(pins * shareFree));
@@ -51,13 +52,12 @@ export function createUnpinGuard(): Objection {
     if (removals.length > 1) {
       const detail =
         `the batch removes ${removals.length} of ${hour.pins} pins, but only ${left} more may be ` +
-        'removed within the hour without a confirmation. Confirm it with ?confirmMany=true';
+        `removed within the hour without a confirmation. Confirm it: ${howToConfirm}`;
       return { code: 'needs-confirmation', detail };
     }
     const detail =
       `${hour.removed} of ${hour.pins} pins were removed within the hour without a ` +
-      'confirmation. To remove more, confirm each: pin rm --confirm-many, or ' +
-      '?confirmMany=true';
+      `confirmation. To remove more, confirm each: ${howToConfirm}`;
     return { code: 'needs-confirmation', detail };
   };
 }
