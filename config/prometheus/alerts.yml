@@ -36,7 +36,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }} loses its quorum with the next voter"
+          summary: "{{ $labels.job }} may have no leader if one more voter fails"
       - alert: BellwetherUnderReplicated
         expr: max by (job) (bellwether_pins_under_replicated) > 0
         for: 15m

@@ -1,8 +1,7 @@
 /**
- * Computes how many more voters may fail before the cluster loses its quorum. Being alive is not
- * enough to count: a voter that has stopped voting, is in another epoch, or has a refused
- * certificate already takes part in no decision. Nor does a voter help a leader that it can't
- * reach.
+ * Computes how many more voters may fail before the cluster can have no leader. That takes a voter
+ * that may lead, with links to a majority. Being alive is not enough to count: a voter that has
+ * stopped voting, is in another epoch, or has a refused certificate takes part in no decision.
  */
 
 import type { PeerId } from '../base/brand.ts';
@@ -65,13 +64,15 @@ export function possibleLeaders(
     .filter((peer) => spareVoters(electorate, (other) => votes(other) && !isCut(peer, other)) >= 0);
 }
 
-/** The number of voters that may fail, whichever they are. */
+/** The number of voters that may fail, whichever they are, and still leave a possible leader. */
 export function failureTolerance(
   electorate: Electorate,
   votes: (peer: PeerId) => boolean,
   cuts: readonly Cut[] = [],
 ): number {
-  const spare = Math.max(0, spareVoters(electorate, votes));
+  const spareLeaders = possibleLeaders(electorate, votes, cuts).length - 1;
+  const spare = Math.max(0, Math.min(spareVoters(electorate, votes), spareLeaders));
+  // With all links up, the search below would reach this bound.
   if (cuts.length === 0) return spare;
   const voting = [...new Set([...electorate.voters, ...(electorate.outgoing ?? [])])].filter(votes);
 

@@ -146,7 +146,7 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
     // A single node is not meant to survive a failure.
     if (voters < 2 || spare >= threshold) return false;
     const fail = spare === 0 ? 'fails' : 'fail';
-    return `the quorum is lost if ${spare + 1} more of the ${voters} voters ${fail}`;
+    return `there may be no leader if ${spare + 1} more of the ${voters} voters ${fail}`;
   });
   const { overdue = [] } = facts;
   check('under-replicated', null, (threshold) => {

@@ -343,7 +343,7 @@ function membersDown(situation: Situation): Incident[] {
     since,
     isPlanned && `${down.length === 1 ? 'It was' : 'They were'} drained.`,
     ...copySentences(situation, down),
-    isLastVoter && 'If one more voter fails, the quorum is lost.',
+    isLastVoter && 'If one more voter fails, there may be no leader.',
     downRemedy(situation, down),
     otherCountSentence(situation),
   ]);

@@ -63,3 +63,15 @@ test('a witness that reaches everybody does not bridge a cut', () => {
   const leaders = possibleLeaders(electorate, (peer) => 'abw'.includes(peer), [['a', 'b']]);
   expect(leaders).toEqual([]);
 });
+
+test.each([
+  ['a', 0],
+  ['ab', 1],
+  ['abc', 2],
+  ['abcd', 2],
+])('of five voters, with leaders among %s, %i may fail with or without a cut', (leading, count) => {
+  const members = [...'abcde'].map((peerId) => ({ peerId, leads: leading.includes(peerId) }));
+  const electorate = { voters: [...'abcde'], outgoing: null, members };
+  expect(failureTolerance(electorate, () => true)).toBe(count);
+  expect(failureTolerance(electorate, () => true, [['d', 'e']])).toBe(count);
+});

@@ -19,7 +19,7 @@ test.each<[string, Facts]>([
   ['member-failed b: b was stopped and has not returned', factsWith({ state: 'left' })],
   ['member-failed b: null', factsWith({ state: 'suspect' })],
   [
-    'no-failure-tolerance null: the quorum is lost if 1 more of the 3 voters fails',
+    'no-failure-tolerance null: there may be no leader if 1 more of the 3 voters fails',
     factsWith({}, { failureTolerance: 0 }),
   ],
   [

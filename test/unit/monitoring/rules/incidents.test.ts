@@ -152,7 +152,7 @@ test('forget is not proposed where it is refused, or gives up the last copy', ()
   );
   const lastMaster = { 'master-1': { role: 'worker' }, 'master-2': down } as const;
   expect(textsOf(lastMaster, { failureTolerance: 0 })).toEqual([
-    'master-2 has been down for 4 min. If one more voter fails, the quorum is lost. ' +
+    'master-2 has been down for 4 min. If one more voter fails, there may be no leader. ' +
       'Start master-2: without a master, no machine can join and no certificate is renewed.',
   ]);
 });
