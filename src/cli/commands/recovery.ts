@@ -18,6 +18,8 @@ import { wrapped } from '../terminal.ts';
 
 /** How long the agent may take to stop and to lead in the new epoch. */
 const beginMsMax = 60_000;
+/** The survivors may list their copies for a minute. */
+const planMsMax = 120_000;
 const pollMs = 200;
 
 type Options = Readonly<Record<string, unknown>> & { readonly json?: boolean };
@@ -36,7 +38,7 @@ function planText(plan: RecoveryPlan): string {
     `${plan.lastIndex}, entry ${plan.commitIndex} is known to be committed.\n` +
     `Voters of this epoch:\n${voters}` +
     `Members that do not answer: ${plan.lostMembers.join(', ') || 'none'}\n` +
-    `Pins with copies only on those: ${count}\n${pins}${warnings}`
+    `Pins without a whole copy on the others: ${count}\n${pins}${warnings}`
   );
 }
 
@@ -72,7 +74,7 @@ async function recover(options: Options, io: Io) {
     throw new ExitError('usage', 'recover: --force-new-epoch is required');
   return withAgentClient(options, io, async (agents) => {
     const client = await firstAnswering(agents);
-    const plan = await client.getRecoveryPlan();
+    const plan = await client.getRecoveryPlan({}, { timeoutMs: planMsMax });
     if (!options.json) io.err(wrapped(planText(plan)));
     if (plan.quorum)
       throw new ExitError(

@@ -11,14 +11,15 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
 import { spareVoters } from '../../health/failure-tolerance.ts';
 import type { Node } from '../../node/node.ts';
+import { isStoring } from '../../replication/plan/observed.ts';
 import { within } from '../../system/deadline.ts';
 import { timeText } from '../../system/time-text.ts';
 import { obstacleText } from '../../wording/election-text.ts';
 import type { ForcedEpoch, Recovery, RecoveryPlan } from './api.ts';
-import { type BackupDeps, openBackup, pinsInCatalog } from './backup.ts';
+import { type BackupDeps, openBackup } from './backup.ts';
+import { findLostPins } from './surviving-copies.ts';
 
 const askTimeoutMs: Ms = 5000;
-const shownMax = 20;
 
 /** What the process does after the agent has stopped. */
 export interface EpochOrder extends ForcedEpoch {
@@ -28,7 +29,7 @@ export interface EpochOrder extends ForcedEpoch {
 export interface RecoveryDeps extends BackupDeps {
   readonly node: () => Pick<
     Node,
-    'self' | 'replica' | 'stores' | 'directory' | 'member' | 'certificate' | 'greet'
+    'self' | 'mesh' | 'replica' | 'stores' | 'directory' | 'member' | 'certificate' | 'greet'
   >;
   readonly view: () => { whyMute(peer: PeerId): string | null };
   /** Null where nobody could start the agent again. */
@@ -43,18 +44,6 @@ async function silence(node: Pick<Node, 'self' | 'greet'>, peer: PeerId): Promis
     (thrown: unknown) => asAgentError(thrown).message,
   );
   return within(askTimeoutMs, 'hello', greeted).catch(() => `no answer within ${askTimeoutMs} ms`);
-}
-
-/** Pins none of whose allocations is on a member that answers. */
-async function pinsOnlyOn(node: Pick<Node, 'stores'>, lost: ReadonlySet<PeerId>) {
-  const only = (await pinsInCatalog(node.stores.catalog)).filter(
-    ({ allocation: { peers } }) => peers.length > 0 && peers.every((peer) => lost.has(peer)),
-  );
-  const first = only.slice(0, shownMax);
-  return {
-    count: only.length,
-    first: first.map(({ cid, name }) => (name === '' ? cid : `${cid} ${name}`)),
-  };
 }
 
 const warnings = [
@@ -87,9 +76,13 @@ const copyWarning =
   "This node's key ran on another machine, too. Switch off all copies first: one that is seen " +
   'afterwards takes its vote away again, in the new epoch as in the old one.';
 
-async function makePlan(deps: RecoveryDeps): Promise<RecoveryPlan> {
+interface Attendance extends Pick<RecoveryPlan, 'voters' | 'quorum' | 'lostMembers'> {
+  readonly survivors: readonly PeerId[];
+}
+
+async function contactMembers(deps: RecoveryDeps): Promise<Attendance> {
   const node = deps.node();
-  const { configuration, lastIndex, commitIndex } = node.replica.status();
+  const { configuration } = node.replica.status();
   const { members, voters, outgoing } = configuration;
   const all = new Set([...members.map(({ peerId }) => peerId), ...voters, ...(outgoing ?? [])]);
   const errors = new Map<PeerId, string | null>();
@@ -108,11 +101,6 @@ async function makePlan(deps: RecoveryDeps): Promise<RecoveryPlan> {
     ({ peerId, leads }) => leads && voting.has(peerId) && hindrance(peerId) === null,
   );
   return {
-    name: node.certificate().name,
-    epoch: node.member.epochNumber,
-    epochId: node.member.epoch,
-    lastIndex,
-    commitIndex,
     voters: [...voting].map((peerId) => ({
       name: node.directory.nameOf(peerId),
       peerId,
@@ -121,8 +109,29 @@ async function makePlan(deps: RecoveryDeps): Promise<RecoveryPlan> {
     })),
     quorum: heir && spareVoters(configuration, (peer) => hindrance(peer) === null) >= 0,
     lostMembers: [...lost].map((peer) => node.directory.nameOf(peer)),
-    pinsOnlyOnLost: await pinsOnlyOn(node, lost),
+    survivors: [...all].filter(answers),
+  };
+}
+
+async function makePlan(deps: RecoveryDeps): Promise<RecoveryPlan> {
+  const node = deps.node();
+  const { lastIndex, commitIndex } = node.replica.status();
+  const { survivors, ...attendance } = await contactMembers(deps);
+  const mayHoldCopies = (peer: PeerId): boolean => {
+    const role = node.directory.infoOf(peer).certificate?.role;
+    return role === undefined || isStoring(role);
+  };
+  const loss = await findLostPins(deps, survivors.filter(mayHoldCopies));
+  return {
+    name: node.certificate().name,
+    epoch: node.member.epochNumber,
+    epochId: node.member.epoch,
+    lastIndex,
+    commitIndex,
+    ...attendance,
+    pinsOnlyOnLost: loss.pinsOnlyOnLost,
     warnings: [
+      ...loss.warnings,
       ...warnings,
       ...(deps.view().whyMute(node.self) === copied ? [copyWarning] : []),
       ...(await pauseWarnings(deps)),
@@ -150,9 +159,9 @@ async function force(deps: RecoveryDeps, oldEpoch: number): Promise<ForcedEpoch>
       `${name} can't vote itself (${obstacleText(muteReason)}): recover on another voter, ` +
         'or repair this one first',
     );
-  const plan = await makePlan(deps);
-  const deciding = plan.voters.filter((voter) => voter.error === null).map((voter) => voter.name);
-  if (plan.quorum)
+  const { voters, quorum } = await contactMembers(deps);
+  const deciding = voters.filter((voter) => voter.error === null).map((voter) => voter.name);
+  if (quorum)
     throw new AgentError(
       'conflict',
       `${deciding.join(', ')} answer, a majority of the voters: the cluster has a quorum ` +

@@ -19,7 +19,7 @@ function recoveryOf(
     self: 'a',
     member: { epochNumber: 2, epoch: 'e' },
     certificate: () => ({ name: 'a', role: 'master', votes: true, leads: true }),
-    directory: { nameOf: (peer: string) => peer },
+    directory: { nameOf: (peer: string) => peer, infoOf: () => ({}) },
     replica: {
       status: () => ({
         configuration: { members, voters, outgoing: null },
