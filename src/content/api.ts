@@ -8,6 +8,7 @@ import type { CidText, EpochId, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Remote } from '../system/call-protocol.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { CopySize } from '../wire/node-message.ts';
+import type { LostPaths } from '../wire/upkeep-message.ts';
 import type { Attributes } from './formats/attributes.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
 import type { ObjectPage, ObjectQuery } from './formats/objects/list-objects.ts';
@@ -367,6 +368,11 @@ export interface PlainOperations extends PlainReads {
    * With a `pass`, it skips the blocks that this pass has read for other pins.
    */
   verify(cid: CidText, pass?: ScrubPass): Promise<BlockCount>;
+  /**
+   * The paths below this root that need a block which no provider has either. It finds only damage
+   * that a read or `verify` has met.
+   */
+  lostPaths(cid: CidText, withinMs: Ms): Promise<LostPaths>;
   /** Has a pass take effect before its first `verify`. */
   beginPass(pass: ScrubPass): void;
   /**

@@ -22,6 +22,7 @@ import { type BackendDeps, openBackend } from './backend.ts';
 import { readBlockBatch } from './block-batch.ts';
 import { withoutOwnAddresses } from './foreign-addresses.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
+import { findLostPaths } from './lost-paths.ts';
 import { createObjectReads } from './object-reads.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
 import { createChallenges } from './pins/challenges.ts';
@@ -414,6 +415,8 @@ export async function openContentService(
     reclaim: async () => ({ leftInKubo: false }),
     ...createChallenges(checking),
     verify: createVerify({ ...checking, onRehash }),
+    lostPaths: (cid, withinMs) =>
+      findLostPaths({ ...reading, verifiedBlocks, links, signal }, cid, withinMs),
     beginPass: (pass) => void links.stampOf(pass),
     collectGarbage: collect,
     usage: () => {

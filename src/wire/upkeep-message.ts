@@ -12,10 +12,17 @@ export const upkeepRequestSchema = z.discriminatedUnion('type', [
   z.looseObject({ type: z.literal('retry'), cid: cid.nullable() }),
   /** Delete the blocks that no copy needs. Only a master may ask for `inUsersKubo`. */
   z.looseObject({ type: z.literal('collect'), inUsersKubo: z.boolean() }),
+  /** Measure what these versions of a name, newest first, add to the first. Since 0.6. */
+  z.looseObject({ type: z.literal('old-versions'), cids: z.array(cid).max(1000) }),
+  /** Find the paths of this pin that need a block which no running node has. Since 0.6. */
+  z.looseObject({ type: z.literal('lost-paths'), cid, withinMs: z.int().min(0).max(20_000) }),
 ]);
 export type UpkeepRequest = z.infer<typeof upkeepRequestSchema>;
 
 const count = z.number().min(0);
+
+/** As many as one edit can remove. */
+export const lostPathsMax = 1000;
 
 export const upkeepAnswerSchemas = {
   usage: z.object({ bytesStored: count, bytesFree: count }),
@@ -30,8 +37,13 @@ export const upkeepAnswerSchemas = {
     leftInKubo: z.boolean(),
     unfinished: z.boolean().optional(),
   }),
+  /** `isComplete`: the node has counted every version. */
+  'old-versions': z.object({ bytes: count, isComplete: z.boolean() }),
+  /** `/` is the root. `isComplete`: the search has reached its end. */
+  'lost-paths': z.object({ paths: z.array(z.string()).max(lostPathsMax), isComplete: z.boolean() }),
 };
 export type UpkeepAnswers = {
   [Type in UpkeepRequest['type']]: z.infer<(typeof upkeepAnswerSchemas)[Type]>;
 };
+export type LostPaths = UpkeepAnswers['lost-paths'];
 export type UpkeepAnswer = UpkeepAnswers[UpkeepRequest['type']];

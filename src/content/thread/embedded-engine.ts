@@ -66,6 +66,7 @@ const forwardedNames = [
   'challenge',
   'prove',
   'verify',
+  'lostPaths',
   'beginPass',
   'reclaim',
   'takeSendTurn',

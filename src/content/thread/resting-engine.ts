@@ -140,6 +140,7 @@ export function createRestingEngine(
     reclaim: ifResting(thread.reclaim, () => ({ leftInKubo: false })),
 
     verify: after(wake, thread.verify),
+    lostPaths: after(wake, thread.lostPaths),
     challenge: after(wake, thread.challenge),
     prove: after(wake, thread.prove),
     unpin: after(wake, thread.unpin),

@@ -118,6 +118,7 @@ function engineOf(
     challenge: service.challenge,
     prove: service.prove,
     verify: service.verify,
+    lostPaths: service.lostPaths,
     beginPass: async (pass) => service.beginPass(pass),
     sizesOf: service.sizesOf,
     findObject: service.findObject,
