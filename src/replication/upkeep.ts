@@ -2,6 +2,7 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { ContentEngine } from '../content/api.ts';
+import { oldVersionBytes } from '../content/version-bytes.ts';
 import { within } from '../system/deadline.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import {
@@ -22,6 +23,8 @@ const timeoutsMs: Readonly<Record<UpkeepRequest['type'], Ms>> = {
   usage: 2000,
   scrub: 5000,
   retry: 5000,
+  'old-versions': 2000,
+  'lost-paths': 25_000,
 };
 
 export interface Upkeep {
@@ -33,7 +36,10 @@ export interface Upkeep {
 }
 
 export interface UpkeepParts {
-  readonly engine: Pick<ContentEngine, 'usage' | 'verify' | 'retry' | 'reclaim'>;
+  readonly engine: Pick<
+    ContentEngine,
+    'usage' | 'verify' | 'retry' | 'reclaim' | 'distinctBytes' | 'lostPaths'
+  >;
   readonly holder: Pick<HolderDriver, 'request'>;
 }
 
@@ -51,6 +57,10 @@ export function createContentUpkeep(
         return holder.request('scrub', request);
       case 'retry':
         return { copies: await engine.retry(request.cid) };
+      case 'old-versions':
+        return oldVersionBytes(engine, request.cids);
+      case 'lost-paths':
+        return engine.lostPaths(request.cid, request.withinMs);
       case 'collect': {
         const collected = await holder.request('collect', null);
         // With the blocks in kubo, its figures replace those of the table.
@@ -65,7 +75,10 @@ export function createContentUpkeep(
   async function answer(from: PeerId, body: Uint8Array): Promise<Uint8Array> {
     const request = decodeNodeMessage('upkeep', upkeepRequestSchema, body);
     const role = directory.infoOf(from).certificate?.role ?? 'leecher';
-    const reads = request.type === 'usage' || (request.type === 'scrub' && !request.begins);
+    const reads =
+      request.type === 'usage' ||
+      request.type === 'old-versions' ||
+      (request.type === 'scrub' && !request.begins);
     if (role === 'leecher' && !reads)
       throw new AgentError('forbidden', "a leecher can't act on another node's store");
     if (request.type === 'collect' && request.inUsersKubo && role !== 'master')
