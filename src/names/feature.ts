@@ -17,6 +17,7 @@ import { moveKey, removeKey } from './ipns/key-changes.ts';
 import type { Publication } from './ipns/publish.ts';
 import { createIpnsSources } from './ipns/sources.ts';
 import { createNameUpkeep } from './ipns/upkeep.ts';
+import { createOldVersions } from './old-versions.ts';
 import { releaseOldVersions } from './releases.ts';
 import { createTicketExpiry } from './ticket-expiry.ts';
 
@@ -60,6 +61,7 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
       diff: diffOf,
       ruleConflict: ruleConflictOf,
     }),
+    oldVersions: createOldVersions(deps),
     move: needing('write', moveName.bind(null, deps)),
     addVersion: needing('write', addVersion.bind(null, deps)),
     remove: needing('write', removeName.bind(null, deps)),

@@ -2,9 +2,17 @@
 
 import type { Command } from 'commander';
 import { listOf, plural, spanOf } from '../../base/words.ts';
-import type { CollectedGarbage, Member, NodeUsage, Status, Usage } from '../../client/index.ts';
+import type {
+  CollectedGarbage,
+  Member,
+  NodeUsage,
+  Status,
+  Usage,
+  VerifiedCopies,
+} from '../../client/index.ts';
 import { termsOf } from '../../wire/pin-rule.ts';
 import { daemonsText } from '../../wording/daemon-text.ts';
+import { oldVersionsText } from '../../wording/old-versions-text.ts';
 import { rebalanceText } from '../../wording/rebalance-text.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
@@ -12,7 +20,7 @@ import { ExitError, exitCodes } from '../exit-code.ts';
 import { parseWholeNumber } from '../option-values.ts';
 import { withNewestPin } from '../pin-name.ts';
 import { askLine } from '../prompt.ts';
-import { sizeOf, tableOf } from '../table.ts';
+import { clean, sizeOf, tableOf } from '../table.ts';
 import { shortened, wrapped } from '../terminal.ts';
 
 /** A little more than the agent waits for a node. */
@@ -33,9 +41,10 @@ function printResults<Result extends NodeResult>(
   { print, exit }: Context,
   answer: { readonly nodes: readonly Result[] },
   textOf: (result: Result) => string,
+  footer = '',
 ): void {
   const rows = answer.nodes.map((one) => [one.node, one.ok ? textOf(one) : one.detail]);
-  print(answer, () => tableOf(['NODE', 'RESULT'], rows));
+  print(answer, () => tableOf(['NODE', 'RESULT'], rows) + footer);
   if (answer.nodes.some(({ ok }) => !ok)) exit(exitCodes.failure);
 }
 
@@ -72,6 +81,17 @@ function usageText({ nodes, labels }: Usage, { members, replication }: Status): 
     sizeOf(bytesWithCopies),
   ]);
   return `${table}\n${tableOf(['LABEL', 'PINS', 'SIZE', 'WITH COPIES'], rows)}`;
+}
+
+function oldVersionsTable({ oldVersions }: Usage): string {
+  const text = oldVersions && oldVersionsText(oldVersions);
+  if (!text) return '';
+  const rows = oldVersions.names.map(({ name, versions, bytes }) => [
+    `@${name}`,
+    String(versions),
+    sizeOf(bytes),
+  ]);
+  return `\n${tableOf(['NAME', 'OLD VERSIONS', 'EXTRA SIZE'], rows)}${wrapped(`\n${text}\n`)}`;
 }
 
 const agrees = async ({ io }: Context, question: string): Promise<boolean> =>
@@ -117,6 +137,13 @@ async function verifyNode({ client, io, print, exit }: Context, name: string): P
   if (pass.damaged > 0) exit(exitCodes.failure);
 }
 
+function damageText({ damage }: VerifiedCopies): string {
+  if (damage === undefined) return '';
+  const lines = [...damage.paths, ...(damage.isComplete ? [] : ['and perhaps more'])];
+  const list = lines.map((line) => `  ${clean(line)}\n`).join('');
+  return `\nNo running node has all blocks of:\n${list}${wrapped(`${damage.advice}\n`)}`;
+}
+
 async function verify(context: Context): Promise<void> {
   const [cid] = context.args;
   const { node } = context.options;
@@ -128,7 +155,12 @@ async function verify(context: Context): Promise<void> {
     patient,
   );
   if (answer.nodes.length === 0) throw new ExitError('not now', `${cid} has no copy to verify yet`);
-  printResults(context, answer, ({ blocks = 0 }) => `whole, ${plural(blocks, 'block')}`);
+  printResults(
+    context,
+    answer,
+    ({ blocks = 0 }) => `whole, ${plural(blocks, 'block')}`,
+    damageText(answer),
+  );
 }
 
 export function addUpkeepCommands(program: Command, pin: Command, act: Act): void {
@@ -160,12 +192,12 @@ export function addUpkeepCommands(program: Command, pin: Command, act: Act): voi
   program
     .command('usage')
     .description('show what each node stores and runs, when it will be full, and totals by label')
-    .option('--limit <count>', 'at most this many labels', parseWholeNumber, labelsShown)
+    .option('--limit <count>', 'at most this many labels and names', parseWholeNumber, labelsShown)
     .action(
       act(async ({ client, options, json, print }) => {
         const usage = await client.getUsage({ limit: options.limit as number });
         const page = json ? null : await client.getStatus();
-        print(usage, () => (page === null ? '' : usageText(usage, page)));
+        print(usage, () => (page === null ? '' : usageText(usage, page) + oldVersionsTable(usage)));
       }),
     );
   program

@@ -3898,6 +3898,7 @@ export interface Usage {
     bytes: number;
     bytesWithCopies: number;
   }[];
+  oldVersions?: OldVersions;
 }
 export interface NodeUsage {
   node: string;
@@ -3917,6 +3918,19 @@ export interface NodeUsage {
   /** At that pace; null if that is never, or not known */
   fullInMs: number | null;
 }
+/** Releases before 0.6 leave it out */
+export interface OldVersions {
+  /** What one copy of them adds to the current versions, for all names */
+  bytes: number;
+  /** Whether the holders have measured every version in time */
+  isComplete: boolean;
+  /** Largest first */
+  names: {
+    name: string;
+    versions: number;
+    bytes: number;
+  }[];
+}
 export interface VerifiedCopies {
   cid: string;
   nodes: {
@@ -3927,6 +3941,12 @@ export interface VerifiedCopies {
     detail?: string;
     blocks?: number;
   }[];
+  /** The paths that need a block which no running node has */
+  damage?: {
+    paths: string[];
+    isComplete: boolean;
+    advice: string;
+  };
 }
 export interface RetriedCopies {
   nodes: {
@@ -4736,6 +4756,18 @@ export interface CompatError {
         msg: string;
         type: string;
       }[];
+}
+export interface OldVersions1 {
+  /** What one copy of them adds to the current versions, for all names */
+  bytes: number;
+  /** Whether the holders have measured every version in time */
+  isComplete: boolean;
+  /** Largest first */
+  names: {
+    name: string;
+    versions: number;
+    bytes: number;
+  }[];
 }
 export interface PinRequestError {
   error: {

@@ -12,7 +12,7 @@ import { AgentError } from '../../base/error.ts';
 import { validatorOf } from '../../base/validation.ts';
 import type { PublicAddress, PublicGateway } from '../../publish/address.ts';
 import type { Agent } from '../agent.ts';
-import { createAccess, isEmbeddable } from './access.ts';
+import { createAccess, isEmbeddable, onlyNameOf } from './access.ts';
 import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
 import { checkDigests } from './body-digest.ts';
 import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
@@ -35,6 +35,7 @@ import { inRequestSpan, traceRequest } from './request-tracing.ts';
 import type { Route } from './route.ts';
 import { routesOfAgent } from './routes.ts';
 import { scopeOf } from './scopes.ts';
+import { withSpaceAdvice } from './space-advice.ts';
 import { followCertificate, tlsOptions } from './tls.ts';
 import { createUnknown, verbsOf, withoutBody } from './verbs.ts';
 
@@ -189,7 +190,9 @@ export function createHttpServer(
     validatorOf(schema, httpPart ?? 'body'),
   );
 
-  app.setErrorHandler(refuse);
+  app.setErrorHandler(async (thrown, request, reply) =>
+    refuse(await withSpaceAdvice(agent, thrown, onlyNameOf(request)), request, reply),
+  );
   app.addHook('onRequest', (request, reply, done) => {
     limitBody(request, reply, 'streams' in request.routeOptions.config);
     done();

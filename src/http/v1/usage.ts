@@ -56,11 +56,18 @@ export function createUsageRoutes(agent: Deps): Route[] {
       summary: 'Pins, bytes, free space and the forecast for each node, and totals by label',
       access: 'read',
       query: z.strictObject({ limit }),
-      answers: { 200: { description: '`limit` bounds the labels', schema: 'Usage' } },
-      handle: async ({ query }) => ({
-        nodes: await nodesOf(agent),
-        labels: (await agent.query('pins.byLabel', query, localRead)).value,
-      }),
+      answers: { 200: { description: '`limit` bounds the labels and the names', schema: 'Usage' } },
+      handle: async ({ query }) => {
+        const [nodes, old] = await Promise.all([
+          nodesOf(agent),
+          agent.pinset.names.oldVersions(null),
+        ]);
+        return {
+          nodes,
+          labels: (await agent.query('pins.byLabel', query, localRead)).value,
+          oldVersions: { ...old, names: old.names.slice(0, query.limit) },
+        };
+      },
     }),
   ];
 }

@@ -23,6 +23,7 @@ import { createReadGate } from '../../http/server/read-gate.ts';
 import { type Reader, readersOf } from '../../http/server/readers.ts';
 import { reading, whenGone, whole } from '../../http/server/request-body.ts';
 import type { Exchange } from '../../http/server/route.ts';
+import { withSpaceAdvice } from '../../http/server/space-advice.ts';
 import { followCertificate, tlsOptions } from '../../http/server/tls.ts';
 import { checkScope } from '../../node/access/api.ts';
 import { withCallerCheck } from '../../node/access/caller-check.ts';
@@ -153,8 +154,8 @@ function createResponder(agent: Agent, buckets: Buckets, { host, names, onBug }:
     };
     if (isChange) {
       const check = async (timeoutMs: Ms) => void (await tokens.callerOfKey(caller.id, timeoutMs));
-      return withCallerCheck(check, () => handler(call)).catch((thrown: unknown) => {
-        throw refusal ?? thrown;
+      return withCallerCheck(check, () => handler(call)).catch(async (thrown: unknown) => {
+        throw refusal ?? (await withSpaceAdvice(agent, thrown, caller.only));
       });
     }
     const answer = await handler(call);

@@ -18,11 +18,18 @@ export const NodeUsage = z.object({
   fullInMs: number.nullable().describe('At that pace; null if that is never, or not known'),
 });
 
+export const OldVersions = z.object({
+  bytes: number.describe('What one copy of them adds to the current versions, for all names'),
+  isComplete: flag.describe('Whether the holders have measured every version in time'),
+  names: z.array(z.object({ name: text, versions: int, bytes: number })).describe('Largest first'),
+});
+
 export const Usage = z.object({
   nodes: z.array(NodeUsage),
   labels: z
     .array(z.object({ key: text, value: text, pins: int, bytes: number, bytesWithCopies: number }))
     .describe('The labels with the most bytes, by the sizes that their pins record'),
+  oldVersions: OldVersions.optional().describe('Releases before 0.6 leave it out'),
 });
 
 const result = z.object({
@@ -35,6 +42,10 @@ const result = z.object({
 export const VerifiedCopies = z.object({
   cid: text,
   nodes: z.array(result.extend(upkeepAnswerSchemas.verify.partial().shape)),
+  damage: upkeepAnswerSchemas['lost-paths']
+    .extend({ advice: text })
+    .optional()
+    .describe('The paths that need a block which no running node has'),
 });
 export const RetriedCopies = z.object({
   nodes: z.array(result.extend(upkeepAnswerSchemas.retry.partial().shape)),

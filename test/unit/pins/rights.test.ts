@@ -53,5 +53,7 @@ test('every other operation only reads, or is called by a member', () => {
     others(names, { ...ofNames, ...ofKeys })
       .sort()
       .join(' '),
-  ).toBe('diff history historyAt keys publishedPath ruleConflict takeEdits takeLegacyEdits');
+  ).toBe(
+    'diff history historyAt keys oldVersions publishedPath ruleConflict takeEdits takeLegacyEdits',
+  );
 });

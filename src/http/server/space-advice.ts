@@ -1,0 +1,19 @@
+/** Adds to a refusal for space how much old versions take, and how to free that. */
+import { ProblemError } from '../../base/problem-error.ts';
+import { oldVersionsText } from '../../wording/old-versions-text.ts';
+import type { Agent } from '../agent.ts';
+import { problemOf } from './problem.ts';
+
+/** Any other failure passes unchanged. A caller that reaches `only` one name learns of no other. */
+export async function withSpaceAdvice(
+  { pinset }: Pick<Agent, 'pinset'>,
+  thrown: unknown,
+  only: string | null,
+): Promise<unknown> {
+  const { code, detail } = problemOf(thrown);
+  if (code !== 'disk-full') return thrown;
+  const advice = await pinset.names.oldVersions(only).then(oldVersionsText, () => null);
+  if (advice === null) return thrown;
+  const members = thrown instanceof ProblemError ? thrown.members : {};
+  return new ProblemError(code, `${detail}. ${advice}`, members);
+}

@@ -1,0 +1,26 @@
+/** The sentences about paths that need a block which no running node has. */
+import { listOf } from '../base/words.ts';
+import type { LostPaths } from '../wire/upkeep-message.ts';
+
+const pathsShownMax = 5;
+
+const recover =
+  "Start any holder that is down, or use a backup: 'bellwether restore --from TARGET --missing'.";
+
+/** `name` has the damaged content as its current version. */
+export function damageAdvice({ paths }: LostPaths, name: string | null): string {
+  if (name === null) return `${recover} Or add the same content again.`;
+  const rollBack = `return to an intact version with 'bellwether name rollback ${name}'`;
+  if (paths.includes('/')) return `${recover} Or ${rollBack}.`;
+  const remove = `'bellwether rm -r @${name}/PATH...'`;
+  return `${recover} Or give up all damaged paths in one ${remove}; edits then work again.`;
+}
+
+export function damagedNameText(lost: LostPaths, name: string): string {
+  const shown = lost.paths.slice(0, pathsShownMax).map((path) => `@${name}${path}`);
+  const more = lost.paths.length - shown.length;
+  const count = lost.isComplete ? `${more} more` : more > 0 ? 'more' : 'perhaps more';
+  if (more > 0 || !lost.isComplete)
+    shown.push(`${count}, which 'bellwether pin verify @${name}' lists`);
+  return `No running node has all blocks of ${listOf(shown)}. ${damageAdvice(lost, name)}`;
+}
