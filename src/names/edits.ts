@@ -35,6 +35,7 @@ import { logMsMax } from './edit/api.ts';
 import { checkEdit } from './edit/rules.ts';
 import { batchBytesMax, bytesOfEdit } from './edit/waiting.ts';
 import { createStaging, type EditContent, type Home, homeOf, type Keeper } from './edit-content.ts';
+import { createDamageNotes } from './edit-damage.ts';
 import { type EditDriver, startEditDriver } from './edit-driver.ts';
 import { keepOnLeases } from './edit-uploads.ts';
 import { createLegacyEdits } from './legacy/edit-queue.ts';
@@ -130,6 +131,7 @@ export function createEdits(
 ): Edits {
   const legacy = createLegacyEdits(deps, stop);
   const complete = createCompletion(deps);
+  const withDamage = createDamageNotes(deps);
   const submitted = new Set<Promise<unknown>>();
   let running: EditDriver | undefined;
   let active = 0;
@@ -230,7 +232,8 @@ export function createEdits(
         active -= 1;
       });
       if ('cid' in outcome) return complete({ ...outcome, name: change.name });
-      throw new ProblemError(errorCodeOf(outcome.code), outcome.message, outcome.members);
+      const message = await withDamage(change.name, outcome.message);
+      throw new ProblemError(errorCodeOf(outcome.code), message, outcome.members);
     },
     finish: async () => {
       isFinishing = true;

@@ -7,6 +7,7 @@ import type { Certificate } from '../wire/member.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
 import type { UpkeepAnswers, UpkeepRequest } from '../wire/upkeep-message.ts';
 import { localRead, type PinDeps } from './api.ts';
+import { type Damage, damageOf } from './damage.ts';
 import { existingPinRecord } from './listing.ts';
 
 type NodeResult<Type extends UpkeepRequest['type']> =
@@ -50,9 +51,11 @@ async function askAll<Request extends UpkeepRequest>(
 export async function verifyPin(
   deps: PinDeps,
   text: string,
-): Promise<{ cid: string; nodes: NodeResult<'verify'>[] }> {
+): Promise<{ cid: string; nodes: NodeResult<'verify'>[]; damage?: Damage }> {
   const { cid, allocation } = await existingPinRecord(deps, text);
-  return { cid, nodes: await askAll(deps, allocation.peers, { type: 'verify', cid }) };
+  const nodes = await askAll(deps, allocation.peers, { type: 'verify', cid });
+  const damage = nodes.some(({ ok }) => ok) ? null : await damageOf(deps, cid);
+  return { cid, nodes, ...(damage && { damage }) };
 }
 
 /** Has failed copies tried again: those of one pin or of all, on one node or on all. */
