@@ -13,6 +13,7 @@ interface Target {
 
 const collection = 'test/unit/content/pins/gc.test.ts';
 const blockStore = 'test/unit/content/stores/block-store.test.ts';
+const multipart = 'test/unit/s3/uploads.integration.test.ts';
 const editTests = (...names: string[]) =>
   names.map((name) => `test/unit/names/edit/${name}.test.ts`);
 const onlyYields = 'It only lets other work run in between.';
@@ -55,6 +56,33 @@ export const targets: readonly Target[] = [
       'without if (at > 0) await nextTurn();': onlyYields,
     },
   },
+  {
+    file: 'src/content/stores/kubo/kubo-sweeper.ts',
+    // What protects blocks and waiting writes. The rest is the schedule and the figures.
+    only: /gate|hasWaited|writes (\+=|> 0 &&)|holds\.|deps\.(audit|settle)|ownsRepo|current =|Aborted|pinningCommand|sweep\.timer/,
+    tests: ['test/unit/content/stores/kubo/kubo-sweeper.test.ts'],
+  },
+  {
+    file: 'src/content/stores/kubo/kubo-holds.ts',
+    tests: ['test/unit/content/stores/kubo/kubo-holds.test.ts'],
+  },
+  { file: 'src/content/move-copies.ts', tests: ['test/unit/content/move-copies.test.ts'] },
+  { file: 'src/backup/prune.ts', tests: ['test/unit/backup/prune.integration.test.ts'] },
+  {
+    file: 'src/s3/uploads.ts',
+    tests: [multipart],
+    reasons: {
+      'without if (!/^[0-9a-f]{32}$/.test(name.id)) return null;': 'No row has any other id.',
+    },
+  },
+  {
+    file: 'src/s3/upload-ends.ts',
+    tests: [multipart],
+    reasons: {
+      'without if (!deps.leader().acting) return;': 'It only saves a query: `mayRelease` asks too.',
+    },
+  },
+  { file: 'src/catalog/upload-rows.ts', tests: [multipart] },
   { file: 'src/node/replica/commit.ts', tests: ['test/unit/node/replica/commit.test.ts'] },
   { file: 'src/system/batcher.ts', tests: ['test/unit/system/batcher.test.ts'] },
   { file: 'src/content/pins/small-pins.ts', tests: ['test/unit/content/pins/small-pins.test.ts'] },

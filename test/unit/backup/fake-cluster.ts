@@ -144,3 +144,9 @@ export type Fake = Awaited<ReturnType<typeof fakeCluster>>;
 /** Six leaves below two nodes and a root. */
 export const treeOf = ({ node, leaf }: Fake, seed: number) =>
   node(...[0, 10].map((at) => node(...[1, 2, 3].map((one) => leaf(seed + at + one)))));
+
+export const verifyOptionsOf = ({ scratch }: Fake) => ({
+  passphrase,
+  folder: scratch,
+  onProgress: () => undefined,
+});
