@@ -2,8 +2,6 @@
 import { listOf } from '../base/words.ts';
 import type { LostPaths } from '../wire/upkeep-message.ts';
 
-const pathsShownMax = 5;
-
 const recover =
   "Start any holder that is down, or use a backup: 'bellwether restore --from TARGET --missing'.";
 
@@ -17,10 +15,7 @@ export function damageAdvice({ paths }: LostPaths, name: string | null): string 
 }
 
 export function damagedNameText(lost: LostPaths, name: string): string {
-  const shown = lost.paths.slice(0, pathsShownMax).map((path) => `@${name}${path}`);
-  const more = lost.paths.length - shown.length;
-  const count = lost.isComplete ? `${more} more` : more > 0 ? 'more' : 'perhaps more';
-  if (more > 0 || !lost.isComplete)
-    shown.push(`${count}, which 'bellwether pin verify @${name}' lists`);
-  return `No running node has all blocks of ${listOf(shown)}. ${damageAdvice(lost, name)}`;
+  const shown = listOf(lost.paths.map((path) => `@${name}${path}`));
+  const list = `'bellwether pin verify @${name}' lists the damage`;
+  return `No running node has all blocks of ${shown}. ${list}. ${damageAdvice(lost, name)}`;
 }

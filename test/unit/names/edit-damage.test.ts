@@ -14,11 +14,11 @@ function notesOf(...paths: string[]) {
   return { asked, note: createDamageNotes(deps as never).bind(null, 'n') };
 }
 
-test('refusals share one search, and name five paths', async () => {
+test('refusals share one search, and name the first paths', async () => {
   const { note, asked } = notesOf(...[...'abcdefg'].map((name) => `/${name}`));
   expect(await note('there is no leader')).toBe('there is no leader');
   for (const text of await Promise.all(['no provider has X', 'w is still fetching it'].map(note)))
-    expect(text).toContain("@n/e and 2 more, which 'bellwether pin verify @n' lists");
+    expect(text).toContain("@n/c and 4 more. 'bellwether pin verify @n' lists");
   expect(asked).toEqual(['old', 'new']);
 });
 
