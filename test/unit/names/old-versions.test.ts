@@ -14,7 +14,7 @@ function surveyOf(holders: Record<string, string | null>) {
   const asked: string[] = [];
   async function upkeep(peer: string, request: { cids: string[] }) {
     asked.push(peer);
-    const held = holders[peer] ?? (await Promise.reject(new Error('down')));
+    const held = holders[peer] ?? (await Promise.reject<string>(new Error('down')));
     async function distinctBytes(wanted: readonly string[]) {
       const cids = wanted.filter((cid) => held.includes(cid));
       return { cids, bytes: 5000 + 1000 * cids.length };
