@@ -7,6 +7,7 @@ import type { Certificate } from '../wire/member.ts';
 import type { Tagged } from '../wire/pin-rule.ts';
 import type { UpkeepAnswers, UpkeepRequest } from '../wire/upkeep-message.ts';
 import { localRead, type PinDeps } from './api.ts';
+import { type Damage, damageOf } from './damage.ts';
 import { existingPinRecord } from './listing.ts';
 import { followingName } from './references.ts';
 
@@ -63,11 +64,12 @@ async function verifyOn(
 export async function verifyPin(
   deps: PinDeps,
   text: string,
-): Promise<{ cid: string; nodes: NodeResult<'verify'>[] }> {
+): Promise<{ cid: string; nodes: NodeResult<'verify'>[]; damage?: Damage }> {
   const { cid, allocation } = await existingPinRecord(deps, text);
   const results = await Promise.all(allocation.peers.map((peer) => verifyOn(deps, peer, text)));
   const nodes = results.flat().sort((a, b) => (a.node < b.node ? -1 : 1));
-  return { cid, nodes };
+  const damage = nodes.some(({ ok }) => ok) ? null : await damageOf(deps, cid);
+  return { cid, nodes, ...(damage && { damage }) };
 }
 
 /** Has failed copies tried again: those of one pin or of all, on one node or on all. */
