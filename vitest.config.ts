@@ -134,6 +134,7 @@ const slowest = [
   'e2e/disk-sweep',
   'e2e/edits',
   'e2e/busy-buckets',
+  'e2e/twins',
   'e2e/content',
   'e2e/backup',
   'e2e/backup-names',

@@ -91,8 +91,9 @@ export const targets: readonly Target[] = [
     file: 'src/names/edit/copies.ts',
     // The sizes of requests.
     except: /block\.bytes|bytesMax|beyond/,
-    tests: editTests('copies'),
+    tests: editTests('copies', 'editor'),
   },
+  { file: 'src/names/edit/answers.ts', tests: editTests('copies', 'editor') },
   {
     file: 'src/names/edit/forwarder.ts',
     // The cache of holders only saves a query.

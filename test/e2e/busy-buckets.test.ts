@@ -1,69 +1,15 @@
 /** A bucket keeps its objects when its holders stop, return or leave. The stores are the judge. */
 import { randomBytes } from 'node:crypto';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import { createCluster, freePorts } from './cluster.ts';
+import { master, useBucketCluster, workers } from './bucket-cluster.ts';
 import { cidOfFile } from './folders.ts';
 import { eventually } from './name-cluster.ts';
 import { command } from './operator.ts';
-import { send } from './requests.ts';
-import { type S3Key, sendS3 } from './s3-requests.ts';
-import { blocksOf, storedBlocks } from './stored-blocks.ts';
+import { blocksOf } from './stored-blocks.ts';
 
-/** The master takes the requests and holds no bucket. */
-const master = 'master-1';
-const workers = ['worker-1', 'worker-2', 'worker-3'];
-const [s3Port] = await freePorts(1);
-const cluster = await createCluster({
-  names: [master, 'witness-1', ...workers],
-  logLevel: 'info',
-  configOf: (node) => ({
-    index: { enabled: false },
-    replication: { rebalance: false },
-    ...(node === master && { s3: { port: s3Port } }),
-  }),
-});
-let key: S3Key;
-
-const ask = (node: string, request: string, body?: object) =>
-  send({ url: cluster.node(node).url, token: cluster.token(node) }, request, body && { body });
-const s3 = (request: string, body?: Uint8Array | string) =>
-  sendS3({ url: `http://127.0.0.1:${s3Port}`, key }, request, { body });
-const storeOf = (node: string) => storedBlocks(cluster.node(node).data);
-const holdersOf = (cid: string): string[] =>
-  [master, ...workers].filter((node) => blocksOf(cid, [storeOf(node)]) !== null);
-
-async function must(node: string, ...words: string[]): Promise<void> {
-  const { exit, err, out } = await command(cluster, node, ...words);
-  expect(exit, err + out).toBe(0);
-}
-
-async function startAll(): Promise<void> {
-  cluster.startAll();
-  await cluster.voters(5);
-  await cluster.leads(master);
-}
-
-beforeAll(async () => {
-  await startAll();
-  key = (await ask(master, 'POST /v1/api-tokens', { scope: 'write', s3: true })).json as never;
-});
-afterAll(cluster.stop);
-
-const rootOf = async (bucket: string): Promise<string> =>
-  present((await ask(master, `GET /v1/names/${bucket}`)).json.cid, 'a CID');
-
-/** The workers that the catalog names for the current state. */
-async function allocatedOf(bucket: string): Promise<string[]> {
-  const { allocations } = (await ask(master, `GET /v1/pins/@${bucket}`)).json;
-  const { members } = present(await cluster.status(master), 'a status');
-  return members.flatMap(({ name, peerId }) => (`${allocations}`.includes(peerId) ? name : []));
-}
-
-async function put(path: string, body: Uint8Array | string): Promise<void> {
-  const { status, text } = await s3(`PUT /${path}`, body);
-  expect(status, text).toBe(200);
-}
+const { cluster, ask, s3, must, put, startAll, storeOf, holdersOf, rootOf, allocatedOf, keepBusy } =
+  await useBucketCluster();
 
 /** Makes a bucket on the workers, without an earlier version. Returns its holders. */
 async function makeBucket(bucket: string, min: number, max: number): Promise<string[]> {
@@ -81,32 +27,6 @@ async function makeBucket(bucket: string, min: number, max: number): Promise<str
   return holders;
 }
 
-/** Three clients put new objects, each with its path as its text. */
-function keepBusy(bucket: string) {
-  const acknowledged: string[] = [];
-  const failures: string[] = [];
-  let isOver = false;
-  async function write(): Promise<void> {
-    while (!isOver) {
-      const path = `/${bucket}/${randomBytes(8).toString('hex')}`;
-      const { ok, text } = await s3(`PUT ${path}`, path);
-      if (ok) acknowledged.push(path);
-      else failures.push(text);
-    }
-  }
-  const writing = Promise.all([write(), write(), write()]);
-  async function stop(): Promise<void> {
-    isOver = true;
-    await writing;
-  }
-  onTestFinished(stop);
-  function goOn(): Promise<void> {
-    const wanted = acknowledged.length + 20;
-    return eventually('puts succeed', () => (acknowledged.length < wanted ? failures : null));
-  }
-  return { acknowledged, failures, goOn, stop };
-}
-
 test('a replaced holder that returns keeps its copy while the present holders are down', async () => {
   const [away = '', staying = ''] = await makeBucket('returning', 2, 2);
   const newcomer = present(
@@ -115,12 +35,14 @@ test('a replaced holder that returns keeps its copy while the present holders ar
   );
   await put('returning/old', 'an old object');
   const last = await rootOf('returning');
+  await must(master, 'config', 'set', 'timing.repairGraceMs', '5000');
   await cluster.signal(away, 'SIGTERM');
   await eventually(`${away} is replaced`, async () => {
     await put(`returning/${randomBytes(8).toString('hex')}`, 'a new object');
     const holders = await allocatedOf('returning');
     return holders.includes(away) ? holders : null;
   });
+  await must(master, 'config', 'unset', 'timing.repairGraceMs');
   await Promise.all([staying, newcomer].map((node) => cluster.signal(node, 'SIGKILL')));
   cluster.start(away);
   const collect = () => command(cluster, away, 'gc');
@@ -141,6 +63,29 @@ test('a replaced holder that returns keeps its copy while the present holders ar
   });
   expect(holdersOf(await rootOf('returning'))).toEqual(expect.arrayContaining([staying, newcomer]));
   await must(master, 'name', 'rm', 'returning');
+});
+
+test('a rollback reaches the state of a holder that has missed one write', async () => {
+  const [behind = '', ...lost] = await makeBucket('missed', 2, 3);
+  await put('missed/old', 'an old object');
+  const last = await rootOf('missed');
+  await eventually('three copies are verified', async () => {
+    const { json, text } = await ask(master, 'GET /v1/pins/@missed');
+    return json.verified === 3 ? null : text;
+  });
+  await cluster.signal(behind, 'SIGTERM');
+  await put('missed/new', 'a new object');
+  await Promise.all(lost.map((node) => cluster.signal(node, 'SIGKILL')));
+  cluster.start(behind);
+  await eventually('the status names the last state', async () => {
+    const { text } = await ask(master, 'GET /status');
+    return text.includes(`is ${last}, on ${behind}`) ? null : text;
+  });
+  await must(master, 'name', 'rollback', 'missed');
+  expect(await rootOf('missed')).toBe(last);
+  expect((await s3('GET /missed/old')).text).toBe('an old object');
+  await startAll();
+  await must(master, 'name', 'rm', 'missed');
 });
 
 test('a holder of a busy bucket may stop only if the others have its minimum', async () => {
@@ -178,7 +123,7 @@ test('a holder of busy buckets with one copy and with two leaves, and no object 
   const buckets = ['one', 'two'];
   const large = buckets.map(() => randomBytes(30_000_000));
   for (const [at, bucket] of buckets.entries()) await put(`${bucket}/large`, large[at] ?? '');
-  const writers = buckets.map(keepBusy);
+  const writers = buckets.map((bucket) => keepBusy(bucket));
   for (const { goOn } of writers) await goOn();
 
   await must(leaving, 'leave', '--drain');

@@ -32,7 +32,7 @@ async function expectOldReleaseIsTurnedAway({ cluster, upgraded, enrol }: Upgrad
   await enrol(newcomer);
   cluster.start(newcomer);
   await expect.poll(cluster.node(newcomer).running, patience).toBe(false);
-  expect(readFileSync(cluster.node(newcomer).logFile, 'utf8')).toContain('needs 0.5 or later');
+  expect(readFileSync(cluster.node(newcomer).logFile, 'utf8')).toContain('needs 0.6 or later');
 
   upgraded.delete('worker-2');
   cluster.start('worker-2');
@@ -51,5 +51,5 @@ test.for(sampleOf(['0.3.0', '0.4.0'] as const, (release) => release !== '0.3.0')
 );
 
 test('a rolling upgrade from 0.5.0 loses nothing', async () => {
-  await upgradeFrom('0.5.0');
+  await expectFeaturesAfterPowerCut(await upgradeFrom('0.5.0'));
 });

@@ -4,7 +4,7 @@ import type { ErrorCode } from '../../../../src/base/error.ts';
 import type { EditCalls, EditView, Holders } from '../../../../src/names/edit/api.ts';
 import { createCopying, type Gathering, silentMs } from '../../../../src/names/edit/copies.ts';
 import { catalogQueryOf } from '../../../../src/replication/machine/catalog-calls.ts';
-import { createRuntime } from '../../../../src/replication/machine/runtime.ts';
+import { createRuntime, immediately } from '../../../../src/replication/machine/runtime.ts';
 import type { Prepare } from '../../../../src/wire/edit-protocol.ts';
 import type { CopyStatus } from '../../../../src/wire/node-message.ts';
 import { type Handlers, runMachine } from '../../replication/test-machine.ts';
@@ -236,4 +236,53 @@ test('a closed stream renews no lease, and a new one may have its name', () => {
   release();
   expect(requests).toHaveLength(2);
   expect(gather('u')()).toMatchObject({ confirmed: ['a', 'b'] });
+});
+
+/** The leader grants these holders. Returns the questions, each with its time. */
+function withLeader(script: Script, granted: string) {
+  const node = startCopying(script);
+  const questions: string[] = [];
+  const standIns = (lacking: readonly string[]) => {
+    questions.push(`${lacking} at ${node.clock.monoMs}`);
+    return immediately([...granted]);
+  };
+  const result = node.gather('s', { spares: [], standIns });
+  node.pass(limitMs);
+  return { ...node, questions, result };
+}
+
+test.each<[string, Script, string, string[]]>([
+  ['both holders store it', {}, 'ab', []],
+  ['one fails', { b: ['stopped'] }, 'ac', ['b at 0']],
+  ['one is silent', { b: ['silent'] }, 'ac', ['b at 3000']],
+  ['one misses a block that the other has', { b: [missing(2)] }, 'ac', ['b at 0']],
+  [
+    'one returns before its stand-in',
+    { b: ['stopped'], c: ['silent'] },
+    'ab',
+    ['b at 0', 'b at 1500'],
+  ],
+])('the leader is asked for the stand-ins that are needed if %s', (_, script, confirmed, asked) => {
+  const { result, questions, requestsTo } = withLeader(script, 'abc');
+  expect(result()).toMatchObject({ confirmed: [...confirmed] });
+  expect(questions).toEqual(asked);
+  expect(requestsTo('a')).toHaveLength(1);
+});
+
+test('a full holder without a stand-in ends the wait at once', () => {
+  const { result } = withLeader({ b: [full] }, 'ab');
+  expect(result()).toMatchObject({ refusal: { code: 'disk-full' }, isFinal: true, atMs: 0 });
+});
+
+test('a holder is close while it has the base, or a recent state', () => {
+  const { gather, copying, clock } = startCopying({ b: [full], c: ['stopped'] });
+  const among = (is: (peer: string) => boolean) => [...'abcd'].filter(is).join('');
+  clock.monoMs = 1000;
+  gather('s');
+  expect(among((peer) => copying.isFailing('home', peer))).toBe('b');
+  clock.monoMs = 5999;
+  expect(among((peer) => copying.isClose('home', peer, 'later'))).toBe('a');
+  clock.monoMs = 6000;
+  expect(among((peer) => copying.isClose('home', peer, 'later'))).toBe('');
+  expect(among((peer) => copying.isClose('home', peer, 's'))).toBe('a');
 });
