@@ -7,6 +7,7 @@ import { createClusterFollowAdapter } from './cluster/follow.ts';
 import type { ForeignPeers } from './cluster/foreign-peers.ts';
 import { createClusterServiceAdapter } from './cluster/service.ts';
 import { createKubo } from './kubo/kubo.ts';
+import type { KuboWrites } from './kubo/kubo-writes.ts';
 import { createLotus } from './lotus/lotus.ts';
 
 /** The parts of the node that adapters may use. */
@@ -14,6 +15,7 @@ export interface AdapterDeps {
   readonly role: Role;
   /** Whether this node's copies are stored in kubo. */
   readonly kuboIsStore?: boolean;
+  readonly kuboWrites?: KuboWrites;
   /** Host that swarms listen on. */
   readonly swarmHost: string;
   /** Text of the cluster's network key file; null: this node has none yet. */

@@ -57,8 +57,19 @@ export const outdated = 'outdated';
 /** Like `outdated`, for a change on all machines at once. They restart one at a time. */
 export const outdatedEverywhere = 'outdated-everywhere';
 
+/** Problem code for a kubo whose datastore keeps a write error although its disk has room. */
+export const stuck = 'stuck';
+
 /** The result of one probe of a daemon's API. */
 export type Finding = NonNullable<DaemonView['finding']>;
+
+export type Problem = Finding['problems'][number];
+
+/** What the agent knows of a daemon from the other members, and not from its probes. */
+export interface Remarks {
+  readonly problems: readonly Problem[];
+  readonly pendingRestart?: readonly string[];
+}
 
 export interface Exit {
   readonly code: number | null;
@@ -84,6 +95,8 @@ export interface DaemonAdapter {
   readonly api: string;
   /** Timeout of one probe. */
   readonly checkMsMax: Ms;
+  /** A planned restart begins this much later, so that the daemon's users learn of it first. */
+  readonly noticeMs?: Ms;
   /** Overrides for a daemon type that needs more time than the defaults. */
   readonly timeouts?: Partial<DaemonTimeouts>;
   /** Whether this is the command line of such a daemon, regardless of who started it. */
@@ -97,6 +110,8 @@ export interface DaemonAdapter {
    * and removes stale lock files. Throws a `CauseError` if the cause is known.
    */
   prepare(context: DaemonContext, signal: AbortSignal): Promise<Launch>;
+  /** Names the settings that have no effect on the prepared daemon, one sentence each. */
+  ignoredSettings?(home: DaemonHome): string[];
   /** Where a managed daemon answers; reads tokens that the daemon itself writes. */
   endpoint(context: DaemonContext): Endpoint;
   /**
@@ -121,6 +136,10 @@ export type DaemonView = Answer<'Daemon'>;
 /** Returns a text such as `waits for kubo` if a dependency is down, otherwise null. */
 export const waitingOf = ({ held }: Pick<DaemonView, 'held'>): string | null =>
   held?.startsWith('waits for ') ? held : null;
+
+/** The failure that explains the daemon's state. One that was cured does not explain a restart. */
+export const presentFailureOf = (view: DaemonView): DaemonView['lastFailure'] =>
+  ['starting', 'stopping'].includes(view.state) && view.failures === 0 ? null : view.lastFailure;
 
 /** The result of a scan of this machine's processes. */
 export interface ProcessProbe {
@@ -147,9 +166,12 @@ export interface Daemon {
   look(): Promise<ProcessProbe>;
   /**
    * Applies an operator's request. Resolves when it has succeeded, failed or timed out. Throws
-   * `daemon-external`, `daemon-off` or `cooling-down`.
+   * `daemon-external`, `daemon-off` or `cooling-down`. The agent gives a `reason` for its own.
    */
-  ask(what: Ask, options: { readonly force: boolean; readonly timeoutMs: Ms }): Promise<DaemonView>;
+  ask(
+    what: Ask,
+    options: { readonly force: boolean; readonly timeoutMs: Ms; readonly reason?: string },
+  ): Promise<DaemonView>;
   setAutoHeal(on: boolean): Promise<DaemonView>;
   /** Suspends healing while the node is paused or draining. `null` resumes it. */
   suspend(reason: string | null): void;

@@ -8,9 +8,18 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { systemCode } from '../base/error.ts';
 import { homeFolder } from '../system/home.ts';
+import type { DaemonType } from '../wire/enums.ts';
 import { CauseError } from './cause.ts';
 
 type Env = Readonly<Record<string, string | undefined>>;
+
+/** The names of each daemon's program, best first. */
+export const programs: Readonly<Record<DaemonType, readonly string[]>> = {
+  ipfs: ['ipfs'],
+  ipfs_cluster_service: ['ipfs-cluster-service'],
+  ipfs_cluster_follow: ['ipfs-cluster-follow'],
+  lotus: ['lotus', 'forest'],
+};
 
 /** Implemented by an adapter whose programs can't share a folder. */
 export interface BinaryChoice {

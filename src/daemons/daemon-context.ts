@@ -3,6 +3,7 @@ import { dirname, join, resolve, sep } from 'node:path';
 import type { Ms } from '../base/brand.ts';
 import { runExecutable } from '../system/run.ts';
 import type { DaemonContext, DaemonHome } from './api.ts';
+import { daemonEnvironment } from './environment.ts';
 import type { DaemonOptions } from './options.ts';
 
 const runMsUsual: Ms = 60_000;
@@ -28,6 +29,7 @@ export function createDaemonContext(parts: DaemonContextParts): DaemonContext {
     ports,
     endpointOf,
     peerIdOf,
-    run: (args, env, msMax = runMsUsual) => runExecutable(binary, args, { env, timeoutMs: msMax }),
+    run: (args, env, msMax = runMsUsual) =>
+      runExecutable(binary, args, { env: daemonEnvironment(env), timeoutMs: msMax }),
   };
 }

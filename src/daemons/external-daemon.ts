@@ -8,7 +8,7 @@ import { AgentError, errorText } from '../base/error.ts';
 import { hideCredentials } from '../base/secrets.ts';
 import type { DaemonState, DaemonType } from '../wire/enums.ts';
 import type { EmitEvent } from '../wire/event.ts';
-import type { Daemon, DaemonAdapter, DaemonView } from './api.ts';
+import type { Daemon, DaemonAdapter, DaemonView, Remarks } from './api.ts';
 import { authorizationOf, readSecret } from './authorization.ts';
 import type { Endpoint } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
@@ -24,6 +24,7 @@ export interface ExternalDeps {
   /** Without an answer for so long it is unresponsive. */
   readonly silentMsMax: Ms;
   readonly clock: Clock;
+  readonly remarks?: () => readonly Remarks[];
   readonly emit: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -121,6 +122,7 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
         lastHealMs: null,
         steady: state === 'running',
         alertSinceMs: null,
+        planned: null,
       },
       probeState: { ...seen, error: broken ?? seen.error },
       ports: {},
@@ -129,6 +131,7 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
       binary: null,
       unenforced: [],
       notes: [],
+      remarks: deps.remarks?.() ?? [],
       wallOffsetMs: clock.wallMs() - nowMs(),
     });
   };

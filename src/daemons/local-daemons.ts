@@ -12,8 +12,9 @@ import { type DaemonType, daemonTypes } from '../wire/enums.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { type Role, rightsOf } from '../wire/member.ts';
 import { type AdapterDeps, adapterFactories } from './adapters.ts';
-import type { Daemon, DaemonView } from './api.ts';
+import type { Daemon, DaemonView, Remarks } from './api.ts';
 import { createExternalDaemon } from './external-daemon.ts';
+import { createKuboWrites } from './kubo/kubo-writes.ts';
 import { createManagedDaemon } from './managed-daemon.ts';
 import { createOffDaemon } from './off-daemon.ts';
 import type { DaemonMode, DaemonsConfig } from './options.ts';
@@ -34,6 +35,10 @@ export interface Daemons {
   views(): DaemonView[];
   /** Throws `not-found` for an unknown daemon type. */
   one(type: string): Daemon;
+  /** Replaces what this daemon's view shows beside the result of its probe. */
+  remark(type: DaemonType, remarks: Remarks): void;
+  /** Takes the disk error with which kubo has failed a pin, or null once it pins again. */
+  notePin(error: string | null): void;
   start(): Promise<void>;
   /** Stops the managed daemons, dependents first. With `leave`, the next agent adopts them. */
   stop(options: { readonly leave: boolean }): Promise<void>;
@@ -79,18 +84,21 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
   const prng = createPrng(randomInt(2 ** 48 - 1));
   const ports = new Map<DaemonType, () => Readonly<Record<string, number>>>();
   const needs = new Map<DaemonType, readonly DaemonType[]>();
+  const remarks = new Map<DaemonType, readonly Remarks[]>();
+  const kuboWrites = createKuboWrites();
 
   function make(type: DaemonType): Daemon {
     const options = config.daemons[type] ?? {};
     const node = { role: deps.adapters.role, workersMayLead: config.workersMayLead };
     const mode = modeOfRole(type, options.mode ?? 'off', node);
-    const adapter = adapterFactories[type](deps.adapters);
+    const adapter = adapterFactories[type]({ ...deps.adapters, kuboWrites });
     if (mode === 'off') return createOffDaemon(type, adapter);
     const common = {
       adapter,
       options,
       clock,
       checkMs: config.daemons.checkMs,
+      remarks: () => remarks.get(type) ?? [],
       emit: deps.event,
       onFailure: deps.onFailure,
     };
@@ -147,6 +155,8 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
   return {
     views: () => daemons.map((daemon) => daemon.view()),
     one,
+    remark: (type, given) => void remarks.set(type, [given]),
+    notePin: kuboWrites.note,
     start: () => {
       starting ??= startAll();
       return starting;

@@ -4,14 +4,16 @@
  * records on disk.
  */
 
+import { env } from 'node:process';
+import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import { daemonCauseText } from '../wording/daemon-text.ts';
-import type { Daemon, DaemonAdapter, DaemonContext, DaemonView } from './api.ts';
-import type { BinaryChoice } from './binaries.ts';
+import type { Daemon, DaemonAdapter, DaemonContext, DaemonView, Remarks } from './api.ts';
+import { type BinaryChoice, findBinary } from './binaries.ts';
 import { daemonFailureOf } from './cause.ts';
 import type { Endpoint } from './daemon-client.ts';
 import { createDaemonContext, homeDirOf } from './daemon-context.ts';
@@ -19,9 +21,11 @@ import { exitReason, howOf } from './exit-reason.ts';
 import { rememberHome } from './known-home.ts';
 import { limitHitBy } from './limits.ts';
 import { createOutputLog } from './output-log.ts';
+import { createPortReservations } from './port-reservations.ts';
 import { createDaemonProber, withLimit } from './prober.ts';
 import { diskWork, findProcesses, oomKills } from './proc.ts';
 import { adoptProcess, type DaemonProcess, type ProcessEnd } from './process.ts';
+import { watchStartConditions } from './start-conditions.ts';
 import type { StartParts } from './start-process.ts';
 import { startProcess } from './start-process.ts';
 import type {
@@ -52,6 +56,7 @@ export interface ManagedDeps extends StartParts {
   readonly prng: Prng;
   /** Title of a daemon that this one needs and that does not answer now, or null. */
   readonly missing: () => string | null;
+  readonly remarks?: () => readonly Remarks[];
   readonly emit: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -107,6 +112,16 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     () => clock.wallMs(),
     deps.onFailure,
   );
+  const folder = homeDirOf(options, runFolder);
+  const binaries = (): readonly string[] => adapter.binariesFor?.(folder) ?? adapter.binaries;
+  const reservations = createPortReservations();
+  const conditions = watchStartConditions({
+    options,
+    folder,
+    binary: () => findBinary(binaries(), options.binary, env),
+    onCauseGone: () => post({ type: 'cause-gone' }),
+  });
+  let ignored: readonly string[] = [];
   let oomBefore: number | null = null;
   let outputFrom = '0:0';
   let unenforced: readonly string[] = [];
@@ -126,9 +141,20 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     const { type: kind, ...data } = report;
     deps.emit(kind, { daemon: type, ...data });
     if (kind !== 'daemon-ready') return;
+    noteIgnoredSettings();
     remembered = remembered
       .then(() => rememberHome(deps))
       .catch((thrown: unknown) => deps.onFailure(`${title}: its folder is not remembered`, thrown));
+  }
+
+  /** An adopted process with other options is restarted, and only then has the present settings. */
+  function noteIgnoredSettings(): void {
+    if (conditions.remarks().problems.length > 0) return;
+    try {
+      ignored = adapter.ignoredSettings?.({ options, folder }) ?? [];
+    } catch (thrown) {
+      deps.onFailure(`${title}: its settings can't be read`, thrown);
+    }
   }
 
   function post(event: SuperviseEvent): void {
@@ -153,9 +179,8 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   async function start(): Promise<void> {
     outputFrom = (await output.tail(1)).cursor;
     oomBefore = oomKills();
-    const binaries = adapter.binariesFor?.(homeDirOf(options, runFolder)) ?? adapter.binaries;
-    const parts = { ...deps, adapter: { ...adapter, binaries } };
-    const started = await startProcess(parts, aborter.signal);
+    const parts = { ...deps, adapter: { ...adapter, binaries: binaries() } };
+    const started = await startProcess(parts, reservations, aborter.signal);
     context = started.context;
     unenforced = started.unenforced;
     for (const note of started.notes)
@@ -167,6 +192,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
 
   function take(taken: DaemonProcess): void {
     process = taken;
+    conditions.follow(taken.note);
     checkedMs = Number.NEGATIVE_INFINITY;
     taken.ended
       .then((end) => onEnd(taken, end))
@@ -188,6 +214,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       },
     );
     if (process === taken) process = null;
+    conditions.follow(null);
     limit = null;
     prober.forget();
     post({ type: 'exited', pid: taken.pid, ...why });
@@ -197,6 +224,8 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   async function end(reason: string): Promise<void> {
     const ending = process;
     if (ending === null) return;
+    if (adapter.noticeMs && view().plannedRestart) await wait(adapter.noticeMs);
+    if (process !== ending) return;
     const silent = reason === 'unresponsive';
     // Another program may own the port, so use the API only if the last probe verified it.
     const { finding, error } = prober.state();
@@ -225,6 +254,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   function onTick(): void {
     checkDependencies();
     post({ type: 'tick' });
+    void conditions.look(nowMs());
     const at = endpoint();
     const starting = supervisor.view(nowMs()).state === 'starting';
     const everyMs = starting ? Math.min(deps.checkMs, startingCheckMs) : deps.checkMs;
@@ -272,10 +302,11 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       probeState: withLimit(prober.state(), limit),
       ports: context?.ports ?? { ...adapter.ports, ...options.ports },
       url: endpoint()?.url ?? null,
-      folder: homeDirOf(options, runFolder),
+      folder,
       binary: context?.binary ?? null,
       unenforced,
-      notes: [...notes, ...file.unsaved()],
+      notes: [...notes, ...ignored, ...file.unsaved()],
+      remarks: [conditions.remarks(), ...(deps.remarks?.() ?? [])],
       wallOffsetMs: clock.wallMs() - nowMs(),
     });
 
@@ -293,6 +324,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       aborter.abort();
       if (!leave) await watchers.until(({ state }) => state === 'stopped', stopMs + stopExtraMs);
       if (timer !== null) clearInterval(timer);
+      reservations.keep([]);
       prober.forget();
       await Promise.all([file.written(), remembered]);
     },
@@ -307,10 +339,10 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       return {
         pids,
         running,
-        socketExists: socketExists(adapter, homeDirOf(options, runFolder), options),
+        socketExists: socketExists(adapter, folder, options),
       };
     },
-    ask: async (what, { force, timeoutMs }) => {
+    ask: async (what, { force, timeoutMs, reason }) => {
       const before = view();
       if (what !== 'stop' && !force && before.cooldownMsRemaining > 0 && before.pid === null)
         throw new AgentError(
@@ -318,7 +350,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
           `${title} failed (${daemonCauseText(before.lastFailure?.cause)}) and starts again in ` +
             `${Math.ceil(before.cooldownMsRemaining / 1000)} s; use force to start it now`,
         );
-      post({ type: 'ask', what, force });
+      post({ type: 'ask', what, force, reason });
       const other = what === 'restart' || (what === 'start' && force);
       await watchers.until(({ state, pid }) => {
         if (what === 'stop') return state === 'stopped';

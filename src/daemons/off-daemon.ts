@@ -32,6 +32,9 @@ export const offView = (type: DaemonType): DaemonView => ({
   checkError: null,
   unenforced: [],
   notes: [],
+  plannedRestart: null,
+  pendingRestart: [],
+  network: null,
 });
 
 export function createOffDaemon(type: DaemonType, adapter: DaemonAdapter): Daemon {

@@ -68,6 +68,8 @@ export interface PortRequests {
   readonly last: Readonly<Record<string, number>> | null;
   /** Belongs to another daemon of this agent. */
   readonly claimed: (port: number) => boolean;
+  /** Reserves it on this machine; false: another agent was first. */
+  readonly reserve?: (port: number) => Promise<boolean>;
   /** Was started by this agent for this daemon, although its notes do not describe it. */
   readonly isOrphan: (owner: ProcessInfo) => boolean;
 }
@@ -79,6 +81,8 @@ async function takenIn(port: number, udp: boolean): Promise<Protocol | null> {
 }
 
 async function noteFor(name: string, port: number, requests: PortRequests): Promise<string> {
+  if (!requests.claimed(port) && (await requests.reserve?.(port)) === false)
+    return `${requests.title}: ${name} port ${port} belongs to another managed daemon`;
   const taken = await takenIn(port, requests.udp?.includes(name) === true);
   const at = `${requests.title}: ${name} port ${port}${taken === 'udp' ? ' (UDP)' : ''}`;
   if (requests.claimed(port) || taken === null)
@@ -99,6 +103,8 @@ export async function choosePorts(requests: PortRequests): Promise<ChosenPorts> 
   const usable = async (name: string, port: number): Promise<boolean> =>
     !requests.claimed(port) &&
     !Object.values(ports).includes(port) &&
+    // First, because the test of a port binds it for a moment.
+    (await requests.reserve?.(port)) !== false &&
     (await takenIn(port, requests.udp?.includes(name) === true)) === null;
   for (const [name, wanted] of Object.entries(requests.wanted)) {
     const last = requests.last?.[name];

@@ -7,7 +7,8 @@
  * and start time, and it runs the recorded command or writes its output into this folder.
  */
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { readlink } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { z } from 'zod';
 import { assert } from '../base/assert.ts';
@@ -15,6 +16,7 @@ import type { Ms } from '../base/brand.ts';
 import { systemCode } from '../base/error.ts';
 import { writeDurably } from '../system/durable-file.ts';
 import { bootId } from '../system/process-identity.ts';
+import { daemonEnvironment } from './environment.ts';
 import { launchScript, outputPipe, statFile } from './launch-script.ts';
 import type { Limits } from './limits.ts';
 import {
@@ -37,6 +39,10 @@ const noteSchema = z.object({
   ports: z.record(z.string(), z.int()),
   /** The ports that were asked for when these were chosen. */
   wanted: z.record(z.string(), z.int()),
+  /** See start-conditions.ts. Releases before 0.6 did not record it. */
+  applied: z
+    .object({ options: z.record(z.string(), z.string()), program: z.string().nullable() })
+    .optional(),
 });
 export type ProcessNote = z.infer<typeof noteSchema>;
 
@@ -168,7 +174,7 @@ export async function launchProcess(options: LaunchOptions): Promise<DaemonProce
     {
       detached: true,
       stdio: 'ignore',
-      env,
+      env: daemonEnvironment(env),
       // The daemon outlives an agent that exits or crashes.
       cleanup: false,
       reject: false,
@@ -232,6 +238,13 @@ export async function adoptProcess(
   })();
   return { process: handle(pid, { note, ended, alive }), refused: null };
 }
+
+/** Whether this process writes its output into the pipe that an agent gives its daemons. */
+export const isLaunchedByAgent = (pid: number): Promise<boolean> =>
+  readlink(`/proc/${pid}/fd/1`).then(
+    (path) => basename(path) === outputPipe,
+    () => false,
+  );
 
 export const noteFor = (
   argv: readonly string[],

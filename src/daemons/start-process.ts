@@ -13,8 +13,10 @@ import { CauseError } from './cause.ts';
 import { createDaemonContext, daemonHome, homeDirOf } from './daemon-context.ts';
 import { checkHome } from './known-home.ts';
 import { limitsOf, machineOf } from './limits.ts';
+import type { PortReservations } from './port-reservations.ts';
 import { choosePorts } from './ports.ts';
 import { type DaemonProcess, launchProcess, noteFor, readNote } from './process.ts';
+import { optionHashes, programStamp } from './start-conditions.ts';
 
 const prepareMsMax: Ms = 90_000;
 
@@ -36,7 +38,11 @@ export interface Started {
 const same = (a: Readonly<Record<string, number>>, b: Readonly<Record<string, number>>): boolean =>
   JSON.stringify(Object.entries(a).sort()) === JSON.stringify(Object.entries(b).sort());
 
-export async function startProcess(parts: StartParts, signal: AbortSignal): Promise<Started> {
+export async function startProcess(
+  parts: StartParts,
+  reservations: PortReservations,
+  signal: AbortSignal,
+): Promise<Started> {
   const { adapter, options, runFolder } = parts;
   mkdirSync(runFolder, { recursive: true, mode: 0o700 });
   const binary = findBinary(adapter.binaries, options.binary, process.env);
@@ -51,8 +57,10 @@ export async function startProcess(parts: StartParts, signal: AbortSignal): Prom
     udp: adapter.udpPorts ?? [],
     last: last !== null && same(last.wanted, wanted) ? last.ports : null,
     claimed: parts.claimed,
+    reserve: reservations.reserve,
     isOrphan: ({ argv }) => last !== null && argv.join('\0') === last.argv.join('\0'),
   });
+  reservations.keep(Object.values(chosen));
   const ports = { ...wanted, ...chosen, ...kept };
   const context = createDaemonContext({ ...parts, binary, ports });
   const prepared = await withDeadline(prepareMsMax, `preparing ${adapter.title}`, (late) =>
@@ -61,9 +69,10 @@ export async function startProcess(parts: StartParts, signal: AbortSignal): Prom
   if (signal.aborted) throw new CauseError('failed', 'the agent is stopping');
   const spread = daemonTypes.indexOf(adapter.type);
   const limits = limitsOf(options.limits ?? {}, machineOf(process.env), spread);
+  const applied = { options: optionHashes(options), program: await programStamp(binary) };
   const process_ = await launchProcess({
     folder: runFolder,
-    note: noteFor([binary, ...prepared.args], ports, wanted),
+    note: { ...noteFor([binary, ...prepared.args], ports, wanted), applied },
     ...limits,
     env: { ...limits.env, ...prepared.env },
   });

@@ -1,7 +1,15 @@
 /** Builds a daemon's `DaemonView` from its supervision state, last probe and context. */
 import { existsSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
-import type { DaemonAdapter, DaemonView } from './api.ts';
+import { daemonStartText } from '../wording/daemon-text.ts';
+import {
+  type DaemonAdapter,
+  type DaemonView,
+  type Finding,
+  outdated,
+  outdatedEverywhere,
+  type Remarks,
+} from './api.ts';
 import type { DaemonOptions } from './options.ts';
 import type { ProbeState } from './prober.ts';
 import type { Supervision } from './supervise/api.ts';
@@ -17,6 +25,7 @@ export interface ViewParts {
   readonly binary: string | null;
   readonly unenforced: readonly string[];
   readonly notes: readonly string[];
+  readonly remarks: readonly Remarks[];
   /** What is added to monotonic time to get wall time. */
   readonly wallOffsetMs: Ms;
 }
@@ -24,11 +33,28 @@ export interface ViewParts {
 const textOf = (wallMs: Ms | null): string | null =>
   wallMs === null ? null : new Date(wallMs).toISOString();
 
+function networkIn(finding: Finding | null): DaemonView['network'] {
+  const network = finding?.facts.network;
+  if (network === 'public') return network;
+  return network === 'private' || network === 'local' ? 'private' : null;
+}
+
+const pendingOf = (finding: Finding, remarks: readonly Remarks[]): string[] => [
+  ...finding.problems
+    .filter(({ code }) => code === outdated || code === outdatedEverywhere)
+    .map(({ text }) => text),
+  ...remarks.flatMap(({ pendingRestart = [] }) => pendingRestart),
+];
+
 export function viewOf(parts: ViewParts): DaemonView {
   const { adapter, supervision: s, probeState, wallOffsetMs } = parts;
   const at = (monoMs: Ms | null): string | null =>
     textOf(monoMs === null ? null : monoMs + wallOffsetMs);
-  const { lastFailure } = s;
+  const { lastFailure, planned } = s;
+  const finding = probeState.finding && {
+    ...probeState.finding,
+    problems: probeState.finding.problems.concat(...parts.remarks.map((one) => one.problems)),
+  };
   return {
     type: adapter.type,
     title: adapter.title,
@@ -53,12 +79,18 @@ export function viewOf(parts: ViewParts): DaemonView {
         : { cause: lastFailure.cause, detail: lastFailure.detail, at: at(lastFailure.atMs) ?? '' },
     lastHealAt: at(s.lastHealMs),
     alertSince: at(s.alertSinceMs),
-    finding: probeState.finding,
+    finding,
     findingAt: textOf(probeState.findingAtMs),
     lastCheckAt: textOf(probeState.atMs),
     checkError: probeState.error,
     unenforced: parts.unenforced,
     notes: parts.notes,
+    plannedRestart: planned && {
+      reason: planned.reason ?? daemonStartText('asked'),
+      until: at(planned.untilMs) ?? '',
+    },
+    pendingRestart: finding === null ? [] : pendingOf(finding, parts.remarks),
+    network: adapter.type === 'ipfs' ? networkIn(finding) : null,
   };
 }
 

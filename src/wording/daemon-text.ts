@@ -65,6 +65,7 @@ export type DaemonCause = CodeOf<typeof daemonCauseText>;
 export const daemonStartText = phrasesOf({
   wanted: 'it is set to run',
   asked: 'an operator asked for it',
+  planned: 'the agent had planned its restart',
   heal: 'it had failed',
   probe: 'this is another try after repeated failures',
 });

@@ -1,6 +1,10 @@
 /** The recording of a data folder's engine and daemons is read. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { present } from '../../src/base/assert.ts';
+import { readReplaced, withoutSettings } from '../../src/daemons/kubo/kubo-settings.ts';
+import { readNote } from '../../src/daemons/process.ts';
+import { changedOptions } from '../../src/daemons/start-conditions.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
 
 test('daemons-1 gives a start without a file its engine, settings and private network', () => {
@@ -10,4 +14,17 @@ test('daemons-1 gives a start without a file its engine, settings and private ne
     content: { engine: 'kubo' },
     daemons: { ipfs },
   });
+});
+
+test('applied-1 undoes its settings, and tells whether they have changed', () => {
+  const folder = join(import.meta.dirname, '../fixtures/formats/applied-1');
+  const config = { Gateway: { NoFetch: true }, Import: { CidVersion: 1 } };
+  expect(withoutSettings(config, readReplaced(folder))).toEqual({
+    Gateway: { NoFetch: false },
+    Import: {},
+  });
+  const note = present(readNote(folder), 'the note');
+  const settings = { 'Import.CidVersion': 1, 'Gateway.NoFetch': true };
+  expect(changedOptions(note, { settings, autoHeal: false })).toEqual([]);
+  expect(changedOptions(note, { network: 'local' })).toEqual(['network', 'settings']);
 });

@@ -8,10 +8,12 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { listenAddresses } from '../../base/tcp-address.ts';
+import { plural } from '../../base/words.ts';
 import { copyDurably, writeDurably } from '../../system/durable-file.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
+import { withheldNotes } from '../environment.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import { readSource, sourceToCome, writeSource } from './follow-source.ts';
 import { type Foreign, foreignCluster, peerIdOf } from './foreign.ts';
@@ -169,8 +171,11 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     if (foreign !== null)
       return foreignPeers.addresses(foreign).flatMap((at) => peerIdOf(at) ?? []);
     const leader = federation.leaderService();
-    if (leader !== null) return [leader];
-    const view = federation.view();
+    return leader === null ? trusted() : [leader];
+  }
+
+  function trusted(): string[] {
+    const view = foreign === null ? federation.view() : null;
     return view === null ? [] : trustedPeers(view);
   }
 
@@ -203,8 +208,10 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
       version: id.version,
       detail:
         `ipfs-cluster-follow ${id.version}, ${connected ? 'connected' : 'disconnected'}, ` +
-        `${id.cluster_peers.length} peers, ` +
-        (states === null ? 'pins not listed yet' : `${held} of ${states.size} pins pinned here`),
+        `${plural(id.cluster_peers.length, 'peer')}, ` +
+        (states === null
+          ? 'pins not listed yet'
+          : `${held} of ${plural(states.size, 'pin')} pinned here`),
       progress: null,
       facts: {
         peer_id: id.id,
@@ -223,7 +230,8 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
         pinset_last_synced: lastSynced,
       },
       problems: [
-        ...(connected
+        // While the leader's service restarts, any other trusted peer keeps it up to date.
+        ...(connected || trusted().some(seen)
           ? []
           : [{ code: 'leader-disconnected', text: 'no trusted peer is connected' }]),
         ...pinProblems(counts),
@@ -250,6 +258,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-follow' && args.at(-1) === 'run',
     prepare,
+    ignoredSettings: withheldNotes,
     endpoint: (context) => {
       foreign = foreignCluster(context.options); // also when an earlier agent started it
       return apiOf(context);

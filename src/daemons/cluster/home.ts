@@ -129,7 +129,7 @@ export function kuboProblems(
 }
 
 /** What an operator set by the daemon's own names (`CLUSTER_...`). */
-export function ownSettings({ options }: DaemonContext): Record<string, string> {
+export function ownSettings({ options }: Pick<DaemonContext, 'options'>): Record<string, string> {
   const entries = Object.entries(options.settings ?? {}).map(([name, value]) => {
     if (!/^CLUSTER_[A-Z0-9_]+$/.test(name))
       throw new CauseError('bad-config', `settings: ${name} is not a CLUSTER_... setting`);

@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 
 const peerId = z.string().min(1).max(128);
@@ -165,7 +166,7 @@ export const pinProblems = (counts: readonly [string, number][]) =>
     .filter(([state]) => state.includes('error') || state === lost)
     .map(([state, count]) => ({
       code: 'pins-failed',
-      text: `${count} pins are in the state ${state}`,
+      text: `${plural(count, 'pin is', 'pins are')} in the state ${state}`,
     }));
 
 /** The metadata key that marks the mirror's pins, which the mirror may remove. */
@@ -192,6 +193,25 @@ export const recover = (client: DaemonClient, of: string, signal: AbortSignal, l
     query: { local },
     signal,
   });
+
+/** This peer tries all its failed pins again. */
+export const recoverAll = (
+  client: DaemonClient,
+  signal: AbortSignal,
+  onPart: () => void,
+): Promise<void> =>
+  client.each(
+    z.unknown(),
+    {
+      method: 'POST',
+      path: '/pins/recover',
+      query: { local: true },
+      bytesMax: listBytesMax,
+      signal,
+      onPart,
+    },
+    () => undefined,
+  );
 
 export async function pin(
   client: DaemonClient,

@@ -6,10 +6,12 @@
  */
 import { basename, join } from 'node:path';
 import { listenAddresses } from '../../base/tcp-address.ts';
+import { plural } from '../../base/words.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { refusalFinding } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
+import { withheldNotes } from '../environment.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import {
   apiOf,
@@ -39,6 +41,8 @@ const socketIn = (folder: string): string => join(folder, 'api-socket');
 export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAdapter {
   const { federation, swarmHost } = deps;
   const pins = createPinProbe(ownPins);
+  /** The peer id is read once for each start. */
+  let known: { readonly context: DaemonContext | null; readonly id: string | null } | null = null;
 
   async function prepare(context: DaemonContext, signal: AbortSignal): Promise<Launch> {
     const { folder, ports } = context;
@@ -81,8 +85,8 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     signal: AbortSignal,
     context: DaemonContext | null,
   ): Promise<Finding> {
-    const expected = context === null ? null : identityIn(context.folder);
-    const id = await askId(client, expected, signal);
+    if (known?.context !== context) known = { context, id: context && identityIn(context.folder) };
+    const id = await askId(client, known.id, signal);
     const listed = await pins.probe(client, id.id);
     const states = listed.pins;
     const counts = countsOf(states?.values() ?? []);
@@ -97,7 +101,8 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
       ready: true,
       version: id.version,
       detail:
-        `ipfs-cluster ${id.version}, ${peers} peers, ${states?.size ?? 'unknown'} pins` +
+        `ipfs-cluster ${id.version}, ${plural(peers, 'peer')}, ` +
+        (states === null ? 'unknown pins' : plural(states.size, 'pin')) +
         (pinned === '' ? '' : ` (${pinned})`),
       progress: null,
       facts: {
@@ -127,6 +132,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-service' && args.includes('daemon'),
     prepare,
+    ignoredSettings: withheldNotes,
     endpoint: apiOf,
     check: (client, signal, context) =>
       check(client, signal, context).catch((thrown: unknown) => {

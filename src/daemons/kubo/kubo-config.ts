@@ -8,6 +8,7 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { BlockList } from 'node:net';
 import os from 'node:os';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
@@ -31,12 +32,22 @@ import {
 import {
   addedFilters,
   isConfined,
+  isOfNetwork,
   isOverTcp,
   localFilters,
   localSettings,
+  networkOf,
   privateSettings,
   undoSettings,
 } from './kubo-network.ts';
+import {
+  type Replaced,
+  readReplaced,
+  replacedBy,
+  storedIn,
+  withoutSettings,
+  writeReplaced,
+} from './kubo-settings.ts';
 
 const copiesMax = 10;
 const copyPrefix = 'config.before-bellwether-';
@@ -310,7 +321,21 @@ async function keepBeforeNetwork(folder: string, current: JsonObject, ours: bool
   if (existsSync(join(folder, beforeNetwork))) return;
   // Release 0.1.0 kept no such file. The oldest copy is the configuration that it found.
   const oldest = ours && isConfined(current) ? copiesIn(folder)[0] : undefined;
-  await copyDurably(join(folder, oldest ?? 'config'), join(folder, beforeNetwork));
+  const file = join(folder, beforeNetwork);
+  if (readReplaced(folder).length === 0) await copyDurably(join(folder, oldest ?? 'config'), file);
+  else await writeDurably(file, JSON.stringify(current));
+}
+
+/** The removed settings by which the operator has confined this kubo, and which therefore stay. */
+function keptSettings(
+  { folder, options }: DaemonHome,
+  current: JsonObject,
+  all: readonly Replaced[],
+): Replaced[] {
+  if (options.network !== undefined || options.privateNetwork !== undefined) return [];
+  if (networkOf(current, existsSync(join(folder, 'swarm.key'))) === 'public') return [];
+  const present = replacedBy(options, withoutSettings(current, all)).map(({ path }) => path.join());
+  return all.filter(({ path }) => isOfNetwork(path) && !present.includes(path.join()));
 }
 
 /**
@@ -341,13 +366,27 @@ export async function prepareRepo(
     throw new CauseError('bad-config', `ipfs init created no config in ${folder}`);
   const { totalBytes } = await diskSpaceOf(folder);
   const confines = options.privateNetwork === true || options.network === 'local';
-  if (confines) await keepBeforeNetwork(folder, current, ours);
+  const earlier = readReplaced(folder);
+  const kept = keptSettings(context, current, earlier);
+  const plain = withoutSettings(
+    current,
+    earlier.filter((one) => !kept.includes(one)),
+  );
+  if (confines) await keepBeforeNetwork(folder, plain, ours);
   const original = readKuboConfig(folder, beforeNetwork);
-  const base = applied(current, original ? [undoSettings(current, original)] : []) as KuboConfig;
-  const filters = addedFilters(current) ?? [];
+  const base = applied(plain, original ? [undoSettings(plain, original)] : []) as KuboConfig;
+  const filters = addedFilters(plain) ?? [];
   const next = wantedConfig(base, context, { role, ours, isStore, filters, diskBytes: totalBytes });
   checkReachable(next, context);
-  if (JSON.stringify(next) !== JSON.stringify(current)) await replaceConfig(context, current, next);
+  const replaced = replacedBy(options, base);
+  if (!isDeepStrictEqual(next, current)) {
+    // Record both first, so that either can be undone after a crash.
+    const both = new Map([...earlier, ...replaced].map((one) => [one.path.join(), one]));
+    await writeReplaced(folder, [...both.values()]);
+    await replaceConfig(context, current, next);
+  }
+  const stored = storedIn(readKuboConfig(folder) ?? {}, replaced);
+  await writeReplaced(folder, [...stored, ...kept.map((one) => ({ ...one, isKept: true }))]);
   if (!confines) rmSync(join(folder, beforeNetwork), { force: true });
   return { ours };
 }

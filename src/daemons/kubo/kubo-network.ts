@@ -76,6 +76,14 @@ export const localSettings: JsonObject = {
   'Swarm.RelayClient.Enabled': false,
 };
 
+/** Whether a setting at this path takes part in confining a kubo. */
+export function isOfNetwork(path: readonly string[]): boolean {
+  const own = `${path.join('.')}.`.toLowerCase();
+  return ['Addresses.Swarm', ...Object.keys({ ...privateSettings, ...localSettings })]
+    .map((name) => `${name}.`.toLowerCase())
+    .some((name) => name.startsWith(own) || own.startsWith(name));
+}
+
 /** Whether either group of settings has been applied to this configuration. */
 export const isConfined = (config: JsonObject): boolean =>
   ['Bootstrap', 'AutoConf.Enabled', 'Swarm.Transports.Network.QUIC'].every((path) =>

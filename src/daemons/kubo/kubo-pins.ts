@@ -14,6 +14,14 @@ const types = ['recursive', 'direct'] as const;
 const lineSchema = z.object({ Cid: z.string(), Name: z.string().default('') });
 const listBytesMax = 256 * 1024 * 1024;
 
+const refusedWrite = /: (no space left on device|disk quota exceeded|read-only file system)/;
+const failedWrite = /\b(?:write|sync) [^:]+: (input\/output error)/;
+
+/** The system's error if this answer of kubo says that it could not write to its disk, or null. */
+export function writeErrorIn(answer: string): string | null {
+  return (refusedWrite.exec(answer) ?? failedWrite.exec(answer))?.[1] ?? null;
+}
+
 /** Visits all recursive and direct pins. `onPart` is called as data arrives. */
 export async function eachPin(
   client: DaemonClient,

@@ -6,11 +6,12 @@
 
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
-import { access } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { asAgentError, errorText, systemCode } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import { withDeadline } from '../../system/deadline.ts';
+import { freeBytesOf } from '../../system/disk-space.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { sqliteCode } from '../../system/sqlite.ts';
 import { repositoryLost } from '../../wire/daemon-repository.ts';
@@ -40,6 +41,8 @@ import {
   showConfig,
   takeStock,
 } from './kubo-rpc.ts';
+import { ignoredSettings } from './kubo-settings.ts';
+import { createKuboWrites, type KuboWrites } from './kubo-writes.ts';
 
 const stockEveryMs = 60_000;
 const stockMsMax = 45_000;
@@ -154,6 +157,10 @@ function createStock() {
   let counting = false;
   return {
     now: () => ({ stock, error }),
+    /** A count that a stop has cut off says nothing about the next process. */
+    retry: (): void => {
+      if (error !== null) [error, nextMs] = [null, 0];
+    },
     countAside: (client: DaemonClient, isExternal: boolean): void => {
       if (counting || performance.now() < nextMs) return;
       counting = true;
@@ -219,11 +226,13 @@ function findingOf(
     });
   if (error !== null) problems.push({ code: 'repo-not-counted', text: error });
   const ageS = stock && Math.max(0, Math.round((Date.now() - stock.atMs) / 1000));
-  const pins = stock === null ? 'pins not counted yet' : `${stock.pins} pins ${ageS} s ago`;
+  const pins =
+    stock === null ? 'pins not counted yet' : `${plural(stock.pins, 'pin')} ${ageS} s ago`;
+  const peers = probe.peers === null ? 'unknown peers' : plural(probe.peers, 'peer');
   return {
     ready: true,
     version: probe.version,
-    detail: `kubo ${probe.version}, ${probe.peers ?? 'unknown'} peers, ${pins}`,
+    detail: `kubo ${probe.version}, ${peers}, ${pins}`,
     progress: null,
     facts: {
       ...fixed,
@@ -247,18 +256,20 @@ export interface KuboDeps {
   readonly role: Role;
   /** Whether this node's copies are stored in kubo. */
   readonly kuboIsStore?: boolean;
+  readonly kuboWrites?: KuboWrites;
   /** Text of the cluster's network key file; null: this node has none yet. */
   readonly networkKey: () => Promise<string | null>;
 }
 
-/** kubo goes on answering when its folder is gone, although it can store nothing. */
-async function checkRepository(folder: string): Promise<void> {
-  await access(join(folder, 'config')).catch((thrown: unknown) => {
+/** Throws if the repo is gone: kubo goes on answering then, although it can store nothing. */
+const roomInRepository = (folder: string): Promise<number> =>
+  freeBytesOf(join(folder, 'config')).catch((thrown: unknown) => {
     if (systemCode(thrown) === 'ENOENT') throw new Error(`${repositoryLost} from ${folder}`);
+    return Number.POSITIVE_INFINITY;
   });
-}
 
-export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps): DaemonAdapter {
+export function createKubo(deps: KuboDeps): DaemonAdapter {
+  const { role, kuboIsStore = false, networkKey, kuboWrites = createKuboWrites() } = deps;
   const stock = createStock();
   /** Read from the configuration once per context. It does not change while the daemon runs. */
   let known: (ReturnType<typeof readRepo> & { context: DaemonContext }) | null = null;
@@ -303,8 +314,12 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
     signal: AbortSignal,
     context: DaemonContext | null,
   ): Promise<Finding> {
-    if (context !== null) await checkRepository(context.folder);
-    const probe = await probeKubo(client, signal);
+    const freeBytes = context && (await roomInRepository(context.folder));
+    const probe = await probeKubo(client, signal).catch((thrown: unknown) => {
+      // This is how the restart of an external kubo shows.
+      if (errorText(thrown).includes('ECONNREFUSED')) kuboWrites.note(null);
+      throw thrown;
+    });
     const own = knownOf(context);
     if (own !== null && own.peerId !== probe.peerId)
       throw new Error(`${client.url} answers as ${probe.peerId}, but our kubo is ${own.peerId}`);
@@ -324,6 +339,7 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
     });
     const problems = [
       outside === undefined ? null : outsidePeerProblem(outside),
+      kuboWrites.problem(client, freeBytes),
       ...found.problems,
       own?.isPrivate ? await keyProblem(own.context) : null,
     ];
@@ -340,6 +356,7 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
     udpPorts: ['swarm'],
     api: 'rpc',
     checkMsMax: 3000,
+    noticeMs: kuboIsStore ? 750 : 0,
     // A script shows its interpreter first.
     matches: ([program = '', second = '', ...args]) =>
       (basename(program) === 'ipfs' && [second, ...args].includes('daemon')) ||
@@ -347,6 +364,8 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
     mend: mendConfig,
     identityIn: (folder) => readKuboConfig(folder)?.Identity.PeerID ?? null,
     prepare: async (context, signal) => {
+      stock.retry();
+      kuboWrites.note(null);
       const { folder } = context;
       await removeStale(join(folder, 'repo.lock'), [join(folder, 'api'), join(folder, 'gateway')]);
       const options = { ...context.options, ...keptConfinement(folder, context.options) };
@@ -368,6 +387,7 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
         },
       };
     },
+    ignoredSettings: (home) => ignoredSettings(home, readKuboConfig(home.folder) ?? {}),
     endpoint: (context) => managedEndpoint(apiUrl(context), context.options),
     check: (client, signal, context) =>
       check(client, signal, context).catch((thrown: unknown) =>

@@ -33,7 +33,7 @@ const writeNote = (folder: string, note: StartNote): Promise<void> =>
   writeDurably(notePath(folder), JSON.stringify(note));
 
 /** Checked before the start, because Lotus removes its chain before it opens the source. */
-function located(source: string): string {
+export function located(source: string): string {
   if (/^https?:\/\//.test(source)) return source;
   const path = expandHome(source, process.env);
   if (existsSync(path)) return path;

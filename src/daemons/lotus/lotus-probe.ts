@@ -206,7 +206,7 @@ export function lotusFinding(probe: LotusProbe, stock: LotusStock, apiAddress: s
     version: stock.version,
     detail:
       `${stock.nodeType} ${stock.version} on ${stock.network}, ${sync.status}, ` +
-      `height ${height}, ${peers ?? unavailable} peers`,
+      `height ${height}, ${peers ?? unavailable} ${peers === 1 ? 'peer' : 'peers'}`,
     progress: sync.progress,
     facts: {
       version: stock.version,

@@ -78,8 +78,13 @@ export type Ask = 'start' | 'stop' | 'restart';
 export type SuperviseEvent =
   /** The first event: the process that an earlier agent left and that is surely ours, or none. */
   | { readonly type: 'found'; readonly pid: number | null }
-  /** An operator's request. `force` restarts a running daemon and skips the cool-down. */
-  | { readonly type: 'ask'; readonly what: Ask; readonly force: boolean }
+  /**
+   * A request of an operator, or with a `reason` of the agent itself. `force` restarts a running
+   * daemon and skips the cool-down.
+   */
+  | { readonly type: 'ask'; readonly what: Ask; readonly force: boolean; readonly reason?: string }
+  /** What made it fail may be gone, so the next start need not wait for the cool-down. */
+  | { readonly type: 'cause-gone' }
   | { readonly type: 'spawned'; readonly pid: number }
   | { readonly type: 'start-failed'; readonly cause: Cause; readonly detail: string }
   | {
@@ -143,6 +148,13 @@ export type SupervisorReport =
   /** Healing failed or is delayed, so an operator should investigate. */
   | { readonly type: 'daemon-alert'; readonly cause: Cause; readonly detail: string };
 
+/** The restart of a daemon that ran. It ends when the daemon is ready, fails or takes too long. */
+export interface PlannedRestart {
+  /** null: an operator asked for it. */
+  readonly reason: string | null;
+  readonly untilMs: Ms;
+}
+
 export interface Supervision extends SuperviseRecord {
   readonly state: DaemonState;
   readonly pid: number | null;
@@ -160,6 +172,7 @@ export interface Supervision extends SuperviseRecord {
   readonly steady: boolean;
   /** When the current alert was raised, or null. */
   readonly alertSinceMs: Ms | null;
+  readonly planned: PlannedRestart | null;
 }
 
 export type DaemonPhase = 'idle' | 'downloading' | 'following';

@@ -46,6 +46,7 @@ export function createSupervisor(
   let tickedMs: Ms = Number.POSITIVE_INFINITY;
   let lastFailure: Supervision['lastFailure'] = null;
   let alertSinceMs: Ms | null = null;
+  let planned: Supervision['planned'] = null;
   let actions: SuperviseAction[] = [];
 
   const report = (fact: SupervisorReport): void => {
@@ -88,6 +89,7 @@ export function createSupervisor(
   /** `healing`: the process was ended in order to be started again, and the waiting is over. */
   function failed(cause: Cause, detail: string, nowMs: Ms, healing = false): void {
     const { healthySinceMs, steady } = life;
+    planned = null;
     rest();
     if (missing !== null) {
       start('heal', nowMs);
@@ -119,6 +121,7 @@ export function createSupervisor(
     else report({ type: 'daemon-recovered', pid });
     phase = { type: 'running', answeredMs: nowMs };
     life.healthySinceMs = nowMs;
+    planned = null;
     alertSinceMs = null;
   }
 
@@ -136,6 +139,7 @@ export function createSupervisor(
   function onAsk(event: Extract<SuperviseEvent, { type: 'ask' }>, nowMs: Ms): void {
     const cools = phase.type === 'waiting' && heals() && !event.force;
     desired = event.what === 'stop' ? 'stopped' : 'started';
+    if (event.what === 'stop') planned = null;
     // Only a forced request skips the cool-down.
     if (cools && event.what !== 'stop') return;
     if (event.what !== 'stop') {
@@ -154,7 +158,16 @@ export function createSupervisor(
       return;
     }
     if (life.pid === null) start('asked', nowMs);
-    else if (event.what === 'restart' || event.force) stop('restart', 'start');
+    else if (event.what === 'restart' || event.force) restart(event.reason ?? null, nowMs);
+  }
+
+  function restart(reason: string | null, nowMs: Ms): void {
+    if (phase.type === 'running') planned = { reason, untilMs: nowMs + policy.readyMsMax };
+    stop('restart', 'start');
+  }
+
+  function onCauseGone(nowMs: Ms): void {
+    if (phase.type === 'waiting') phase = { ...phase, untilMs: nowMs };
   }
 
   function onSpawned(spawnedPid: number, nowMs: Ms): void {
@@ -183,7 +196,8 @@ export function createSupervisor(
       return;
     }
     rest();
-    if (next === 'start' && desired === 'started' && !ending) start('asked', nowMs);
+    if (next === 'start' && desired === 'started' && !ending)
+      start(planned?.reason ? 'planned' : 'asked', nowMs);
   }
 
   function onChecked(event: Extract<SuperviseEvent, { type: 'checked' }>, nowMs: Ms): void {
@@ -274,6 +288,7 @@ export function createSupervisor(
     else if (event.type === 'start-failed') onGone(event, nowMs);
     else if (event.type === 'exited') onExited(event, nowMs);
     else if (event.type === 'checked') onChecked(event, nowMs);
+    else if (event.type === 'cause-gone') onCauseGone(nowMs);
     else if (event.type === 'auto-heal') autoHeal = event.on;
     else if (event.type === 'missing') missing = event.what;
     else if (event.type === 'suspend') suspended = event.reason;
@@ -292,6 +307,7 @@ export function createSupervisor(
       autoHeal,
       lastFailure,
       alertSinceMs,
+      planned: planned !== null && nowMs < planned.untilMs ? planned : null,
       pid: life.pid,
       adopted: life.adopted,
       steady: life.steady,

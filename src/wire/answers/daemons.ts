@@ -51,13 +51,19 @@ export const Daemon = z.object({
   checkError: text.nullable(),
   /** Limits that this machine cannot enforce, one sentence each. */
   unenforced: texts,
-  /** Notes on its ports: which process holds the default port, and which port replaced it. */
+  /** Notes on ports that were replaced, and on settings that have no effect. */
   notes: texts,
+  /** The restart that is under way and has not failed. Releases before 0.6 omit these three. */
+  plannedRestart: z.object({ reason: text, until: time }).nullable().optional(),
+  /** What has changed since it started, and takes effect at its next start. */
+  pendingRestart: texts.optional(),
+  /** Whether strangers can reach a kubo. A local one is private. null: not known, or no kubo. */
+  network: z.enum(['public', 'private']).nullable().optional(),
 });
 export const DaemonList = z.object({ daemons: z.array(Daemon) });
 export const DaemonReadiness = z.object({
   ready: flag,
-  unmet: texts.describe('Any of `running`, `answering`, `synced` and `kubo`'),
+  unmet: texts.describe('Any of `running`, `answering`, `peers`, `writable`, `synced` and `kubo`'),
 });
 export const DaemonLogs = z.object({ lines: texts, cursor: text });
 

@@ -3,8 +3,9 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
+import { createPortReservations } from '../../../src/daemons/port-reservations.ts';
 import { choosePorts, type PortRequests } from '../../../src/daemons/ports.ts';
-import { needs } from '../../machine.ts';
+import { leaveOut, needs } from '../../machine.ts';
 
 const servers: Server[] = [];
 
@@ -110,4 +111,18 @@ test('two names never get the same port', async () => {
   const { ports } = await choosePorts(wishes({ a: port, b: port }));
   expect(ports.a).toBe(port);
   expect(ports.b).not.toBe(port);
+});
+
+test('agents that choose at the same time get different ports', async (context) => {
+  if (process.platform !== 'linux') leaveOut('only Linux has abstract sockets', context);
+  const rpc = await free();
+  const agents = Array.from({ length: 5 }, createPortReservations);
+  const chosen = await Promise.all(
+    agents.map(({ reserve }) => choosePorts(wishes({ rpc }, { reserve }))),
+  );
+  expect(new Set(chosen.map(({ ports }) => ports.rpc)).size).toBe(5);
+  for (const agent of agents) agent.keep([]);
+  const later = createPortReservations();
+  expect(await later.reserve(rpc)).toBe(true);
+  later.keep([]);
 });

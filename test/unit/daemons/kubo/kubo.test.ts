@@ -193,7 +193,8 @@ test('kubo talks to others in the networks of this machine, and to no other priv
     expect(await listsAfter()).toEqual([left, left]);
     const settings = { 'Swarm.AddrFilters': filters };
     expect(await listsAfter({ settings })).toEqual([filters, left]);
-    rmSync(join(folder, 'made-by-bellwether'));
+    // In a person's repo, these are the person's own filters.
+    for (const name of ['made-by-bellwether', 'config.before-settings']) rmSync(join(folder, name));
     expect(await listsAfter()).toEqual([filters, left]);
   } finally {
     cards.mockRestore();

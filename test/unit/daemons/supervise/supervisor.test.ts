@@ -524,3 +524,29 @@ test('whatever happens, starts stay within their budget and a wanted daemon has 
     { numRuns: 100 },
   );
 });
+
+test.each(['ready', 'failed', 'stopped', 'late'] as const)(
+  'a restart is planned until it is %s',
+  (end) => {
+    const it = running();
+    it.step({ type: 'ask', what: 'restart', force: true, reason: 'a new key' });
+    expect(it.exit()).toContainEqual({ type: 'start', reason: 'planned' });
+    it.spawn();
+    expect(it.view().planned?.reason).toBe('a new key');
+    if (end === 'ready') it.answer();
+    if (end === 'failed') it.exit();
+    if (end === 'stopped') it.step({ type: 'ask', what: 'stop', force: false });
+    if (end === 'late') it.pass(policy.readyMsMax);
+    expect(it.view().planned).toBeNull();
+  },
+);
+
+test('a failed daemon starts at once when the cause is gone, but within its budget', () => {
+  const it = running();
+  for (let tries = 1; tries <= policy.startsMax + 1; tries++) {
+    it.exit('disk-full');
+    it.step({ type: 'cause-gone' });
+    expect(it.untilStart(policy.coolDownMs) <= 100).toBe(tries <= policy.startsMax);
+    it.spawn();
+  }
+});

@@ -1,0 +1,109 @@
+/**
+ * What a daemon's start depends on: its options, its program file and room on its disk. A change
+ * means a pending restart for a daemon that runs, and a new chance for one that has failed.
+ */
+import { hash } from 'node:crypto';
+import { stat } from 'node:fs/promises';
+import type { Ms } from '../base/brand.ts';
+import { freeBytesOf } from '../system/disk-space.ts';
+import { outdatedEverywhere, type Remarks } from './api.ts';
+import type { DaemonOptions } from './options.ts';
+import type { ProcessNote } from './process.ts';
+
+/** With less, a restart would only meet the full disk again. */
+export const roomBytesMin = 16 * 1024 * 1024;
+const lookEveryMs: Ms = 5000;
+
+const readAtStart = [
+  'binary',
+  'folder',
+  'ports',
+  'limits',
+  'storageMax',
+  'network',
+  'privateNetwork',
+  'follow',
+  'settings',
+] as const;
+
+const sorted = (_name: string, value: unknown): unknown =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+    ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+    : value;
+
+/** Hashes, because settings may hold secrets. */
+export const optionHashes = (options: DaemonOptions): Record<string, string> =>
+  Object.fromEntries(
+    readAtStart
+      .filter((name) => options[name] !== undefined)
+      .map((name) => [name, hash('sha256', JSON.stringify(options[name], sorted), 'hex')]),
+  );
+
+/** The options that differ from those with which the process was started, if they were noted. */
+export function changedOptions({ applied }: ProcessNote, options: DaemonOptions): string[] {
+  const hashes = optionHashes(options);
+  return applied ? readAtStart.filter((name) => applied.options[name] !== hashes[name]) : [];
+}
+
+/** Changes when the file is replaced; null if there is none. */
+export const programStamp = (path: string): Promise<string | null> =>
+  stat(path).then(
+    ({ size, mtimeMs }) => `${size} ${mtimeMs}`,
+    () => null,
+  );
+
+export interface ConditionsDeps {
+  readonly options: DaemonOptions;
+  readonly folder: string;
+  /** The program that a start would run. Throws if there is none. */
+  readonly binary: () => string;
+  readonly onCauseGone: () => void;
+}
+
+export interface StartConditions {
+  /** Takes the note of the process that runs from now on, or null if none does. */
+  follow(note: ProcessNote | null): void;
+  /** Looks for changes, at most every few seconds. */
+  look(nowMs: Ms): Promise<void>;
+  remarks(): Remarks;
+}
+
+export function watchStartConditions(deps: ConditionsDeps): StartConditions {
+  let running: ProcessNote | null = null;
+  let remarks: Remarks = { problems: [] };
+  let whileDown: { readonly stamp: string | null; readonly hasRoom: boolean } | null = null;
+  let dueMs: Ms = Number.NEGATIVE_INFINITY;
+
+  async function lookAtProgram(note: ProcessNote): Promise<void> {
+    const stamp = await programStamp(note.argv[0] ?? '');
+    if (note !== running || note.applied === undefined) return;
+    const isReplaced = stamp !== null && stamp !== note.applied.program;
+    remarks = { ...remarks, pendingRestart: isReplaced ? ['its program was replaced'] : [] };
+  }
+
+  async function lookForCure(): Promise<void> {
+    const stamp = await Promise.resolve()
+      .then(deps.binary)
+      .then(programStamp, () => null);
+    const hasRoom = (await freeBytesOf(deps.folder).catch(() => roomBytesMin)) >= roomBytesMin;
+    const before = whileDown;
+    whileDown = { stamp, hasRoom };
+    if (before === null || stamp === null || !hasRoom) return;
+    if (stamp !== before.stamp || !before.hasRoom) deps.onCauseGone();
+  }
+
+  return {
+    follow: (note) => {
+      [running, whileDown, dueMs] = [note, null, Number.NEGATIVE_INFINITY];
+      const changed = note === null ? [] : changedOptions(note, deps.options);
+      const text = `its configuration has changed: ${changed.join(', ')}`;
+      remarks = { problems: changed.length === 0 ? [] : [{ code: outdatedEverywhere, text }] };
+    },
+    look: async (nowMs) => {
+      if (nowMs < dueMs) return;
+      dueMs = nowMs + lookEveryMs;
+      await (running === null ? lookForCure() : lookAtProgram(running));
+    },
+    remarks: () => remarks,
+  };
+}
