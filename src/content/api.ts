@@ -269,6 +269,8 @@ export type ConditionEvent =
   | { readonly type: 'content-collecting'; readonly isCollecting: boolean }
   /** The last error of a store that fails every write; null once it no longer does. */
   | { readonly type: 'content-unwritable'; readonly error: string | null }
+  /** kubo could not write a pin to its disk; null: it can again. */
+  | { readonly type: 'content-kubo-pin'; readonly error: string | null }
   /** Names a needed block that is damaged and not repaired yet; null once there is none. */
   | { readonly type: 'content-unrepaired'; readonly defect: string | null };
 

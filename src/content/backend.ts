@@ -39,13 +39,14 @@ const noReports: KuboReports = {
 const hasTable = (dir: string): boolean => existsSync(join(dir, 'content.sqlite'));
 
 /** Only a node that has a kubo loads the code for it, and the libraries that it needs. */
-async function loadKubo(how: KuboOptions) {
+async function loadKubo(how: KuboOptions, onBackend: (event: BackendEvent) => void) {
   const [{ createKuboApi }, { openKuboStorage }, { withKubo }] = await Promise.all([
     import('./stores/kubo/kubo-api.ts'),
     import('./pins/kubo/kubo-storage.ts'),
     import('./kubo-service.ts'),
   ]);
-  return { kubo: createKuboApi(how.link), how, openKuboStorage, withKubo };
+  const kubo = createKuboApi(how.link, (error) => onBackend({ type: 'content-kubo-pin', error }));
+  return { kubo, how, openKuboStorage, withKubo };
 }
 
 type LoadedKubo = Awaited<ReturnType<typeof loadKubo>>;
@@ -91,7 +92,7 @@ function openOld(deps: BackendDeps, options: EmbeddedOptions, loaded: LoadedKubo
 
 export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
   const { onBackend = () => undefined } = deps;
-  const loaded = options.kubo === undefined ? null : await loadKubo(options.kubo);
+  const loaded = options.kubo === undefined ? null : await loadKubo(options.kubo, onBackend);
   const kubo = loaded?.kubo ?? null;
   let started: PinRunner | null = null;
   const onRequeued = (): void => started?.kick();

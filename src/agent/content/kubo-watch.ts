@@ -5,7 +5,7 @@
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import type { KuboLink } from '../../content/stores/kubo/kubo-link.ts';
-import type { Daemon } from '../../daemons/api.ts';
+import { type Daemon, type DaemonView, presentFailureOf, stuck } from '../../daemons/api.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { withClient } from '../../daemons/daemon-client.ts';
 import { type Claim, claimKubo } from '../../daemons/kubo/kubo-claim.ts';
@@ -26,6 +26,8 @@ export interface KuboWatchDeps {
   /** null if this node stores nothing in kubo. */
   readonly claim: Claim | null;
   readonly onChange: (link: KuboLink) => void;
+  /** kubo takes pins again, after it was down or could not write. */
+  readonly onBack?: () => void;
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -46,6 +48,7 @@ function whyTooOld(version: string | null): string | null {
 
 export function createKuboWatch(deps: KuboWatchDeps) {
   let link = kuboStarting;
+  let wasAway = false;
   let claimed: { readonly refusal: string | null; readonly atMs: Ms } | null = null;
 
   async function refusal(endpoint: Endpoint): Promise<string | null> {
@@ -60,15 +63,22 @@ export function createKuboWatch(deps: KuboWatchDeps) {
     return claimed.refusal;
   }
 
-  async function currentLink(): Promise<KuboLink> {
-    const { state, finding, checkError, lastFailure, folder } = deps.daemon.view();
+  function linkWithoutKubo(view: DaemonView): KuboLink {
+    if (view.plannedRestart) return { state: 'restarting', why: 'kubo is being restarted' };
+    const { state, checkError } = view;
+    const failure = presentFailureOf(view);
+    if (link.state === 'starting' && failure === null && state !== 'stopped') return link;
+    const detail = checkError ?? failure?.detail;
+    const why = `kubo is ${state}${detail === undefined ? '' : `: ${detail.slice(0, 400)}`}`;
+    return { state: 'down', why };
+  }
+
+  async function currentLink(view: DaemonView): Promise<KuboLink> {
+    const { state, finding, folder } = view;
     const endpoint = deps.daemon.endpoint();
     if (state !== 'running' || endpoint === null) {
       claimed = null;
-      const detail = checkError ?? lastFailure?.detail;
-      if (link.state === 'starting' && lastFailure === null && state !== 'stopped') return link;
-      const why = `kubo is ${state}${detail === undefined ? '' : `: ${detail.slice(0, 400)}`}`;
-      return { state: 'down', why };
+      return linkWithoutKubo(view);
     }
     const denied = finding?.problems.find(({ code }) => code === 'unauthorized');
     if (denied !== undefined)
@@ -87,9 +97,17 @@ export function createKuboWatch(deps: KuboWatchDeps) {
   const rounds = createReconcileLoop({
     periodMs: roundMs,
     run: async () => {
-      const next = await currentLink();
+      const view = deps.daemon.view();
+      const next = await currentLink(view);
       if (JSON.stringify(next) !== JSON.stringify(link)) deps.onChange(next);
       link = next;
+      if (link.state === 'starting') return;
+      const isUnwritable = view.finding?.problems.some(
+        ({ code }) => code === stuck || code === 'unwritable',
+      );
+      const isAway = link.state !== 'up' || isUnwritable === true;
+      if (wasAway && !isAway) deps.onBack?.();
+      wasAway = isAway;
     },
     onFailure: deps.onFailure,
   });

@@ -7,7 +7,8 @@ import type { KuboLink, KuboOptions } from '../../content/stores/kubo/kubo-link.
 import type { EmbeddedOptions } from '../../content/stores/options.ts';
 import { createEmbeddedEngine, type EngineDeps } from '../../content/thread/embedded-engine.ts';
 import { createRestingEngine } from '../../content/thread/resting-engine.ts';
-import { recover } from '../../daemons/cluster/rest.ts';
+import type { Daemon } from '../../daemons/api.ts';
+import { recover, recoverAll } from '../../daemons/cluster/rest.ts';
 import { withClient } from '../../daemons/daemon-client.ts';
 import { pinNamePrefix } from '../../daemons/kubo/agent-pins.ts';
 import type { Claim } from '../../daemons/kubo/kubo-claim.ts';
@@ -36,6 +37,12 @@ function announceOf({ announce, content: { port } }: Config): string[] {
 const askMsMax: Ms = 10_000;
 /** Further pins are left to the peer's own check. */
 const waitingMax = 1000;
+const listMsMax: Ms = 45_000;
+
+const peersOf = (daemons: Pick<Daemons, 'one'>): Daemon[] =>
+  ['ipfs_cluster_service', 'ipfs_cluster_follow']
+    .map((type) => daemons.one(type))
+    .filter((peer) => peer.view().state === 'running');
 
 /**
  * Asks this machine's ipfs-cluster peer to pin again what vanished from kubo. By itself the peer
@@ -46,8 +53,7 @@ function createPeerRecovery(daemons: Pick<Daemons, 'one'>) {
   let waiting = 0;
 
   async function ask(cid: CidText): Promise<void> {
-    const peers = ['ipfs_cluster_service', 'ipfs_cluster_follow'].map((type) => daemons.one(type));
-    const endpoint = peers.find((peer) => peer.view().state === 'running')?.endpoint();
+    const endpoint = peersOf(daemons)[0]?.endpoint();
     if (!endpoint) return;
     await withClient(endpoint, (client) =>
       withDeadline(askMsMax, 'ipfs-cluster', (signal) => recover(client, cid, signal, true)),
@@ -63,9 +69,22 @@ function createPeerRecovery(daemons: Pick<Daemons, 'one'>) {
   };
 }
 
+/** The same for the pins that failed while kubo was away. A merely watched peer is exempt. */
+async function recoverFailed(daemons: Pick<Daemons, 'one'>, isEngine: boolean): Promise<void> {
+  for (const peer of peersOf(daemons)) {
+    const endpoint = isEngine || peer.view().mode === 'managed' ? peer.endpoint() : null;
+    if (endpoint === null) continue;
+    await withClient(endpoint, (client) =>
+      withDeadline(listMsMax, 'ipfs-cluster', (signal, onPart) =>
+        recoverAll(client, signal, onPart),
+      ),
+    );
+  }
+}
+
 export interface NodeEngineDeps extends Pick<Context, 'config' | 'folder' | 'event' | 'onFailure'> {
   readonly node: Pick<Node, 'networkKeys' | 'member' | 'directory' | 'certificate'>;
-  readonly daemons: Pick<Daemons, 'one'>;
+  readonly daemons: Pick<Daemons, 'one' | 'notePin'>;
   readonly features: Features;
   readonly onKubo: (link: KuboLink) => void;
   readonly members: MemberFacts;
@@ -105,6 +124,7 @@ export function createNodeEngine(
       members: deps.members,
       report: (reported) => {
         report(reported);
+        if (reported.type === 'content-kubo-pin') deps.daemons.notePin(reported.error);
         if (reported.type === 'content-pin-lost' && name === 'ipfs-cluster')
           recoverPin(reported.cid).catch((error) =>
             deps.onFailure('a pin was not recovered', error),
@@ -150,6 +170,10 @@ export function createNodeEngine(
       thread.setKubo(link);
       deps.onKubo(link);
     },
+    onBack: () =>
+      void recoverFailed(deps.daemons, name === 'ipfs-cluster').catch((error) =>
+        deps.onFailure("ipfs-cluster's failed pins were not tried again", error),
+      ),
     onFailure: (error) => deps.onFailure("kubo's state was not read", error),
   });
   return {

@@ -135,6 +135,7 @@ export function openKuboStorage(
 
   const put: BlockStore['put'] = (gcLease, key, bytes) =>
     sweeper.writing(async (hasWaited) => {
+      if (kubo.link().state === 'restarting') await kubo.restarted();
       kubo.assertUp();
       if (!space.isMeasured()) await space.measure();
       if (ended.has(gcLease)) return;
@@ -165,7 +166,7 @@ export function openKuboStorage(
       if (!ended.has(gcLease)) inner.store.holdNodes(gcLease, nodes);
     },
     ensureSpace: (bytes) => {
-      kubo.assertUp();
+      if (kubo.link().state !== 'restarting') kubo.assertUp();
       if (!space.isMeasured()) return;
       space.assertBelowLimit(bytes);
       inner.store.ensureSpace(bytes);

@@ -12,7 +12,7 @@ import { AgentError, errorText } from '../../../base/error.ts';
 import { causeInText } from '../../../daemons/cause.ts';
 import { createDaemonClient, type DaemonClient } from '../../../daemons/daemon-client.ts';
 import { importWith } from '../../../daemons/kubo/import-car.ts';
-import { findKuboPin } from '../../../daemons/kubo/kubo-pins.ts';
+import { findKuboPin, writeErrorIn } from '../../../daemons/kubo/kubo-pins.ts';
 import { repoStat, rpc } from '../../../daemons/kubo/kubo-rpc.ts';
 import { pause, withDeadline } from '../../../system/deadline.ts';
 import { sectionHead } from '../../formats/car-file.ts';
@@ -100,7 +100,9 @@ type Work<T> = (client: DaemonClient, signal: AbortSignal, onPart: () => void) =
 
 export type KuboApi = ReturnType<typeof createKuboApi>;
 
-export function createKuboApi(first: KuboLink) {
+/** `onPin` gets the disk error of each failed pin, and null for the first success after one. */
+export function createKuboApi(first: KuboLink, onPin?: (error: string | null) => void) {
+  let hasPinFailed = false;
   let link = first;
   let clients: { readonly usual: DaemonClient; readonly waiting: DaemonClient } | null = null;
   let changed = new AbortController();
@@ -131,6 +133,31 @@ export function createKuboApi(first: KuboLink) {
   const call = <T>(work: Work<T>, msMax = silentMsMax, stop?: AbortSignal): Promise<T> =>
     withDeadline(msMax, 'kubo', async (signal, onPart) => work(open().usual, signal, onPart), stop);
 
+  async function restarted(stop?: AbortSignal): Promise<void> {
+    if (link.state !== 'restarting') return;
+    await pause(startMsMax, stop ? AbortSignal.any([stop, changed.signal]) : changed.signal);
+  }
+
+  /** For work that may be repeated: a planned restart of kubo only delays it. */
+  const patiently: typeof call = (work, msMax, stop) =>
+    call(work, msMax, stop).catch(async (thrown: unknown) => {
+      if (link.state !== 'restarting' || stop?.aborted) throw thrown;
+      await restarted(stop);
+      return call(work, msMax, stop);
+    });
+
+  async function watched<T>(pinning: Promise<T>): Promise<T> {
+    const result = await pinning.catch((thrown: unknown) => {
+      const error = writeErrorIn(errorText(thrown));
+      hasPinFailed ||= error !== null;
+      if (error !== null) onPin?.(error);
+      throw thrown;
+    });
+    if (hasPinFailed) onPin?.(null);
+    hasPinFailed = false;
+    return result;
+  }
+
   const getBlock = (client: DaemonClient, cid: CID, offline: boolean, signal: AbortSignal) =>
     client
       .bytes({
@@ -160,7 +187,7 @@ export function createKuboApi(first: KuboLink) {
       if (isPinned) return visited;
       throw new AgentError('unavailable', `kubo did not confirm its pin of ${cid}`);
     };
-    return call(work, how.stallMs ?? lockedMsMax, how.signal);
+    return watched(patiently(work, how.stallMs ?? lockedMsMax, how.signal));
   };
 
   /**
@@ -171,7 +198,7 @@ export function createKuboApi(first: KuboLink) {
       const query = { arg: [`${old}`, `${cid}`], unpin: false };
       await client.json(z.unknown(), { ...rpc('pin/update', signal), query });
     };
-    return call(work, lockedMsMax, how.signal);
+    return watched(call(work, lockedMsMax, how.signal));
   };
 
   async function space(client: DaemonClient, signal: AbortSignal) {
@@ -253,9 +280,11 @@ export function createKuboApi(first: KuboLink) {
     /** Waits a while for a kubo that is starting. */
     started: async (): Promise<void> => {
       if (link.state === 'starting') await pause(startMsMax, changed.signal);
+      else await restarted();
     },
+    restarted,
     /** A stored block, not verified; null if it is missing, wrong bytes if it is unreadable. */
-    block: (cid: CID) => call((client, signal) => getBlock(client, cid, true, signal)),
+    block: (cid: CID) => patiently((client, signal) => getBlock(client, cid, true, signal)),
     /** Reads blocks faster than `block`; null if kubo's files are out of reach. */
     files: (): Promise<ReadBlockFile | null> => {
       const folder = link.state === 'up' ? link.folder : undefined;
@@ -265,7 +294,7 @@ export function createKuboApi(first: KuboLink) {
       return files;
     },
     blockSize: (cid: CID) =>
-      call(async (client, signal) => {
+      patiently(async (client, signal) => {
         const ask = { ...rpc('block/stat', signal), query: { arg: `${cid}`, offline: true } };
         const stat = await client.json(sizeSchema, ask).catch((thrown: unknown) => {
           if (missingText.test(errorText(thrown))) return null;
@@ -277,25 +306,27 @@ export function createKuboApi(first: KuboLink) {
     networkBlock: async (cid: CID, signal: AbortSignal) =>
       getBlock(open().waiting, cid, false, signal),
     putBlocks: (blocks: readonly Block[]) =>
-      call((client, signal, onPart) => importWith(client, carOf(blocks), signal, onPart)).catch(
-        (cause: unknown) => {
-          if (causeInText(errorText(cause)) !== 'disk-full') throw cause;
-          throw new AgentError('disk-full', `kubo's disk is full: ${errorText(cause)}`, { cause });
-        },
-      ),
+      patiently((client, signal, onPart) =>
+        importWith(client, carOf(blocks), signal, onPart),
+      ).catch((cause: unknown) => {
+        if (causeInText(errorText(cause)) !== 'disk-full') throw cause;
+        throw new AgentError('disk-full', `kubo's disk is full: ${errorText(cause)}`, { cause });
+      }),
     removeBlock,
     /** Pins an inline dag-json block recursively, without reading what it links to. */
     pinInline: (cid: CID) =>
-      call(async (client, signal) => {
-        const query = { 'cid-codec': 'dag-json', mhtype: 'identity', pin: true };
-        const upload = Readable.from([cid.multihash.digest]);
-        await client.lines(sizeSchema, { ...rpc('block/put', signal), query, upload });
-      }, lockedMsMax),
+      watched(
+        patiently(async (client, signal) => {
+          const query = { 'cid-codec': 'dag-json', mhtype: 'identity', pin: true };
+          const upload = Readable.from([cid.multihash.digest]);
+          await client.lines(sizeSchema, { ...rpc('block/put', signal), query, upload });
+        }, lockedMsMax),
+      ),
     /** Checks all pins offline and without a lock. It decodes inner blocks, and hashes none. */
     brokenPins,
     /** A command that has held the pin lock for this long, or null. */
     pinningCommand,
-    findPin: (cid: CID) => call((client, signal) => findKuboPin(client, `${cid}`, signal)),
+    findPin: (cid: CID) => patiently((client, signal) => findKuboPin(client, `${cid}`, signal)),
     /** Visits every recursive pin. Throws if the list is incomplete. */
     eachPin: (visit: (cid: string, name: string) => void) =>
       call((client, signal, onPart) => {
@@ -309,6 +340,6 @@ export function createKuboApi(first: KuboLink) {
     /** Ends only when kubo has stopped deleting, even if it fails or is cancelled. */
     collectGarbage,
     /** The free bytes of kubo's disk, the size of its repo, and Datastore.StorageMax. */
-    space: () => call(space),
+    space: () => patiently(space),
   };
 }

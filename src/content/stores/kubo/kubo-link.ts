@@ -14,7 +14,8 @@ export type KuboLink =
       /** Kubo's repo, if the agent manages it. */
       readonly folder?: string;
     }
-  | { readonly state: 'starting' | 'down'; readonly why: string };
+  /** `restarting`: as planned, so the work that is under way waits for it. */
+  | { readonly state: 'starting' | 'restarting' | 'down'; readonly why: string };
 
 export interface KuboOptions {
   /** The engine that stores this node's copies. With `embedded`, kubo is only a block source. */
