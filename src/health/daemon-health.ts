@@ -1,15 +1,23 @@
 /**
  * Turns a daemon's view into the input of its health score: whether this role needs the daemon,
  * what the adapter found, and which phase the daemon is in. The adapters name the problems. A
- * problem without a deduction of its own counts as a failed check.
+ * problem without a deduction of its own counts as a failed check. Planned work costs nothing.
  */
 import type { Ms } from '../base/brand.ts';
-import { type DaemonView, waitingOf } from '../daemons/api.ts';
+import {
+  type DaemonView,
+  outdated,
+  outdatedEverywhere,
+  type Problem,
+  presentFailureOf,
+  stuck,
+  waitingOf,
+} from '../daemons/api.ts';
 import type { DaemonPhase } from '../daemons/supervise/api.ts';
 import type { DaemonType } from '../wire/enums.ts';
 import type { Role } from '../wire/member.ts';
 import type { DaemonHealth } from './monitor.ts';
-import { advanceProgress, type Progress } from './rules/daemon-score.ts';
+import { advanceProgress, type DaemonStats, type Progress } from './rules/daemon-score.ts';
 import { deductions, type Finding, type ReasonCode } from './rules/score.ts';
 
 /** Whether a node of this role should have this daemon; lotus only where it is configured. */
@@ -23,11 +31,67 @@ export function isRequired(type: DaemonType, role: Role, modes: Record<DaemonTyp
 
 const isPrice = (code: string): code is ReasonCode => Object.hasOwn(deductions, code);
 
-function findingOf({ code, text }: { code: string; text: string }): Finding {
-  const priced = `daemon-${code}`;
+function findingOf({ code, text }: Problem): Finding {
+  const priced = `daemon-${code === stuck ? 'unwritable' : code}`;
   return isPrice(priced)
     ? { code: priced, detail: text }
     : { code: 'daemon-check-failed', detail: text };
+}
+
+/** After a planned restart, a daemon and those that need it have this long to find each other. */
+const settleMs: Ms = 10_000;
+/** The problems that such a restart causes. */
+const passing = [
+  'no-answer',
+  'kubo-unreachable',
+  'pins-not-listed',
+  'pins-failed',
+  'leader-disconnected',
+  outdated,
+];
+/** The wait for a turn to restart counts as planned for this long. */
+const turnMsMax: Ms = 600_000;
+/** These problems need an operator once they have lasted. */
+const serious = [
+  'unauthorized',
+  'file-limit',
+  'outside-peer',
+  'no-network-key',
+  'kubo-unreachable',
+  'pins-failed',
+  'leader-disconnected',
+  outdated,
+  outdatedEverywhere,
+];
+const lastingMs: Ms = 30_000;
+
+function problemsOf({ state, finding, checkError }: DaemonView): Problem[] {
+  if (state !== 'running') return [];
+  const silence = checkError === null ? [] : [{ code: 'no-answer', text: checkError }];
+  return [...(finding?.problems ?? []), ...silence];
+}
+
+function findingsAfter(forMs: Ms, problem: Problem, view: DaemonView): Finding[] {
+  const { code, text: detail } = problem;
+  const waits = waitingOf(view) !== null;
+  if (code === outdatedEverywhere && (view.held === null || waits) && forMs < turnMsMax)
+    return [{ code: 'daemon-restarting', detail: `it waits for its turn: ${detail}` }];
+  const lasts = forMs >= lastingMs && serious.includes(code) && !waits;
+  return [
+    findingOf(problem),
+    ...(lasts ? [{ code: 'daemon-problem-lasts' as const, detail }] : []),
+  ];
+}
+
+function stateOf(view: DaemonView): Pick<DaemonStats, 'state' | 'start' | 'detail'> {
+  const { state, plannedRestart, alertSince, checkError } = view;
+  // Members of every release take a daemon that starts for no incident.
+  if (plannedRestart) return { state: 'starting', start: 'planned', detail: plannedRestart.reason };
+  return {
+    state,
+    start: state === 'starting' && alertSince !== null ? 'retry' : null,
+    detail: waitingOf(view) ?? presentFailureOf(view)?.detail ?? checkError ?? `it is ${state}`,
+  };
 }
 
 const phases: readonly DaemonPhase[] = ['idle', 'downloading', 'following'];
@@ -37,9 +101,27 @@ export interface DaemonEvaluator {
   judge(views: readonly DaemonView[], role: Role, nowMs: Ms): DaemonHealth[];
 }
 
-/** Remembers when each daemon's progress last moved. */
+/** Remembers when each daemon's progress last moved, its problems began and it was restarted. */
 export function createDaemonEvaluator(): DaemonEvaluator {
   const progresses = new Map<DaemonType, Progress>();
+  const problemsSinceMs = new Map<DaemonType, ReadonlyMap<string, Ms>>();
+  const settledAtMs = new Map<DaemonType, Ms>();
+
+  function findingsOf(view: DaemonView, nowMs: Ms): Finding[] {
+    const { type } = view;
+    if (view.plannedRestart) settledAtMs.set(type, nowMs + settleMs);
+    else if (view.state !== 'running') settledAtMs.delete(type);
+    const settles = (one: DaemonType): boolean => nowMs < (settledAtMs.get(one) ?? nowMs);
+    const isExcused = settles(type) || (type.startsWith('ipfs_cluster_') && settles('ipfs'));
+    const problems = problemsOf(view).filter(({ code }) => !isExcused || !passing.includes(code));
+    const before = problemsSinceMs.get(type);
+    const sinceMs = ({ code }: Problem): Ms => before?.get(code) ?? nowMs;
+    problemsSinceMs.set(type, new Map(problems.map((one) => [one.code, sinceMs(one)])));
+    const findings = problems.flatMap((one) => findingsAfter(nowMs - sinceMs(one), one, view));
+    if (settles(type))
+      findings.push({ code: 'daemon-restarting', detail: 'it has just restarted' });
+    return findings;
+  }
 
   function progressOf(view: DaemonView, nowMs: Ms): Progress | null {
     const { finding, type } = view;
@@ -66,21 +148,17 @@ export function createDaemonEvaluator(): DaemonEvaluator {
       return views
         .filter(({ mode }) => mode !== 'off')
         .map((view) => {
-          const { type, state, mode, finding, checkError, lastFailure } = view;
-          const findings = (finding?.problems ?? []).map(findingOf);
-          if (state === 'running' && checkError !== null)
-            findings.push({ code: 'daemon-check-failed', detail: checkError });
+          const { type, mode, finding } = view;
           return {
             mode,
             version: finding?.version ?? null,
             judged: view.desired === 'started' || mode === 'external',
             facts: {
               type,
-              state,
-              detail: waitingOf(view) ?? lastFailure?.detail ?? checkError ?? `it is ${state}`,
+              ...stateOf(view),
               required: isRequired(type, role, modes),
               progress: progressOf(view, nowMs),
-              findings,
+              findings: findingsOf(view, nowMs),
             },
           };
         });

@@ -27,6 +27,7 @@ import { createProber } from './prober.ts';
 import { createPublisher } from './publisher.ts';
 import { createActingWatch } from './rules/acting-share.ts';
 import { type DaemonStats, daemonComponent } from './rules/daemon-score.ts';
+import { createElectionScore } from './rules/election-score.ts';
 import { createFailureDetector } from './rules/failure-detector.ts';
 import { flapsForMs } from './rules/flaps.ts';
 import { type Grading, healthyGradeFrom, regrade } from './rules/grade.ts';
@@ -84,6 +85,9 @@ export interface HealthWatchDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
+const isRestarting = (score: NodeScore | null): boolean =>
+  score?.reasons.some(({ code }) => code === 'daemon-restarting') ?? false;
+
 export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const { node, clock } = deps;
   const { directory, mesh, replica, self } = node;
@@ -93,6 +97,8 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   let beat = 0;
   let ticks = 0;
   let own: NodeScore | null = null;
+  const electionScoreOf = createElectionScore();
+  let electionScore: number | null = null;
   let grading: Grading | null = null;
   let resources: Resources | null = null;
   let resourcesMs = Number.NEGATIVE_INFINITY;
@@ -290,7 +296,11 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       deps.onFailure('the resource usage of this machine could not be read', error),
     );
     watchConsensus();
+    const wasRestarting = isRestarting(own);
     own = measure();
+    electionScore = electionScoreOf(own, node.leadership.view().state === 'leader', nowMs());
+    // This changes no score, but keeps the other members from reporting an incident.
+    if (isRestarting(own) !== wasRestarting) publisher.soon(!wasRestarting);
     const before = grading?.grade ?? null;
     grading = regrade(grading, own.score, nowMs());
     if (before !== null && before !== grading.grade)
@@ -392,7 +402,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     flaps: (forMs) => {
       flapsUntilMs = nowMs() + forMs;
     },
-    score: () => own?.score ?? null,
+    score: () => electionScore,
     resources: () => resources,
     meshReport: () =>
       meshReportOf(meshStats(), mesh, { bootstrapPeers: deps.bootstrapPeers, lastHealAt }),

@@ -58,9 +58,8 @@ interface GossipInput {
 }
 
 function gossipedFigures(input: GossipInput): Figures {
-  const { lotus_epochs_behind, follower_connected, follower_pins_missing } = daemonFigures(
-    input.daemons,
-  );
+  const { lotus_epochs_behind, follower_connected, follower_pins_missing, cluster_pins } =
+    daemonFigures(input.daemons);
   const findings = input.events.filter(
     (event) =>
       damageFoundIn(event) !== null && input.wallMs - Date.parse(event.at) < damageCountedMs,
@@ -69,6 +68,7 @@ function gossipedFigures(input: GossipInput): Figures {
     lotus_epochs_behind,
     follower_connected,
     follower_pins_missing,
+    cluster_pins,
     bytes_stored: input.replication?.bytesStored,
     bytes_free: input.isRoomUnknown ? null : input.replication?.bytesFree,
     reserve_bytes: input.reserveBytes,

@@ -45,6 +45,10 @@ export const healthReasonText = phrasesOf({
   'daemon-no-peers': 'it has no peers',
   'daemon-leader-disconnected': 'it is connected to no trusted peer',
   'daemon-pinset-behind': 'it lacks some pins',
+  'daemon-cut-off': 'it is cut off from the other members',
+  'daemon-unwritable': 'it takes no pin',
+  'daemon-restarting': 'it is being restarted as planned',
+  'daemon-problem-lasts': 'it has a problem that lasts',
 });
 export type HealthReasonCode = CodeOf<typeof healthReasonText>;
 

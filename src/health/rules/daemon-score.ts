@@ -49,6 +49,8 @@ export interface DaemonStats {
     | 'stopping';
   /** A human-readable reason for the state. */
   readonly detail: string;
+  /** What a start belongs to: a restart that was planned, or the retries after failures. */
+  readonly start?: 'planned' | 'retry' | null;
   readonly required: boolean;
   readonly progress: Progress | null;
   /** Problems that the daemon's own API reports. */
@@ -64,6 +66,9 @@ const byState = {
   stopping: 'daemon-stopped',
 } as const;
 
+/** If a retry scored better than the wait for it, the lead would follow the members' retries. */
+const byStart = { planned: 'daemon-restarting', retry: 'daemon-cooling-down' } as const;
+
 export function daemonComponent(stats: DaemonStats, nowMs: Ms): Component {
   const findings: Finding[] = [];
   if (stats.state === 'running') {
@@ -76,6 +81,9 @@ export function daemonComponent(stats: DaemonStats, nowMs: Ms): Component {
           `${stats.type} has been stuck at ${progress.value} for ` +
           `${Math.round((nowMs - progress.movedMs) / 1000)} s while ${progress.phase}`,
       });
-  } else findings.push({ code: byState[stats.state], detail: stats.detail });
+  } else {
+    const code = stats.start ? byStart[stats.start] : byState[stats.state];
+    findings.push({ code, detail: stats.detail });
+  }
   return componentOf(stats.type, findings, { weight: 2, critical: stats.required });
 }

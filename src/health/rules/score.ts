@@ -55,7 +55,13 @@ export const deductions = {
   'daemon-behind': 20,
   'daemon-no-peers': 20,
   'daemon-leader-disconnected': 30,
-  'daemon-pinset-behind': 10,
+  'daemon-pinset-behind': 20,
+  // Too few to move the leadership, because a firewall may cut off all members alike.
+  'daemon-cut-off': 50,
+  'daemon-unwritable': 75,
+  'daemon-restarting': 0,
+  // The problem that lasts has its own deduction.
+  'daemon-problem-lasts': 0,
 } as const satisfies Record<HealthReasonCode, number>;
 export type ReasonCode = keyof typeof deductions;
 

@@ -110,6 +110,8 @@ type Sentences = readonly (string | false | null)[];
 const incidentsMax = 20;
 /** Every new pin lacks copies for a moment. */
 const shortMsMin: Ms = 10_000;
+/** Planned restarts of kubos explain a lack of copies for this long. */
+const restartShortMs: Ms = 120_000;
 
 export const isDown = ({ state }: Pick<MemberSituation, 'state'>): boolean =>
   state === 'failed' || state === 'left';
@@ -426,6 +428,62 @@ function daemonsDown(situation: Situation): Incident[] {
   );
 }
 
+/** The remedies for a daemon that runs but does not do its job, the most telling reason first. */
+const daemonRemedies = new Map([
+  [
+    'daemon-unwritable',
+    'Free space on its disk, or repair it. It then needs a restart, which the agent does only ' +
+      'for a daemon that it manages and may heal.',
+  ],
+  [
+    'daemon-cut-off',
+    'Open that port between the machines, and check that they use the same key or secret.',
+  ],
+  ['daemon-pinset-behind', 'Check its disk, its log and which peers it trusts.'],
+  ['daemon-problem-lasts', null],
+]);
+
+function daemonsImpaired(situation: Situation): Incident[] {
+  return situation.members.flatMap((member) =>
+    (member.record?.daemons ?? []).flatMap(({ type }): Incident[] => {
+      for (const [code, remedy] of daemonRemedies) {
+        const reason = member.record?.reasons.find(
+          (one) => one.component === type && one.code === code,
+        );
+        if (reason === undefined) continue;
+        const text = textOf([
+          `${daemonTitle(type)} on ${member.name}: ${reason.detail}.`,
+          remedy,
+          `Run ${daemonCommand(situation, member, `daemon status ${type}`)}.`,
+        ]);
+        const severity = code === 'daemon-unwritable' ? 'critical' : 'warning';
+        return [{ code, severity, nodes: [member.name], forMs: null, text }];
+      }
+      return [];
+    }),
+  );
+}
+
+/** The leader may know of a stopped kubo this much earlier than the member's record says why. */
+const recordLagMs: Ms = 5000;
+
+const restartsKubo = ({ record }: Pick<MemberSituation, 'record'>): boolean =>
+  record?.reasons.some((one) => one.component === 'ipfs' && one.code === 'daemon-restarting') ??
+  false;
+
+/** Whether these copies are unknown only because their kubo is restarted as planned. */
+function isPlanned(
+  { members }: Situation,
+  { node, cause, forMs, overdue }: UnknownCopies,
+): boolean {
+  const record = members.find(({ name }) => name === node)?.record;
+  if (!record || overdue || cause !== 'store-down') return false;
+  const kubo = record.daemons.find(({ type }) => type === 'ipfs');
+  const seemsWell = kubo?.mode === 'managed' && ['running', 'starting'].includes(kubo.state);
+  if (seemsWell && forMs < recordLagMs) return true;
+  return restartsKubo({ record });
+}
+
 /** These causes are incidents at once. The others are normal until the grace time has passed. */
 const storeTroubles = new Map([
   ['store-down', 'its content store is down'],
@@ -437,6 +495,7 @@ function copiesUnknown(situation: Situation): Incident[] {
   return (situation.replication?.unknown ?? [])
     .filter(({ node }) => running.includes(node))
     .filter(({ cause, overdue }) => overdue || storeTroubles.has(cause))
+    .filter((copies) => !isPlanned(situation, copies))
     .map(({ node, cause, forMs }) => {
       const why = storeTroubles.get(cause) ?? 'it does not confirm them to the leader';
       const text =
@@ -484,6 +543,10 @@ function pinsShort(situation: Situation): Incident[] {
   // An alert that is due but missing opens in the next round.
   const isNew = forMs === null ? enabled && total > (threshold ?? 0) : forMs < shortMsMin;
   if (count <= 0 || (isNew && tooFewNodes === 0)) return [];
+  const isRestart =
+    situation.members.some(restartsKubo) ||
+    replication.unknown?.some((one) => isPlanned(situation, one));
+  if (isRestart && (forMs ?? 0) < restartShortMs) return [];
   const isCopying = replication.fetching > 0 && tooFewNodes === 0;
   const which = tooFewNodes >= count ? '' : ` for ${tooFewNodes} of them`;
   const absent = outlook.bound > 0 ? absentAdvice(outlook) : null;
@@ -722,6 +785,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...membersDown(situation),
     ...linksCut(situation),
     ...daemonsDown(situation),
+    ...daemonsImpaired(situation),
     ...ofStores,
     ...storesFull(situation),
     ...healthReasons(situation),

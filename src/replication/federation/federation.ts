@@ -32,6 +32,7 @@ import {
   clusterDaemonSchema,
 } from '../../wire/federation-message.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+import { createPeerWatch, type PeerWatchDeps } from './peer-watch.ts';
 import { createPinsets } from './pinsets.ts';
 import { createRestartLock } from './restart-lock.ts';
 import { createRollingRestart } from './rolling-restart.ts';
@@ -90,7 +91,7 @@ export type FederationNode = Pick<
   'self' | 'stores' | 'directory' | 'replica' | 'peers' | 'leadership' | 'mesh'
 >;
 
-export interface FederationDeps {
+export interface FederationDeps extends Pick<PeerWatchDeps, 'health'> {
   readonly config: Config;
   readonly dataFolder: string;
   readonly node: () => FederationNode | null;
@@ -136,6 +137,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   let record: FederationRecord | null = null;
   let own: ClusterDaemon | null = null;
   let stopped = false;
+  const peerWatch = createPeerWatch(deps);
   const lock = createRestartLock(deps.node, deps.nowMs);
   const rollingRestart = createRollingRestart({
     ...deps,
@@ -253,9 +255,9 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   };
 
   /** A daemon reads trust and addresses when it starts, and only then. */
-  function refresh(type: (typeof kinds)[number], view: FederationView): void {
+  function whyOutdated(type: (typeof kinds)[number], view: FederationView): string | null {
     const daemon = runningOf(type);
-    if (daemon === null) return;
+    if (daemon === null) return null;
     const { launched, facts } = daemon;
     const wanted = launchOf(view, String(facts.peer_id));
     const leader = leaderService();
@@ -268,8 +270,20 @@ export function createFederation(deps: FederationDeps): AgentFederation {
       settleMs,
     );
     const address = rollingRestart.lasted(`${type} address`, moved, lostMsMax);
-    if (trust) rollingRestart.want(type, 'the trusted peers have changed');
-    else if (address) rollingRestart.want(type, 'the peers have other addresses');
+    if (trust) return 'the trusted peers have changed';
+    return address ? 'the peers have other addresses' : null;
+  }
+
+  function refresh(type: (typeof kinds)[number], view: FederationView): void {
+    const daemon = deps.daemons().one(type).view();
+    const isManaged = daemon.mode === 'managed' && deps.config.daemons[type]?.follow === undefined;
+    if (!isManaged && own?.kind !== type) return;
+    const reason = whyOutdated(type, view);
+    if (reason !== null) rollingRestart.want(type, reason);
+    deps.daemons().remark(type, {
+      problems: peerWatch.ofClusterPeer(daemon, view.peers, leaderService()),
+      pendingRestart: reason === null ? [] : [reason],
+    });
   }
 
   const rounds = createReconcileLoop({

@@ -1,19 +1,21 @@
 /**
  * Connects the members' kubos that store copies, and the private and local ones. Those have no
  * bootstrap peers, so they would meet neither at first nor after a restart. Each round asks a few
- * members for their kubo's addresses.
+ * members for their kubo's addresses. A kubo that reaches none of them is reported as cut off.
  */
 import { randomInt } from 'node:crypto';
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { peerIdOf } from '../../daemons/cluster/foreign.ts';
 import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
+import { isOnThisMachine } from '../../daemons/kubo/kubo-network.ts';
 import { connectedPeers, connectTo, kuboAddresses, ownId } from '../../daemons/kubo/kubo-rpc.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { DaemonOptions } from '../../daemons/options.ts';
 import type { Node } from '../../node/node.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import { clusterDaemonSchema } from '../../wire/federation-message.ts';
+import { createPeerWatch, type PeerWatchDeps } from './peer-watch.ts';
 
 const roundMs: Ms = 3000;
 const askMsMax: Ms = 3000;
@@ -25,11 +27,11 @@ const request = 'kubo-addresses';
 const idRequest = 'kubo-id';
 const addressesSchema = clusterDaemonSchema.shape.addresses;
 
-export interface KuboPeeringDeps {
+export interface KuboPeeringDeps extends Pick<PeerWatchDeps, 'health'> {
   readonly options: DaemonOptions;
   /** Whether this node's copies are stored in kubo. */
   readonly kuboIsStore?: boolean;
-  readonly node: () => Pick<Node, 'self' | 'mesh' | 'peers'> | null;
+  readonly node: () => Pick<Node, 'self' | 'mesh' | 'peers' | 'directory'> | null;
   readonly daemons: () => Daemons;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -40,6 +42,9 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
   const isWanted = isConfined || deps.kuboIsStore === true;
   /** The peer id of each linked member's kubo. */
   const kubos = new Map<PeerId, string>();
+  /** The members whose kubos listen beyond their own machine. */
+  const dialable = new Set<PeerId>();
+  const peerWatch = createPeerWatch({ ...deps, nowMs: () => performance.now() });
 
   async function withKubo<T>(work: (client: DaemonClient) => Promise<T>): Promise<T | null> {
     const daemon = deps.daemons().one('ipfs');
@@ -70,15 +75,29 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
   async function meet(node: Pick<Node, 'mesh'>, member: PeerId, client: DaemonClient) {
     const addresses = await addressesOf(node, member);
     kubos.set(member, peerIdOf(addresses[0] ?? '') ?? '');
+    if (addresses.every(isOnThisMachine) || kubos.get(member) === '') dialable.delete(member);
+    else dialable.add(member);
     await connectTo(client, addresses, AbortSignal.timeout(askMsMax));
+  }
+
+  function report(missing: readonly PeerId[]): void {
+    const view = deps.daemons().one('ipfs').view();
+    const { network, peer_count: peers } = view.finding?.facts ?? {};
+    // A public kubo finds the members' content through any peer.
+    const needsMembers = network === 'private' || (network !== 'local' && peers === 0);
+    deps
+      .daemons()
+      .remark('ipfs', { problems: peerWatch.ofKubo(view, needsMembers ? missing : []) });
   }
 
   async function round(node: Pick<Node, 'mesh'>, client: DaemonClient): Promise<void> {
     const links = node.mesh.links().filter(({ connected }) => connected);
     const members = new Set(links.map(({ peerId }) => peerId));
     for (const member of kubos.keys()) if (!members.has(member)) kubos.delete(member);
+    for (const member of dialable) if (!members.has(member)) dialable.delete(member);
     const peers = await connectedPeers(client, AbortSignal.timeout(askMsMax));
     const apart = [...members].filter((member) => !peers.has(kubos.get(member) ?? ''));
+    report(apart.length === members.size ? [...dialable] : []);
     while (apart.length > askedMax) apart.splice(randomInt(apart.length), 1);
     // A member may have no such kubo, or a stopped one. The next round asks again.
     await Promise.allSettled(apart.map((member) => meet(node, member, client)));

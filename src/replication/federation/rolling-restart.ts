@@ -1,12 +1,20 @@
 /**
  * Restarts daemons whose launch configuration is out of date: a new kubo address, a rotated key or
- * a change of trust. It is level-triggered: a daemon restarts once its reason has lasted over
+ * a change of trust or of settings. It also restarts a kubo that is stuck after a full disk.
+ *
+ * It is level-triggered: a daemon restarts once its reason has lasted over
  * several rounds. A change that affects all machines is applied to one at a time, and the next gets
  * the lock when this one's daemons run again. Like every automatic action, it waits while healing
  * is suspended.
  */
 import type { Ms } from '../../base/brand.ts';
-import { type DaemonView, outdated, outdatedEverywhere } from '../../daemons/api.ts';
+import {
+  type DaemonView,
+  outdated,
+  outdatedEverywhere,
+  type Problem,
+  stuck,
+} from '../../daemons/api.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { DaemonType } from '../../wire/enums.ts';
 import type { EmitEvent } from '../../wire/event.ts';
@@ -39,12 +47,15 @@ export interface RollingRestart {
   restartDue(): Promise<void>;
 }
 
+const curableIn = ({ finding }: DaemonView): Problem | undefined =>
+  finding?.problems.find(({ code }) => [stuck, outdated, outdatedEverywhere].includes(code));
+
 export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
   const sinceMs = new Map<string, Ms>();
   /** Kinds whose restart is under way. */
   const restarting = new Set<DaemonType>();
-  /** When each outdated daemon was last restarted. */
-  const renewedMs = new Map<DaemonType, Ms>();
+  /** When each daemon was last restarted for a problem, and its code. */
+  const renewed = new Map<DaemonType, { readonly atMs: Ms; readonly code: string }>();
   const wanted = new Map<DaemonType, string>();
   /** Since when this machine holds the lock, and what it restarted; null if it does not. */
   let lockHeld: { readonly sinceMs: Ms; readonly types: Set<DaemonType> } | null = null;
@@ -66,23 +77,25 @@ export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
 
   function renew(type: DaemonType, reason: string): void {
     restarting.add(type);
-    if (sinceMs.has(`${type} ${outdated}`)) renewedMs.set(type, deps.nowMs());
+    const problem = curableIn(deps.daemons().one(type).view());
+    if (problem !== undefined) renewed.set(type, { atMs: deps.nowMs(), code: problem.code });
     for (const what of sinceMs.keys()) if (what.startsWith(`${type} `)) sinceMs.delete(what);
     deps.event('daemon-renewed', { daemon: type, reason });
     deps
       .daemons()
       .one(type)
-      .ask('restart', { force: true, timeoutMs: restartMsMax })
+      .ask('restart', { force: true, timeoutMs: restartMsMax, reason })
       .catch((error: unknown) => deps.onFailure(`${type} was not restarted`, error))
       .finally(() => restarting.delete(type));
   }
 
-  function consider({ type, finding }: DaemonView): void {
-    const codes = [outdated, outdatedEverywhere];
-    const problem = finding?.problems.find(({ code }) => codes.includes(code));
+  function consider(view: DaemonView): void {
+    const { type } = view;
+    const problem = curableIn(view);
     const isLasting = lasted(`${type} ${outdated}`, problem !== undefined, outdatedMsMax);
     if (problem === undefined || !isLasting) return;
-    const lastMs = renewedMs.get(type) ?? Number.NEGATIVE_INFINITY;
+    const last = renewed.get(type);
+    const lastMs = last?.code === problem.code ? last.atMs : Number.NEGATIVE_INFINITY;
     if (deps.nowMs() - lastMs < deps.coolDownMs || !mayRenew(type)) return;
     if (problem.code === outdatedEverywhere) wanted.set(type, problem.text);
     else renew(type, problem.text);

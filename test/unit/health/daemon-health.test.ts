@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import type { DaemonView } from '../../../src/daemons/api.ts';
 import { offView } from '../../../src/daemons/off-daemon.ts';
+import { readinessOf } from '../../../src/daemons/readiness.ts';
 import { createDaemonEvaluator, isRequired } from '../../../src/health/daemon-health.ts';
 import { daemonComponent } from '../../../src/health/rules/daemon-score.ts';
 import { type DaemonType, daemonTypes } from '../../../src/wire/enums.ts';
@@ -81,4 +82,51 @@ test.each([
     lotus: 'off',
   };
   expect(isRequired(type, role, { ...modes, [type]: mode })).toBe(expected);
+});
+
+const having = (type: DaemonType, code: string, more: Partial<DaemonView> = {}): DaemonView =>
+  running(type, { finding: { ...finding, problems: [{ code, text: 'why' }] }, ...more });
+
+test('a planned restart of kubo costs nothing, also to the service, until it fails', () => {
+  const judge = createDaemonEvaluator();
+  const service = having('ipfs_cluster_service', 'kubo-unreachable');
+  const scores = (kubo: Partial<DaemonView>, nowMs: number) =>
+    judge
+      .judge([running('ipfs', kubo), service], 'master', nowMs)
+      .map(({ facts }) => `${facts.state} ${daemonComponent(facts, nowMs).score}`);
+  const planned = { state: 'stopping', plannedRestart: { reason: 'a key', until: '' } } as const;
+  expect(scores(planned, 0)).toEqual(['starting 100', 'running 100']);
+  expect(scores({}, 5000)).toEqual(['running 100', 'running 100']);
+  expect(scores({}, 15_000)).toEqual(['running 100', 'running 70']);
+  scores(planned, 16_000);
+  expect(scores({ state: 'cooling-down' }, 17_000)).toEqual(['cooling-down 0', 'running 70']);
+  expect(scores({ state: 'starting', alertSince: 'then' }, 18_000)[0]).toBe('starting 0');
+});
+
+test('the wait for a turn is planned, unless the turn does not come', () => {
+  const judge = createDaemonEvaluator();
+  const waiting = having('ipfs', 'outdated-everywhere');
+  expect([0, 600_000].map((ms) => scoreOf(waiting, ms, judge))).toEqual([100, 70]);
+  expect(scoreOf({ ...waiting, held: 'auto-heal-off' })).toBe(70);
+});
+
+test('a failure that was cured does not explain a later start', () => {
+  const lastFailure = { cause: 'unresponsive', detail: 'no answer', at: '' };
+  const view = running('ipfs', { state: 'starting', lastFailure });
+  expect(createDaemonEvaluator().judge([view], 'master', 0)[0]?.facts.detail).toBe(
+    'it is starting',
+  );
+});
+
+test.each([
+  'cut-off',
+  'leader-disconnected',
+  'unwritable',
+  'stuck',
+  'pinset-behind',
+  'unauthorized',
+])('with the problem %s a daemon is neither healthy nor ready', (code) => {
+  const view = having('ipfs', code);
+  expect(scoreOf(view)).toBeLessThan(85);
+  expect(readinessOf(view, view).ready).toBe(false);
 });

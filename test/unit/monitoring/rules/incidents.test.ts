@@ -374,3 +374,18 @@ test('old versions that pile up are a warning, with what they wait for', () => {
   const pause = { by: 'root', reason: '', forMs: minutes(90) };
   expect(textsOf({}, { namesHeldBack: ['app'], pause })[0]).toMatch(/of app are not .* resumed/);
 });
+
+test('a planned restart of kubo is no incident, and a kubo that is cut off is one', () => {
+  const kubo = (code: string) => ({
+    'worker-2': reporting({
+      daemons: [{ type: 'ipfs', mode: 'managed', state: 'running', score: 100, version: null }],
+      reasons: [{ component: 'ipfs', code, deduction: 0, detail: 'why' }],
+    }),
+  });
+  const away = { replication: leaderSays(3, 20_000, 'store-down') };
+  expect(textsOf(kubo('daemon-restarting'), away)).toEqual([]);
+  expect(textsOf(kubo('daemon-check-failed'), away)).toHaveLength(2);
+  expect(textsOf(kubo('daemon-cut-off'))).toEqual([
+    expect.stringMatching(/^kubo on worker-2: why\. Open that port.* --node worker-2/),
+  ]);
+});
