@@ -80,7 +80,7 @@ function templateUrlOf(statusUrl: string | null, token: string): string {
 export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const { config, clock, node } = deps;
   const kuboIsStore = config.content.engine !== 'embedded';
-  const common = { node, event: deps.event, onFailure: deps.onFailure };
+  const common = { node, health: deps.health, event: deps.event, onFailure: deps.onFailure };
   const nowMs = (): number => clock.now().monoMs;
   let templatePort: TemplatePort | null = null;
   const templateUrl = (): string =>
