@@ -245,6 +245,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       })),
       bytesStored: usage.bytesStored,
       bytesFree: usage.bytesFree,
+      ...(usage.isRoomUnknown && { isRoomUnknown: true }),
       scrub: holder.scrub(),
     };
   }

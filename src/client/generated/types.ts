@@ -2873,6 +2873,7 @@ export interface Replication {
   };
   bytesStored: number;
   bytesFree: number;
+  isRoomUnknown?: boolean;
   scrub?: {
     periodMs: number;
     urgent: boolean;
@@ -4137,10 +4138,16 @@ export interface Daemon {
   checkError: string | null;
   unenforced: string[];
   notes: string[];
+  plannedRestart?: {
+    reason: string;
+    until: string;
+  } | null;
+  pendingRestart?: string[];
+  network?: ('public' | 'private') | null;
 }
 export interface DaemonReadiness {
   ready: boolean;
-  /** Any of `running`, `answering`, `synced` and `kubo` */
+  /** Any of `running`, `answering`, `peers`, `writable`, `synced` and `kubo` */
   unmet: string[];
 }
 export interface DaemonLogs {

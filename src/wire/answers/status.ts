@@ -88,6 +88,8 @@ export const Replication = z.object({
   rebalance: rebalanceSchema.optional(),
   bytesStored: number,
   bytesFree: number,
+  /** Set while kubo is down or not measured yet. `bytesFree` is then 0. */
+  isRoomUnknown: flag.optional(),
   /** This node's scrub. */
   scrub: z
     .object({
