@@ -163,7 +163,9 @@ export function checkService(command: 'agent' | 'join', { running, units } = sys
   const refused = (why: string) =>
     new ExitError('failure', `the service can't be installed: ${why}. ${nothing}`);
   if (!existsSync(running))
-    throw refused(`systemd does not run on this machine; ${command} without --service`);
+    throw refused(
+      `systemd does not run on this machine; run bellwether ${command} without --service`,
+    );
   try {
     accessSync(units, constants.W_OK);
   } catch (thrown) {

@@ -159,7 +159,7 @@ function startFor(options: Options, { env }: Io): AgentStart {
   });
 }
 
-const checkTls = ({ http, gateway }: Config): Promise<unknown> =>
+export const checkTls = ({ http, gateway }: Pick<Config, 'http' | 'gateway'>): Promise<unknown> =>
   Promise.all([loadTls(http.tls), loadTls(gatewayTlsOf(gateway))]);
 
 /** Validates the options now, so that errors appear here and not in the service's log. */

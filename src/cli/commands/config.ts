@@ -7,14 +7,13 @@ import type { Command } from 'commander';
 import { stringify } from 'yaml';
 import { AgentError } from '../../base/error.ts';
 import type { Setting } from '../../client/index.ts';
-import { loadTls } from '../../node/access/tls-files.ts';
 import { checkConfig } from '../../node/config/config.ts';
 import { masked } from '../../node/config/masked.ts';
 import type { Act, Context, Run } from '../command.ts';
 import { runAndReport, withConnection } from '../connection.ts';
 import type { Io } from '../io.ts';
 import { clean, tableOf } from '../table.ts';
-import { withAgentOptions } from './agent.ts';
+import { checkTls, withAgentOptions } from './agent.ts';
 
 interface Options extends Readonly<Record<string, unknown>> {
   readonly config?: string;
@@ -107,7 +106,10 @@ export function addConfigCommands(program: Command, io: Io, exit: Run, act: Act)
     const { config: named = null, json: _json, parentPipe: _, ...flags } = options;
     return runAndReport(io, exit, options, async () => {
       const checked = checkConfig({ file: file ?? named, env: io.env, flags });
-      await loadTls(checked.http.tls);
+      await checkTls(checked);
+      // Only this command needs the daemons' adapters.
+      const { checkDaemons } = await import('../../daemons/preflight.ts');
+      for (const warning of checkDaemons(checked, io.env)) io.err(`warning: ${clean(warning)}\n`);
       const shown = masked('', checked);
       return { value: { config: shown }, text: stringify(shown), isData: true };
     });

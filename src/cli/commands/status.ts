@@ -105,6 +105,14 @@ export function quorumText({ election, degradedReason }: Status): string {
 /** A node with one of these reasons still leads if no other can. */
 const lastResort = /^(draining|unhealthy|disk-full|content-gone|loop-stalls|flapping|behind)$/;
 
+function storeText({
+  bytesStored,
+  bytesFree,
+  isRoomUnknown,
+}: NonNullable<Status['replication']>): string {
+  return `${sizeOf(bytesStored)}, free ${isRoomUnknown ? 'space unknown' : sizeOf(bytesFree)}`;
+}
+
 function canLeadText({ canLead, cannotLeadReason }: Status['node']): string {
   if (canLead) return 'yes';
   const reason = cannotLeadReason ?? '';
@@ -144,7 +152,7 @@ function statusText(page: Status): string {
     lines.push(['paused', `by ${by}: ${reason || 'no reason given'}; until ${until ?? 'resumed'}`]);
   }
   if (replication) {
-    const { pins, underReplicated, fetching, failed, bytesStored, bytesFree } = replication;
+    const { pins, underReplicated, fetching, failed } = replication;
     const checking = replication.checking ? `, still to be checked ${replication.checking}` : '';
     const short = `under-replicated ${underReplicated}${checking}`;
     lines.push(['pins', `${pins}, ${short}`]);
@@ -152,7 +160,7 @@ function statusText(page: Status): string {
     if (replication.sending) lines.push(['sending', sendingText(replication.sending, replication)]);
     const moving = replication.rebalance && rebalanceText(replication.rebalance);
     if (moving) lines.push(['balance', moving]);
-    lines.push(['store', `${sizeOf(bytesStored)}, free ${sizeOf(bytesFree)}`]);
+    lines.push(['store', storeText(replication)]);
   }
   if (page.backup) lines.push(['backup', backupText(page.backup)]);
   const { engine = 'embedded' } = page.content ?? {};

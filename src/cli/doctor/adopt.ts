@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
+import { programs } from '../../daemons/binaries.ts';
 import { CauseError } from '../../daemons/cause.ts';
 import { readServiceFile } from '../../daemons/cluster/home.ts';
 import { needsCredentials, readKuboConfig } from '../../daemons/kubo/kubo-config.ts';
@@ -14,7 +15,6 @@ import { firstUrl } from '../../daemons/listen-address.ts';
 import { findProcesses } from '../../daemons/proc.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
 import { engineFor } from './engine-advice.ts';
-import { programs } from './machine.ts';
 
 export interface Install {
   readonly type: DaemonType;

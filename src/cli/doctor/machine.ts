@@ -5,8 +5,9 @@
 
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
-import { findBinary, installAdvice, shippedFile } from '../../daemons/binaries.ts';
+import { findBinary, installAdvice, programs, shippedFile } from '../../daemons/binaries.ts';
 import { ownerOf, type Protocol } from '../../daemons/proc.ts';
+import { isLaunchedByAgent } from '../../daemons/process.ts';
 import { fileSystemTypeOf, freeBytesOf } from '../../system/disk-space.ts';
 import { runExecutable } from '../../system/run.ts';
 import { type DaemonType, daemonTypes } from '../../wire/enums.ts';
@@ -37,13 +38,6 @@ export const problem = (what: string, detail: string, remedy: string): Finding =
   detail,
   remedy,
 });
-
-export const programs: Readonly<Record<DaemonType, readonly string[]>> = {
-  ipfs: ['ipfs'],
-  ipfs_cluster_service: ['ipfs-cluster-service'],
-  ipfs_cluster_follow: ['ipfs-cluster-follow'],
-  lotus: ['lotus', 'forest'],
-};
 
 type UsualPort = readonly [
   port: number,
@@ -124,6 +118,8 @@ async function portFinding(
   const name = basename(argv[0] ?? '');
   const daemon = user !== 'agent' && programs[user].includes(name);
   const detail = `taken by process ${pid}: ${command}`;
+  if (user !== 'agent' && (await isLaunchedByAgent(pid)))
+    return fine(what, `${detail}; an agent manages it`);
   const adopt = 'if no agent manages it: doctor --adopt proposes how to take it over';
   if (daemon) return fine(what, detail, `${adopt}, or ${setting}`);
   const isAgent = /bellwether|src\/cli\/main/.test(command);

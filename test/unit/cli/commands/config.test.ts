@@ -1,11 +1,12 @@
 /** `config check`, and through it the configuration as people type and save it. */
-import { readdirSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { scratchHome } from '../command-line.ts';
 
 async function check(yaml: string | Buffer, flags: string[] = [], env = {}) {
   const { home, write, run } = scratchHome();
   write('agent.yaml', yaml);
+  for (const name of ['ipfs', 'ca']) writeFileSync(`${home}/${name}`, '', { mode: 0o755 });
   const { code, out, err } = await run(
     ['config', 'check', '~/agent.yaml', '--json', ...flags],
     env,
@@ -170,4 +171,26 @@ test.each([
     expect([code, out + err]).toEqual([exit, expect.stringContaining(shown)]);
     expect(out + err).not.toContain('s3cret');
   }
+});
+
+test.each([
+  ['gateway: {port: 8443, tls: {certFile: ~/no.crt, keyFile: ~/no.key}}', 2, 'gateway.tls'],
+  ['daemons: {ipfs: {mode: managed, binary: ~/none}}', 2, 'daemons.ipfs.binary'],
+  [
+    'daemons: {ipfs: {mode: managed}, ipfs_cluster_service: {mode: by-role, settings: {concurrent_pins: 3}}}',
+    2,
+    'concurrent_pins is not',
+  ],
+  [
+    'daemons: {ipfs: {mode: managed}, ipfs_cluster_follow: {mode: managed, follow: {clusterName: a, bootstrapPeers: ["127.0.0.1:1"], secretFile: ~/none}}}',
+    2,
+    'follow.secretFile',
+  ],
+  ['daemons: {lotus: {mode: managed, settings: {LOTUS_PATH: x}}}', 2, 'is set by the agent'],
+  ['daemons: {lotus: {mode: managed, snapshot: ~/none}}', 0, 'warning: daemons.lotus.snapshot'],
+  ['daemons: {ipfs: {mode: managed, settings: {Addresses.API: x}}}', 0, 'has no effect'],
+])('what a start would refuse or ignore is named: %s', async (yaml, code, text) => {
+  const { write, run } = scratchHome();
+  const ended = await run(['config', 'check', write('agent.yaml', yaml)]);
+  expect(ended).toMatchObject({ code, err: expect.stringContaining(text) });
 });
