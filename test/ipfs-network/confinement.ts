@@ -124,7 +124,7 @@ export async function localKubo(dir: string): Promise<void> {
   const cid = await add();
   assert.equal(await strangerReads(cid), true, 'a public kubo serves it');
 
-  await restart({ content, daemons: { ipfs: { network: 'local', settings } } });
+  await restart({ content, daemons: { ipfs: { network: 'local', settings: peering } } });
   assert.equal(await strangerReads(cid), false, 'it was read from a local kubo');
   assert.equal((await status())?.publishesContent, false);
 
@@ -133,7 +133,7 @@ export async function localKubo(dir: string): Promise<void> {
   await eventually('status warns', async () => (await status())?.publishesContent);
   assert.match((await run('daemon', 'status', 'ipfs')).stdout, /\/ip4\/192\.0\.2\.7\//);
 
-  await restart({ content, daemons: { ipfs: { network: 'public' } } });
+  await restart({ content, daemons: { ipfs: { network: 'public', settings } } });
   assert.equal(await strangerReads(cid), true, 'an opened kubo serves it');
   assert.deepEqual(JSON.parse(await ipfs('config', 'Swarm.AddrFilters')), [ownFilter]);
 }

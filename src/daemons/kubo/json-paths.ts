@@ -15,7 +15,7 @@ export const valueAt = (config: JsonObject, path: string): Json | undefined =>
   path.split('.').reduce<Json | undefined>(child, config);
 
 /** Merges objects recursively. An empty object replaces the existing value. */
-function merge(config: JsonObject, change: JsonObject): JsonObject {
+export function merge(config: JsonObject, change: JsonObject): JsonObject {
   const changed = Object.entries(change).map(([name, value]): [string, Json] => {
     const there = child(config, name);
     const adds = isObject(there) && isObject(value) && Object.keys(value).length > 0;

@@ -44,6 +44,7 @@ import {
   type Replaced,
   readReplaced,
   replacedBy,
+  spelledLike,
   storedIn,
   withoutSettings,
   writeReplaced,
@@ -222,7 +223,9 @@ export function wantedConfig(
       : {},
     options.storageMax ? { 'Datastore.StorageMax': `${options.storageMax}B` } : {},
     listenSetting('gateway', current, context, isAgents),
-    options.settings ?? {},
+    ...Object.entries(options.settings ?? {}).map(([path, value]) =>
+      spelledLike(current, applied({}, [{ [path]: value }])),
+    ),
     listenSetting('rpc', current, context, isAgents),
   ]);
   // Without Datastore.Spec kubo cannot open the repo again, even to replace the configuration.

@@ -10,7 +10,7 @@ import { writeDurably } from '../../system/durable-file.ts';
 import type { DaemonHome } from '../api.ts';
 import type { DaemonOptions } from '../options.ts';
 import { readJsonFile } from '../process.ts';
-import { applied, isObject, type Json, type JsonObject } from './json-paths.ts';
+import { applied, isObject, type Json, type JsonObject, merge } from './json-paths.ts';
 
 const fileName = 'config.before-settings';
 
@@ -47,6 +47,15 @@ const valueIn = (config: Json | undefined, path: readonly string[]): Json | unde
     const key = keyIn(value, name);
     return key === undefined ? undefined : value[key];
   }, config);
+
+/** Spells names as the configuration does, so that a setting does not end up beside its key. */
+export const spelledLike = (config: Json | undefined, change: JsonObject): JsonObject =>
+  Object.entries(change).reduce<JsonObject>((all, [name, value]) => {
+    const key = (isObject(config) && keyIn(config, name)) || name;
+    return merge(all, {
+      [key]: isObject(value) ? spelledLike(valueIn(config, [key]), value) : value,
+    });
+  }, {});
 
 /** `undefined` removes the key. */
 function withValue(config: JsonObject, path: readonly string[], value?: Json): JsonObject {
