@@ -271,6 +271,7 @@ const roomInRepository = (folder: string): Promise<number> =>
 export function createKubo(deps: KuboDeps): DaemonAdapter {
   const { role, kuboIsStore = false, networkKey, kuboWrites = createKuboWrites() } = deps;
   const stock = createStock();
+  let bytesIn = 0;
   /** Read from the configuration once per context. It does not change while the daemon runs. */
   let known: (ReturnType<typeof readRepo> & { context: DaemonContext }) | null = null;
 
@@ -320,6 +321,9 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
       if (errorText(thrown).includes('ECONNREFUSED')) kuboWrites.note(null);
       throw thrown;
     });
+    // A restart between two probes shows only in the counters.
+    if (probe.bytesIn !== null && probe.bytesIn < bytesIn) kuboWrites.note(null);
+    bytesIn = probe.bytesIn ?? bytesIn;
     const own = knownOf(context);
     if (own !== null && own.peerId !== probe.peerId)
       throw new Error(`${client.url} answers as ${probe.peerId}, but our kubo is ${own.peerId}`);
