@@ -1,0 +1,53 @@
+/** Takes the daemons from their agents, and runs them as an operator's service manager would. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { openSync, readFileSync } from 'node:fs';
+import { present } from '../../../src/base/assert.ts';
+import { apiPorts, daemonsOf, type Machines, type Target } from './machines.ts';
+
+export interface Operator {
+  pidOf(target: Target): number;
+  restart(target: Target): Promise<void>;
+}
+
+interface Unit {
+  readonly argv: readonly string[];
+  readonly env: NodeJS.ProcessEnv;
+  child?: ChildProcess;
+}
+
+export async function makeExternal(machines: Machines): Promise<Operator> {
+  const names = machines.running();
+  const all = names.flatMap(daemonsOf);
+  const units = new Map<string, Unit>();
+  const unitOf = (target: Target): Unit => present(units.get(machines.binaryOf(target)), 'a unit');
+  for (const target of all) {
+    const { pid } = await machines.view(target);
+    const read = (file: string) =>
+      readFileSync(`/proc/${pid}/${file}`, 'utf8').split('\0').slice(0, -1);
+    const env = Object.fromEntries(read('environ').map((entry) => entry.split(/=(.*)/s)));
+    units.set(machines.binaryOf(target), { argv: read('cmdline'), env });
+    machines.configure(target, {
+      mode: 'external',
+      url: `http://127.0.0.1:${apiPorts[target.type]}`,
+    });
+  }
+
+  async function restart(target: Target): Promise<void> {
+    const unit = unitOf(target);
+    if (unit.child?.kill('SIGKILL')) await once(unit.child, 'exit');
+    const log = openSync(`${machines.binaryOf(target)}.log`, 'a');
+    unit.child = spawn('nsenter', [...machines.entranceOf(target.name), ...unit.argv], {
+      env: unit.env,
+      stdio: ['ignore', log, log],
+    });
+  }
+
+  await Promise.all(names.map((name) => machines.signal(name, 'SIGTERM')));
+  for (const target of all.filter(({ type }) => type === 'ipfs')) await restart(target);
+  for (const name of names) machines.start(name);
+  // A follower gets its configuration from its agent.
+  await machines.leader();
+  for (const target of all.filter(({ type }) => type !== 'ipfs')) await restart(target);
+  return { restart, pidOf: (target) => present(unitOf(target).child?.pid, 'a pid') };
+}
