@@ -170,7 +170,7 @@ daemons:
   #   mode: by-role # managed if this node may lead, otherwise off
   #   takeOver: false # true: reconfigure a folder that you made; it then leaves its own cluster
   #   ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 }
-  #   settings: { CLUSTER_PINTRACKER_CONCURRENTPINS: "20" } # CLUSTER_... variables; they override the agent's
+  #   settings: { CLUSTER_STATELESS_CONCURRENTPINS: "20" } # CLUSTER_... variables; they override the agent's
   # ipfs_cluster_follow:
   #   mode: by-role # managed if this node may not lead and is not a witness, otherwise off
   #   ports: { api: 9097, cluster: 9196 }
