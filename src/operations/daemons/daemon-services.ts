@@ -5,7 +5,7 @@
  */
 
 import { readFileSync } from 'node:fs';
-import type { CidText } from '../../base/brand.ts';
+import type { CidText, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
 import { federationName } from '../../daemons/cluster/federation.ts';
@@ -45,6 +45,8 @@ export interface DaemonServicesDeps {
   readonly statusUrl: () => string | null;
   readonly node: () => FederationNode | null;
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
+  /** Has a holder hash every block of its copy. */
+  readonly verify: (node: PeerId, cid: CidText) => Promise<unknown>;
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -135,10 +137,14 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const handOver = createHandOver({ ...common, engine, daemons: () => daemons });
   const leftovers = createLeftovers({ node, engine, daemons: () => daemons });
   const { goneElsewhere } = peerPinsets;
+  const service = config.daemons.ipfs_cluster_service;
+  const isForeign = service?.mode === 'external' || service?.takeOver === true;
   const mirror = createMirror({
     ...common,
     shared:
-      engine === 'ipfs-cluster' ? { copiesDefault: config.replication, goneElsewhere } : undefined,
+      engine === 'ipfs-cluster'
+        ? { copiesDefault: config.replication, goneElsewhere, isForeign }
+        : undefined,
     nowMs,
     wallMs: () => clock.wallMs(),
     daemons: () => daemons,
@@ -146,6 +152,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     hold: federation.pinsets.hold,
     announceChange: guard.announceChange,
     car: deps.car,
+    verify: deps.verify,
     kuboIsStore,
     bytesFreeOf: (peer) => deps.health()?.of(peer).record?.resources?.diskFreeBytes ?? null,
   });

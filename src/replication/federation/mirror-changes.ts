@@ -4,6 +4,7 @@
  * and leaves it alone if the mirror did not create it.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { LRUCache } from 'lru-cache';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
@@ -28,8 +29,9 @@ import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import type { EmitEvent } from '../../wire/event.ts';
+import type { CopyProofs } from './copy-proofs.ts';
 import type { MirrorCapacity } from './mirror-capacity.ts';
-import { mustForget, type Wanted, wantedOf } from './mirrored-pin.ts';
+import { isNowhere, mustForget, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';
 
 const changeMsMax: Ms = 30_000;
 /** How long an import may make no progress. Its total time is not limited. */
@@ -53,6 +55,7 @@ export interface MirrorChangesDeps {
   /** Lets every node note its users' kubo pin of a CID, which the change may remove. */
   readonly announceChange: (cid: string) => Promise<void>;
   readonly capacity: Pick<MirrorCapacity, 'lacking'>;
+  readonly proofs: Pick<CopyProofs, 'prove'>;
   readonly wallMs: () => Ms;
   readonly event: EmitEvent;
 }
@@ -96,6 +99,24 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     return wantedOf(value, record, directory.isMember);
   }
 
+  const isProved = ({ node }: Target, cid: CidText): Promise<boolean> =>
+    deps.proofs.prove(async () => (await node.stores.catalog.query('pins.get', { cid })).value);
+
+  /** The service would substitute any other for a peer that is down or whose kubo is full. */
+  async function allocatable({ client }: Target, peers: readonly string[]): Promise<string[]> {
+    if (peers.length === 0) return [];
+    const there = await ask((signal) => allocatablePeers(client, signal));
+    return peers.filter((peer) => there.has(peer));
+  }
+
+  const mayMove = async (
+    to: Target,
+    known: ClusterAllocation,
+    { cid, peers }: Wanted,
+  ): Promise<boolean> =>
+    (await allocatable(to, peers)).length === peers.length &&
+    (!narrows(known, peers) || (await isProved(to, cid)));
+
   const kuboNow = (): Endpoint | null => deps.daemons().one('ipfs').endpoint();
 
   const fill = (kubo: Endpoint, cid: CidText): Promise<number> =>
@@ -127,35 +148,42 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     await deps.announceChange(cid);
     // Read the pin again, because the import may have taken hours.
     const wanted = await newest(to.node, cid);
-    if (wanted === null) return;
-    // A peer without a metric can't be allocated yet, so add the pin now and its peers later. The
-    // service reallocates only when the minimum isn't met.
-    const isDone = await post(to, wanted).catch((thrown: unknown) => {
-      if (wanted.min <= 1) throw thrown;
-      return post(to, { ...wanted, min: 1 });
-    });
+    if (wanted === null || isNowhere(wanted)) return;
+    // A peer without a metric can't be allocated yet. A later move adds it.
+    const peers = await allocatable(to, wanted.peers);
+    const { length } = peers;
+    const first =
+      length < wanted.peers.length ? { ...wanted, min: length, max: length, peers } : wanted;
+    if (isNowhere(first)) return;
+    const isDone = await post(to, first);
     brought.delete(cid);
-    if (isDone) emitPinned(wanted);
+    if (isDone) emitPinned(first);
   }
 
   /** Changes the peers or the replication factor of one of the mirror's pins. */
   async function move(to: Target, wanted: Wanted, known: ClusterAllocation): Promise<void> {
+    if (!(await mayMove(to, known, wanted))) return;
     await deps.announceChange(wanted.cid);
-    if (mustForget(known, wanted)) {
-      const there = await ask((signal) => allocatablePeers(to.client, signal));
-      // The service would substitute others for a peer that is down or whose kubo is full.
-      if (wanted.peers.some((peer) => !there.has(peer))) return;
-      // Briefly pin it everywhere, so that no peer drops it before its successor is named.
-      await post(to, { ...wanted, min: -1, max: -1, peers: [] });
-    }
+    // Briefly pin it everywhere, so that no peer drops it before its successor is named.
+    if (mustForget(known, wanted)) await post(to, { ...wanted, min: -1, max: -1, peers: [] });
     if (await post(to, wanted)) emitPinned(wanted);
   }
 
   /** Unpins only a pin that the mirror created and that has a tombstone. Returns whether it did. */
   async function remove(to: Target, cid: string): Promise<boolean> {
+    const { value } = await to.node.stores.catalog.query('tombstones.get', { cid });
+    return value !== null && unpinOwn(to, cid);
+  }
+
+  /** Unpins a pin of the mirror's whose holders have no service. Returns whether it did. */
+  async function withdraw(to: Target, cid: CidText): Promise<boolean> {
+    if (!(await isProved(to, cid))) return false;
+    const wanted = await newest(to.node, cid);
+    return wanted !== null && isNowhere(wanted) && unpinOwn(to, cid);
+  }
+
+  async function unpinOwn(to: Target, cid: string): Promise<boolean> {
     const { client, node } = to;
-    const { value } = await node.stores.catalog.query('tombstones.get', { cid });
-    if (value === null) return false;
     await deps.announceChange(cid);
     const now = await readPin(to, cid);
     if (now === null || !isOurs(now) || !(await mayChange(node))) return false;
@@ -165,15 +193,16 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   }
 
   /**
-   * Gives a shared pin the options of `shown`, and moves it to `peers` unless that is null. Returns
-   * the pin as the service has it then, or null if it can't be changed now.
+   * Gives a shared pin the options of `shown`, and moves it as `move` says unless that is null.
+   * Returns the pin as the service has it then, or null if it can't be changed now.
    */
   async function rewrite(
-    { client, node }: Target,
+    to: Target,
     known: ClusterAllocation,
     shown: ClusterAllocation,
-    peers: readonly string[] | null,
+    move: Wanted | null,
   ): Promise<ClusterAllocation | null> {
+    const { client, node } = to;
     const marked = (mark: string) => ({ ...shown.metadata, [markName]: mark });
     const step = (factor: number): ClusterAllocation => ({
       ...shown,
@@ -182,18 +211,19 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
       metadata: marked(isOurs(known) ? movingMarks.ours : movingMarks.theirs),
     });
     const steps = [isOurs(known) ? { ...shown, metadata: marked('pin') } : shown];
-    if (peers !== null) {
-      const there = await ask((signal) => allocatablePeers(client, signal));
-      if (peers.some((peer) => !there.has(peer))) return null;
+    if (move !== null) {
+      if (!(await mayMove(to, known, move))) return null;
       // The service adds peers only up to the minimum, and keeps those that it has.
-      steps.unshift(step(peers.length));
-      if (mustForget(known, { peers })) steps.unshift(step(-1));
+      steps.unshift(step(move.peers.length));
+      if (mustForget(known, move)) steps.unshift(step(-1));
     }
     await deps.announceChange(known.cid);
+    // A user may have changed it during a proof.
+    if (move !== null && !isDeepStrictEqual(await readPin(to, known.cid), known)) return null;
     let written: ClusterAllocation | null = null;
     for (const each of steps) {
       if (!(await mayChange(node))) return null;
-      written = await ask((signal) => repin(client, each, peers ?? [], signal));
+      written = await ask((signal) => repin(client, each, move?.peers ?? [], signal));
     }
     const min = shown.replication_factor_min;
     deps.event('cluster-pin', { cid: known.cid, min, peers: written?.allocations ?? [] });
@@ -221,7 +251,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   async function refill({ client, node }: Target, cid: CidText): Promise<void> {
     const kubo = kuboNow();
     const wanted = await newest(node, cid);
-    if (kubo === null || wanted === null || !(await mayChange(node))) return;
+    if (kubo === null || wanted === null || isNowhere(wanted) || !(await mayChange(node))) return;
     if (await ask((signal) => hasBlock(kubo, cid, signal))) return;
     if (deps.capacity.lacking(wanted, [node.self]) !== null) return;
     await fill(kubo, cid);
@@ -230,7 +260,19 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     deps.event('cluster-refill', { cid });
   }
 
-  return { isPaused, readPin, add, move, remove, rewrite, unpinShared, removeTwin, failed, refill };
+  return {
+    isPaused,
+    readPin,
+    add,
+    move,
+    remove,
+    withdraw,
+    rewrite,
+    unpinShared,
+    removeTwin,
+    failed,
+    refill,
+  };
 }
 
 /** Peers try by themselves every 12 minutes. */

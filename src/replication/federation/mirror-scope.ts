@@ -27,6 +27,7 @@ export function createMirrorScope() {
   let after: CidText | null = null;
   let changes: ChangeCursor | null = null;
   const changed = new Set<CidText>();
+  const included: CidText[] = [];
 
   async function next(
     { stores }: MirrorNode,
@@ -43,11 +44,12 @@ export function createMirrorScope() {
     const pins = new Map<CidText, PinRecord | null>(onlySecond.map((cid) => [cid, null]));
     for (const pin of page.pins) pins.set(pin.cid, pin);
     const isWhole = after === null && end === null;
+    for (const cid of included.splice(0)) changed.add(cid);
     if (!isWhole) {
       changes ??= createChangeCursor(catalog.appliedIndex);
       const read = changed.size < windowPins / 2 ? changes.read(windowPins / 2) : null;
       for (const cid of read?.take(await query('pins.changed', read.args)) ?? []) changed.add(cid);
-      const cids = [...changed];
+      const cids = [...changed].slice(0, windowPins);
       const found = await query('pins.getMany', { cids });
       for (const [i, cid] of cids.entries()) pins.set(cid, found.pins[i] ?? null);
     }
@@ -62,5 +64,9 @@ export function createMirrorScope() {
     };
   }
 
-  return { next };
+  return {
+    next,
+    /** Adds a pin to the next window. */
+    include: (cid: CidText): void => void included.push(cid),
+  };
 }

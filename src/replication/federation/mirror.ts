@@ -2,9 +2,9 @@
  * The leader mirrors the catalog's pins into its own, trusted ipfs-cluster-service. The loop is
  * level-triggered and idempotent. Before every change it checks that this node may act and that the
  * cluster is not paused. An incomplete pinset changes nothing. Pins that others created there are
- * left alone, and one of the mirror's is removed only if the catalog has its tombstone. Pins that
- * users made in kubo are protected by pin-guard.ts. With the engine ipfs-cluster, changes go in
- * both directions instead (shared-pinset.ts).
+ * left alone. One of the mirror's is removed only if the catalog has its tombstone, or if its
+ * holders have no service and prove their copies. Pins that users made in kubo are protected by
+ * pin-guard.ts. With the engine ipfs-cluster, changes go in both directions (shared-pinset.ts).
  */
 
 import { LRUCache } from 'lru-cache';
@@ -16,6 +16,7 @@ import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { type CopyProofsDeps, createCopyProofs } from './copy-proofs.ts';
 import { createImportQueue } from './import-queue.ts';
 import { createMirrorCapacity, type MirrorCapacityDeps } from './mirror-capacity.ts';
 import {
@@ -25,8 +26,8 @@ import {
   type MirrorNode,
   type Target,
 } from './mirror-changes.ts';
-import { createMirrorScope, windowPins } from './mirror-scope.ts';
-import { matches, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
+import { createMirrorScope, type MirrorWindow, windowPins } from './mirror-scope.ts';
+import { isNowhere, matches, narrows, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
 import { readServicePinset, type ServicePinset } from './service-pinset.ts';
 import { createSharedPinset, type SharedPinsetDeps } from './shared-pinset.ts';
 
@@ -37,10 +38,16 @@ const changesMax = 64;
 /** The retry delay for a change that missed its goal (peers without metrics). */
 const againMs: Ms = 8000;
 const triedMax = 10_000;
+const leftOutMax = 100_000;
 
-export interface MirrorDeps extends Omit<MirrorChangesDeps, 'capacity'>, MirrorCapacityDeps {
+export interface MirrorDeps
+  extends Omit<MirrorChangesDeps, 'capacity' | 'proofs'>,
+    MirrorCapacityDeps,
+    Pick<CopyProofsDeps, 'verify'> {
   /** Set if both sides have one pinset. */
-  readonly shared?: Pick<SharedPinsetDeps, 'copiesDefault' | 'goneElsewhere'> | undefined;
+  readonly shared?:
+    | Pick<SharedPinsetDeps, 'copiesDefault' | 'goneElsewhere' | 'isForeign'>
+    | undefined;
   readonly node: () => MirrorNode | null;
   readonly hold: (pinset: Pick<ServicePinset, 'cids'>) => void;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -75,12 +82,21 @@ export function createMirror(deps: MirrorDeps): Mirror {
   let movedTo = '';
   let pinset: ServicePinset | null = null;
   let listAtMs: Ms = 0;
+  /** The pins that rightly are not in ipfs-cluster, as far as the scan has seen them. */
+  const leftOut = new Set<string>();
   const scope = createMirrorScope();
   const aborter = new AbortController();
   const stop = aborter.signal;
   const capacity = createMirrorCapacity(deps);
-  const change = createMirrorChanges({ ...deps, capacity }, stop);
-  const shared = deps.shared && createSharedPinset({ ...deps, ...deps.shared, change });
+  const proofs = createCopyProofs({
+    ...deps,
+    onLate: (cid) => {
+      tried.delete(cid);
+      scope.include(cid);
+    },
+  });
+  const change = createMirrorChanges({ ...deps, capacity, proofs }, stop);
+  const shared = deps.shared && createSharedPinset({ ...deps, ...deps.shared, change, proofs });
   const importQueue = createImportQueue();
   const reportFailure = (text: string) => (error: unknown) => {
     if (!stop.aborted) deps.onFailure(text, error);
@@ -122,6 +138,23 @@ export function createMirror(deps: MirrorDeps): Mirror {
     pinset?.set(cid, pin);
   }
 
+  function noteLeftOut(
+    { directory }: MirrorNode,
+    record: FederationRecord,
+    window: MirrorWindow,
+  ): void {
+    if (window.isWhole) leftOut.clear();
+    for (const { cid, pin } of window.pins) {
+      const wanted = pin && wantedOf(pin, record, directory.isMember);
+      if (wanted === null || !isNowhere(wanted) || pinset?.entries(cid).length) leftOut.delete(cid);
+      else if (leftOut.size < leftOutMax) leftOut.add(cid);
+    }
+  }
+
+  /** How many of our pins ipfs-cluster lacks, judged by the sizes of the two pinsets. */
+  const absentOf = (total: number, there: ServicePinset): number =>
+    Math.max(0, total - leftOut.size - there.size());
+
   const mayTry = (cid: string): boolean =>
     deps.nowMs() - (tried.get(cid) ?? Number.NEGATIVE_INFINITY) >= againMs;
 
@@ -148,7 +181,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const there = await currentPinset(to.client);
     deps.hold(there);
     if (await change.isPaused(node)) {
-      const queued = Math.max(0, total - there.size());
+      const queued = absentOf(total, there);
       return {
         state: 'queued',
         code: 'paused',
@@ -158,6 +191,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
       };
     }
     const window = await scope.next(node, { cids: there.ourCids });
+    noteLeftOut(node, record, window);
     let changes = 0;
     const mayChange = (cid: string): boolean => {
       if (changes >= changesMax || stop.aborted || !mayTry(cid)) return false;
@@ -166,7 +200,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
       return true;
     };
     const cids = window.pins.map(({ cid }) => cid);
-    const unknown = await pins.compare({ to, record, there, cids, total, mayChange });
+    const absent = absentOf(total, there);
+    const unknown = await pins.compare({ to, record, there, cids, total, absent, mayChange });
     for (const pin of unknown) {
       const wanted = wantedOf(pin, record, node.directory.isMember);
       if (wanted !== null && mayChange(pin.cid)) await put(to, wanted);
@@ -176,7 +211,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const removalsHeld = pins.held();
     const queued = window.isWhole
       ? unknown.length
-      : Math.max(0, total - there.size() - removalsHeld);
+      : Math.max(0, absentOf(total, there) - removalsHeld);
     return { state: 'mirroring', code: null, detail: null, pins: total, queued, removalsHeld };
   }
 
@@ -191,9 +226,11 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const there = await currentPinset(client);
     deps.hold(there);
     const window = await scope.next(node, there);
+    noteLeftOut(node, record, window);
     const paused = await change.isPaused(node);
     const most = paused ? 0 : changesMax;
     const leftover: string[] = [];
+    const unwanted: string[] = [];
     const full = new Set<PeerId>();
     await capacity.refresh(node.self);
     let pins = 0;
@@ -208,6 +245,11 @@ export function createMirror(deps: MirrorDeps): Mirror {
       }
       pins += 1;
       if (known !== undefined && (!isOurs(known) || matches(known, wanted))) continue;
+      if (isNowhere(wanted)) {
+        if (known !== undefined) unwanted.push(cid);
+        continue;
+      }
+      if (known !== undefined && narrows(known, wanted.peers) && !proofs.isDue(cid)) continue;
       const takers = takersOf(wanted, record, known, node.self);
       const lacking = capacity.lacking(wanted, takers);
       if (known === undefined || lacking !== null) queued += 1;
@@ -233,8 +275,14 @@ export function createMirror(deps: MirrorDeps): Mirror {
       removed += 1;
       there.set(cid, null);
     }
+    for (const cid of unwanted) {
+      if (removed >= most || stop.aborted) break;
+      if (!proofs.isDue(cid)) continue;
+      removed += 1;
+      if (await change.withdraw(to, cid)) there.set(cid, null);
+    }
     if (paused || Math.max(changes, removed) < most) window.advance();
-    if (!window.isWhole) [pins, queued] = [total, Math.max(queued, total - there.size())];
+    if (!window.isWhole) [pins, queued] = [total, Math.max(queued, absentOf(total, there))];
     if (changes + removed > 0) rounds.trigger();
     if (paused)
       return { state: 'queued', code: 'paused', detail: 'the cluster is paused', pins, queued };
@@ -254,6 +302,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     if (node.replica.mayAct() === null) {
       listAtMs = 0; // another leader may change the pinset
       shared?.forget();
+      leftOut.clear();
       return { ...off, state: 'following' };
     }
     const { value } = await node.stores.catalog.query('stats', {});

@@ -3,6 +3,7 @@ import type { PeerId } from '../../base/brand.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { type ClusterAllocation, isFor } from '../../daemons/cluster/rest.ts';
+import { copiesMax } from '../../wire/pin-fields.ts';
 import { bytesUnknown } from '../plan/stored-size.ts';
 
 export interface Wanted {
@@ -11,14 +12,18 @@ export interface Wanted {
   readonly bytes: number;
   readonly min: number;
   readonly max: number;
-  /** Peers of the cluster; empty: every peer. */
+  /** Peers of the cluster; empty if the factors are -1 (every peer) or 0 (none). */
   readonly peers: readonly string[];
 }
 
+/** No holder has a peer that can be named, so the pin does not belong in ipfs-cluster. */
+export const isNowhere = ({ max }: Wanted): boolean => max === 0;
+
 /**
- * The allocation in ipfs-cluster's terms. Only services can be named, and a follower holds only
- * what every peer holds. So if an allocated node is a follower or has no daemon, every peer gets
- * the pin. A former member stays allocated until another copy is verified, but holds nothing.
+ * The allocation in ipfs-cluster's terms: the services of the holders. A follower can't be named,
+ * and gets only what every peer gets. That is a pin without a rule which either has no limit, or
+ * is allocated to every node with a peer. A former member stays allocated until another copy is
+ * verified, but holds nothing.
  */
 export function wantedOf(
   pinned: PinRecord,
@@ -31,7 +36,10 @@ export function wantedOf(
   const peerOf = new Map(services.map(({ node, peerId }) => [node, peerId]));
   const peers = nodes.flatMap((node) => peerOf.get(node) ?? []).sort();
   const pin = { cid: pinned.cid, name: pinned.name, bytes: pinned.bytes ?? bytesUnknown };
-  if (peers.length < nodes.length) return { ...pin, min: -1, max: -1, peers: [] };
+  const hasFollower = services.length < record.peers.length;
+  const allHold = hasFollower && record.peers.every(({ node }) => nodes.includes(node));
+  if (pinned.on === undefined && (pinned.max === copiesMax || allHold))
+    return { ...pin, min: -1, max: -1, peers: [] };
   return { ...pin, min: peers.length, max: peers.length, peers };
 }
 
@@ -56,12 +64,13 @@ export function matches(have: ClusterAllocation, wanted: Wanted): boolean {
   return JSON.stringify([...(have.allocations ?? [])].sort()) === JSON.stringify(wanted.peers);
 }
 
+/** Whether every peer has the pin, and only `peers` are to keep it. */
+export const narrows = (have: ClusterAllocation, peers: readonly string[]): boolean =>
+  peers.length > 0 && (have.allocations ?? []).length === 0;
+
 /**
  * Whether the allocation must be cleared first. The service keeps the current peers if there are
  * enough of them, whichever peers are requested.
  */
-export const mustForget = (
-  have: ClusterAllocation,
-  wanted: Pick<Wanted, 'peers'> & Partial<Wanted>,
-): boolean =>
+export const mustForget = (have: ClusterAllocation, wanted: Wanted): boolean =>
   wanted.peers.length > 0 && (have.allocations ?? []).some((peer) => !wanted.peers.includes(peer));

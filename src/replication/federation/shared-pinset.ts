@@ -19,7 +19,6 @@ import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
 import { removalsAllowed } from '../../node/replica/unpin-guard.ts';
 import { takeOver } from '../../wire/adoption-rows.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { copiesMax } from '../../wire/pin-fields.ts';
 import {
   batchCommandsOf,
   followsRemoval,
@@ -35,9 +34,11 @@ import {
   primaryOf,
   type TheirPin,
   withPolicy,
+  writtenAtMsOf,
 } from '../adoption/their-pins.ts';
+import type { CopyProofs } from './copy-proofs.ts';
 import type { MirrorChanges, Target } from './mirror-changes.ts';
-import { type Wanted, wantedOf } from './mirrored-pin.ts';
+import { isNowhere, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';
 import type { ServicePinset } from './service-pinset.ts';
 
 const pageSize = 1000;
@@ -48,9 +49,14 @@ const refusedMs: Ms = 60_000;
 /** A round's removals share one log entry, so the unpin guard accepts all or none. */
 const removalsMax = 400;
 const heldMax = 100_000;
+/** An unknown pin of this age was not added just now. A service has brought it along. */
+const broughtMsMin: Ms = 3_600_000;
 
 export interface SharedPinsetDeps {
   readonly change: MirrorChanges;
+  readonly proofs: Pick<CopyProofs, 'isDue'>;
+  /** This node's service is external or was taken over, so the agents did not found its pinset. */
+  readonly isForeign: boolean;
   readonly copiesDefault: Copies;
   readonly nowMs: () => Ms;
   readonly wallMs: () => Ms;
@@ -66,27 +72,31 @@ export interface Round {
   readonly cids: readonly CidText[];
   /** The number of our pins. */
   readonly total: number;
+  /** How many of them ipfs-cluster should have and lacks. */
+  readonly absent: number;
   /** Whether this CID may be changed there now. A true answer uses up one change of the round. */
   readonly mayChange: (cid: CidText) => boolean;
 }
 
-/**
- * ipfs-cluster's pin as it is to be, and the allocation to give it; null to leave the one that it
- * has.
- */
-function goalOf(pin: PinRecord, wanted: Wanted, theirs: TheirPin, record: FederationRecord) {
+interface Goal {
+  /** ipfs-cluster's pin as it is to be. */
+  readonly shown: TheirPin;
+  /** The allocation to give it; null to leave the one that it has. */
+  readonly move: Wanted | null;
+}
+
+function goalOf(pin: PinRecord, wanted: Wanted, theirs: TheirPin, hasStranger: boolean): Goal {
   const have = [...(theirs.allocations ?? [])].sort();
-  // ipfs-cluster's factor -1 would put a pin with a rule on peers outside it.
-  const isEverywhere = (pin.max === copiesMax && pin.on === undefined) || wanted.peers.length === 0;
-  if (isEverywhere)
-    return { shown: withPolicy(theirs, pin, { min: everywhere, max: everywhere }), move: null };
+  if (wanted.max === everywhere) return { shown: withPolicy(theirs, pin, wanted), move: null };
   // A peer without an agent keeps its copy, since we can't verify what would replace it.
-  const hasStranger = have.some((peer) => !record.peers.some(({ peerId }) => peerId === peer));
   if (hasStranger) return { shown: withPolicy(theirs, pin, pin), move: null };
+  // A pin can't be allocated to no peer, so a user's own stays where it is.
+  const kept = { min: theirs.replication_factor_min, max: theirs.replication_factor_max };
+  if (isNowhere(wanted)) return { shown: withPolicy(theirs, pin, kept), move: null };
   // The service would reallocate a pin whose peers are outside its factors.
   const { length } = wanted.peers;
   const copies = { min: Math.min(pin.min, length), max: Math.max(pin.max, length) };
-  const move = isDeepStrictEqual(have, wanted.peers) ? null : wanted.peers;
+  const move = isDeepStrictEqual(have, wanted.peers) ? null : wanted;
   return { shown: withPolicy(theirs, pin, copies), move };
 }
 
@@ -114,13 +124,39 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     return isDeepStrictEqual(there.entries(cid), before);
   }
 
+  /**
+   * Unpins our entry of a pin whose holders have no service. No leader may take that for a user's
+   * removal, so an earlier round commits a row without digests. That row is dated after the entry,
+   * and a lagging peer's copy of the entry therefore does not replace it.
+   */
+  async function withdraw(
+    round: Round,
+    known: SharedPin,
+    theirs: TheirPin,
+  ): Promise<SimpleCommand[]> {
+    const { cid, row } = known;
+    const writtenAtMs = writtenAtMsOf(theirs) + 1;
+    if (row?.digests !== null || row.writtenAtMs < writtenAtMs)
+      return [writeRow(known, { ...rowOf([theirs], known), digests: null, writtenAtMs })];
+    if (!deps.proofs.isDue(cid) || !round.mayChange(cid)) return [];
+    if ((await isCurrent(round, cid, [])) && (await change.withdraw(round.to, cid)))
+      round.there.set(cid, null);
+    return [];
+  }
+
   async function push(round: Round, known: SharedPin, pin: PinRecord): Promise<SimpleCommand[]> {
     const { to, there, record } = round;
     const listed = there.entries(known.cid).filter((each) => !isPart(each));
     const theirs = primaryOf(listed);
     const wanted = wantedOf(pin, record, to.node.directory.isMember);
     if (theirs === undefined || wanted === null || isSharded(theirs)) return [];
-    const { shown, move } = goalOf(pin, wanted, theirs, record);
+    // In the agents' own federation, an unknown peer is a former member's.
+    const isStranger = (peer: string): boolean =>
+      deps.isForeign && !record.peers.some(({ peerId }) => peerId === peer);
+    const hasStranger = (theirs.allocations ?? []).some(isStranger);
+    if (isNowhere(wanted) && isOurs(theirs) && !hasStranger) return withdraw(round, known, theirs);
+    const { shown, move } = goalOf(pin, wanted, theirs, hasStranger);
+    if (move !== null && narrows(theirs, move.peers) && !deps.proofs.isDue(pin.cid)) return [];
     const isSame = isDeepStrictEqual(digestsOf(shown), digestsOf(theirs)) && !isMoving(theirs);
     const twin = listed.find((each) => each !== theirs && isOurs(each));
     if ((isSame && move === null && twin === undefined) || !round.mayChange(known.cid)) return [];
@@ -151,7 +187,7 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
     const { to, there, total } = round;
     for (const { cid } of missing) if (held.size < heldMax) held.add(cid);
     const isEmptied = there.size() === 0 && missing.length > 1;
-    const isMany = Math.max(held.size, total - there.size()) > removalsAllowed(total);
+    const isMany = Math.max(held.size, round.absent) > removalsAllowed(total);
     if (missing.length === 0 || isEmptied || isMany || deps.nowMs() < refusedUntilMs) return;
     const spellingsOf = ({ cid, row, pin }: SharedPin): string[] =>
       row?.entries.length
@@ -205,13 +241,16 @@ export function createSharedPinset(deps: SharedPinsetDeps) {
       const listed = there.entries(cid);
       held.delete(cid);
       if (listed.length === 0) {
+        const wanted = pin && wantedOf(pin, record, to.node.directory.isMember);
         if (followsRemoval(known, context.nowMs)) missing.push(known);
+        else if (wanted !== null && isNowhere(wanted) && !row?.digests) return [];
         else if (row !== null) return [writeRow(known, null)];
         else if (pin !== null && (pin.expiresAtMs ?? Infinity) > context.nowMs) unknown.push(pin);
         return [];
       }
       const { outcome, commands } = intakeOf(listed, known, context);
-      takesOver ||= outcome === 'new';
+      const isOld = (each: TheirPin): boolean => context.nowMs - writtenAtMsOf(each) > broughtMsMin;
+      takesOver ||= outcome === 'new' && (deps.isForeign || listed.some(isOld));
       if (outcome === 'removed-here') return unpin(round, known);
       if (commands.length > 0 || pin === null) return commands;
       return push(round, known, pin);

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
 import { createMirror } from '../../../../src/replication/federation/mirror.ts';
 import { createLeadingNode } from './leading-node.ts';
@@ -50,6 +50,7 @@ async function serviceWith(...pins: Pin[]) {
   /** CIDs that a peer of the cluster gave up. */
   const failed: string[] = [];
   const refusing = { pins: false };
+  const live = ['the-service'];
   const asked: string[] = [];
   const url = await serve((what, response) => {
     asked.push(what);
@@ -60,6 +61,11 @@ async function serviceWith(...pins: Pin[]) {
         ...pinset.get(of),
         peer_map: { x: { status: 'pin_error', error: 'context canceled' } },
       });
+    if (path.startsWith('/monitor/')) {
+      const metrics = live.map((peer) => ({ name: 'ping', peer, expire: 0, valid: true }));
+      response.writeHead(200).end(JSON.stringify(metrics));
+      return;
+    }
     if (what === 'GET /pins') {
       response.writeHead(200).end(failed.map((of) => `${stateOf(of)}\n`).join(''));
       return;
@@ -83,7 +89,7 @@ async function serviceWith(...pins: Pin[]) {
     response.writeHead(pin === undefined ? 404 : 200).end(JSON.stringify(pin ?? { code: 404 }));
   });
   const changes = (): string[] => asked.filter((what) => !what.startsWith('GET'));
-  return { url, pinset, changes, failed, refusing };
+  return { url, pinset, changes, failed, refusing, live };
 }
 
 async function* oneBlock(): AsyncGenerator<Uint8Array> {
@@ -98,6 +104,8 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
     pins: [cid],
     changed: [] as string[],
     listed: 0,
+    holders: ['a'],
+    verify: vi.fn(async (): Promise<void> => undefined),
     bytesFree: null as number | null,
     announce: async (_cid: string): Promise<void> => undefined,
     onRemovedAsked: (): unknown => undefined,
@@ -106,7 +114,8 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
     cid: of,
     name: 'n',
     bytes: 2e9,
-    allocation: { peers: ['a'] },
+    min: 1,
+    allocation: { peers: catalog.holders },
   });
   const { node } = createLeadingNode({
     stats: () => ({ counts: { pins: catalog.pins.length } }),
@@ -147,6 +156,7 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
     announceChange: (of) => catalog.announce(of),
     daemons: () => ({ one }) as unknown as Daemons,
     car,
+    verify: () => catalog.verify(),
     bytesFreeOf: () => catalog.bytesFree,
     nowMs: () => performance.now() + passed.ms,
     wallMs: () => Date.now(),
@@ -402,5 +412,39 @@ test("nothing is pinned or unpinned before the nodes have noted their users' pin
   mirror.start();
   await vi.waitFor(() => expect(asked).toEqual(new Set([cid, 'removed'])), 10_000);
   await mirror.stop();
+  expect(service.changes()).toEqual([]);
+});
+
+test.each([
+  ['a service', 'a', 'POST'],
+  ['no service', 'l1', 'DELETE'],
+])(
+  'a pin on every peer stays until its holder with %s proves a copy',
+  async (_, holder, method) => {
+    const service = await serviceWith({
+      ...ofMirror(cid),
+      replication_factor_max: -1,
+      allocations: [],
+    });
+    const { mirror, catalog, passed } = open({ service: service.url, kubo: null });
+    onTestFinished(mirror.stop);
+    catalog.holders = [holder];
+    catalog.verify.mockRejectedValueOnce(new Error('damaged'));
+    mirror.start();
+    await expect.poll(() => mirror.state().state, { timeout: 20_000 }).toBe('mirroring');
+    expect([catalog.verify.mock.calls.length, service.changes()]).toEqual([1, []]);
+    passed.ms += 600_000;
+    mirror.trigger();
+    await expect.poll(service.changes, { timeout: 20_000 }).toEqual([`${method} /pins/${cid}`]);
+  },
+);
+
+test('a pin waits for its peer, in whose place the service would put another', async () => {
+  const service = await serviceWith();
+  service.live.splice(0, 1, 'another');
+  const { mirror } = open({ service: service.url, kubo: null });
+  onTestFinished(mirror.stop);
+  mirror.start();
+  await expect.poll(mirror.state, { timeout: 20_000 }).toMatchObject({ queued: 1 });
   expect(service.changes()).toEqual([]);
 });

@@ -29,7 +29,7 @@ const record = {
 
 const isMember = (node: string): boolean => node !== 'forgotten';
 
-test('nodes with a service are named; with a follower or none every peer holds it', () => {
+test('nodes with a service are named', () => {
   expect(wantedOf(pinOn('b', 'a'), record, isMember)).toEqual({
     cid,
     name: 'n',
@@ -38,9 +38,20 @@ test('nodes with a service are named; with a follower or none every peer holds i
     max: 2,
     peers: ['cluster-a', 'cluster-b'],
   });
-  const everywhere = { cid, name: 'n', bytes: 9, min: -1, max: -1, peers: [] };
-  expect(wantedOf(pinOn('a', 'f'), record, isMember)).toEqual(everywhere);
-  expect(wantedOf(pinOn('a', 'unknown'), record, isMember)).toEqual(everywhere);
+});
+
+const on = { disk: ['ssd'] };
+
+test.each([
+  ['a holder with a follower', pinOn('a', 'f'), 1, ['cluster-a']],
+  ['a holder without a peer', pinOn('a', 'bare'), 1, ['cluster-a']],
+  ['no holder with a service', pinOn('f', 'bare'), 0, []],
+  ['no limit', { ...pinOn('a'), max: 100 }, -1, []],
+  ['no limit, but a rule', { ...pinOn('a', 'bare'), max: 100, on }, 1, ['cluster-a']],
+  ['every peer on a holder', pinOn('a', 'b', 'f'), -1, []],
+  ['the same with a rule', { ...pinOn('a', 'b', 'f'), on }, 2, ['cluster-a', 'cluster-b']],
+])('no peer gets a pin against its max or rule: %s', (_what, pin, factor, peers) => {
+  expect(wantedOf(pin, record, isMember)).toMatchObject({ min: factor, max: factor, peers });
 });
 
 test('who was forgotten makes nobody else hold what it held', () => {
@@ -80,7 +91,7 @@ test('peers that the service would keep have to be forgotten first', () => {
 test('room is needed where the pin is not yet, and on the leader for a new one', () => {
   const have = { cid, name: 'n', replication_factor_min: 1, replication_factor_max: 1 };
   const onB = wantedOf(pinOn('b'), record, isMember);
-  const everywhere = wantedOf(pinOn('f'), record, isMember);
+  const everywhere = wantedOf(pinOn('a', 'b', 'f'), record, isMember);
   if (onB === null || everywhere === null) throw new Error('both are allocated');
   expect(takersOf(onB, record, undefined, 'a')).toEqual(['a', 'b']);
   expect(takersOf(everywhere, record, undefined, 'a')).toEqual(['a', 'b', 'f']);

@@ -13,6 +13,7 @@ import type {
 } from '../../../../src/replication/federation/mirror-changes.ts';
 import { readServicePinset } from '../../../../src/replication/federation/service-pinset.ts';
 import { createSharedPinset } from '../../../../src/replication/federation/shared-pinset.ts';
+import { takeOver } from '../../../../src/wire/adoption-rows.ts';
 import type { Command } from '../../../../src/wire/command.ts';
 import { createBench } from '../../catalog/log-writer.ts';
 
@@ -23,7 +24,7 @@ const record = {
   peers: [{ node: 'a', kind: 'ipfs_cluster_service' as const, peerId: 'peer', addresses: [] }],
 };
 
-async function setUp(count: number) {
+async function setUp(count: number, { isForeign = true, wallMs = 0 } = {}) {
   const bench = createBench();
   const cids = Array.from({ length: count }, (_, n) => cidOf(n));
   const copies = { replication_factor_min: 1, replication_factor_max: 1, allocations: ['peer'] };
@@ -31,6 +32,7 @@ async function setUp(count: number) {
   const theirs = new Map<string, ClusterAllocation>(
     cids.map((cid) => [cid, { cid, name: '', ...copies }]),
   );
+  const peers = structuredClone(record.peers);
   const elsewhere = new Set<string>();
   const query = async (name: 'stats', args: never) => ({ value: queries[name](bench.db, args) });
   const node = {
@@ -48,12 +50,15 @@ async function setUp(count: number) {
   const change = {
     readPin: async (_to: Target, cid: string) => theirs.get(cid) ?? null,
     unpinShared: async (_to: Target, cid: string) => theirs.delete(cid),
+    withdraw: async (_to: Target, cid: string) => theirs.delete(cid),
   } as unknown as MirrorChanges;
   const shared = createSharedPinset({
     change,
+    isForeign,
+    proofs: { isDue: () => true },
     copiesDefault: { min: 2, max: 3 },
     nowMs: () => 0,
-    wallMs: () => 0,
+    wallMs: () => wallMs,
     goneElsewhere: async (asked) => new Set(asked.filter((cid) => !elsewhere.has(cid))),
     onFailure: (_text, error) => expect.fail(String(error)),
   });
@@ -65,13 +70,22 @@ async function setUp(count: number) {
     onTestFinished(there.close);
     meanwhile();
     const to = { client, node } as unknown as Target;
-    const how = { to, record, there, cids, total: ours().length, mayChange: () => true };
+    const total = ours().length;
+    const how = {
+      to,
+      record: { ...record, peers },
+      there,
+      cids,
+      total,
+      absent: total - there.size(),
+      mayChange: () => true,
+    };
     return (await shared.compare(how)).map(({ cid }) => cid);
   }
 
   await round();
   expect(ours()).toEqual(cids);
-  return { bench, cids, theirs, elsewhere, shared, ours, round };
+  return { bench, cids, theirs, elsewhere, shared, ours, round, peers };
 }
 
 test('a removal is followed only once no peer has the pin', async () => {
@@ -115,4 +129,36 @@ test('our removal reaches them, unless they pin it again meanwhile', async () =>
   await round(() => theirs.set(again.cid, again));
   await round();
   expect([[...theirs.keys()], ours()]).toEqual([[again.cid], [again.cid]]);
+});
+
+test("a withdrawal is never taken for a removal, and spares a user's pin", async () => {
+  const { cids, theirs, ours, round, peers } = await setUp(2);
+  const mirrored = {
+    ...theirs.get(cidOf(0)),
+    metadata: { bellwether: 'pin' },
+  } as ClusterAllocation;
+  theirs.set(mirrored.cid, mirrored);
+  for (const peer of peers) peer.node = 'no-holder';
+  await round();
+  expect(theirs.size).toBe(2);
+  await round();
+  expect([...theirs.keys()]).toEqual([cidOf(1)]);
+  expect(await round()).toEqual([]);
+
+  // The holder has a service again, and the next leader's peer learns of the withdrawal late.
+  for (const peer of peers) peer.node = 'a';
+  theirs.set(mirrored.cid, mirrored);
+  await round();
+  theirs.delete(mirrored.cid);
+  await round();
+  expect([await round(), ours()]).toEqual([[mirrored.cid], cids]);
+});
+
+test.each([
+  ["a new pin in the agents' federation", { isForeign: false }, false],
+  ['an old pin that a service brings along', { isForeign: false, wallMs: 86_400_000 }, true],
+  ["a pin of the operator's own cluster", { isForeign: true }, true],
+])('whether rebalancing waits for the operator after %s', async (_what, how, waits) => {
+  const { bench } = await setUp(1, how);
+  expect(queries['index.get'](bench.db, takeOver.at()) !== null).toBe(waits);
 });
