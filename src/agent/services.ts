@@ -94,6 +94,7 @@ export function createServices(context: Context): Services {
       node: node.current,
       statusUrl: () => state.statusUrl,
       car: (cid) => joined(services.content).engine.car(cid),
+      verify: (peer, cid) => joined(services.replication).upkeep(peer, { type: 'verify', cid }),
     }),
     access: createAccessServices({
       ...commonOf(context),
