@@ -10,6 +10,7 @@ import { createMutex } from '../system/mutex.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Config } from './config/config.ts';
+import { setupOf } from './config/setup.ts';
 import type { Stores } from './datadir/stores.ts';
 import type { PeerService } from './membership/peer-service.ts';
 import type { Identity } from './node-identity.ts';
@@ -239,6 +240,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
         ...deps,
         keyStore,
         workersMayLead: deps.config.workersMayLead,
+        setup: setupOf(deps.config),
         addresses: () => mesh.addresses(),
         leader: () => deps.leadership.view().leader,
         propose: (command, timeoutMs) =>

@@ -13,6 +13,7 @@ import type { Alert, BackupStatus } from '../monitoring/api.ts';
 import { incidentsOf } from '../monitoring/rules/incidents.ts';
 import type { Config } from '../node/config/config.ts';
 import { hasCopiesInKubo } from '../node/config/engine.ts';
+import { setupWarnings } from '../node/config/setup.ts';
 import {
   engineWarnings,
   majorityWarnings,
@@ -235,6 +236,10 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       .filter(({ peerId, votes }) => votes && !voters.includes(peerId))
       .filter(({ peerId }) => deps.health.of(peerId).record?.dialable === false)
       .map(({ name }) => name);
+    const setups = members.flatMap(({ name, role, peerId }) => {
+      const setup = deps.health.of(peerId).record?.setup;
+      return setup === undefined ? [] : [{ name, role, setup }];
+    });
     return {
       draining: new Set(records?.drains.map(({ peer }) => peer) ?? []),
       paused: deps.maintenanceState()?.pause() ?? null,
@@ -252,6 +257,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
           members.filter(({ peerId }) => voters.includes(peerId)),
         ),
         ...engineWarnings(deps.config, deps.kuboDown()),
+        ...setupWarnings(setups),
         ...deps.warnings(),
         ...incidentWarnings(deps.events(), deps.clock.wallMs()),
         ...(directory.isMember(node.self) ? [] : revokedWarnings(deps.events())),

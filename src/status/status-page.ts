@@ -132,6 +132,7 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
     score,
     incarnation: self ? input.incarnation : info.incarnation,
     lastSeenMs: lastSeenMs === null ? null : Math.round(lastSeenMs),
+    ...(record?.setup && { engine: record.setup.engine }),
     daemonStates: used ? Object.fromEntries(used.map((one) => [one.type, one.state])) : null,
   };
 }

@@ -7,6 +7,7 @@ import { chainSchema, publicKeySchema } from './authority-statement.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { statementCharactersMax } from './certificate.ts';
 import { certificateSchema } from './member.ts';
+import { setupSchema } from './setup.ts';
 
 /** Authorities that count at the same time. */
 export const trustedMax = 8;
@@ -45,6 +46,8 @@ export const enrolledSchema = z.looseObject({
   /** The signing key; a master gets it, nobody else. */
   authority: authorityPairSchema.nullable(),
   peers: z.array(z.string().min(1).max(256)).max(64),
+  /** The answering master's. Releases before 0.6 leave it out. */
+  setup: setupSchema.optional().catch(undefined),
 });
 export type Enrolled = z.infer<typeof enrolledSchema>;
 

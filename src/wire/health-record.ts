@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { fingerprintSchema } from './fields.ts';
 import { networkKeysMax } from './network-key.ts';
+import { setupSchema } from './setup.ts';
 
 const percent = z.number().min(0).max(100);
 const score = z.int().min(0).max(100);
@@ -113,6 +114,8 @@ export const healthGossipSchema = z.looseObject({
     })
     .optional()
     .catch(undefined),
+  /** Releases before 0.6 leave it out. */
+  setup: setupSchema.optional().catch(undefined),
   /** Set in the last record of a node that stops on purpose. */
   leaving: z.boolean().default(false),
   /** The members that it cannot reach, each with the newest of their records that this covers. */

@@ -84,6 +84,7 @@ export const warningTitle = phrasesOf(
     'zone-holds-majority': 'One zone holds the majority',
     'zone-not-certified': 'Zone not certified',
     'not-dialable': 'Cannot be dialled',
+    'daemons-missing': 'Daemons missing',
     'stored-twice': 'Content stored twice',
     'store-unavailable': 'Store unavailable',
     'damage-repaired': 'Damage repaired',

@@ -15,6 +15,7 @@ import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig, loadStart } from '../../node/config/config.ts';
 import { type DaemonsRecord, writeDaemonsRecord } from '../../node/config/daemons-record.ts';
 import { rememberFlags } from '../../node/config/remembered-flags.ts';
+import { linesToAdd, setupOf } from '../../node/config/setup.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { decodeJoinToken } from '../../wire/join-token.ts';
 import { parseNetworkKey } from '../../wire/network-key.ts';
@@ -163,6 +164,10 @@ function removeMade([data, ...parents]: readonly string[]): void {
   for (const parent of parents) if (readdirSync(parent).length === 0) rmdirSync(parent);
 }
 
+const lackingText =
+  'bellwether: the master runs daemons that this machine lacks. To run them here too, start the ' +
+  'agent with a --config file that has these lines:\n';
+
 async function joinBy(token: string, config: Config, json: boolean, io: Io): Promise<string> {
   const { data, nodeId, zone, rank } = config;
   const { openDataFolder } = await import('../../node/datadir/data-folder.ts');
@@ -174,7 +179,7 @@ async function joinBy(token: string, config: Config, json: boolean, io: Io): Pro
   let keepsKey = folder.node() !== null;
   try {
     const wish = { name: nodeId, zone, rank };
-    const joined = await joinCluster(folder, token, wish, createSystemClock(), {
+    const { setup, ...joined } = await joinCluster(folder, token, wish, createSystemClock(), {
       onMaybeUsed: () => {
         keepsKey = true;
       },
@@ -186,6 +191,8 @@ async function joinBy(token: string, config: Config, json: boolean, io: Io): Pro
       io.out(
         fitted(`${name} is certified as ${role} of cluster ${clusterId}, zone ${certified}\n`),
       );
+    const lines = setup === undefined ? [] : linesToAdd(role, setupOf(config), setup);
+    if (lines.length > 0) io.err(`${wrapped(lackingText)}${lines.join('\n')}\n`);
     return name;
   } catch (thrown) {
     if (!keepsKey) removeMade(made);

@@ -49,6 +49,8 @@ export interface Joined {
   readonly zone: string;
   readonly clusterId: ClusterId;
   readonly peerId: PeerId;
+  /** That of the master who admitted this node. */
+  readonly setup: Enrolled['setup'];
 }
 
 export interface JoinOptions {
@@ -238,7 +240,7 @@ export async function joinCluster(
       certificate,
       secret: authority,
     });
-    return { name, role, zone, clusterId, peerId };
+    return { name, role, zone, clusterId, peerId, setup: enrolled.setup };
   } finally {
     await mesh.stop();
   }

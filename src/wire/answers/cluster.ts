@@ -27,6 +27,7 @@ export const Member = z.object({
   dialable: flag.nullable(),
   notDialledBy: texts,
   incarnation: int.nullable(),
+  engine: text.optional().describe('Absent until it reports, and before release 0.6'),
   daemonStates: z
     .record(text, text)
     .nullable()

@@ -27,6 +27,7 @@ import {
 import { encodeJoinToken } from '../../../wire/join-token.ts';
 import type { Role } from '../../../wire/member.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
+import type { Setup } from '../../../wire/setup.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
 import type { AgentMetrics } from '../../telemetry/metrics.ts';
 import type { IdentityApi, RequestServer, TokenMade, TokenReport } from '../api.ts';
@@ -62,6 +63,7 @@ export interface EnrolmentDeps
   readonly tokens: () => Promise<readonly TokenRecord[]>;
   readonly readVault: VaultDeps['read'];
   readonly tokenCheck: TokenCheck;
+  readonly setup: Setup;
 }
 
 const hashOf = (secret: string): string => hash('sha256', secret, 'hex');
@@ -206,6 +208,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
       ...keysOf(trust.authorities.credentials()),
       authority: newest.role === 'master' ? pair : null,
       peers: dialable([deps.addresses(), ...addressesOf(null)]).slice(0, peersSentMax),
+      setup: deps.setup,
     });
   }
 
