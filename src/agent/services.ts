@@ -18,6 +18,7 @@ import {
   type RunningAccessServices,
 } from '../node/access/access-services.ts';
 import { announce, announceAgainMs } from '../node/announce.ts';
+import { setupOf } from '../node/config/setup.ts';
 import { createNodeStarter, type Node, type NodeStarter } from '../node/node.ts';
 import { createConsensusEventSink } from '../node/replica/consensus-events.ts';
 import { engineEvents } from '../node/trust/refusal-log.ts';
@@ -216,6 +217,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
       wallMs: clock.wallMs(),
     })),
     gateway: () => context.state.gateway,
+    setup: setupOf(config),
     bootstrapPeers: config.peers.length,
     dialOutOnly: config.dialOutOnly,
     leaseMs: config.timing.leaseMs,

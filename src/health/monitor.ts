@@ -77,7 +77,7 @@ export interface HealthWatchDeps {
   readonly bootstrapPeers: number;
   readonly extraFields: () => Pick<
     HealthGossip,
-    'dialable' | 'notDialledBy' | 'networkKeys' | 'figures' | 'gateway' | 'voterLinks'
+    'dialable' | 'notDialledBy' | 'networkKeys' | 'figures' | 'gateway' | 'voterLinks' | 'setup'
   >;
   readonly daemons: () => readonly DaemonHealth[];
   readonly event: EmitEvent;

@@ -22,6 +22,7 @@ export interface StartHealthDeps
   readonly daemons: () => readonly DaemonView[];
   readonly figures: () => HealthGossip['figures'];
   readonly gateway: () => HealthGossip['gateway'] | null;
+  readonly setup: HealthGossip['setup'];
 }
 
 const fileCharactersMax = 256;
@@ -94,6 +95,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
       ...dialableOf(dialBack.found()),
       networkKeys: networkKeysReport(node),
       figures: deps.figures(),
+      setup: deps.setup,
       ...gatewayField(deps.gateway()),
       ...voterLinksField(node, deps.leaseMs),
     }),
