@@ -6,6 +6,7 @@
 
 import type { Daemon } from '../../client/index.ts';
 import type { DaemonType } from '../../wire/enums.ts';
+import { copiesMax } from '../../wire/pin-fields.ts';
 import type { Io } from '../io.ts';
 import { addParts, demoPartsOf, type Part, waitForPins } from './content.ts';
 import { createForeign, type Foreign, foreignPort } from './external-cluster.ts';
@@ -14,7 +15,8 @@ import { onStage, reportScript, type Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';
 import { asked, until } from './wait.ts';
 
-const copies = { min: 2, max: 3 };
+/** Followers get only the pins that may be everywhere. */
+const copies = { min: 2, max: copiesMax };
 const healthyMsMax = 120_000;
 const syncMsMax = 120_000;
 const healMsMax = 120_000;

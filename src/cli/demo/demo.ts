@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { plural } from '../../base/words.ts';
 import type { Daemon, Pin } from '../../client/index.ts';
 import { findBinary, shippedFile } from '../../daemons/binaries.ts';
+import { copiesMax } from '../../wire/pin-fields.ts';
 import { signInLink } from '../commands/ui.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
@@ -24,7 +25,6 @@ import { actingLeader, allMastersVote, type Leader, pinOf, votersSettled } from 
 import { gatewayName, lockDemo } from './workspace.ts';
 
 const storing = 'storing the files';
-const copies = { min: 2, max: 3 };
 
 const daemonsText = ({ cluster }: Stage, seen: readonly (readonly Daemon[])[]): string =>
   tableOf(
@@ -79,7 +79,7 @@ async function daemonsOfAll({ cluster, waitFor }: Stage): Promise<Daemon[][]> {
 async function store(
   { cluster, leader, waitFor }: Stage,
   parts: readonly Part[],
-  index: boolean,
+  policy: { readonly max: number; readonly index: boolean },
 ): Promise<Pin[]> {
   const node = cluster.node(leader.name);
   const name = storing;
@@ -87,7 +87,7 @@ async function store(
   for (const part of parts) {
     const adding = { name, detail: () => part.name };
     const { pins } = await waitFor(adding, () =>
-      addParts(node.client(), [part], { ...copies, index }),
+      addParts(node.client(), [part], { min: 2, ...policy }),
     );
     for (const { cid } of pins) cids.add(cid);
   }
@@ -174,14 +174,16 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
       }
       // Edits of a name are indexed only if the name is, so it is searched in place of its parts.
       const isSplit = parts[0]?.path !== options.files;
-      const pins = await store(stage, parts, !isSplit);
+      // Followers get only the pins that may be everywhere.
+      const max = options.daemons ? copiesMax : 3;
+      const pins = await store(stage, parts, { max, index: !isSplit });
       const areOwn = options.files !== shippedFile('docs');
       const files = { path: options.files, areOwn, cacheFolder: stage.folder, index: isSplit };
       const publishing = { name: storing, detail: () => 'publishing them' };
       const { site } = await waitFor(publishing, async () => ({
         site: await publishFiles(cluster.node(gatewayName).client(), files, own),
       }));
-      if (isSplit && site === null) await store(stage, parts, true);
+      if (isSplit && site === null) await store(stage, parts, { max, index: true });
       if (options.json) {
         const leader = await steadyLeader(stage, publishing.name);
         const { s3Url } = cluster.node(gatewayName);
