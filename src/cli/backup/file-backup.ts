@@ -23,7 +23,7 @@ import { namesIn } from '../commands/name.ts';
 import { withAgentClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import { passphraseOf } from '../passphrase.ts';
+import { passphraseOf, spellingsOf, withSpellings } from '../passphrase.ts';
 import { programText } from '../program-name.ts';
 import { clean } from '../table.ts';
 
@@ -186,7 +186,8 @@ export async function download(
 
 export async function makeBackup(file: string, options: Options, io: Io) {
   const path = targetOf(file);
-  const passphrase = await passphraseOf(options, io, { isNew: true });
+  const given = await passphraseOf(options, io, { isNew: true });
+  const passphrase = given && spellingsOf(given)[0];
   const make = async (client: Client, draft: string) => {
     await intoFile(draft, await download(client, options, passphrase), 0o600);
     await syncPath(draft);
@@ -213,7 +214,9 @@ export async function makeBackup(file: string, options: Options, io: Io) {
 export async function verify(file: string, options: Options, io: Io) {
   const passphrase = await passphraseOf(options, io, { isNew: false });
   const { verifyBackup } = await loadRestore();
-  const facts = await verifyBackup(resolve(file), passphrase);
+  const facts = await withSpellings(passphrase, (spelling) =>
+    verifyBackup(resolve(file), spelling),
+  );
   const opens = passphrase && keysThatAre('included', facts) ? 'the keys open\n' : '';
   const text = `${file} is whole\n${backupText(facts)}${keysText(facts)}${opens}`;
   return { value: { file, ...facts }, text, lacks: keysAbsent(facts, passphrase) };

@@ -13,7 +13,7 @@ import { cacheFolder, homeFolder } from '../../system/home.ts';
 import { idInAccessKey } from '../../wire/s3-key.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import { passphraseOf } from '../passphrase.ts';
+import { passphraseOf, withSpellings } from '../passphrase.ts';
 import { firstOf } from '../table.ts';
 import { keyListText, type Options } from './file-backup.ts';
 
@@ -46,10 +46,15 @@ export async function withTarget<T>(
           '(umask 077; head -c 32 /dev/urandom | base64 > backup.key)',
       );
     if (given.length === 0) throw new ExitError('usage', 'the passphrase or key file is empty');
-    const passphrase = await fittingPassphrase(target, given);
     const hasCache = io.env.XDG_CACHE_HOME || homeFolder(io.env) !== null;
     const cache = hasCache ? join(cacheFolder(io.env, ''), 'backups') : null;
-    return await withWorkspace(cache, (workspace) => work({ target, passphrase, workspace }));
+    const attempt = async (spelling: Uint8Array): Promise<T> => {
+      const passphrase = await fittingPassphrase(target, spelling);
+      return withWorkspace(cache, (workspace) => work({ target, passphrase, workspace }));
+    };
+    const opens = (spelling: Uint8Array): Promise<boolean> =>
+      openRepository(target, spelling).then(Boolean, () => false);
+    return await withSpellings(given, attempt, opens);
   } finally {
     await target.close();
   }

@@ -13,7 +13,7 @@ import { ExitError } from '../exit-code.ts';
 import { versionsAdvice } from '../help-texts.ts';
 import type { Io } from '../io.ts';
 import { bytesPerSecond, repeated } from '../option-values.ts';
-import { passphraseOf, withPassphraseOptions } from '../passphrase.ts';
+import { passphraseOf, withPassphraseOptions, withSpellings } from '../passphrase.ts';
 
 const backupFlags = [
   'to',
@@ -105,7 +105,8 @@ async function runRestore(file: string | undefined, options: Options, io: Io): P
     );
   if (file === undefined)
     return (await import('../backup/restore-cluster.ts')).restoreCluster(options, io);
-  return restore(file, options, { passphrase: await passphraseOf(options, io, { isNew: false }) });
+  const given = await passphraseOf(options, io, { isNew: false });
+  return withSpellings(given, (passphrase) => restore(file, options, { passphrase }));
 }
 
 export function addBackupCommands(program: Command, io: Io, exit: Run): void {
