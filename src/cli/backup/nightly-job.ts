@@ -2,7 +2,7 @@
  * The files of the nightly backup: a systemd service with its timer, or else a cron job. Every user
  * can read those, so the credentials are in a third file that only root can read.
  */
-import { existsSync, rmSync } from 'node:fs';
+import { accessSync, constants, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorText } from '../../base/error.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
@@ -94,6 +94,28 @@ ${minute} ${hour} * * * root ${line.replaceAll('%', '\\%')}
 `;
 }
 
+export function mayInstall({ etc }: Machine): boolean {
+  try {
+    accessSync(etc, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** What a user without root does instead. The variables may be secret, so it only names them. */
+export function crontabAdvice(
+  { command, variables, hour, minute }: NightlyJob,
+  lock: string,
+): string {
+  const words = ['flock', '-n', lock, 'nice', ...command].map(shellArgument).join(' ');
+  const names = Object.keys(variables).join(', ');
+  return (
+    `Add this line with crontab -e${names && `, and set ${names} above it`}:\n` +
+    `${minute} ${hour} * * * ${words.replaceAll('%', '\\%')} >/dev/null\n`
+  );
+}
+
 async function control(machine: Machine, ...args: string[]): Promise<void> {
   const { status, stderr } = await machine.systemctl(args);
   if (status !== 0)
@@ -105,7 +127,8 @@ function asRoot(change: () => void): void {
     change();
   } catch (cause) {
     const text = `the nightly backup can't be changed: ${errorText(cause)}; run it as root`;
-    throw new ExitError('failure', text, { cause });
+    // With the cause, the message would advise a chown of the data folder.
+    throw new ExitError('failure', text);
   }
 }
 

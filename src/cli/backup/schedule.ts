@@ -14,8 +14,10 @@ import type { Io } from '../io.ts';
 import { foreignVariable, serviceProgramOf } from '../service-unit.ts';
 import type { Options } from './file-backup.ts';
 import {
+  crontabAdvice,
   installJob,
   type Machine,
+  mayInstall,
   type NightlyJob,
   removeJob,
   thisMachine,
@@ -97,10 +99,9 @@ export async function installSchedule(
     '--ca-file': pathOf(options.caFile ?? io.env.BELLWETHER_CA_FILE),
   };
   const program = serviceProgramOf(files['--data'] ?? '');
-  const user = await userOf(
-    program,
-    Object.values(files).filter((file) => file !== undefined),
-  );
+  const installs = mayInstall(machine);
+  const read = Object.values(files).filter((file) => file !== undefined);
+  const user = installs ? await userOf(program, read) : null;
   return withTarget(options, io, ({ target, passphrase }) =>
     withAgentClient(options, io, async (client) => {
       await refuseOwnBucket(client, target, io);
@@ -119,10 +120,15 @@ export async function installSchedule(
       const command = [...program, 'backup', '--existing', ...flags.flat().map(String)];
       // This comes first, since it also shows that the token has the scope `admin`.
       await client.putBackupSchedule({ body: { only } });
-      const where = await installJob(
-        { command, variables: variablesFor(target, io), user, ...time },
-        machine,
-      );
+      const job = { command, variables: variablesFor(target, io), user, ...time };
+      if (!installs) {
+        io.err(crontabAdvice(job, files['--key-file']));
+        throw new ExitError(
+          'failure',
+          'only root can install the job; add that line, since the cluster now expects backups',
+        );
+      }
+      const where = await installJob(job, machine);
       return {
         value: { target: target.shown, at: timeOf(time), command },
         text:

@@ -3,7 +3,12 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { installJob, type NightlyJob, removeJob } from '../../../../src/cli/backup/nightly-job.ts';
+import {
+  crontabAdvice,
+  installJob,
+  type NightlyJob,
+  removeJob,
+} from '../../../../src/cli/backup/nightly-job.ts';
 import { scratchHome } from '../command-line.ts';
 
 const secret = 'very "$ecret`\\';
@@ -57,4 +62,11 @@ test("without it, cron's line gives the command its arguments and variables", as
     /^5 2 \* \* \* root (.*)$/m.exec(readFileSync(join(machine.etc, 'cron.d', name), 'utf8')) ?? [];
   execFileSync('sh', ['-c', line.replaceAll('\\%', '%')]);
   expect(readFileSync(join(machine.etc, 'out'), 'utf8')).toBe(`${secret} 100%\n`);
+});
+
+test("a user's crontab line names the variables, and shows no secret", () => {
+  expect(crontabAdvice(job, '/home/ann/key')).toBe(
+    'Add this line with crontab -e, and set AWS_SECRET_ACCESS_KEY above it:\n' +
+      "5 2 * * * flock -n /home/ann/key nice '/opt/my node' backup --to /mnt/100\\% >/dev/null\n",
+  );
 });
