@@ -167,7 +167,8 @@ function statusText(page: Status): string {
   for (const { node, pins, bytes } of page.federation?.followers ?? [])
     lines.push([
       'follower',
-      `${node} holds ${plural(pins, 'pin')} of ipfs-cluster, ${sizeOf(bytes)} in kubo`,
+      `${node} holds ${plural(pins, 'pin')} of ipfs-cluster, ${sizeOf(bytes)} in kubo` +
+        (pins === 0 ? '; it gets those added with --everywhere' : ''),
     ]);
   const stored =
     engine === 'embedded' ? 'mirrored pins or earlier copies are in' : 'copies are stored in';

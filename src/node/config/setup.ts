@@ -79,7 +79,9 @@ export function setupWarnings(members: readonly MemberSetup[]): Warning[] {
     return {
       code: 'daemons-missing',
       detail: `the others' daemons are missing on ${names.join(', ')}`,
-      remedy: `add ${lines} to the --config file there and restart the agent, or set those modes to off`,
+      remedy:
+        `add ${lines} to the --config file there and restart the agent, ` +
+        'or set those modes to off',
     };
   });
 }
