@@ -106,7 +106,9 @@ export function createServices(context: Context): Services {
       features: { require: async (feature) => joined(services.features).require(feature) },
     }),
     askDaemons: createService(() =>
-      startDaemonRelay(started(node), services.daemons, services.access.audit),
+      startDaemonRelay(started(node), services.daemons, services.access.audit, (forMs, work) =>
+        joined(services.maintenance).operations.inTurn(forMs, work),
+      ),
     ),
     health: createService(() => healthOf(context, services)),
     view: createService(() => viewOf(context, services)),

@@ -50,6 +50,8 @@ export interface Operations {
   paused(): Promise<PauseState | null>;
   /** With `reserveMs`, also takes the stop reservation for that long if stopping is safe. */
   safeToStop(reserveMs: Ms | null): Promise<SafeToStop>;
+  /** Does work that stops no agent under the stop reservation. Throws `conflict` without it. */
+  inTurn<T>(forMs: Ms, work: () => Promise<T>): Promise<T>;
   /** Releases the stop reservation. */
   stay(): Promise<void>;
   whyLeader(): Promise<LeaderReport>;

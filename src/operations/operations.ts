@@ -29,6 +29,7 @@ import {
   reasonsAgainstLeaving,
   verdictOn,
   verdictOnLeaving,
+  verdictOnTurn,
 } from './safe-to-stop.ts';
 import { createStopReservation } from './stop-reservation.ts';
 import { createSwitchover } from './switchover.ts';
@@ -250,6 +251,7 @@ export function createOperations(
 
   return {
     ...accounts,
+    inTurn: (forMs, work) => ownReservation.during(() => verdictOnTurn(safety, forMs), work),
     stay: ownReservation.giveBack,
     releaseUnusedReservation: ownReservation.seen,
     safeToStop,

@@ -19,7 +19,12 @@ import { atRisk, boundText, type SafetyReason, whyUnsafe } from '../replication/
 import { createMutex } from '../system/mutex.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
-import { type SafetyAnswer, safetyAnswerSchema, safetySchema } from '../wire/operation-message.ts';
+import {
+  type SafetyAnswer,
+  type SafetyQuestion,
+  safetyAnswerSchema,
+  safetySchema,
+} from '../wire/operation-message.ts';
 import type { SafeToStop } from './api.ts';
 
 const askTimeoutMs: Ms = 2000;
@@ -75,6 +80,8 @@ export interface Safety {
    * member gets the stop reservation if stopping is safe.
    */
   ask(peer: PeerId, reserveMs?: Ms, waitMs?: Ms): Promise<SafetyAnswer>;
+  /** Gets this node the reservation if nobody has it, for work during which its agent stays. */
+  askTurn(reserveMs: Ms): Promise<SafetyAnswer>;
 }
 
 export function createSafety(deps: SafetyDeps): Safety {
@@ -86,7 +93,7 @@ export function createSafety(deps: SafetyDeps): Safety {
   /** Another member's reservation as a reason not to stop, or null. */
   function taken(
     reservation: StopReservationRow | null,
-    peer: PeerId,
+    peer: PeerId | null,
   ): SafetyAnswer['reasons'][number] | null {
     if (reservation === null || reservation.peer === peer) return null;
     const name = directory.nameOf(reservation.peer);
@@ -133,9 +140,20 @@ export function createSafety(deps: SafetyDeps): Safety {
     };
   }
 
-  async function reserve(peer: PeerId, forMs: Ms, endMs: Ms): Promise<SafetyAnswer> {
+  /** The member's own reservation counts too, because a shorter one must not replace it. */
+  async function answerOnTurn(): Promise<SafetyAnswer> {
+    const reserved = taken(reservationClock.inForce(await deps.reservation()), null);
+    const acting = replica.mayAct() !== null;
+    return { ...nobody(replica.status().term), acting, reasons: reserved ? [reserved] : [] };
+  }
+
+  async function reserve(
+    peer: PeerId,
+    forMs: Ms,
+    check: () => Promise<SafetyAnswer>,
+  ): Promise<SafetyAnswer> {
     const before = await deps.reservation();
-    const found = await answer(peer, Math.max(0, endMs - nowMs()));
+    const found = await check();
     if (!found.acting || found.reasons.length > 0) return found;
     // A non-voter may stop alongside others. It can't write, so it couldn't release a reservation.
     if (directory.certificateOf(peer)?.votes === false) return { ...found, reserved: true };
@@ -150,34 +168,38 @@ export function createSafety(deps: SafetyDeps): Safety {
   }
 
   /** Reservations are serialized, so the second request sees the first one's result. */
-  function decide(peer: PeerId, reserveMs: Ms | undefined, waitMs: Ms): Promise<SafetyAnswer> {
+  function decide(question: SafetyQuestion): Promise<SafetyAnswer> {
+    const { peer, reserveMs, turnOnly, waitMs = waitMsOlder } = question;
     if (reserveMs === undefined) return answer(peer, waitMs);
     const endMs = nowMs() + waitMs;
-    return exclusive(() => reserve(peer, reserveMs, endMs));
+    const check = (): Promise<SafetyAnswer> =>
+      turnOnly ? answerOnTurn() : answer(peer, Math.max(0, endMs - nowMs()));
+    return exclusive(() => reserve(peer, reserveMs, check));
   }
 
   node.peers.serve('safety', 'member', async (from, body) => {
     const question = decodeNodeMessage('safety', safetySchema, body);
-    const { peer, reserveMs, waitMs = waitMsOlder } = question;
+    const { peer, reserveMs } = question;
     if (reserveMs !== undefined && from !== peer)
       throw new AgentError('forbidden', `${from} asks for the stop reservation of ${peer}`);
-    return encodeNodeMessage(await decide(peer, reserveMs, waitMs));
+    return encodeNodeMessage(await decide(question));
   });
 
+  async function askLeader(question: SafetyQuestion & { waitMs: Ms }): Promise<SafetyAnswer> {
+    const { leader, term } = leadership.view();
+    if (leader === null) return nobody(term);
+    if (leader === self) return decide(question);
+    const { waitMs, reserveMs } = question;
+    const timeoutMs = askTimeoutMs + waitMs + (reserveMs === undefined ? 0 : proposeTimeoutMs);
+    const reply = await mesh.request(leader, 'safety', encodeNodeMessage(question), { timeoutMs });
+    return decodeNodeMessage('safety answer', safetyAnswerSchema, reply);
+  }
+
   return {
-    ask: async (peer, reserveMs, waitMs = waitMsUsual) => {
-      const { leader, term } = leadership.view();
-      if (leader === null) return nobody(term);
-      if (leader === self) return decide(peer, reserveMs, waitMs);
-      const body = encodeNodeMessage({
-        peer,
-        waitMs,
-        ...(reserveMs !== undefined && { reserveMs }),
-      });
-      const timeoutMs = askTimeoutMs + waitMs + (reserveMs === undefined ? 0 : proposeTimeoutMs);
-      const reply = await mesh.request(leader, 'safety', body, { timeoutMs });
-      return decodeNodeMessage('safety answer', safetyAnswerSchema, reply);
-    },
+    ask: (peer, reserveMs, waitMs = waitMsUsual) =>
+      askLeader({ peer, waitMs, ...(reserveMs !== undefined && { reserveMs }) }),
+    askTurn: (reserveMs) =>
+      askLeader({ peer: self, reserveMs, waitMs: waitMsOlder, turnOnly: true }),
   };
 }
 
@@ -208,6 +230,9 @@ export const verdictOn = (safety: Safety, peer: PeerId, reserveMs?: Ms): Promise
       ? against('not-reserved', 'the leader runs a version without stop reservations')
       : null,
   );
+
+export const verdictOnTurn = (safety: Safety, reserveMs: Ms): Promise<Verdict> =>
+  verdictOf(safety.askTurn(reserveMs), () => null);
 
 /** An edit between the answer and the member's removal must not have its only copy there. */
 export const verdictOnLeaving = (safety: Safety, peer: PeerId): Promise<Verdict> =>

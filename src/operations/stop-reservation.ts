@@ -27,6 +27,8 @@ export interface StopReservationDeps {
 export interface StopReservation {
   /** Requests the reservation through `ask`. */
   take(forMs: Ms, ask: () => Promise<Verdict>): Promise<Verdict>;
+  /** The same for as long as `work` runs. Throws `conflict` if it is refused. */
+  during<T>(ask: () => Promise<Verdict>, work: () => Promise<T>): Promise<T>;
   giveBack(): Promise<void>;
   /** The catalog shows a reservation for this node. Releases it if no caller relies on it. */
   seen(): void;
@@ -71,7 +73,31 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
     }
   }
 
+  async function releaseUnused(): Promise<void> {
+    if (asking > 0 || isGivingBack || nowMs() < keptUntilMs) return;
+    isGivingBack = true;
+    try {
+      await exclusive(releaseOwn);
+    } catch (thrown) {
+      if (asAgentError(thrown).code !== 'not-found') deps.onFailure(thrown);
+    } finally {
+      isGivingBack = false;
+    }
+  }
+
   return {
+    during: async (ask, work) => {
+      asking += 1;
+      try {
+        const early = await settle();
+        const [reason] = early.length > 0 ? early : (await ask()).reasons;
+        if (reason !== undefined) throw new AgentError('conflict', reason.detail);
+        return await work();
+      } finally {
+        asking -= 1;
+        await releaseUnused();
+      }
+    },
     take: async (forMs, ask) => {
       asking += 1;
       try {
@@ -84,16 +110,6 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
       }
     },
     giveBack: () => exclusive(releaseOwn),
-    seen: () => {
-      if (asking > 0 || isGivingBack || nowMs() < keptUntilMs) return;
-      isGivingBack = true;
-      exclusive(releaseOwn)
-        .catch((error: unknown) => {
-          if (asAgentError(error).code !== 'not-found') deps.onFailure(error);
-        })
-        .finally(() => {
-          isGivingBack = false;
-        });
-    },
+    seen: () => void releaseUnused(),
   };
 }

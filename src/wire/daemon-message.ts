@@ -4,7 +4,8 @@ import { scopes } from './api-token.ts';
 
 /** The node that runs the daemon knows the types. */
 const daemon = z.string().max(64);
-const timeoutMs = z.int().min(1).max(120_000);
+export const actMsMax = 120_000;
+const timeoutMs = z.int().min(1).max(actMsMax);
 /** The token that the asking node has checked. It goes into the audit log. */
 const caller = z.object({
   id: z.string().max(128),
@@ -31,6 +32,8 @@ export const daemonRequestSchema = z.discriminatedUnion('type', [
     daemon,
     action: z.enum(daemonActions),
     force: z.boolean(),
+    /** Under the stop reservation. Releases before 0.6 ignore it. */
+    inTurn: z.boolean().optional(),
     timeoutMs,
     caller,
   }),

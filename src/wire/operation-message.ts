@@ -25,6 +25,8 @@ export const safetySchema = z.looseObject({
   peer: peerId,
   /** Reserves the stop for this long if it is safe; absent: only checks. */
   reserveMs: z.number().min(1).max(stopTurnMsMax).optional(),
+  /** The agent stays, so only another reservation is a reason. Leaders before 0.6 check all. */
+  turnOnly: z.boolean().optional(),
   /** How long the leader may wait for copies that are being made or re-hashed. */
   waitMs: z.number().min(0).max(60_000).optional(),
 });

@@ -5,9 +5,10 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Daemon, DaemonLogs } from '../../client/index.ts';
 import { waitingOf } from '../../daemons/api.ts';
+import { askFleet, type FleetDaemon, notesOf, rowsOf } from '../../status/fleet-daemons.ts';
 import { daemonTypes } from '../../wire/enums.ts';
 import {
   daemonCauseText,
@@ -19,6 +20,7 @@ import {
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { parseWholeNumber, waitMs } from '../option-values.ts';
+import { restartAll } from '../restart-all.ts';
 import { clean, tableOf } from '../table.ts';
 import { fieldsText } from '../terminal.ts';
 
@@ -72,6 +74,29 @@ const daemonTable = (daemons: readonly Daemon[]): string =>
     ]),
   );
 
+const fleetTable = (rows: readonly FleetDaemon[]): string =>
+  tableOf(
+    ['NODE', 'DAEMON', 'STATE', 'VERSION', 'PEERS', 'PINS', 'NETWORK', 'NOTE'],
+    rows.map((row) => [
+      row.node,
+      row.type,
+      row.state && daemonStateLabel(row.state),
+      row.version,
+      row.peers,
+      row.height === null ? row.pins : `height ${row.height}`,
+      row.network,
+      notesOf(row),
+    ]),
+  );
+
+async function listAll({ client, print }: Context): Promise<void> {
+  const { members } = await client.getStatus();
+  const rows = (await askFleet(members, (node) => client.listDaemons({ node }))).flatMap(rowsOf);
+  print(rows, () => (rows.length === 0 ? 'no member uses a daemon\n' : fleetTable(rows)));
+}
+
+const allOption = (text: string): Option => new Option('--all', text).conflicts('node');
+
 function daemonText(view: Daemon): string {
   const { lastFailure, finding } = view;
   const lines: [string, string | null][] = [
@@ -123,6 +148,7 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
     .argument('<daemon>', typeHelp)
     .option('--timeout <duration>', 'how long to wait for the new state (default: 60s)', waitMs);
   if (what !== 'stop') command.option('--force', 'skip the cool-down');
+  if (what === 'restart') command.addOption(allOption('on every member in turn, until one fails'));
   command.action(
     act(async (context) => {
       const { client, print, options } = context;
@@ -130,6 +156,8 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
         force: options.force === true,
         timeoutMs: Number(options.timeout ?? 60_000),
       };
+      if (options.all === true)
+        return restartAll(context, { ...body, type: typeOf(context.args[0]) });
       const view = await client[`${what}Daemon`]({ ...targetOf(context), body });
       if (view.state !== targetState[what]) {
         const { lastFailure } = view;
@@ -150,8 +178,10 @@ export function addDaemonCommands(program: Command, act: Act): void {
   daemon
     .command('ls')
     .description('list daemons and their state')
+    .addOption(allOption('of every member'))
     .action(
       act(async (context) => {
+        if (context.options.all === true) return listAll(context);
         const { daemons } = await context.client.listDaemons({ node: nodeOf(context) });
         context.print(daemons, () => daemonTable(daemons));
       }),

@@ -2794,6 +2794,8 @@ export interface Member {
   dialable: boolean | null;
   notDialledBy: string[];
   incarnation: number | null;
+  /** Absent until it reports, and before release 0.6 */
+  engine?: string;
   /** The state of each daemon in use, by type; null unless its report is current */
   daemonStates: {
     [k: string]: string;
@@ -4894,5 +4896,7 @@ type StartDaemonInput = {
   body?: {
     force?: boolean;
     timeoutMs?: number;
+    /** Holds the stop reservation until the daemon serves; 409 `conflict` if it is taken */
+    inTurn?: boolean;
   } | null;
 };

@@ -6,7 +6,12 @@
 import { z } from 'zod';
 import { readinessOf } from '../../daemons/readiness.ts';
 import { carryOut, type DaemonAnswers } from '../../daemons/requests.ts';
-import { type DaemonRequest, daemonActions, logCursor } from '../../wire/daemon-message.ts';
+import {
+  actMsMax,
+  type DaemonRequest,
+  daemonActions,
+  logCursor,
+} from '../../wire/daemon-message.ts';
 import { daemonTypes } from '../../wire/enums.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
@@ -23,9 +28,18 @@ const onNode = z.strictObject({
   node: z.string().min(1).max(63).optional().describe('The member to ask; by default this one'),
 });
 
-const actTimeoutMs = z.int().min(1).max(120_000);
+const actTimeoutMs = z.int().min(1).max(actMsMax);
 const actBody = z
-  .strictObject({ force: z.boolean().optional(), timeoutMs: actTimeoutMs.optional() })
+  .strictObject({
+    force: z.boolean().optional(),
+    timeoutMs: actTimeoutMs.optional(),
+    inTurn: z
+      .boolean()
+      .optional()
+      .describe(
+        'Holds the stop reservation until the daemon serves; 409 `conflict` if it is taken',
+      ),
+  })
   .nullish();
 
 const refusals = {
@@ -43,8 +57,8 @@ const acts = {
 
 export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>): Route[] {
   function ask<Request extends DaemonRequest>(node: string | undefined, request: Request) {
-    const answer =
-      node === undefined ? carryOut(agent.daemons, request) : agent.askDaemons(node, request);
+    const isPlain = node === undefined && request.inTurn !== true;
+    const answer = isPlain ? carryOut(agent.daemons, request) : agent.askDaemons(node, request);
     return answer as Promise<DaemonAnswers[Request['type']]>;
   }
 
@@ -72,6 +86,7 @@ export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>)
           action: what,
           caller: callerOf(request),
           force: body?.force ?? false,
+          ...(body?.inTurn && { inTurn: true }),
           timeoutMs: body?.timeoutMs ?? 60_000,
         }),
     }),

@@ -18,6 +18,8 @@ import { encode } from '../../wire/cbor.ts';
 import { type DaemonRequest, daemonRequestSchema } from '../../wire/daemon-message.ts';
 import type { Certificate } from '../../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+import type { Operations } from '../api.ts';
+import { actInTurn } from './daemon-turn.ts';
 
 /** What the mesh may add to the time that a request itself allows. */
 const transitMs: Ms = 5000;
@@ -43,8 +45,11 @@ export interface RelayNode {
   readonly trust: Pick<Node['trust'], 'judge'>;
 }
 
-/** `member` is a name, which may be this node's own. */
-export type AskDaemons = (member: string, request: DaemonRequest) => Promise<DaemonAnswer>;
+/** `member` is a name, by default this node's own. */
+export type AskDaemons = (
+  member: string | undefined,
+  request: DaemonRequest,
+) => Promise<DaemonAnswer>;
 
 function checkRight(sender: Certificate | null, request: DaemonRequest): Certificate {
   if (sender === null)
@@ -87,7 +92,13 @@ export function startDaemonRelay(
   { self, mesh, peers, directory, trust }: RelayNode,
   daemons: Pick<Daemons, 'views' | 'one'>,
   audit: Pick<AuditLog, 'record'>,
+  inTurn: Operations['inTurn'],
 ): AskDaemons {
+  const carryOutHere = (request: DaemonRequest): Promise<DaemonAnswer> =>
+    request.type === 'act' && request.inTurn
+      ? actInTurn(daemons, request, inTurn)
+      : carryOut(daemons, request);
+
   /** The entry reads like that of the same request to this node's own port. */
   function record(change: Change, via: string, status: number): void {
     const path = `/v1/daemons/${encodeURIComponent(change.daemon)}`;
@@ -101,9 +112,9 @@ export function startDaemonRelay(
   peers.serve('daemons', 'member', async (from, body) => {
     const request = decodeNodeMessage('daemon request', daemonRequestSchema, body);
     const sender = checkRight(trust.judge(from).certificate, request);
-    if (!isChange(request)) return encode(await carryOut(daemons, request));
+    if (!isChange(request)) return encode(await carryOutHere(request));
     try {
-      const answer = await carryOut(daemons, request);
+      const answer = await carryOutHere(request);
       record(request, sender.name, 200);
       return encode(answer);
     } catch (thrown) {
@@ -113,10 +124,11 @@ export function startDaemonRelay(
   });
 
   return async (member, request) => {
+    if (member === undefined) return carryOutHere(request);
     const peer = directory.byName(member)?.peerId;
     if (peer === undefined)
       throw new AgentError('not-found', `no member is named ${member}; 'members' lists them`);
-    if (peer === self) return carryOut(daemons, request);
+    if (peer === self) return carryOutHere(request);
     const waitMs = request.type === 'act' || request.type === 'status' ? request.timeoutMs : null;
     const how = { timeoutMs: transitMs + (waitMs ?? 0) };
     try {

@@ -45,9 +45,8 @@ function createFleet() {
       directory: { byName: (other: string) => (handlers.has(other) ? certificateOf(other) : null) },
       trust: { judge: (peer: string) => ({ certificate: certificateOf(peer) }) },
     } as unknown as RelayNode;
-    const ask = startDaemonRelay(node, daemons as unknown as Daemons, {
-      record: (change) => audit.push(change),
-    });
+    const log = { record: (change: Change) => audit.push(change) };
+    const ask = startDaemonRelay(node, daemons as unknown as Daemons, log, (_, work) => work());
     return { ask, audit, kubo: daemons.one('ipfs') };
   }
   const fail = (name: string, error: AgentError) => handlers.set(name, () => Promise.reject(error));
