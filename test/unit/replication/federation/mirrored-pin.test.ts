@@ -40,7 +40,7 @@ test('nodes with a service are named', () => {
   });
 });
 
-const on = { disk: ['ssd'] };
+const on = ['disk=ssd'];
 
 test.each([
   ['a holder with a follower', pinOn('a', 'f'), 1, ['cluster-a']],
