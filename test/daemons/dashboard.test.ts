@@ -256,6 +256,8 @@ test('Daemons shows a crash and the recovery of kubo, its log, and stops it', as
   await open('Daemons');
   const card = page.getByRole('region', { name: /kubo/i });
   await card.getByText('reachable', { exact: true }).waitFor();
+  const row = page.getByRole('region', { name: 'Fleet' }).getByRole('row', { name: here });
+  await row.getByText(/^(local|private)$/).waitFor();
   await press('Log');
   await expect
     .poll(() => page.getByLabel('Log of').inputValue(), { timeout: 60_000 })

@@ -1,25 +1,36 @@
-/** The daemons of one member: a card each, with controls and the live log. */
+/** The daemons of all members in a table, and those of one as cards with controls and a log. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { DaemonView } from '../../../src/daemons/api.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import {
+  askFleet,
+  type MemberDaemons,
+  notesOf,
+  rowsOf,
+} from '../../../src/status/fleet-daemons.ts';
+import {
   daemonCauseText,
   daemonStateLabel,
   daemonStateText,
   daemonsText,
+  daemonTitle,
 } from '../../../src/wording/daemon-text.ts';
 import { act } from '../actions.tsx';
 import { get, send, urlOf } from '../api.ts';
-import { count, moment, size } from '../format.ts';
+import { count, moment, size, unknown } from '../format.ts';
 import { useLive, usePolled } from '../live.ts';
-import { Badge, Blocked, Card, Empty, Facts, Loaded, type Tone } from '../parts/layout.tsx';
-import { goTo } from '../route.ts';
+import { Badge, Blocked, Card, Empty, Facts, Loaded, Table, type Tone } from '../parts/layout.tsx';
+import { daemonTone } from '../parts/member-state.tsx';
+import { goTo, linkTo } from '../route.ts';
 import type { PageProps } from './page.ts';
 
 type Found = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 const linesMax = 500;
+/** A round asks every member, so the pause between rounds grows with the fleet. */
+const fleetEveryMsMin = 3000;
+const perMemberMs = 200;
 
 interface Target {
   readonly daemon: DaemonView;
@@ -36,6 +47,7 @@ const factsOf: Readonly<Record<string, (found: Found) => Record<string, Componen
   ipfs: (found) => ({
     Peers: number(found.peer_count),
     Pins: number(found.pins_count),
+    Network: found.network,
     Repository: size(found.repo_size as number),
   }),
   ipfs_cluster_service: (found) => ({
@@ -192,6 +204,50 @@ function Unused({ daemons }: { daemons: readonly DaemonView[] }): VNode | null {
   );
 }
 
+function Fleet({ status: { members } }: Pick<PageProps, 'status'>): VNode {
+  const newest = useRef(members);
+  newest.current = members;
+  const list = (node: string) =>
+    get<{ daemons: readonly DaemonView[] }>(urlOf(['v1', 'daemons'], { node }));
+  const everyMs = Math.max(fleetEveryMsMin, members.length * perMemberMs);
+  const live = usePolled<readonly MemberDaemons[]>('fleet', everyMs, () =>
+    askFleet(newest.current, list),
+  );
+  return (
+    <Card title="Fleet">
+      <Loaded live={live}>
+        {(fleet) => (
+          <Table
+            rows={fleet.flatMap(rowsOf)}
+            keyOf={({ node, type }) => `${node} ${type}`}
+            empty="No member uses a daemon."
+            columns={{
+              Node: ({ node }) => <a href={linkTo('daemons', { node })}>{node}</a>,
+              Daemon: ({ type }) => (type === null ? unknown : daemonTitle(type)),
+              State: ({ state, problems }) =>
+                state === null ? (
+                  unknown
+                ) : (
+                  <Badge
+                    tone={state === 'running' && problems.length > 0 ? 'warn' : daemonTone(state)}
+                  >
+                    {daemonStateLabel(state)}
+                  </Badge>
+                ),
+              Version: ({ version }) => version ?? unknown,
+              Peers: ({ peers }) => count(peers),
+              Pins: ({ pins, height }) =>
+                height === null ? count(pins) : `height ${count(height)}`,
+              Network: ({ network }) => network ?? unknown,
+              Note: notesOf,
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
 export function Daemons({ status, params }: PageProps): VNode {
   const { name: self, role } = status.node;
   const name = params.node || self;
@@ -208,6 +264,7 @@ export function Daemons({ status, params }: PageProps): VNode {
       : null;
   return (
     <>
+      <Fleet status={status} />
       <div class="card filters">
         <label>
           Machine

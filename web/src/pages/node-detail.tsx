@@ -200,7 +200,7 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
           <p class={`notice ${drain.drained ? 'good' : 'warn'}`}>
             {drain.drained
               ? `It is drained${member.state === 'alive' ? ', and may be stopped' : ''}.`
-              : `Draining: ${count(drain.allocated)} pins are still allocated to it.`}
+              : `Draining: ${count(drain.allocated)} ${drain.allocated === 1 ? 'pin is' : 'pins are'} still allocated to it.`}
           </p>
         )}
         <Facts

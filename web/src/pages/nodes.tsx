@@ -1,20 +1,17 @@
 /** All members with what they store and run, or one of them in detail. */
 import type { VNode } from 'preact';
-import type { NodeUsage, Usage } from '../../../src/client/generated/types.ts';
+import type { NodeUsage } from '../../../src/client/generated/types.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { MemberRow, StatusPage } from '../../../src/status/status-document.ts';
 import { rebalanceText } from '../../../src/wording/rebalance-text.ts';
 import { count, duration, size, unknown } from '../format.ts';
-import { useLive } from '../live.ts';
 import { Badge, Card, Meter, Table } from '../parts/layout.tsx';
 import { DaemonStates, MemberState, toneOf } from '../parts/member-state.tsx';
 import { linkTo } from '../route.ts';
 import { NodeDetail } from './node-detail.tsx';
-import type { PageProps } from './page.ts';
+import { type PageProps, useUsage } from './page.ts';
 import { WhatIf } from './what-if.tsx';
 
-/** The agent asks every storing node for each answer. */
-const usageEveryMs = 10_000;
 /** A forecast further ahead than this is not worth a place in the table. */
 const fullInMsMax = 90 * 86_400_000;
 
@@ -22,6 +19,13 @@ function balanceText({ replication }: StatusPage): string {
   const rebalance = replication?.rebalance;
   if (!rebalance) return 'not known';
   return rebalanceText(rebalance) ?? (rebalance.state === 'off' ? 'off' : 'nothing to move');
+}
+
+/** A mesh address as `host:port`; loopback only if there is no other. */
+function addressOf(addresses: readonly string[]): string | null {
+  const outer = addresses.find((address) => !/^\/ip[46]\/(127\.|::1\/)/.test(address));
+  const [, kind, host, , port] = (outer ?? addresses[0])?.split('/') ?? [];
+  return host === undefined ? null : `${kind === 'ip6' ? `[${host}]` : host}:${port}`;
 }
 
 function Stored({ usage }: { usage: NodeUsage | undefined }): VNode {
@@ -46,7 +50,7 @@ function Free({ usage }: { usage: NodeUsage | undefined }): VNode {
 }
 
 function Fleet({ status }: { status: StatusPage }): VNode {
-  const live = useLive<Usage>('v1/usage?limit=1', usageEveryMs);
+  const live = useUsage();
   const usages = new Map(live.data?.nodes.map((usage) => [usage.peerId, usage]));
   // The usage is renewed less often than the member's state.
   const currentOf = (member: MemberRow): NodeUsage | undefined =>
@@ -62,12 +66,13 @@ function Fleet({ status }: { status: StatusPage }): VNode {
         rows={status.members}
         keyOf={({ peerId }) => peerId}
         columns={{
-          Name: ({ name, zone, version }) => (
+          Name: ({ name, zone, version, addresses }) => (
             <>
               <a href={linkTo('nodes', { name })}>{name}</a>
               <div class="muted">
                 {[zone !== 'default' && zone, version].filter(Boolean).join(' · ')}
               </div>
+              <div class="muted">{addressOf(addresses)}</div>
             </>
           ),
           Role: (member) => (
@@ -97,7 +102,12 @@ function Fleet({ status }: { status: StatusPage }): VNode {
               <a href={linkTo('files', { view: 'copies', node: name })}>{count(usage.pins)}</a>
             );
           },
-          Stored: (member) => <Stored usage={currentOf(member)} />,
+          Stored: (member) => (
+            <>
+              <Stored usage={currentOf(member)} />
+              {member.engine && <div class="muted">engine {member.engine}</div>}
+            </>
+          ),
           Free: (member) => <Free usage={currentOf(member)} />,
           Daemons: (member) => <DaemonStates member={member} />,
         }}

@@ -14,7 +14,7 @@ import { severityTone } from '../parts/incidents.tsx';
 import { Badge, Card, Empty, Loaded, Stat } from '../parts/layout.tsx';
 import { Timeline, useEvents } from '../parts/timeline.tsx';
 import { linkTo } from '../route.ts';
-import { firing, namesDown, type PageProps } from './page.ts';
+import { firing, namesDown, type PageProps, useUsage } from './page.ts';
 import { pinsNote } from './pins-note.ts';
 
 const dayMs = 86_400_000;
@@ -26,11 +26,44 @@ function membersNote({ counts, members }: StatusPage): string {
   return parts.filter(Boolean).join(', ') || 'all healthy';
 }
 
+function Capacity(): VNode {
+  const { data, error } = useUsage();
+  const nodes = data?.nodes ?? [];
+  const known = nodes.filter(({ bytesStored }) => bytesStored !== null);
+  const total = (of: 'bytesStored' | 'bytesFree'): string =>
+    size(known.length === 0 ? null : known.reduce((sum, node) => sum + (node[of] ?? 0), 0));
+  const some = known.length < nodes.length ? `${known.length} of ` : '';
+  const free = `${total('bytesFree')} free on ${some}${plural(nodes.length, 'node')}`;
+  return (
+    <Stat
+      label="Stored in all"
+      value={total('bytesStored')}
+      note={data === null || error !== null ? 'not current' : free}
+    />
+  );
+}
+
+function Daemons({ status: { members } }: { status: StatusPage }): VNode | null {
+  const states = members.flatMap(({ daemonStates }) => Object.values(daemonStates ?? {}));
+  if (states.length === 0) return null;
+  const running = states.filter((state) => state === 'running').length;
+  const silent = members.filter(({ daemonStates }) => daemonStates === null).length;
+  return (
+    <Stat
+      label="Daemons"
+      value={`${count(running)} of ${count(states.length)}`}
+      note={silent === 0 ? 'running' : `running; ${plural(silent, 'node')} not known`}
+      tone={running < states.length || silent > 0 ? 'warn' : 'plain'}
+    />
+  );
+}
+
 function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale: boolean }): VNode {
   const { election, counts, replication, indexing, backup } = status;
   const { leader, voters, quorum, failureTolerance: spare } = election;
   const up = voters.filter(({ state }) => ['leader', 'follower', 'alive'].includes(state)).length;
   const hasQuorum = status.degradedReason !== 'no-quorum';
+  const isIndexing = indexing.embedder.state !== 'off' || indexing.indexed + indexing.failed > 0;
   return (
     <dl class="stats">
       <Stat
@@ -56,21 +89,20 @@ function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale:
         tone={counts.healthy === counts.total ? 'good' : 'warn'}
       />
       <Stat label="Pins" value={count(replication?.pins)} {...pinsNote(status)} />
-      <Stat
-        label="Stored here"
-        value={size(replication?.bytesStored)}
-        note={replication ? `${size(replication.bytesFree)} free` : 'no leader reports'}
-      />
-      <Stat
-        label={indexing.files === undefined ? 'File versions indexed' : 'Files indexed'}
-        value={count(indexing.files ?? indexing.indexed)}
-        note={
-          indexing.pending > 0
-            ? `${plural(indexing.pending, 'pin')} pending`
-            : `${count(indexing.failed)} failed`
-        }
-        tone={indexing.failed > 0 ? 'warn' : 'plain'}
-      />
+      <Capacity />
+      <Daemons status={status} />
+      {isIndexing && (
+        <Stat
+          label={indexing.files === undefined ? 'File versions indexed' : 'Files indexed'}
+          value={count(indexing.files ?? indexing.indexed)}
+          note={
+            indexing.pending > 0
+              ? `${plural(indexing.pending, 'pin')} pending`
+              : `${count(indexing.failed)} failed`
+          }
+          tone={indexing.failed > 0 ? 'warn' : 'plain'}
+        />
+      )}
       {backup && (
         <Stat
           label="Last backup"

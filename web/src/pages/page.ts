@@ -1,9 +1,10 @@
 /** What every page is given. */
 
+import type { Usage } from '../../../src/client/generated/types.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { StatusPage } from '../../../src/status/status-document.ts';
 import { degradedReasonText } from '../../../src/wording/health-text.ts';
-import type { Live } from '../live.ts';
+import { type Live, useLive } from '../live.ts';
 import type { Params } from '../route.ts';
 
 export interface Alert {
@@ -39,6 +40,9 @@ export interface PageProps {
   readonly alerts: Live<Alerts>;
   readonly params: Params;
 }
+
+/** Seldom renewed, because the agent asks every storing node for each answer. */
+export const useUsage = (): Live<Usage> => useLive('v1/usage?limit=1', 10_000);
 
 /** The alerts that fire and are not silenced. */
 export const firing = (alerts: Alerts | null): readonly Alert[] =>

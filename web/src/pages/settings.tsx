@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { severities } from '../../../src/wire/alert-rules.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
-import { count, duration, size } from '../format.ts';
+import { count, duration, plural, size } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Badge, Blocked, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
 import { type PageProps, whyNoChanges } from './page.ts';
@@ -21,7 +21,8 @@ interface Setting {
 
 /** A filter that leaves no more settings than this opens their sections. */
 const openedMax = 20;
-const previewedMax = 3;
+/** Enough for all settings of an alert rule. */
+const previewedMax = 4;
 
 const textOf = (value: unknown): string =>
   typeof value === 'string' ? value : JSON.stringify(value);
@@ -29,6 +30,17 @@ const textOf = (value: unknown): string =>
 /** The exact value with its unit, and a large one also in a unit that people read. */
 function Value({ value, unit }: Pick<Setting, 'value' | 'unit'>): VNode {
   if (value === null) return <span class="muted">not set</span>;
+  if (Array.isArray(value) && value.length === 0) return <span class="muted">none</span>;
+  if (Array.isArray(value))
+    return (
+      <>
+        {value.map(textOf).map((text) => (
+          <div key={text}>
+            <code>{text}</code>
+          </div>
+        ))}
+      </>
+    );
   if (typeof value !== 'number') return <code>{textOf(value)}</code>;
   const exact = unit ? `${count(value)} ${unit}` : String(value);
   if (value < 10_000 || (unit !== 'ms' && !unit?.startsWith('bytes'))) return <>{exact}</>;
@@ -136,13 +148,17 @@ function sectionOf({ key }: Setting): string {
   return rest.length === 0 ? 'general' : first;
 }
 
-/** What a closed section shows: its first values. */
+function briefOf({ value, unit }: Setting): string {
+  if (Array.isArray(value)) return value.length === 0 ? 'none' : plural(value.length, 'item');
+  return unit === 'ms' && typeof value === 'number' ? duration(value) : textOf(value ?? 'not set');
+}
+
+/** What a closed section shows: its first values, beginning with those that are set. */
 function previewOf(section: string, settings: readonly Setting[]): string {
-  const shown = settings.slice(0, previewedMax).map(({ key, value, unit }) => {
-    const text =
-      unit === 'ms' && typeof value === 'number' ? duration(value) : textOf(value ?? 'not set');
-    return `${key.replace(`${section}.`, '')}: ${text}`;
-  });
+  const shown = settings
+    .toSorted((a, b) => Number(a.source === 'default') - Number(b.source === 'default'))
+    .slice(0, previewedMax)
+    .map((setting) => `${setting.key.replace(`${section}.`, '')}: ${briefOf(setting)}`);
   const rest = settings.length - shown.length;
   return shown.join(', ') + (rest > 0 ? ` and ${rest} more` : '');
 }
@@ -153,7 +169,7 @@ function Sections(props: { of: readonly Setting[]; isOpen: boolean; isBlocked: b
   const sections = [...Map.groupBy(props.of, sectionOf)].map(([name, settings]) => {
     const set = settings.filter(({ source }) => source !== 'default').length;
     return (
-      <details key={name} open={props.isOpen || set > 0}>
+      <details key={name} open={props.isOpen || (set > 0 && settings[0]?.clusterWide === true)}>
         <summary>
           <span>{name}</span> {set > 0 && <Badge tone="accent">{set} set</Badge>}
           <span class="muted">{previewOf(name, settings)}</span>

@@ -40,15 +40,13 @@ const daemonTones: Readonly<Record<string, Tone>> = {
   stopped: 'plain',
 };
 
+export const daemonTone = (state: string): Tone => daemonTones[state] ?? 'bad';
+
 /** The daemons that a member uses. Each links to its controls and log. */
 export function DaemonStates({ member: { name, daemonStates } }: { member: MemberRow }): VNode {
   if (daemonStates === null) return <>{unknown}</>;
   const links = Object.entries(daemonStates).map(([type, state]) => (
-    <a
-      key={type}
-      class={`badge ${daemonTones[state] ?? 'bad'}`}
-      href={linkTo('daemons', { node: name })}
-    >
+    <a key={type} class={`badge ${daemonTone(state)}`} href={linkTo('daemons', { node: name })}>
       {daemonTitle(type)}: {daemonStateLabel(state)}
     </a>
   ));
