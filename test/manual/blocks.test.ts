@@ -3,7 +3,7 @@ import { blocksOf, missingLines, readPage } from './blocks.ts';
 
 const fenced = (language: string, text: string): string => `\`\`\`${language}\n${text}\n\`\`\`\n`;
 
-test.each(['README.md', 'docs/getting-started.md', 'docs/tasks.md'])(
+test.each(['README.md', 'docs/getting-started.md', 'docs/tasks.md', 'docs/fleet.md'])(
   'every block of %s is run or marked',
   (path) => {
     expect(blocksOf(readPage(path)).length).toBeGreaterThan(0);

@@ -48,10 +48,15 @@ function install(folder: string): string {
   return bin;
 }
 
-export async function openTerminal(env: Readonly<Record<string, string>> = {}): Promise<Terminal> {
+/** `wrapper` is a command that runs the shell. */
+export async function openTerminal(
+  env: Readonly<Record<string, string>> = {},
+  wrapper: readonly string[] = [],
+): Promise<Terminal> {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-manual-'));
   const withPorts = await portReplacer();
-  const bash = spawn('bash', [], {
+  const [file = '', ...args] = [...wrapper, 'bash'];
+  const bash = spawn(file, args, {
     cwd: folder,
     // A group of its own, so that its background jobs end with it.
     detached: true,

@@ -1,0 +1,33 @@
+/** Follows "Run a private fleet" as an ordinary user, with a network namespace for each machine. */
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { nodeBinary } from '../e2e/program.ts';
+import { needs, withNetwork } from '../machine.ts';
+import { blocksOf, readPage } from '../manual/blocks.ts';
+import { openTerminal } from '../manual/terminal.ts';
+import { daemonBinary } from './binaries.ts';
+
+test('the guide leads to a private fleet with a follower, and replaces a machine', async (context) => {
+  needs('a network of its own for a process (unshare --net, ip)', context);
+  needs("root's rights", context);
+  const { run, follow } = await openTerminal({}, withNetwork);
+  const daemons = ['ipfs', 'ipfs-cluster-service', 'ipfs-cluster-follow'].map(daemonBinary);
+  await run(`mkdir programs; cp '${[nodeBinary(), ...daemons].join("' '")}' programs`);
+  await run(`. '${join(import.meta.dirname, '../manual/machines.sh')}' m1 m2 w1 w2 w3 l1`);
+
+  const blocks = blocksOf(readPage('docs/fleet.md'));
+  const at = blocks.findIndex(({ section }) => section === 'Replace a machine');
+  await follow(blocks.slice(0, at));
+  await run('power_off w1');
+  await follow(blocks.slice(at));
+
+  await run("ssh m1 'umask 077; echo many green meadows > key'");
+  await expect(
+    run('ssh m1 bellwether backup schedule --to backups --key-file key'),
+  ).rejects.toThrow(/crontab -e:\n20 2 \* \* \* flock .* backup --existing/);
+
+  const token = '$(ssh m1 bellwether token create --name w3 --role worker)';
+  expect(await run(`ssh w3 bellwether join ${token} --no-start`)).toContain(
+    'content: {engine: ipfs-cluster}\ndaemons: {ipfs: {mode: managed, privateNetwork: true}, ',
+  );
+});
