@@ -66,14 +66,13 @@ export async function askFleet(
 const numberIn = (...values: unknown[]): number | null =>
   values.find((value) => typeof value === 'number') ?? null;
 
-function rowOf(node: string, view: View): FleetDaemon {
+export function summaryOf(view: View): Omit<FleetDaemon, 'node'> {
   const { type, mode, state, finding, checkError } = view;
   // The figures of a daemon that no longer answers are old.
   const { facts = {}, problems = [] } =
     (state === 'running' && checkError === null && finding) || {};
   const network = view.network ?? finding?.facts.network;
   return {
-    node,
     type,
     mode,
     state,
@@ -92,7 +91,9 @@ const unknown = { mode: null, version: null, peers: null, pins: null, height: nu
 export function rowsOf({ member, daemons, error }: MemberDaemons): FleetDaemon[] {
   const { name: node, daemonStates } = member;
   if (error === null)
-    return daemons.filter(({ mode }) => mode !== 'off').map((view) => rowOf(node, view));
+    return daemons
+      .filter(({ mode }) => mode !== 'off')
+      .map((view) => ({ node, ...summaryOf(view) }));
   const states = daemonStates ? Object.entries(daemonStates) : [[null, null] as const];
   return states.map(([type, state]) => ({
     node,

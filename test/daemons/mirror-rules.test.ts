@@ -90,6 +90,8 @@ test('status names the worker, and the fleet is listed as one', async () => {
     detail: expect.stringContaining(bare),
     remedy: expect.stringContaining('ipfs: {mode: managed, network: local}'),
   });
+  expect(await cli('daemon status ipfs')).toMatch(/\nnetwork +(local|private)\n/);
+  expect(await cli('daemon status ipfs_cluster_follow', 'leecher-1')).toMatch(/\ngets +the \d pin/);
   const rows = jsonOf<{ type: string }[]>(await run('daemon ls --all --json', bare));
   expect(rows.filter(({ type }) => type === 'ipfs')).toMatchObject(
     peers.map((node) => ({ node, state: 'running', peers: expect.any(Number) })),

@@ -6,9 +6,17 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
 import { type Command, Option } from 'commander';
+import { plural } from '../../base/words.ts';
 import type { Daemon, DaemonLogs } from '../../client/index.ts';
 import { waitingOf } from '../../daemons/api.ts';
-import { askFleet, type FleetDaemon, notesOf, rowsOf } from '../../status/fleet-daemons.ts';
+import { federationName } from '../../daemons/cluster/federation.ts';
+import {
+  askFleet,
+  type FleetDaemon,
+  notesOf,
+  rowsOf,
+  summaryOf,
+} from '../../status/fleet-daemons.ts';
 import { daemonTypes } from '../../wire/enums.ts';
 import {
   daemonCauseText,
@@ -97,8 +105,16 @@ async function listAll({ client, print }: Context): Promise<void> {
 
 const allOption = (text: string): Option => new Option('--all', text).conflicts('node');
 
+/** What the leader's service gives a follower of the federation. */
+function shareOf({ finding }: Daemon): string | null {
+  const { pinset_expected: pins, cluster_name: cluster } = finding?.facts ?? {};
+  if (typeof pins !== 'number' || cluster !== federationName) return null;
+  return `the ${plural(pins, 'pin')} that may be on every peer, as with add --everywhere`;
+}
+
 function daemonText(view: Daemon): string {
   const { lastFailure, finding } = view;
+  const { network, pendingRestart } = summaryOf(view);
   const lines: [string, string | null][] = [
     ['daemon', `${view.type} (${view.title}), ${view.mode}`],
     [
@@ -109,7 +125,10 @@ function daemonText(view: Daemon): string {
     ['process', view.pid === null ? null : `pid ${view.pid}, restarts ${view.restarts}`],
     ['api', view.url],
     ['ports', portsOf(view) || null],
+    ['network', network],
+    ['pending', pendingRestart.length === 0 ? null : `a restart: ${pendingRestart.join(', ')}`],
     ['says', finding === null ? null : `${finding.detail} (${view.findingAt})`],
+    ['gets', shareOf(view)],
     ['check', view.checkError],
     ['heal', view.mode === 'managed' ? (view.autoHeal ? 'on' : 'off') : null],
     ['failed', lastFailure && `at ${lastFailure.at}, ${failureText(lastFailure)}`],
