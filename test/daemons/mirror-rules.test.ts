@@ -18,8 +18,9 @@ async function cli(line: string, node = 'master-1', input = ''): Promise<string>
   return out;
 }
 
-const add = async (text: string, flags: string): Promise<string> =>
-  (await cli(`add - --name ${text} --no-index --wait ${flags}`, bare, text)).split(/\s/)[0] ?? '';
+/** A peer's pin stalls for minutes if it begins before any kubo has the blocks. */
+const add = async (text: string, flags: string, via = 'master-1'): Promise<string> =>
+  (await cli(`add - --name ${text} --no-index --wait ${flags}`, via, text)).split(/\s/)[0] ?? '';
 
 async function call(node: string, type: string, path: string, method = 'POST'): Promise<Response> {
   return fetch(`${(await cluster.daemon(node, type))?.url}/${path}`, { method });
@@ -57,7 +58,7 @@ test("the mirror keeps to max and the rules, and takes back all but a user's own
   const onBare = `--on ${bare} --min 1 --max 1`;
   const [ruled, alone, narrowed, withdrawn] = await Promise.all([
     add('ruled', onTwo),
-    add('alone', onBare),
+    add('alone', onBare, bare),
     add('narrowed', '--everywhere'),
     add('withdrawn', '--everywhere'),
   ]);
