@@ -18,6 +18,7 @@ import {
   type RunningAccessServices,
 } from '../node/access/access-services.ts';
 import { announce, announceAgainMs } from '../node/announce.ts';
+import { setupOf } from '../node/config/setup.ts';
 import { createNodeStarter, type Node, type NodeStarter } from '../node/node.ts';
 import { createConsensusEventSink } from '../node/replica/consensus-events.ts';
 import { engineEvents } from '../node/trust/refusal-log.ts';
@@ -94,6 +95,7 @@ export function createServices(context: Context): Services {
       node: node.current,
       statusUrl: () => state.statusUrl,
       car: (cid) => joined(services.content).engine.car(cid),
+      verify: (peer, cid) => joined(services.replication).upkeep(peer, { type: 'verify', cid }),
     }),
     access: createAccessServices({
       ...commonOf(context),
@@ -104,7 +106,9 @@ export function createServices(context: Context): Services {
       features: { require: async (feature) => joined(services.features).require(feature) },
     }),
     askDaemons: createService(() =>
-      startDaemonRelay(started(node), services.daemons, services.access.audit),
+      startDaemonRelay(started(node), services.daemons, services.access.audit, (forMs, work) =>
+        joined(services.maintenance).operations.inTurn(forMs, work),
+      ),
     ),
     health: createService(() => healthOf(context, services)),
     view: createService(() => viewOf(context, services)),
@@ -215,6 +219,7 @@ function healthOf(context: Context, services: Services): HealthWatch {
       wallMs: clock.wallMs(),
     })),
     gateway: () => context.state.gateway,
+    setup: setupOf(config),
     bootstrapPeers: config.peers.length,
     dialOutOnly: config.dialOutOnly,
     leaseMs: config.timing.leaseMs,

@@ -1,6 +1,7 @@
 /**
  * The leader *seals* a drain before it calls the node drained. From that entry on, no edit relies
  * on the node's copy. `$bw/drain-seal/PEER` names the drain by its entry, so a seal ends with it.
+ * `$bw/drain-seal/stop` does the same for the stop reservation.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
@@ -8,6 +9,7 @@ import type { LogIndex, PeerId } from '../base/brand.ts';
 import type { Command } from '../wire/command.ts';
 import { reservedPrefix } from '../wire/reserved-keys.ts';
 import { defineRow } from '../wire/row.ts';
+import { stopScope } from './apply-operations.ts';
 import { fenceOfAll } from './edit-rows.ts';
 import { defineQuery, rowsOf } from './query.ts';
 import { readRow } from './query-index.ts';
@@ -42,3 +44,21 @@ export const sealOf = ({ peer, drainIndex }: Drain): Command => ({
   type: 'batch',
   commands: [sealRows.put(peer, { drainIndex }), fenceOfAll],
 });
+
+const stopId = 'stop';
+
+export const sealOfStop = (version: LogIndex): Command =>
+  sealOf({ peer: stopId, drainIndex: version });
+
+export interface Stopping {
+  readonly peer: PeerId;
+  readonly expiresAtMs: number;
+}
+
+/** The sealed stop reservation, even if it has expired. A daemon's restart gets no seal. */
+export function stoppingOf(db: DatabaseSync): Stopping | null {
+  const sql = `SELECT owner AS peer, expires_at_ms AS expiresAtMs, at_index AS version
+    FROM pauses WHERE scope = ?`;
+  const [row] = rowsOf<Stopping & { version: LogIndex }>(db, sql, stopScope);
+  return row && readRow(db, sealRows, stopId)?.value.drainIndex === row.version ? row : null;
+}

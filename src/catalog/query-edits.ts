@@ -5,7 +5,7 @@ import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
 import { apiTokenRows } from '../wire/api-token.ts';
 import { decodeResult } from '../wire/command.ts';
 import { ticketSchema } from '../wire/edit-command.ts';
-import { sealedPeersOf } from './drain-seals.ts';
+import { type Stopping, sealedPeersOf, stoppingOf } from './drain-seals.ts';
 import {
   type Fence,
   fenceRow,
@@ -21,7 +21,6 @@ import { type Holds, holdsGet } from './holds.ts';
 import { type Indexing, type NameRecord, namesCount, namesGet, namesIndexing } from './names.ts';
 import { defineQuery, pageLimitMax, statement } from './query.ts';
 import { indexGet, indexKeys, readRow } from './query-index.ts';
-import { type Stopping, stoppingOf } from './query-operations.ts';
 import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
 
 const fenceOf = (db: DatabaseSync): Fence => readRow(db, fenceRow, '')?.value ?? noFence;
@@ -52,7 +51,6 @@ export interface EditBase {
   readonly fence: Fence;
   /** The nodes whose drain is sealed. */
   readonly drained: readonly PeerId[];
-  /** The node with the stop reservation, even if that has expired. */
   readonly stopping: Stopping | null;
   /** This list and the next have the order of the question. */
   readonly tickets: readonly TicketRecord[];

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { fenceOfAll } from '../catalog/edit-rows.ts';
 import { belongsToHolders } from '../catalog/holds.ts';
 import { noName, versionOf } from '../catalog/name-versions.ts';
 import {
@@ -35,7 +36,6 @@ import {
   checkNameCount,
   checkVersion,
   checkVersionCount,
-  fenceOfRemoval,
   holdCommands,
   versionsMax,
 } from './edit/rules.ts';
@@ -341,7 +341,8 @@ export function removeName(
     commands.push(...(await planDomains(deps, name, old, null)));
     const { value: cors } = await deps.query('index.get', corsRows.at(name), localRead);
     if (cors !== null) commands.push(corsRows.remove(name, cors.version));
-    if (await deps.features.has('edit-entries')) commands.push(fenceOfRemoval);
+    // A missing row has no version, so only the fence ends the holders' leases.
+    if (await deps.features.has('edit-entries')) commands.push(fenceOfAll);
     const unpinned = commands.flatMap((one) => (one.type === 'pin.rm' ? [one.cid] : []));
     const last = { cid: old.versions[0].cid, ipns: old.settings.ipns?.id ?? null };
     return { commands, result: (index) => ({ name, index: index ?? 0, unpinned, ...last }) };

@@ -22,7 +22,6 @@ import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.ts';
 import { createElectionAccounts } from './election-history.ts';
-import { fenceEdits } from './fence-edits.ts';
 import { createLeave, createOwnRemoval } from './leave.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
 import {
@@ -30,7 +29,9 @@ import {
   reasonsAgainstLeaving,
   verdictOn,
   verdictOnLeaving,
+  verdictOnTurn,
 } from './safe-to-stop.ts';
+import { sealStop } from './seal-stop.ts';
 import { createStopReservation } from './stop-reservation.ts';
 import { createSwitchover } from './switchover.ts';
 
@@ -123,7 +124,7 @@ export function createOperations(
     reservation: async () => (await maintenanceState.read()).stopping,
     propose: (command, timeoutMs) =>
       replica.proposer.propose(command, { idempotency: null, timeoutMs }),
-    fenceEdits: (afterIndex) => fenceEdits(node, afterIndex),
+    sealStop: (peer, afterIndex) => sealStop(node, peer, afterIndex),
     appliedIndex: () => node.stores.catalog.appliedIndex(),
     cuts: deps.cuts,
     isBehind: deps.isBehind,
@@ -253,6 +254,7 @@ export function createOperations(
 
   return {
     ...accounts,
+    inTurn: (forMs, work) => ownReservation.during(() => verdictOnTurn(safety, forMs), work),
     stay: ownReservation.giveBack,
     releaseUnusedReservation: ownReservation.seen,
     safeToStop,

@@ -5,9 +5,18 @@
 
 import { setTimeout as wait } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import { plural } from '../../base/words.ts';
 import type { Daemon, DaemonLogs } from '../../client/index.ts';
 import { waitingOf } from '../../daemons/api.ts';
+import { federationName } from '../../daemons/cluster/federation.ts';
+import {
+  askFleet,
+  type FleetDaemon,
+  notesOf,
+  rowsOf,
+  summaryOf,
+} from '../../status/fleet-daemons.ts';
 import { daemonTypes } from '../../wire/enums.ts';
 import {
   daemonCauseText,
@@ -19,6 +28,7 @@ import {
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { parseWholeNumber, waitMs } from '../option-values.ts';
+import { restartAll } from '../restart-all.ts';
 import { clean, tableOf } from '../table.ts';
 import { fieldsText } from '../terminal.ts';
 
@@ -72,8 +82,39 @@ const daemonTable = (daemons: readonly Daemon[]): string =>
     ]),
   );
 
+const fleetTable = (rows: readonly FleetDaemon[]): string =>
+  tableOf(
+    ['NODE', 'DAEMON', 'STATE', 'VERSION', 'PEERS', 'PINS', 'NETWORK', 'NOTE'],
+    rows.map((row) => [
+      row.node,
+      row.type,
+      row.state && daemonStateLabel(row.state),
+      row.version,
+      row.peers,
+      row.height === null ? row.pins : `height ${row.height}`,
+      row.network,
+      notesOf(row),
+    ]),
+  );
+
+async function listAll({ client, print }: Context): Promise<void> {
+  const { members } = await client.getStatus();
+  const rows = (await askFleet(members, (node) => client.listDaemons({ node }))).flatMap(rowsOf);
+  print(rows, () => (rows.length === 0 ? 'no member uses a daemon\n' : fleetTable(rows)));
+}
+
+const allOption = (text: string): Option => new Option('--all', text).conflicts('node');
+
+/** What the leader's service gives a follower of the federation. */
+function shareOf({ finding }: Daemon): string | null {
+  const { pinset_expected: pins, cluster_name: cluster } = finding?.facts ?? {};
+  if (typeof pins !== 'number' || cluster !== federationName) return null;
+  return `the ${plural(pins, 'pin')} that may be on every peer, as with add --everywhere`;
+}
+
 function daemonText(view: Daemon): string {
   const { lastFailure, finding } = view;
+  const { network, pendingRestart } = summaryOf(view);
   const lines: [string, string | null][] = [
     ['daemon', `${view.type} (${view.title}), ${view.mode}`],
     [
@@ -84,7 +125,10 @@ function daemonText(view: Daemon): string {
     ['process', view.pid === null ? null : `pid ${view.pid}, restarts ${view.restarts}`],
     ['api', view.url],
     ['ports', portsOf(view) || null],
+    ['network', network],
+    ['pending', pendingRestart.length === 0 ? null : `a restart: ${pendingRestart.join(', ')}`],
     ['says', finding === null ? null : `${finding.detail} (${view.findingAt})`],
+    ['gets', shareOf(view)],
     ['check', view.checkError],
     ['heal', view.mode === 'managed' ? (view.autoHeal ? 'on' : 'off') : null],
     ['failed', lastFailure && `at ${lastFailure.at}, ${failureText(lastFailure)}`],
@@ -123,6 +167,7 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
     .argument('<daemon>', typeHelp)
     .option('--timeout <duration>', 'how long to wait for the new state (default: 60s)', waitMs);
   if (what !== 'stop') command.option('--force', 'skip the cool-down');
+  if (what === 'restart') command.addOption(allOption('on every member in turn, until one fails'));
   command.action(
     act(async (context) => {
       const { client, print, options } = context;
@@ -130,6 +175,8 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
         force: options.force === true,
         timeoutMs: Number(options.timeout ?? 60_000),
       };
+      if (options.all === true)
+        return restartAll(context, { ...body, type: typeOf(context.args[0]) });
       const view = await client[`${what}Daemon`]({ ...targetOf(context), body });
       if (view.state !== targetState[what]) {
         const { lastFailure } = view;
@@ -150,8 +197,10 @@ export function addDaemonCommands(program: Command, act: Act): void {
   daemon
     .command('ls')
     .description('list daemons and their state')
+    .addOption(allOption('of every member'))
     .action(
       act(async (context) => {
+        if (context.options.all === true) return listAll(context);
         const { daemons } = await context.client.listDaemons({ node: nodeOf(context) });
         context.print(daemons, () => daemonTable(daemons));
       }),

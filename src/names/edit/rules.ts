@@ -108,13 +108,3 @@ export function holdCommands(
     );
   return holdForName(holds, put, name);
 }
-
-/**
- * Belongs into the entry that removes a name. A missing row has no version, so only the fence tells
- * the holders that no entry will come for the states that they have leased.
- */
-export const fenceOfRemoval: SimpleCommand = {
-  type: 'edit.fence',
-  leases: Number.MAX_SAFE_INTEGER,
-  tickets: 0,
-};

@@ -4,9 +4,9 @@
  */
 import type { Ms } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import { fenceOfAll } from '../../catalog/edit-rows.ts';
 import { release } from '../../catalog/holds.ts';
 import { writeName } from '../../catalog/names.ts';
-import { fenceOfRemoval } from '../../names/edit/rules.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import { apiTokenRows } from '../../wire/api-token.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
@@ -74,7 +74,7 @@ export function removalOf(fleet: Fleet, name: string): SimpleCommand[] {
   if (record === null) return [];
   const cids = [...new Set(record.versions.map(({ cid }) => cid))];
   const released = fleet.query('holds.get', { cids }).flatMap((held) => release(held, { name }));
-  return [...writeName(name, record, null), ...released, fenceOfRemoval];
+  return [...writeName(name, record, null), ...released, fenceOfAll];
 }
 
 export interface EditUsers {

@@ -71,7 +71,7 @@ function leader(
     cuts: () => [],
     isBehind: (peer) => peer === behind,
     appliedIndex: () => 0,
-    fenceEdits: async () => isEdited,
+    sealStop: async () => isEdited,
     holding: async () => ({ held: [], allocated: 0, moreAtRisk: isEdited ? proposed.length : 0 }),
     propose: async (command) => {
       proposed.push('peer' in command ? String(command.peer) : '');
