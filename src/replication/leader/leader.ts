@@ -41,6 +41,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
   const { runtime, machineOf } = createRuntime<LeaderCalls>();
   const observed = createObserved();
   let leadsSinceMs: Ms = 0;
+  const metMs = new Map<PeerId, Ms>();
   let tags: NodeViewsInput['tags'] = {};
   const context: LeaderContext = {
     ...view,
@@ -50,7 +51,8 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     query: catalogQueryOf(runtime),
     cluster: () => {
       const nowMs = runtime.nowMs();
-      const nodes = nodeViews({ ...view, observed, tags, nowMs, leadsSinceMs });
+      meetMembers();
+      const nodes = nodeViews({ ...view, observed, tags, nowMs, leadsSinceMs, metMs });
       return clusterOf(nodes, { nowMs, graceMs: view.graceMs() });
     },
     *readTags() {
@@ -86,6 +88,11 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     run: plan,
     failureText: 'a round of the plan failed',
   });
+
+  function meetMembers(): void {
+    for (const { peerId } of view.members())
+      if (!metMs.has(peerId)) metMs.set(peerId, runtime.nowMs());
+  }
 
   function* plan(): Procedure<Ms> {
     // Elected, but an earlier promise has not expired. Check again soon.
@@ -124,6 +131,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
   const machine = machineOf<LeaderServices, LeaderEvent>({
     start: () => {
       leadsSinceMs = runtime.nowMs();
+      meetMembers();
       rounds.start();
       rebalancer.start();
       runtime.spawn('the challenges have ended', sampleCopies(context, onCopies));

@@ -21,6 +21,8 @@ export interface NodeViewsInput
   readonly tags: Readonly<Record<PeerId, Tags>>;
   readonly nowMs: Ms;
   readonly leadsSinceMs: Ms;
+  /** When this leader first saw each member. A newcomer was not silent before that. */
+  readonly metMs?: ReadonlyMap<PeerId, Ms>;
 }
 
 export function nodeViews(input: NodeViewsInput): NodeView[] {
@@ -29,8 +31,9 @@ export function nodeViews(input: NodeViewsInput): NodeView[] {
   const periodMs = reportPeriodMs(members.length);
   return members.map((member) => {
     const node = input.observed.node(member.peerId);
+    const metMs = input.metMs?.get(member.peerId) ?? leadsSinceMs;
     // A node whose disk hangs still reports, but its copies are as good as gone.
-    const silentMs = nowMs - (node?.muteSinceMs ?? node?.reportedMs ?? leadsSinceMs);
+    const silentMs = nowMs - (node?.muteSinceMs ?? node?.reportedMs ?? metMs);
     const state = stateOf(node, silentMs / periodMs);
     const { health, flapsForMs, state: detected, lastSeenMs } = input.healthOf(member.peerId);
     const isKnown = detected === 'failed' && nowMs - leadsSinceMs >= youngMs;

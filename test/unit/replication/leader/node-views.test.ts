@@ -25,3 +25,19 @@ test.each([
     expect(view?.goneForMs).toBe(goneForMs);
   },
 );
+
+test('a newcomer that has yet to report does not count as lost under an old leader', () => {
+  const member = certificateOf('w1', 'worker');
+  const [view] = nodeViews({
+    members: () => [member],
+    observed: createObserved(),
+    tags: {},
+    nowMs: hourMs + 500,
+    leadsSinceMs: 0,
+    metMs: new Map([[member.peerId, hourMs]]),
+    healthOf: () => ({ health: 'unknown', flapsForMs: 0, state: 'alive', lastSeenMs: 0 }),
+    isDraining: () => false,
+    rebalances: () => true,
+  });
+  expect(view?.claim).toMatchObject({ cause: 'not-reported', sinceMs: hourMs });
+});
