@@ -37,8 +37,10 @@ function reportVoters(metrics: AgentMetrics, voting: () => VotingInput): void {
   metrics.gauge('has_quorum', '1 if a majority of the voters takes part, else 0', () =>
     flag(spare() >= 0),
   );
-  metrics.gauge('failure_tolerance', 'Voters that may still fail without losing the quorum', () =>
-    toleranceOf(voting()),
+  metrics.gauge(
+    'failure_tolerance',
+    'Voters that may still fail while a leader can be elected',
+    () => toleranceOf(voting()),
   );
 }
 

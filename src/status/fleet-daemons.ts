@@ -12,12 +12,6 @@ const askedAtOnceMax = 4;
 
 type Member = Pick<MemberRow, 'name' | 'state' | 'daemonStates'>;
 
-/** Members of older releases send neither field. */
-type View = DaemonView & {
-  readonly pendingRestart?: readonly string[] | undefined;
-  readonly network?: string | null | undefined;
-};
-
 /** Null stands for unknown, or for a figure that this kind of daemon does not have. */
 export interface FleetDaemon {
   readonly node: string;
@@ -37,7 +31,7 @@ export interface FleetDaemon {
 
 export interface MemberDaemons {
   readonly member: Member;
-  readonly daemons: readonly View[];
+  readonly daemons: readonly DaemonView[];
   /** Why the member could not be asked, or null. */
   readonly error: string | null;
 }
@@ -45,7 +39,7 @@ export interface MemberDaemons {
 /** Leaves out the members that report no daemon in use. */
 export async function askFleet(
   members: readonly Member[],
-  list: (node: string) => Promise<{ readonly daemons: readonly View[] }>,
+  list: (node: string) => Promise<{ readonly daemons: readonly DaemonView[] }>,
 ): Promise<MemberDaemons[]> {
   async function ask(member: Member): Promise<MemberDaemons> {
     if (isDown(member)) return { member, daemons: [], error: `${member.name} is down` };
@@ -66,7 +60,7 @@ export async function askFleet(
 const numberIn = (...values: unknown[]): number | null =>
   values.find((value) => typeof value === 'number') ?? null;
 
-export function summaryOf(view: View): Omit<FleetDaemon, 'node'> {
+export function summaryOf(view: DaemonView): Omit<FleetDaemon, 'node'> {
   const { type, mode, state, finding, checkError } = view;
   // The figures of a daemon that no longer answers are old.
   const { facts = {}, problems = [] } =

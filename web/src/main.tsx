@@ -46,7 +46,7 @@ interface Place {
 function incidentsFor(status: StatusPage, { title, params }: Place): StatusPage['incidents'] {
   return status.incidents.filter(({ code, nodes }) => {
     if (title === 'Overview' || code === status.degradedReason || code === 'paused') return true;
-    if (title === 'Daemons') return code === 'daemon-down';
+    if (title === 'Daemons') return code.startsWith('daemon-');
     if (title !== 'Nodes') return false;
     return params.name === undefined ? nodes.length > 0 : nodes.includes(params.name);
   });

@@ -12,7 +12,7 @@ function linkOf({ code, nodes: [node, ...more] }: Incident): [href: string, labe
   if (code === 'under-replicated')
     return [linkTo('files', { view: 'copies', state: code }), 'Show pins'];
   if (node === undefined) return null;
-  if (code === 'daemon-down') return [linkTo('daemons', { node }), 'Show daemon'];
+  if (code.startsWith('daemon-')) return [linkTo('daemons', { node }), 'Show daemon'];
   return more.length > 0
     ? [linkTo('nodes'), 'Show nodes']
     : [linkTo('nodes', { name: node }), 'Show node'];
