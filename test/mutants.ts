@@ -13,6 +13,7 @@ interface Target {
 
 const collection = 'test/unit/content/pins/gc.test.ts';
 const blockStore = 'test/unit/content/stores/block-store.test.ts';
+const leases = 'test/unit/replication/holder/leases.test.ts';
 const multipart = 'test/unit/s3/uploads.integration.test.ts';
 const editTests = (...names: string[]) =>
   names.map((name) => `test/unit/names/edit/${name}.test.ts`);
@@ -92,6 +93,13 @@ export const targets: readonly Target[] = [
     // The sizes of requests.
     except: /block\.bytes|bytesMax|beyond/,
     tests: editTests('copies', 'editor'),
+  },
+  { file: 'src/replication/holder/lease-rules.ts', tests: [leases] },
+  {
+    file: 'src/replication/holder/leases.ts',
+    // What decides that a copy may go.
+    only: /isReleased\(|isOpen\(lease\)\) return|lag === |isCatchingUp|rehashes|lease\.index < |isSpent\(/,
+    tests: [leases],
   },
   { file: 'src/names/edit/answers.ts', tests: editTests('copies', 'editor') },
   {

@@ -174,6 +174,7 @@ function editInPause(stage: Stage): void {
   stage.commit({ type: 'pause.set', owner: 'operator', reason: '', expiresAtMs: null });
   stage.run(300);
   edit(stage, { file: 'paused' });
+  edit(stage, { name: 'left', file: 'new' });
 }
 
 export const editStories: Record<string, (stage: Stage) => void> = {

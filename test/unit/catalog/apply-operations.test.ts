@@ -5,7 +5,8 @@
 import { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
-import { sealedPeersOf, sealOf } from '../../../src/catalog/drain-seals.ts';
+import { sealedPeersOf, sealOf, sealOfStop } from '../../../src/catalog/drain-seals.ts';
+import { editsBase } from '../../../src/catalog/query-edits.ts';
 import type { OperationRecords } from '../../../src/catalog/query-operations.ts';
 import { schemaVersion } from '../../../src/catalog/schema.ts';
 import type { Command } from '../../../src/wire/command.ts';
@@ -166,4 +167,17 @@ test('a seal passes a pause, outlasts a repeat of its drain, and ends with that 
   run(drain('p2'));
   run(seal);
   expect(sealedPeersOf(db)).toEqual([]);
+});
+
+test('a stop reservation binds the editors from its seal to its end', () => {
+  const { run, db } = withMembers('p1');
+  const base = () => editsBase(db, { name: 'home' });
+  const reserve = () => run({ type: 'stop.reserve', peer: 'p1', forMs: 1000, expectedVersion: 0 });
+  const { index } = reserve();
+  expect(base().stopping).toBeNull();
+  const seal = run(sealOfStop(index));
+  expect(base()).toMatchObject({ stopping: { peer: 'p1' }, fence: { leases: seal.index } });
+  run({ type: 'stop.release', peer: 'p1' });
+  expect(reserve().ok).toBe(true);
+  expect(base().stopping).toBeNull();
 });

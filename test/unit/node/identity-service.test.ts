@@ -53,7 +53,7 @@ async function comeBack(authority: AuthorityPair): Promise<string[]> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const nothing = (): void => undefined;
   const standing = createIdentityService({
-    config: { workersMayLead: true },
+    config: { workersMayLead: true, content: { engine: 'embedded' }, daemons: {} },
     dir,
     clock,
     trust,

@@ -275,14 +275,18 @@ test('a full holder without a stand-in ends the wait at once', () => {
 });
 
 test('a holder is close while it has the base, or a recent state', () => {
-  const { gather, copying, clock } = startCopying({ b: [full], c: ['stopped'] });
+  const { gather, copying, clock, ask } = startCopying({ b: [full], c: ['stopped'] });
   const among = (is: (peer: string) => boolean) => [...'abcd'].filter(is).join('');
-  clock.monoMs = 1000;
+  function stepAt(monoMs: number) {
+    clock.monoMs = monoMs;
+    ask('gatherAll', []);
+  }
+  stepAt(1000);
   gather('s');
   expect(among((peer) => copying.isFailing('home', peer))).toBe('b');
-  clock.monoMs = 5999;
+  stepAt(5999);
   expect(among((peer) => copying.isClose('home', peer, 'later'))).toBe('a');
-  clock.monoMs = 6000;
+  stepAt(6000);
   expect(among((peer) => copying.isClose('home', peer, 'later'))).toBe('');
   expect(among((peer) => copying.isClose('home', peer, 's'))).toBe('a');
 });

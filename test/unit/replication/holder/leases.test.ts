@@ -169,3 +169,12 @@ test('a holder that is behind finishes one later state before it begins the next
   settle();
   expect(held()).toEqual(['first', 'third']);
 });
+
+test('a holder reports its last whole state for as long as it lacks the current one', () => {
+  const { edit, set, settle, seen } = setUp({ older: 3, old: 5 });
+  edit('new', 'me');
+  expect(seen.reports.at(-1)?.lags).toEqual([{ name: 'home', cid: 'old', index: 5 }]);
+  set('new', 'pinned');
+  settle();
+  expect(seen.reports.at(-1)?.lags).toBeUndefined();
+});
