@@ -259,9 +259,20 @@ export const namesCount = defineQuery(
   (db) => indexKeys(db, { ...nameRows.range, limit: namesMax }).keys.length,
 );
 
-/** The names that have more versions than they keep. */
-export const namesWithSurplus = defineQuery(z.object({}), (db) =>
-  indexKeys(db, { ...surplusRows.range, limit: namesMax }).keys.map(surplusRows.idOf),
+/** The names with versions that are to go. With `dueAtMs`, only those with some due by then. */
+export const namesWithSurplus = defineQuery(
+  z.object({ dueAtMs: z.number().optional() }),
+  (db, { dueAtMs }) => {
+    const names = indexKeys(db, { ...surplusRows.range, limit: namesMax }).keys.map(
+      surplusRows.idOf,
+    );
+    if (dueAtMs === undefined) return names;
+    return names.filter((name) => {
+      const record = namesGet(db, { name });
+      if (record === null) return false;
+      return hasTooMany(record) || unexpiredCount(record, dueAtMs) < record.versions.length;
+    });
+  },
 );
 
 /** How far search is with the text of a pin. */

@@ -105,7 +105,8 @@ async function changeVersions(
 
 export async function releaseOldVersions(deps: NameDeps): Promise<void> {
   if (!deps.leader().acting) return;
-  for (const name of (await deps.query('names.withSurplus', {}, localRead)).value) {
+  const due = await deps.query('names.withSurplus', { dueAtMs: Date.now() }, localRead);
+  for (const name of due.value) {
     if (!(await mayRelease(deps))) return;
     const { value: record } = await deps.query('names.get', { name }, localRead);
     if (record === null) continue;
