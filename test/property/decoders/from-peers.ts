@@ -34,6 +34,8 @@ import {
   endUploadSchema,
   preparedSchema,
   prepareSchema,
+  standInsAnswerSchema,
+  standInsWantedSchema,
   takenSchema,
   takeSchema,
 } from '../../../src/wire/edit-protocol.ts';
@@ -83,6 +85,8 @@ const schemas = Object.entries<unknown>({
   prepareSchema,
   preparedSchema,
   endUploadSchema,
+  standInsAnswerSchema,
+  standInsWantedSchema,
   relaySchema,
   relayAnswerSchema,
   daemonListSchema: DaemonList,
