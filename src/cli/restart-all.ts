@@ -34,7 +34,8 @@ const viewIn = (daemons: Views, type: string): DaemonView | undefined =>
 
 /** Why the daemon does not serve, or null. */
 function whyUnready(daemons: Views, type: string): string | null {
-  const [view, kubo] = [viewIn(daemons, type), viewIn(daemons, 'ipfs')];
+  const view = viewIn(daemons, type);
+  const kubo = viewIn(daemons, 'ipfs');
   if (view === undefined || kubo === undefined) return 'is off';
   const { ready, unmet } = readinessOf(view, kubo);
   if (ready) return null;

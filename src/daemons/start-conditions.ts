@@ -94,7 +94,9 @@ export function watchStartConditions(deps: ConditionsDeps): StartConditions {
 
   return {
     follow: (note) => {
-      [running, whileDown, dueMs] = [note, null, Number.NEGATIVE_INFINITY];
+      running = note;
+      whileDown = null;
+      dueMs = Number.NEGATIVE_INFINITY;
       const changed = note === null ? [] : changedOptions(note, deps.options);
       const text = `its configuration has changed: ${changed.join(', ')}`;
       remarks = { problems: changed.length === 0 ? [] : [{ code: outdatedEverywhere, text }] };
