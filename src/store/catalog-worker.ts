@@ -13,6 +13,7 @@ import { present } from '../base/assert.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import { type CheckedCatalog, openCatalog } from '../catalog/catalog.ts';
 import { type QueryName, type QueryRequest, queries } from '../catalog/queries.ts';
+import { statement } from '../catalog/query.ts';
 import { serveThread } from '../system/call-server.ts';
 import { limitOldGeneration } from '../system/old-generation.ts';
 import { isSqliteMisfit, openDatabase, sqliteCode } from '../system/sqlite.ts';
@@ -66,11 +67,11 @@ function openReader(path: string): Connection {
 
 /** Runs `work` in a read transaction, so that all its queries see the same state. */
 function reading<T>(db: DatabaseSync, work: () => T): T {
-  db.exec('BEGIN');
+  statement(db, 'BEGIN').run();
   try {
     return work();
   } finally {
-    if (db.isTransaction) db.exec('COMMIT');
+    if (db.isTransaction) statement(db, 'COMMIT').run();
   }
 }
 

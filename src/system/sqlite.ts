@@ -1,6 +1,6 @@
 /** Opens SQLite files, and tells what their errors mean. */
 import { accessSync, constants } from 'node:fs';
-import { DatabaseSync, type DatabaseSyncOptions } from 'node:sqlite';
+import { DatabaseSync, type DatabaseSyncOptions, type StatementSync } from 'node:sqlite';
 import { systemCode } from '../base/error.ts';
 
 export type SqliteFault = 'full' | 'corrupt' | 'unreadable' | 'io' | 'locked' | 'no-access';
@@ -57,10 +57,23 @@ function ensureAccess(path: string, isReadOnly: boolean): void {
   }
 }
 
+/**
+ * SQLite's planner reads the value of a bare parameter after `LIMIT`, and after `=` in a join or on
+ * a table with a partial index. It then compiles the statement again for every call, which takes ten
+ * times as long as a lookup. A unary plus hides the value. Node can't set ENABLE_QPSG instead.
+ */
+const withHiddenValues = (sql: string): string => sql.replace(/(?<=\s(?:=|IS|LIMIT) )\?/g, '+?');
+
+class Database extends DatabaseSync {
+  override prepare(sql: string): StatementSync {
+    return super.prepare(withHiddenValues(sql));
+  }
+}
+
 /** On macOS, SQLite's syncs leave the data in the drive's cache unless `fullfsync` is set. */
 export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
   ensureAccess(path, options.readOnly === true);
-  const db = new DatabaseSync(path, options);
+  const db = new Database(path, options);
   try {
     db.exec('PRAGMA fullfsync = ON');
     return db;
