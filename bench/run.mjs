@@ -41,6 +41,7 @@ const { values, positionals } = parseArgs({
     corpus: { type: 'string' },
     count: { type: 'string' },
     only: { type: 'string' },
+    release: { type: 'string' },
     peer: { type: 'boolean', default: true },
     'node-flags': { type: 'string' },
     json: { type: 'boolean', default: false },

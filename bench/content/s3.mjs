@@ -1,11 +1,13 @@
 // The S3 ports of three agents and of three Garage nodes in turn, each with two synced copies: small
 // puts and gets, a multipart upload, and the listing of a large bucket. Payloads are not signed.
 // --count is the size of that bucket, and scales the other loads. --only takes some of the loads.
+// --release COMMIT adds agents of that commit, and compares their CPU time.
 import { hash, randomBytes } from 'node:crypto';
 import { createCluster, freePorts } from '../../test/e2e/cluster.ts';
 import { send } from '../../test/e2e/requests.ts';
 import { xmlTexts } from '../../test/e2e/s3-requests.ts';
 import { startGarageNodes } from '../../test/s3/garage.ts';
+import { programOfCommit } from '../../test/upgrade/releases.ts';
 import { cpuSecondsOf, peakMegabytesOf } from '../harness/cpu-time.mjs';
 import { median, rounded, row } from '../harness/figures.mjs';
 import { createS3Pool } from '../harness/s3-pool.mjs';
@@ -19,10 +21,11 @@ const partBytes = 16_000_000;
 const names = ['master-1', 'master-2', 'worker-1'];
 const freshName = () => randomBytes(4).toString('hex');
 
-async function startAgents() {
+async function startAgents(commit) {
   const ports = await freePorts(names.length);
   const cluster = await createCluster({
     names,
+    ...(commit && { program: programOfCommit(commit) }),
     logLevel: 'warn',
     endsWithParent: true,
     configOf: (name) => ({
@@ -38,7 +41,7 @@ async function startAgents() {
     body: { scope: 'write', s3: true },
   });
   return {
-    name: 'Bellwether',
+    name: commit ?? 'Bellwether',
     s3: { url: `http://127.0.0.1:${ports[names.indexOf(leader)]}`, key },
     processes: cluster.nodes.map(({ pid }) => ({ pid: pid() })),
     async end() {
@@ -139,13 +142,14 @@ async function measure(system, { what, unit, prepare }, say) {
   const peak = rounded(Math.max(...system.processes.map(peakMegabytesOf)), 0);
   const costs = `${cpuMs} ms of CPU each, at most ${peak} MB so far`;
   say(`${what}, ${system.name}: ${rounded(rate, 0)} ${unit}, ${costs}`);
-  return rate;
+  return { rate, cpuMs };
 }
 
-export async function run({ count = listedUsual, only, peer, rounds, say }) {
+export async function run({ count = listedUsual, only, peer, release, rounds, say }) {
   const systems = [];
   try {
-    for (const start of peer ? [startAgents, startGarageNodes] : [startAgents]) {
+    const starts = [startAgents, peer && startGarageNodes, release && (() => startAgents(release))];
+    for (const start of starts.filter(Boolean)) {
       const system = await start();
       systems.push({ ...system, pool: createS3Pool(system.s3) });
       for (const bucket of ['small', 'large', 'many'])
@@ -155,13 +159,17 @@ export async function run({ count = listedUsual, only, peer, rounds, say }) {
     const rows = [];
     let ok = true;
     for (const load of loads) {
-      const rates = systems.map(() => []);
+      const results = systems.map(() => []);
       for (let round = 1; round <= rounds; round++)
         for (const [at, system] of systems.entries())
-          rates[at].push(await measure(system, load, say));
-      const [ours, theirs = null] = rates.map(median);
+          results[at].push(await measure(system, load, say));
+      const medianAt = (at, figure) => median(results.at(at).map((result) => result[figure]));
+      const ours = medianAt(0, 'rate');
+      const theirs = peer ? medianAt(1, 'rate') : null;
       ok &&= ours >= load.share * theirs;
       rows.push(row({ ...load, ours, peer: theirs, peerName: 'Garage', digits: 0 }));
+      const cpu = { ours: medianAt(0, 'cpuMs'), peer: medianAt(-1, 'cpuMs'), peerName: release };
+      if (release) rows.push(row({ what: 'CPU time of each', unit: 'ms', ...cpu }));
     }
     const peak = Math.max(...systems[0].processes.map(peakMegabytesOf));
     rows.push(row({ what: 'peak memory of an agent', unit: 'MB', ours: peak, digits: 0 }));
