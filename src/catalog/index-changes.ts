@@ -1,8 +1,10 @@
 /**
- * Collects the keys of changed rows that search may care about, so that a node can follow its
- * catalog without scanning it. The list may name rows that did not change, such as those of a
- * refused batch.
+ * Collects the keys of changed rows that search or the cache of API tokens may care about, so that
+ * a node can follow its catalog without scanning it. The list may name rows that did not change,
+ * such as those of a refused batch.
  */
+
+import { apiTokenRows } from '../wire/api-token.ts';
 import { isReserved, kindOf } from '../wire/reserved-keys.ts';
 import type { IndexRow } from './schema.ts';
 
@@ -25,11 +27,15 @@ function maySearch({ type, key, value }: IndexRow): boolean {
   return isReserved(key) ? kindOf(type, key) !== null : type === 'embeddings';
 }
 
+export const isTokenRow = (name: RowName): boolean =>
+  name.startsWith(`${apiTokenRows.index} ${apiTokenRows.prefix}`);
+
 export function createIndexChanges(): IndexChanges {
   let names: RowName[] = [];
   return {
     note: (row) => {
-      if (maySearch(row)) names.push(`${row.type} ${row.key}`);
+      if (maySearch(row) || row.key.startsWith(apiTokenRows.prefix))
+        names.push(`${row.type} ${row.key}`);
     },
     take: () => {
       const taken = names;

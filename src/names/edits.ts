@@ -4,20 +4,17 @@
  */
 import type { AsyncLocalStorage } from 'node:async_hooks';
 import { hash } from 'node:crypto';
-import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { ProblemError } from '../base/problem-error.ts';
 import type { Made } from '../catalog/edit-rows.ts';
-import { settingsDefault } from '../catalog/names.ts';
 import { readNames } from '../content/formats/entry-path.ts';
 import { versionReferenceOf } from '../content/formats/name-reference.ts';
 import type { ObjectFacts } from '../content/formats/objects/object-node.ts';
 import type { Rights } from '../node/access/api.ts';
 import { currentCallerCheck } from '../node/access/caller-check.ts';
-import { latestRead, localRead } from '../pins/api.ts';
+import { latestRead } from '../pins/api.ts';
 import { checkEditor } from '../pins/rights.ts';
-import { createBatcher } from '../system/batcher.ts';
 import { within } from '../system/deadline.ts';
 import { apiTokenId } from '../wire/api-token.ts';
 import {
@@ -30,7 +27,7 @@ import {
 import type { SignedEdit, Take, Taken } from '../wire/edit-protocol.ts';
 import { errorCodeOf } from '../wire/frame.ts';
 import type { NameDeps } from './api.ts';
-import type { Moved, NameChange } from './changes.ts';
+import type { NameChange } from './changes.ts';
 import { logMsMax } from './edit/api.ts';
 import { checkEdit } from './edit/rules.ts';
 import { batchBytesMax, bytesOfEdit } from './edit/waiting.ts';
@@ -73,7 +70,7 @@ export interface NameEdit
 
 export interface Edits {
   /** Makes all of the changes or none. Resolves once this node has applied the new version. */
-  edit(caller: Rights, change: NameEdit, changes: readonly FileChange[]): Promise<Moved>;
+  edit(caller: Rights, change: NameEdit, changes: readonly FileChange[]): Promise<Made>;
   /** This method and the next make the edits that another node has passed. */
   take(request: Take): Promise<Taken>;
   takeLegacy(request: EditRequest): Promise<EditOutcome[]>;
@@ -105,24 +102,6 @@ function signed(
   return { ...edit, idempotency, token: apiTokenId.test(caller.id) ? caller.id : null };
 }
 
-/** Adds the name's settings to what an edit has made. Equal edits that end together share that. */
-function createCompletion(
-  deps: NameDeps,
-): (made: Made & { readonly name: string }) => Promise<Moved> {
-  return createBatcher<Made & { readonly name: string }, Moved>({
-    run: async (batch) => {
-      const groups = Map.groupBy(batch, ({ item }) => `${item.name} ${item.version} ${item.moved}`);
-      for (const waiting of groups.values()) {
-        const { name, ...made } = present(waiting[0], 'an edit').item;
-        // The edits hold even if this read fails.
-        const read = await deps.query('names.get', { name }, localRead).catch(() => null);
-        const moved = { ...made, settings: read?.value?.settings ?? settingsDefault };
-        for (const { resolve } of waiting) resolve(moved);
-      }
-    },
-  });
-}
-
 /** `outside` runs work without the context of a request, such as the check of its token. */
 export function createEdits(
   deps: NameDeps,
@@ -130,7 +109,6 @@ export function createEdits(
   outside: ReturnType<typeof AsyncLocalStorage.snapshot>,
 ): Edits {
   const legacy = createLegacyEdits(deps, stop);
-  const complete = createCompletion(deps);
   const withDamage = createDamageNotes(deps);
   const submitted = new Set<Promise<unknown>>();
   let running: EditDriver | undefined;
@@ -232,7 +210,7 @@ export function createEdits(
       const outcome = await make(caller, change, changes).finally(() => {
         active -= 1;
       });
-      if ('cid' in outcome) return complete({ ...outcome, name: change.name });
+      if ('cid' in outcome) return outcome;
       const message = await withDamage(change.name, outcome.message);
       throw new ProblemError(errorCodeOf(outcome.code), message, outcome.members);
     },

@@ -11,6 +11,7 @@ import { needing } from '../pins/rights.ts';
 import { expireEveryMs, type Round, releaseEveryMs } from '../pins/rounds.ts';
 import type { NameDeps } from './api.ts';
 import { addVersion, moveName, type NameChange, removeName, unfollow } from './changes.ts';
+import { createSettingsReader } from './edit-settings.ts';
 import type { Edits } from './edits.ts';
 import { diffOf, historyAt, historyOf, ruleConflictOf } from './history.ts';
 import { moveKey, removeKey } from './ipns/key-changes.ts';
@@ -67,6 +68,7 @@ export function createNames(deps: NameDeps, { gateways, dht, stop, onFailure }: 
     remove: needing('write', removeName.bind(null, deps)),
     unfollow: needing('write', unfollow.bind(null, deps)),
     edit: (async (...given) => (await edits()).edit(...given)) as Edits['edit'],
+    withSettings: createSettingsReader(deps),
     takeEdits: (async (request) => (await edits()).take(request)) as Edits['take'],
     takeLegacyEdits: (async (request) =>
       (await edits()).takeLegacy(request)) as Edits['takeLegacy'],

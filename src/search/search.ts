@@ -232,14 +232,20 @@ export function startSearch(deps: SearchDeps): Search {
   );
   const fileCount = createFileCount(reader, local.countFiles, nowMs);
   const counting = loopOf('the indexed files were not counted', fileCount.refresh, upkeepEveryMs);
-  const onApplied = (): void => {
+  const trigger = (): void => {
     scheduling.trigger();
     working.trigger();
+  };
+  let nonEditIndex = -1;
+  /** An edit that wants indexing changes a row of it. */
+  const onApplied = (): void => {
+    if (nonEditIndex !== stores.catalog.nonEditIndex()) trigger();
+    nonEditIndex = stores.catalog.nonEditIndex();
   };
   stores.catalog.onRowsChanged((rows) => {
     local.onRowsChanged(rows);
     remote?.onRowsChanged(rows);
-    if (rows?.length !== 0) onApplied();
+    if (rows?.length !== 0) trigger();
   });
   // A leader schedules even with indexing off, since other members may have it on.
   scheduling.start();

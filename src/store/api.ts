@@ -80,6 +80,8 @@ export interface CatalogStore {
   controlIndex(): LogIndex;
   /** The same for entries other than those of edits. */
   nonEditIndex(): LogIndex;
+  /** No applied entry after this one has changed an API token. */
+  tokensIndex(): LogIndex;
   /** One at a time; the writer thread commits them with the applied index in one transaction. */
   apply(entries: readonly Entry[]): Promise<AppliedResult[]>;
   /** A named query (catalog/queries.ts) on a reader thread. */

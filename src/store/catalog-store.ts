@@ -13,6 +13,7 @@ import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
+import { isTokenRow } from '../catalog/index-changes.ts';
 import { inlineIfSmall, inlineQueries, isLookup } from '../catalog/inline-queries.ts';
 import { transferOf } from '../system/call-protocol.ts';
 import { createMutex } from '../system/mutex.ts';
@@ -199,6 +200,7 @@ async function openNamed(
   let changed: LogIndex = 0;
   let control: LogIndex = 0;
   let nonEdit: LogIndex = 0;
+  let tokens = applied;
   let isSmall = false;
   let unmeasuredBytes = 0;
   const measure = async () => {
@@ -239,7 +241,8 @@ async function openNamed(
       changed = answer.changedIndex;
       control = answer.controlIndex;
       nonEdit = answer.nonEditIndex;
-      onRowsChanged(answer.changedRows);
+      if (answer.changedRows.some(isTokenRow)) tokens = last;
+      onRowsChanged(answer.changedRows.filter((row) => !isTokenRow(row)));
       return unpackResults(answer.results, previousIndex + 1);
     });
 
@@ -257,6 +260,7 @@ async function openNamed(
       applied = index;
       control = index;
       nonEdit = index;
+      tokens = index;
       onRowsChanged(null);
       readers.moveTo(path());
       await measure();
@@ -269,6 +273,7 @@ async function openNamed(
     changedIndex: () => changed,
     controlIndex: () => control,
     nonEditIndex: () => nonEdit,
+    tokensIndex: () => tokens,
     path,
     onRowsChanged: (listener) => {
       onRowsChanged = listener;

@@ -110,17 +110,18 @@ export function createNameFileRoutes(
   { names, references }: Pick<Agent['pinset'], 'names' | 'references'>,
   written: (name: string, done: Moved, exchange: Exchange) => Promise<Sent<'NameWritten'>>,
 ): Route[] {
-  function edit(
+  async function edit(
     { request, reply }: Exchange,
     how: NameEdit,
     changes: readonly FileChange[],
   ): Promise<Moved> {
     const idempotencyKey = idempotencyKeyOf(request);
-    return names.edit(
+    const made = await names.edit(
       callerOf(request),
       { ...how, idempotencyKey, signal: whenGone(reply) },
       changes,
     );
+    return names.withSettings({ ...made, name: how.name });
   }
 
   return [

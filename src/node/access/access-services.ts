@@ -79,6 +79,7 @@ export function createAccessServices(deps: AccessDeps): RunningAccessServices {
         keys: () => node().trust.authorities,
       }),
       appliedIndex: () => node().stores.catalog.appliedIndex(),
+      tokensIndex: () => node().stores.catalog.tokensIndex(),
       query: (name, args) => node().stores.catalog.query(name, args),
       catchUp: async (timeoutMs) => node().replica.read(timeoutMs),
       propose: async (command, timeoutMs) =>

@@ -37,6 +37,8 @@ const unknownTokens = { burst: 20, pauseMs: 100 };
 export interface ApiTokenDeps {
   readonly clock: Clock;
   readonly appliedIndex: () => LogIndex;
+  /** See `CatalogStore.tokensIndex`. */
+  readonly tokensIndex: () => LogIndex;
   readonly query: IndexedQuery;
   /** Resolves once this node has applied every acknowledged write. */
   readonly catchUp: (timeoutMs: Ms) => Promise<unknown>;
@@ -77,7 +79,7 @@ function describe({ id, value: row }: Omit<Stored, 'version'>, wallMs: Ms): ApiT
 
 export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
   const { clock, signatures, event } = deps;
-  /** Tokens as last read. An entry is current until the catalog applies anything. */
+  /** Tokens as last read. An entry is current until any token changes. */
   const cache = new Map<string, Stored & { readonly readIndex: LogIndex }>();
   const secrets = new WeakMap<ApiTokenRow, string>();
   const asks = { left: unknownTokens.burst, countedMs: clock.now().monoMs };
@@ -85,7 +87,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
 
   async function read(id: string): Promise<Stored | null> {
     const cached = cache.get(id);
-    if (cached !== undefined && cached.readIndex >= deps.appliedIndex()) return cached;
+    if (cached !== undefined && cached.readIndex >= deps.tokensIndex()) return cached;
     const { value, appliedIndex } = await deps.query('index.get', tokenRows.at(id));
     const stored = tokenRows.read(value);
     if (stored === null) cache.delete(id);

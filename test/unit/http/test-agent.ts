@@ -105,6 +105,7 @@ function noBlocks(): never {
 export const tokenDepsOf = (agent: () => Facade): ApiTokenDeps => ({
   clock: { wallMs: Date.now, now: () => ({ monoMs: performance.now(), skippedMs: 0 }) },
   appliedIndex: () => Number.POSITIVE_INFINITY,
+  tokensIndex: () => Number.POSITIVE_INFINITY,
   query: (name, args) => agent().query(name, args, local),
   catchUp: async () => undefined,
   propose: (command, timeoutMs) => agent().propose(command, { idempotency: null, timeoutMs }),

@@ -30,6 +30,7 @@ function setUp() {
       ...deps,
       catchUp,
       appliedIndex: () => seen.appliedIndex,
+      tokensIndex: () => seen.appliedIndex,
       query: async (_, args) => {
         const { entries } = seen.value as { entries: { key: string }[] };
         const value = entries.find(({ key }) => key === (args as { key: string }).key) ?? null;
