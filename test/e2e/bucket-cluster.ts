@@ -12,11 +12,14 @@ import { blocksOf, storedBlocks } from './stored-blocks.ts';
 
 export const master = 'master-1';
 export const workers = ['worker-1', 'worker-2', 'worker-3'];
+/** It joins only if a test starts it. */
+export const newcomer = 'worker-4';
+const founders = [master, 'witness-1', ...workers];
 
 export async function useBucketCluster(zoneOf = (_node: string) => 'default') {
   const [s3Port] = await freePorts(1);
   const cluster = await createCluster({
-    names: [master, 'witness-1', ...workers],
+    names: [...founders, newcomer],
     zoneOf,
     logLevel: 'info',
     configOf: (node) => ({
@@ -33,7 +36,7 @@ export async function useBucketCluster(zoneOf = (_node: string) => 'default') {
     sendS3({ url: `http://127.0.0.1:${s3Port}`, key }, request, { body });
   const storeOf = (node: string) => storedBlocks(cluster.node(node).data);
   const holdersOf = (cid: string): string[] =>
-    [master, ...workers].filter((node) => blocksOf(cid, [storeOf(node)]) !== null);
+    [master, ...workers, newcomer].filter((node) => blocksOf(cid, [storeOf(node)]) !== null);
 
   async function must(node: string, ...words: string[]): Promise<void> {
     const { exit, err, out } = await command(cluster, node, ...words);
@@ -41,7 +44,7 @@ export async function useBucketCluster(zoneOf = (_node: string) => 'default') {
   }
 
   async function startAll(): Promise<void> {
-    cluster.startAll();
+    for (const node of founders) if (!cluster.node(node).running()) cluster.start(node);
     await cluster.voters(5);
     await cluster.leads(master);
   }

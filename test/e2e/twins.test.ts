@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import { master, useBucketCluster, workers } from './bucket-cluster.ts';
+import { master, newcomer, useBucketCluster, workers } from './bucket-cluster.ts';
 import { cidOfFile } from './folders.ts';
 import { eventually } from './name-cluster.ts';
 import { command } from './operator.ts';
@@ -17,7 +17,7 @@ import { blocksOf } from './stored-blocks.ts';
 const remote = 'worker-3';
 const local = [master, ...workers].filter((node) => node !== remote);
 const { cluster, ask, s3, must, put, startAll, storeOf, holdersOf, rootOf, keepBusy } =
-  await useBucketCluster((node) => (node === remote ? 'b' : 'a'));
+  await useBucketCluster((node) => ({ [remote]: 'b', [newcomer]: 'c' })[node] ?? 'a');
 const acknowledged: string[] = [];
 let resting = '';
 let writers: ReturnType<typeof keepBusy>;
@@ -102,6 +102,12 @@ test('a lost node is replaced for both, and its zone gets both again', async () 
   await must(master, 'config', 'unset', 'timing.repairGraceMs');
   await startAll();
   await settleInBothZones();
+});
+
+test('a new node in a further zone gets both', async () => {
+  cluster.start(newcomer);
+  const isSpread = (nodes: string[]) => nodes.includes(remote) && nodes.includes(newcomer);
+  await settle('each zone has one copy', (nodes) => nodes.length === 3 && isSpread(nodes));
 });
 
 test('a changed rule moves both', async () => {
