@@ -105,7 +105,7 @@ export function applyAllocationAdvance(
   command: CommandOf<'allocation.advance'>,
 ): CommandResult {
   const { tables, index, atMs } = context;
-  const { stored, close, failing, outside } = command;
+  const { stored, close, failing, outside, withHoles = [] } = command;
   const from = tables.pins.get(command.from);
   const next = tables.pins.get(command.cid);
   if (from === null || next?.allocation_version !== 0)
@@ -124,14 +124,16 @@ export function applyAllocationAdvance(
     failingSinceMs: Object.fromEntries(failing.map((peer) => [peer, failingSinceMs[peer] ?? atMs])),
   };
   for (const peer of peers) tables.allocate(peer, next.cid);
+  const whole = stored.filter((peer) => !withHoles.includes(peer));
   const row: PinRow = {
     ...next,
-    labels: withPositions(next.labels, positionsAmong({ stored, head }, peers)),
+    labels: withPositions(next.labels, positionsAmong({ stored: whole, head }, peers)),
     peers: JSON.stringify(peers),
     copies: peers.length,
     allocation_version: index,
     allocation_term: from.allocation_term,
-    allocation_reason: leaving?.reason ?? from.allocation_reason,
+    allocation_reason:
+      withHoles.length > 0 ? 'below-min' : (leaving?.reason ?? from.allocation_reason),
   };
   writePin(context, row, next);
   if (earlier?.head !== undefined) {

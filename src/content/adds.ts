@@ -118,6 +118,7 @@ export function createAdds(deps: AddsDeps): Adds {
       throw thrown;
     });
     store.endGcLease(id);
+    runner.holes.forget(cid);
     const row = present(table.find(cid), 'the pin just made');
     deps.onPinChange(pinStatusOf(row));
     return { row, isNew };
@@ -242,7 +243,16 @@ export function createAdds(deps: AddsDeps): Adds {
     });
   }
 
-  const prepare: Adds['prepare'] = ({ cid: text, blocks, lease, more }) =>
+  /** The pin begins anew, because its failures so far say nothing of an attempt without the holes. */
+  const allowHoles = (cid: CidText, holes: readonly CidText[]): Promise<void> =>
+    runner.exclusively(cid, async () => {
+      const row = table.find(cid);
+      if (row?.state === 'pinned') return;
+      runner.holes.allow(cid, holes);
+      if (row !== null) table.update(row.id, { ...queuedStatus(cid), nextTryMs: 0 });
+    });
+
+  const prepare: Adds['prepare'] = ({ cid: text, blocks, lease, more, holes }) =>
     holding(async (gcLease) => {
       const root = parseCid(text, 'cid');
       const cid = cidText(root);
@@ -255,8 +265,12 @@ export function createAdds(deps: AddsDeps): Adds {
       if (more && known === null) return queuedStatus(cid);
       const isWorthTrying = known === null || (known.state !== 'pinned' && blocks.length > 0);
       if (isWorthTrying) await pinIfStored(root, { gcLease, given });
-      if (table.find(cid)?.state !== 'pinned') deps.fetch(cid);
-      return pinStatusOf(present(table.find(cid), 'the prepared pin'));
+      const row = table.find(cid);
+      if (row?.state === 'pinned') return pinStatusOf(row);
+      if (holes && !runner.holes.has(cid, holes)) await allowHoles(cid, holes);
+      deps.fetch(cid);
+      const status = pinStatusOf(present(table.find(cid), 'the prepared pin'));
+      return { ...status, ...runner.holes.statusOf(cid) };
     });
 
   /** Runs an import under a GC lease of its own. If it fails, its blocks are discarded. */

@@ -208,6 +208,8 @@ export interface PinStatus {
   readonly lastError: string | null;
   /** What a running attempt does on the IPFS network, such as `searching the IPFS network`. */
   readonly source?: string | undefined;
+  /** See `LeasedDag.holes`. Only `prepare` and `pinsOf` give it, and a restart forgets it. */
+  readonly lacksOnlyHoles?: boolean | undefined;
 }
 
 /** How this node may look a pin up on the IPFS network. */
@@ -239,6 +241,8 @@ export interface LeasedDag {
   readonly lease: Lease;
   /** Further blocks follow, so nothing is fetched yet. */
   readonly more?: boolean | undefined;
+  /** Parts that may be missing. The rest is stored durably, and the pin goes on seeking them. */
+  readonly holes?: readonly CidText[] | undefined;
 }
 
 export interface LooseRoots {

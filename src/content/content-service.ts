@@ -321,6 +321,7 @@ export async function openContentService(
       if (row === null) return;
       for (const gcLease of exporting) table.holdBlocks(row.id, gcLease);
       store.endGcLease(row.id);
+      runner.holes.forget(text);
       collector.leaving(row);
       await Promise.all([table.remove(row.id), db.soon(() => leases.remove([text]))]);
     });
@@ -395,7 +396,8 @@ export async function openContentService(
       cids.flatMap((cid) => {
         const row = table.find(cid);
         if (row === null) return [];
-        return { ...pinStatusOf(row), ...(row.state !== 'pinned' && runner.progressOf(row.cid)) };
+        if (row.state === 'pinned') return pinStatusOf(row);
+        return { ...pinStatusOf(row), ...runner.progressOf(cid), ...runner.holes.statusOf(cid) };
       }),
     looseRoots: collector.looseRoots,
     abandoned: (cids) =>

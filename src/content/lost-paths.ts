@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { type LostPaths, lostPathsMax } from '../wire/upkeep-message.ts';
-import { blockKey, inlineBytes, parseCid, rawCode } from './formats/cid-text.ts';
+import { blockKey, cidText, inlineBytes, parseCid, rawCode } from './formats/cid-text.ts';
 import { linksOf } from './formats/dag.ts';
 import { createDagWalk } from './formats/dag-walk.ts';
 import { createPace } from './formats/pace.ts';
@@ -36,6 +36,7 @@ export async function findLostPaths(
   const pace = createPace(signal);
   const lost = new AgentError('unavailable', 'no running node has the block');
   const paths = new Set<string>();
+  const holes = new Set<CidText>();
   let characters = 0;
 
   function isHere(cid: CID): boolean {
@@ -69,11 +70,25 @@ export async function findLostPaths(
     await load(cid);
     const folder = await createFolderBlocks(load).read(cid);
     if (folder === null) return readFile(cid);
-    for (const link of folder.links) {
+    const children = folder.links.map((link) => {
       const name = link.name.slice(folder.isShard ? bucketDigits : 0).toWellFormed();
       const child = targetOfLink(link).cid.toV1();
-      await (name === '' ? readEntry(child, path) : visit(child, `${path}/${name}`));
-    }
+      return { name, child, isBroken: links.find(child, blockKey(child))?.stamp === brokenStamp };
+    });
+    // The time may not suffice for a large DAG, so known damage comes first.
+    children.sort((a, b) => Number(b.isBroken) - Number(a.isBroken));
+    for (const { name, child } of children) await visit(child, name ? `${path}/${name}` : path);
+  }
+
+  /** A folder with a lost shard stands for everything in it. */
+  function note(cid: CID, path: string): void {
+    const isCovered = [...paths].some((folder) => path.startsWith(`${folder}/`));
+    for (const below of paths) if (below.startsWith(`${path}/`)) paths.delete(below);
+    if (!isCovered) characters += path.length;
+    if (Math.max(paths.size, holes.size) === lostPathsMax || characters > charactersMax)
+      throw new AgentError('too-large', 'too many paths are damaged');
+    if (!isCovered) paths.add(path);
+    holes.add(cidText(cid));
   }
 
   async function visit(cid: CID, path: string): Promise<void> {
@@ -81,12 +96,7 @@ export async function findLostPaths(
       await readEntry(cid, path);
     } catch (thrown) {
       if (thrown !== lost) throw thrown;
-      // A folder with a lost shard stands for everything in it.
-      for (const below of paths) if (below.startsWith(`${path}/`)) paths.delete(below);
-      characters += path.length;
-      if (paths.size === lostPathsMax || characters > charactersMax)
-        throw new AgentError('too-large', 'too many paths are damaged');
-      paths.add(path);
+      note(cid, path);
     }
   }
 
@@ -97,5 +107,9 @@ export async function findLostPaths(
       throw thrown;
     },
   );
-  return { paths: [...paths].map((path) => path || '/').sort(), isComplete };
+  return {
+    paths: [...paths].map((path) => path || '/').sort(),
+    holes: [...holes].sort(),
+    isComplete,
+  };
 }

@@ -12,7 +12,7 @@ import type { EditCalls, EditView } from './edit/api.ts';
 export interface EditPorts {
   readonly clock: Clock;
   readonly view: Omit<EditView, 'copiesDefault' | 'wallMs'>;
-  readonly calls: Omit<Handlers<EditCalls>, 'query' | 'propose' | 'tree.apply'>;
+  readonly calls: Omit<Handlers<EditCalls>, 'query' | 'propose' | 'tree.apply' | 'tree.holes'>;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

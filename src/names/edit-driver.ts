@@ -1,6 +1,7 @@
 /** Connects the step machine that edits names to this node's catalog, blocks and peers. */
 import { AgentError } from '../base/error.ts';
 import { localRead } from '../pins/api.ts';
+import { lostPathsOf } from '../pins/damage.ts';
 import { type Driver, type Handlers, startDriver } from '../replication/drivers/driver.ts';
 import type { NameDeps } from './api.ts';
 import type { EditCalls, EditEvent, EditServices } from './edit/api.ts';
@@ -20,6 +21,8 @@ export function startEditDriver(deps: NameDeps, stop: AbortSignal): EditDriver {
     ...calls,
     query: async ({ name, args }) => (await deps.query(name, args, localRead)).value,
     propose: ({ command, timeoutMs }) => deps.propose(command, { idempotency: null, timeoutMs }),
+    'tree.holes': async ({ cid, timeoutMs }) =>
+      (await lostPathsOf(deps, cid, timeoutMs))?.holes ?? [],
     'tree.apply': (edits) => applyToTree(deps, edits),
   };
   const driver = startDriver(machine, {

@@ -11,7 +11,7 @@ export function damageAdvice({ paths }: LostPaths, name: string | null): string 
   const rollBack = `return to an intact version with 'bellwether name rollback ${name}'`;
   if (paths.includes('/')) return `${recover} Or ${rollBack}.`;
   const remove = `'bellwether rm -r @${name}/PATH...'`;
-  return `${recover} Or give up all damaged paths in one ${remove}; edits then work again.`;
+  return `${recover} Or give up the damaged paths with ${remove}.`;
 }
 
 export function damagedNameText(lost: LostPaths, name: string): string {

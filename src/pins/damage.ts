@@ -28,7 +28,7 @@ export async function lostPathsOf(
   return lost?.paths.length ? lost : null;
 }
 
-/** A name that has the CID as its current version, and so takes no edit while that is damaged. */
+/** A name that has the CID as its current version. */
 async function nameAt(deps: DamageDeps, cid: CidText): Promise<string | null> {
   const { value: holds } = await deps.query('holds.get', { cids: [cid] }, localRead);
   for (const name of holds.flatMap(({ names }) => names)) {
@@ -41,5 +41,7 @@ async function nameAt(deps: DamageDeps, cid: CidText): Promise<string | null> {
 /** For a pin of which no holder has a whole copy. */
 export async function damageOf(deps: DamageDeps, cid: CidText): Promise<Damage | null> {
   const lost = await lostPathsOf(deps, cid, verifyMs);
-  return lost && { ...lost, advice: damageAdvice(lost, await nameAt(deps, cid)) };
+  if (lost === null) return null;
+  const { paths, isComplete } = lost;
+  return { paths, isComplete, advice: damageAdvice(lost, await nameAt(deps, cid)) };
 }

@@ -66,6 +66,8 @@ const allocationAdvance = z.looseObject({
   stored: peers.min(1),
   close: peers,
   failing: peers,
+  /** Those of `stored` that lack damaged files. They count for the edit, but are no copies. */
+  withHoles: peers.optional(),
   /** The holders that the name's rule forbids new content. */
   outside: peers,
 });

@@ -4,6 +4,7 @@ import { editsMax, requestKeySchema, ticketSchema } from './edit-command.ts';
 import { blocksSchema, editSchema, outcomeSchema } from './edit-message.ts';
 import { cid, peerId } from './fields.ts';
 import { pinStatusSchema } from './node-message.ts';
+import { lostPathsMax } from './upkeep-message.ts';
 
 export const takeRequest = 'take-edits';
 export const prepareRequest = 'prepare';
@@ -42,6 +43,8 @@ export const prepareSchema = z.looseObject({
   blocks: blocksSchema,
   /** Further blocks follow in another request, so the answer does not wait for the copy. */
   more: z.boolean().optional(),
+  /** Damaged files and folders that the state inherits. It is stored without them if need be. */
+  holes: z.array(cid).max(lostPathsMax).optional(),
   wantedBy: z.union([
     z.object({ name, index: z.int().min(1) }),
     z.object({ upload, forMs: durationMs }),

@@ -97,6 +97,8 @@ export const pinStatusSchema = z.object({
   lastError: z.string().max(1024).nullable(),
   /** What a running attempt does on the IPFS network. Releases before 0.5 leave it out. */
   source: z.string().max(128).optional(),
+  /** The copy is not complete, but all of it is synced apart from the holes of its request. */
+  lacksOnlyHoles: z.boolean().optional(),
 });
 
 export type CopyStatus = Readonly<z.infer<typeof pinStatusSchema>>;

@@ -40,7 +40,12 @@ export const upkeepAnswerSchemas = {
   /** `isComplete`: the node has counted every version. */
   'old-versions': z.object({ bytes: count, isComplete: z.boolean() }),
   /** `/` is the root. `isComplete`: the search has reached its end. */
-  'lost-paths': z.object({ paths: z.array(z.string()).max(lostPathsMax), isComplete: z.boolean() }),
+  'lost-paths': z.object({
+    paths: z.array(z.string()).max(lostPathsMax),
+    /** The roots of the damaged files, and the lost blocks of folders. */
+    holes: z.array(cid).max(lostPathsMax),
+    isComplete: z.boolean(),
+  }),
 };
 export type UpkeepAnswers = {
   [Type in UpkeepRequest['type']]: z.infer<(typeof upkeepAnswerSchemas)[Type]>;

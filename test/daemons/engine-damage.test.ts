@@ -2,6 +2,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { bytesOf, pinHere, pinStatus } from '../conformance/content.ts';
+import { checkHoles } from '../conformance/holes.ts';
 import {
   add,
   type KuboStore,
@@ -40,6 +41,13 @@ describe.each(kuboEngines)('the engine %s', (name) => {
     expect(readFileSync(store.fileOf(cid))).toEqual(bytesOf(seed, 1000));
     expect(reports()).toEqual({ found: 1, repaired: 1 });
   }
+
+  test("keeps a state with holes through kubo's collection", () =>
+    checkHoles(store.engine, {
+      has: (cid) => store.fileOf(cid) !== '',
+      remove: (cid) => rmSync(store.fileOf(cid)),
+      collect: () => store.rpc('repo/gc'),
+    }));
 
   test('replaces a corrupt block, and reports the finding and the repair once', async () => {
     await expectRepair(await corruptCopy(1), 1);

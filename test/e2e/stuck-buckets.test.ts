@@ -1,4 +1,4 @@
-/** A bucket refuses writes, for space or for a lost block. The commands in its refusal end that. */
+/** A bucket runs out of space, or loses a block. The commands that the agent names mend that. */
 import { hash, randomBytes } from 'node:crypto';
 import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
@@ -7,10 +7,11 @@ import type { RecoveryPlan, Usage } from '../../src/client/index.ts';
 import { rawCode } from '../../src/content/formats/cid-text.ts';
 import { createCluster, freePorts } from './cluster.ts';
 import { runCommand } from './command.ts';
+import { cidOfFile } from './folders.ts';
 import { eventually } from './name-cluster.ts';
 import { type Sending, send } from './requests.ts';
 import { type S3Key, sendS3 } from './s3-requests.ts';
-import { storedBlocks } from './stored-blocks.ts';
+import { blocksOf, storedBlocks } from './stored-blocks.ts';
 
 /** All requests go to the node that has no copy. */
 const [door, holder] = ['master-1', 'worker-1'];
@@ -83,7 +84,7 @@ test('a full store names the old versions, and the command that frees them', asy
   });
 });
 
-test('lost blocks are named by their paths, and removing those lets writes go on', async () => {
+test('lost blocks are named by their paths, and other keys stay writable', async () => {
   for (const path of ['a', 'deep/b', 'intact'])
     expect((await put(`/harmed/${path}`, `the bytes of ${path}`)).text).toBe('');
   const { cid } = (await ask('GET /v1/names/harmed')).json;
@@ -97,10 +98,21 @@ test('lost blocks are named by their paths, and removing those lets writes go on
 
   const verified = await command('pin verify @harmed', 1);
   expect(verified).toMatch(/blocks of:\n {2}\/a\n {2}\/deep\/b\nStart.*rm -r @harmed\/PATH/s);
-  const refused = await put('/harmed/new', 'new');
-  expect(refused.text).toContain('all blocks of @harmed/a and @harmed/deep/b.');
   expect(await lostPins()).toContain(`${cid} harmed`);
 
-  await command('rm -r @harmed/a @harmed/deep/b');
-  expect((await put('/harmed/new', 'new')).text).toBe('');
+  const written = { new: Buffer.from('new'), 'deep/large': randomBytes(200_000) };
+  for (const [path, body] of Object.entries(written)) {
+    expect((await put(`/harmed/${path}`, body)).text).toBe('');
+    await command('gc');
+  }
+  expect(await command('pin verify @harmed', 1)).toContain('\n  /a\n  /deep/b\n');
+  expect((await ask('GET /v1/pins/@harmed')).json.verified).toBe(0);
+  expect(JSON.parse((await ask('GET /status')).text).replication.underReplicated).not.toBe(0);
+
+  await command('rm @harmed/a');
+  expect((await put('/harmed/deep/b', 'anew')).text).toBe('');
+  const mended = `${(await ask('GET /v1/names/harmed')).json.cid}`;
+  const stored = blocksOf(mended, [storedBlocks(cluster.node(holder).data)])?.map(String);
+  for (const body of Object.values(written)) expect(stored).toContain(await cidOfFile(body));
+  await command('pin verify @harmed');
 });

@@ -3195,6 +3195,7 @@ export interface Copy {
     blocks: number;
     lastError: string | null;
     source?: string;
+    lacksOnlyHoles?: boolean;
   } | null;
   verified: boolean | null;
   ageMs: number | null;

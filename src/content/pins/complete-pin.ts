@@ -1,4 +1,6 @@
 /** Makes a pin `pinned`, once its blocks are hashed, synced and held. */
+
+import { assert } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import type { DagTrace, TraceDeps } from './dag-trace.ts';
 import type { ListDeps } from './legacy/list-dag.ts';
@@ -19,6 +21,7 @@ export async function completePin(
   nowMs: Ms,
 ): Promise<void> {
   const { table, verifiedBlocks } = deps;
+  assert(trace.broken.length === 0, 'a complete pin has no holes');
   if (table.lists.areKept()) await table.lists.write(id, await listDag(trace.root, deps));
   const keys = trace.nodes.map(({ key }) => key);
   await verifiedBlocks.whileIntact(keys, () => table.complete(id, trace, nowMs));

@@ -8,7 +8,13 @@ import type { Ms } from '../../base/brand.ts';
 import type { PinStatus } from '../api.ts';
 import { type BlockKey, blockKey, cidText, rawCode } from '../formats/cid-text.ts';
 import { linksOf } from '../formats/dag.ts';
-import { createDagWalk, type DagLink, type WalkKey, walkKey } from '../formats/dag-walk.ts';
+import {
+  createDagWalk,
+  type DagLink,
+  keyOfLink,
+  type WalkKey,
+  walkKey,
+} from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
 import type { BlockLinks } from '../stores/block-links.ts';
 import { isInStore } from '../stores/block-source.ts';
@@ -69,6 +75,8 @@ export interface DagFetchOptions {
   readonly skipped: Set<NodeId>;
   /** Takes the large blocks that have no links although their codec allows them, as in CIDv0. */
   readonly leaves?: Set<WalkKey>;
+  /** Links that are not followed. */
+  readonly holes?: ReadonlySet<WalkKey> | undefined;
   /** Of a DAG that seems to lack more bytes, only the root is stored. @default Infinity */
   readonly bytesMax?: number;
   onProgress(progress: FetchProgress): void;
@@ -88,7 +96,7 @@ function claimedTotal(root: Uint8Array, links: readonly DagLink[]): number | nul
 function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, guard: StallGuard) {
   const { store, links, verifiedBlocks, exchange, pushed } = deps;
   const { signal } = guard.controller;
-  const { bytesMax = Infinity } = options;
+  const { bytesMax = Infinity, holes } = options;
   const walk = createDagWalk(root);
   const active = new Set<Promise<void>>();
   /** The blocks that were fetched for the estimate, until the walk reaches them. */
@@ -143,7 +151,7 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
     if (isLargeLeaf && cid.code !== rawCode) options.leaves?.add(walkKey(cid));
     const whole = links.findWhole(below);
     skip(whole);
-    walk.descend(below.filter((link) => !whole.has(link)));
+    walk.descend(below.filter((link) => !whole.has(link) && !holes?.has(keyOfLink(link))));
   }
 
   function count(bytes: number, more = 1): void {
@@ -183,7 +191,8 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
     }
     const bytes = known ?? early.get(key) ?? (await fetchBlock(link));
     early.delete(key);
-    if (blocks === 0) await measure(bytes);
+    // Without a size there is no estimate and no pull, both of which would ask for the holes.
+    if (blocks === 0 && holes === undefined) await measure(bytes);
     follow(cid, bytes);
     if (known === null) await verifiedBlocks.put(options.gcLease, key, bytes);
     count(bytes.length);

@@ -31,6 +31,8 @@ export interface DagTrace {
   readonly whole: readonly NodeFigures[];
   /** The DAG's distinct blocks; null if some lie below those nodes. */
   readonly count: BlockCount | null;
+  /** The nodes above the holes. `nodes` leaves them out. */
+  readonly broken: readonly NewNode[];
 }
 
 export interface TraceDeps {
@@ -48,6 +50,8 @@ export interface TraceOptions {
   readonly skipped?: Set<NodeId> | undefined;
   /** Blocks in which the caller has found no links. They are not read again. */
   readonly leaves?: ReadonlySet<WalkKey> | undefined;
+  /** Links that are not followed, unless they lead to a whole node. */
+  readonly holes?: ReadonlySet<WalkKey> | undefined;
   readonly signal?: AbortSignal | undefined;
   /** @default the floor of `links` */
   readonly stamp?: number;
@@ -83,6 +87,8 @@ export async function traceDag(
   /** The kinds under which each block was met, as bits. */
   const met = new Map<number, number>();
   const whole: NodeFigures[] = [];
+  const broken = new Map<NodeId, NewNode>();
+  const besideHole = new Set<Frame>();
   let bytes = 0;
 
   const notHere = (cid: CID): AgentError =>
@@ -133,6 +139,19 @@ export async function traceDag(
     return node.id;
   }
 
+  function isHole(link: DagLink): boolean {
+    if (!options.holes?.has(keyOfLink(link))) return false;
+    const node = links.find(link.cid, blockKey(link.cid));
+    return node === null || !links.isWhole(node);
+  }
+
+  function finish(frame: Frame): void {
+    const node = { id: frame.id, key: frame.key, children: [...frame.children] };
+    const isAboveBroken = broken.size > 0 && node.children.some((child) => broken.has(child));
+    if (isAboveBroken || besideHole.has(frame)) broken.set(node.id, node);
+    else nodes.push(node);
+  }
+
   const rootId = await visit({ cid: root, bytes: null }, null);
   for (let frame = path.at(-1); frame !== undefined; frame = path.at(-1)) {
     const link = frame.waiting.pop();
@@ -145,14 +164,15 @@ export async function traceDag(
     }
     await pace();
     if (link !== undefined) {
-      frame.children.add(await visit(link, frame));
+      if (isHole(link)) besideHole.add(frame);
+      else frame.children.add(await visit(link, frame));
       continue;
     }
     path.pop();
-    nodes.push({ id: frame.id, key: frame.key, children: [...frame.children] });
+    finish(frame);
   }
   const count = whole.some(({ weight }) => weight > 1) ? null : { blocks: met.size, bytes };
-  return { root, rootId, nodes, stamp, whole, count };
+  return { root, rootId, nodes, stamp, whole, count, broken: [...broken.values()] };
 }
 
 const attemptsMax = 3;

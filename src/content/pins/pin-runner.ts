@@ -10,7 +10,7 @@
 import type { CID } from 'multiformats/cid';
 import { backoffMs } from '../../base/backoff.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
-import { type AgentError, asAgentError } from '../../base/error.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { PinState, PinStatus } from '../api.ts';
 import { blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
@@ -20,6 +20,7 @@ import { completePin } from './complete-pin.ts';
 import type { DagFetchDeps, DagFetchOptions } from './dag-fetch.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
 import { traceAndRecord } from './dag-trace.ts';
+import { createHoles, type Holes } from './holes.ts';
 import { type PinRow, type PinTable, pinStatusOf } from './pin-table.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
 import type { SmallPins } from './small-pins.ts';
@@ -45,7 +46,7 @@ const hurrySpreadMs: Ms = 500;
 
 type Lane = 'fresh' | 'tried';
 /** What a fetch has learned, and its trace need not find out again. */
-type Walked = Pick<DagFetchOptions, 'skipped' | 'leaves'>;
+type Walked = Pick<DagFetchOptions, 'skipped' | 'leaves' | 'holes'>;
 
 export interface PinRunnerOptions {
   readonly stallMs: Ms;
@@ -66,6 +67,7 @@ export interface PinRunnerDeps extends DagFetchDeps {
 }
 
 export interface PinRunner {
+  readonly holes: Holes;
   pin(cids: readonly CidText[]): void;
   /** Ends the pin's attempt, if there is one, and starts none until `work` has ended. */
   exclusively<T>(cid: CidText, work: () => Promise<T>): Promise<T>;
@@ -98,6 +100,7 @@ interface Saved {
 export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions): PinRunner {
   const { table, store, verifiedBlocks, smallPins, wallMs } = deps;
   const jobs = new Map<CidText, Job>();
+  const holes = createHoles();
   const claims = new Map<CidText, Promise<unknown>>();
   const running = { fresh: 0, tried: 0 };
   const fetchLanes = {
@@ -152,7 +155,12 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
 
   function record({ row, abort }: Job, root: CID, walked?: Walked): Promise<void> {
     const how = { gcLease: row.id, ...walked, signal: abort.signal };
-    return traceAndRecord(deps, root, how, (trace) => completePin(deps, row.id, trace, wallMs()));
+    return traceAndRecord(deps, root, how, async (trace) => {
+      if (trace.broken.length === 0) return completePin(deps, row.id, trace, wallMs());
+      await table.keepAroundHoles(row.id, trace);
+      holes.restStored(row.cid);
+      throw new AgentError('unavailable', 'no provider has the damaged files that it inherits');
+    });
   }
 
   async function storeSmallFile(job: Job, root: CID, bytes: Uint8Array): Promise<void> {
@@ -177,7 +185,11 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       // A restart treats `fetching` like `queued`, so a single block is not worth the write.
       if (root.code === rawCode) begin(job);
       else save(job, 'fetching', row);
-      const walked: Walked = { skipped: new Set(), leaves: new Set() };
+      const walked: Walked = {
+        skipped: new Set(),
+        leaves: new Set(),
+        holes: holes.toSkip(row.cid),
+      };
       const isWhole = await fetchDag({ ...deps, exchange }, root, {
         ...walked,
         bytesMax,
@@ -217,6 +229,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     if (file !== null) await storeSmallFile(job, root, file);
     else if (!(await fetchAll(job, root))) return;
     store.endGcLease(row.id);
+    holes.forget(row.cid);
     const done = table.find(row.cid);
     if (done !== null) deps.onChange(pinStatusOf(done));
   }
@@ -361,6 +374,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   }
 
   return {
+    holes,
     pin: queue,
     exclusively,
     hurry: () => {

@@ -21,6 +21,7 @@ import type { ContentDb, Statement } from '../stores/content-db.ts';
 import { belowParent, isLinked } from '../stores/content-schema.ts';
 import { createPinLists, type PinLists } from '../stores/legacy/pin-lists.ts';
 import {
+  brokenStamp,
   hasUncheckedListSql,
   isBlockSql,
   isLostSql,
@@ -62,6 +63,11 @@ export interface PinTable {
    * `conflict` if a block is lost or doubted by then.
    */
   complete(id: number, trace: DagTrace, nowMs: Ms): Promise<void>;
+  /**
+   * Durably keeps all of a DAG with holes for its pin, which stays unfinished. The nodes above the
+   * holes are recorded as broken and without links, so the pin links to their children itself.
+   */
+  keepAroundHoles(id: number, trace: DagTrace): Promise<void>;
   /** Makes pins of raw blocks that were just stored, durably. Skips those that have a pin. */
   pinBlocks(blocks: readonly { cid: CidText; key: BlockKey }[], nowMs: Ms): PinStatus[];
   remove(id: number): Promise<void>;
@@ -360,6 +366,16 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     });
   }
 
+  async function keepAroundHoles(id: number, { nodes, broken }: DagTrace): Promise<void> {
+    await addGroups(id, groupsOf(nodes), links.floor);
+    await db.soon(() => {
+      for (const node of broken) {
+        links.add(node.id, [], brokenStamp);
+        links.attach(parentOfPin(id), [node.id, ...node.children]);
+      }
+    });
+  }
+
   function pinBlock(cid: CidText, key: BlockKey, sinceMs: Ms): PinStatus[] {
     const { id, bytes } = present(links.find({ code: rawCode }, key), 'a held block');
     const { changes, lastInsertRowid } = q.insertPinned.run(cid, sinceMs, bytes);
@@ -451,6 +467,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     nextDueMs: () => (q.nextDue.get() as { at: number | null }).at,
     update,
     complete,
+    keepAroundHoles,
     pinBlocks: (blocks, nowMs) =>
       db.durably(() => blocks.flatMap(({ cid, key }) => pinBlock(cid, key, nowMs))),
     remove,

@@ -13,16 +13,25 @@ export interface Shortfall {
   readonly refusal: Refusal;
   /** Waiting would not help: the holders are full, or no node has a block. */
   readonly isFinal: boolean;
+  /** A holder is seeking a block, and none has the DAG whole. */
+  readonly mayLackBlock: boolean;
 }
 
+export const hasHoles = (answer: Outcome<CopyStatus> | undefined): boolean =>
+  answer?.ok === true && answer.value.lacksOnlyHoles === true;
+
 export const isComing = (answer: Outcome<CopyStatus> | undefined): boolean =>
-  answer?.ok === true && (answer.value.state === 'queued' || answer.value.state === 'fetching');
+  answer?.ok === true && ['queued', 'fetching'].includes(answer.value.state) && !hasHoles(answer);
 
 export const isWhole = (answer: Outcome<CopyStatus> | undefined): boolean =>
   answer?.ok === true && answer.value.state === 'pinned';
 
+/** Whether an edit may rely on the holder. */
+export const isStored = (answer: Outcome<CopyStatus> | undefined): boolean =>
+  isWhole(answer) || hasHoles(answer);
+
 export const hasFailed = (answer: Outcome<CopyStatus> | undefined): boolean =>
-  answer !== undefined && !isComing(answer) && !isWhole(answer);
+  answer !== undefined && !isComing(answer) && !isStored(answer);
 
 export function isFull(answer: Outcome<CopyStatus> | undefined): boolean {
   if (answer === undefined) return false;
@@ -57,7 +66,7 @@ export function shortfallOf(
   asked: readonly PeerId[],
   needed: number,
 ): Shortfall {
-  const lacking = asked.filter((peer) => !isWhole(answers.get(peer)));
+  const lacking = asked.filter((peer) => !isStored(answers.get(peer)));
   const nameOf = (peer: PeerId): string =>
     context.members().find(({ peerId }) => peerId === peer)?.name ?? peer;
   const causes = lacking.map((peer) => `${nameOf(peer)} ${causeOf(answers.get(peer))}`);
@@ -66,9 +75,13 @@ export function shortfallOf(
   const count = `${stored} of the ${needed} copies that it needs are stored`;
   const fullCount = lacking.filter((peer) => isFull(answers.get(peer))).length;
   const hasNoRoom = fullCount > 0 && asked.length - fullCount < needed;
-  const isFutile = asked.length > 0 && asked.every((peer) => isLasting(answers.get(peer)));
+  const given = [...answers.values()];
+  const isSeeking = given.some((answer) => isComing(answer) || blamesContent(answer));
+  const isFutile =
+    stored === 0 && asked.length > 0 && asked.every((peer) => isLasting(answers.get(peer)));
   return {
     refusal: notMade([count, ...causes].join('; '), hasNoRoom ? 'disk-full' : 'unavailable'),
     isFinal: hasNoRoom || isFutile,
+    mayLackBlock: isSeeking && !given.some(isWhole),
   };
 }

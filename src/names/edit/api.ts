@@ -76,6 +76,8 @@ export interface EditCalls extends CatalogCalls {
     edits: readonly Pick<Edit, 'changes' | 'blocks'>[];
     quota: Quota | null;
   }): AppliedTree;
+  /** The parts of a pinned state that no running node can give, as far as they are found. */
+  'tree.holes'(args: Timed & { cid: CidText }): readonly CidText[];
   /** The nodes that take new copies. There are none during a pause, or without a leader. */
   takers(args: null): TakersAnswer;
   standIns(args: Timed & { to: PeerId; request: StandInsWanted }): StandInsAnswer;

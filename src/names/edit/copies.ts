@@ -14,8 +14,10 @@ import type { CopyStatus } from '../../wire/node-message.ts';
 import {
   blamesContent,
   hasFailed,
+  hasHoles,
   isComing,
   isFull,
+  isStored,
   isWhole,
   type Shortfall,
   shortfallOf,
@@ -66,6 +68,8 @@ export interface Gathered {
   /** The holders that have the DAG, with one of their copies. */
   readonly confirmed: readonly PeerId[];
   readonly copy: CopyStatus;
+  /** Those of them that lack holes of the request. */
+  readonly withHoles: readonly PeerId[];
   readonly failed: readonly PeerId[];
 }
 
@@ -116,7 +120,7 @@ const newestOf = (blocks: Blocks): Blocks =>
 
 function noteEnd(link: Link, { request, madeMs }: Offer, answer: Outcome<CopyStatus>): void {
   link.whole = isWhole(answer) ? { cid: request.cid, madeMs } : null;
-  link.isFailing = link.whole === null && (answer.ok || isFull(answer));
+  link.isFailing = !isStored(answer) && (answer.ok || isFull(answer));
 }
 
 export function createCopying(context: EditContext): Copying {
@@ -228,7 +232,7 @@ export function createCopying(context: EditContext): Copying {
 
     function isCountedOn(peer: PeerId): boolean {
       const answer = answers.get(peer);
-      if (isWhole(answer) || hasFailed(answer)) return isWhole(answer);
+      if (isStored(answer) || hasFailed(answer)) return isStored(answer);
       const silentForMs = runtime.nowMs() - (stream.links.get(peer)?.askedMs ?? 0);
       // A spare would only lengthen the queue of the send limit.
       const isPatient = silentForMs < patienceMs || context.isSendLimited?.(peer) === true;
@@ -254,10 +258,12 @@ export function createCopying(context: EditContext): Copying {
     for (const peer of uncounted) ask(stream, peer, offer);
     for (;;) {
       for (const peer of granted.splice(0)) add(peer);
-      const confirmed = asked.filter((peer) => isWhole(answers.get(peer)));
+      const confirmed = asked.filter((peer) => isStored(answers.get(peer)));
+      const withHoles = confirmed.filter((peer) => hasHoles(answers.get(peer)));
       const failed = asked.filter((peer) => hasFailed(answers.get(peer)));
       const first = answers.get(confirmed[0] ?? '');
-      if (first?.ok && confirmed.length >= needed) return { confirmed, failed, copy: first.value };
+      if (first?.ok && confirmed.length >= needed)
+        return { confirmed, withHoles, failed, copy: first.value };
       while (asked.filter(isCountedOn).length < needed && spares.length > 0)
         add(spares.shift() ?? '');
       if (search) seekStandIns(failed, confirmed.length > 0);

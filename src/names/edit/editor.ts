@@ -22,6 +22,7 @@ import { type AppliedTree, type EditContext, type Holders, settleMs } from './ap
 import type { Copying, Gathered } from './copies.ts';
 import { planEntry } from './entry.ts';
 import { place } from './holders.ts';
+import { findHoles, inheritedHoles } from './holes.ts';
 import { checkEdit, type Quota } from './rules.ts';
 import {
   createQueues,
@@ -62,6 +63,8 @@ interface Memory {
   /** Halved after a failure that one edit may have caused, so that the others get through. */
   batchMax: number;
   failures: number;
+  /** Those that the last search found, until a holder has a state whole. */
+  holes: readonly CidText[];
 }
 
 /** One try of a batch. */
@@ -137,7 +140,12 @@ export function createEditor(
   const memories = new Map<string, Memory>();
 
   function memoryOf(name: string): Memory {
-    const memory = memories.get(name) ?? { committed: null, batchMax: editsMax, failures: 0 };
+    const memory = memories.get(name) ?? {
+      committed: null,
+      batchMax: editsMax,
+      failures: 0,
+      holes: [],
+    };
     if (!memories.has(name) && memories.size >= namesMax) memories.clear();
     memories.set(name, memory);
     return memory;
@@ -193,20 +201,28 @@ export function createEditor(
     holders: Holders,
   ): Procedure<Gathered | null> {
     const { name, queue, memory, batch, accepted, tree } = round;
-    const blocks = [...accepted.flatMap(({ edit }) => edit.blocks), ...tree.blocks];
+    const edits = accepted.map(({ edit }) => edit);
+    const blocks = [...edits.flatMap((edit) => edit.blocks), ...tree.blocks];
+    const holes = inheritedHoles(memory.holes, edits);
     const goesOn = (shortfall: Refusal): boolean => {
       queue.obstacle = shortfall;
       return accepted.every(isUndecided);
     };
     const gathered = yield* copying.gather({
       stream: name,
-      request: { ...dag, blocks },
+      request: { ...dag, blocks, ...(holes.length > 0 && { holes }) },
       holders,
       goesOn,
     });
-    if ('confirmed' in gathered) return gathered;
+    if ('confirmed' in gathered) {
+      memory.holes = gathered.withHoles.length < gathered.confirmed.length ? [] : holes;
+      return gathered;
+    }
     memory.failures += 1;
     memory.committed = null;
+    const known = memory.holes;
+    if (gathered.mayLackBlock) memory.holes = yield* findHoles(context, round.base);
+    if (memory.holes.some((hole) => !known.includes(hole))) return null;
     if (gathered.isFinal) fail(memory, batch, gathered.refusal, true);
     else if (accepted.every(isUndecided)) yield* runtime.sleep(backoffMs(retry, memory.failures));
     return null;
@@ -262,15 +278,14 @@ export function createEditor(
     if (gathered === null) return;
     if (!isDeepStrictEqual(termsOf(rows.record), termsOf(base.record)))
       return end(round.batch, null);
-    const { bytesDone: bytes, blocks } = gathered.copy;
+    const { bytesDone: bytes, blocks, lacksOnlyHoles } = gathered.copy;
     const types = round.accepted.flatMap(({ edit }) => edit.changes.map(({ type }) => type));
     const isDeletion = tree.hasLoss && types.includes('delete');
     const hasRemoval = isDeletion || types.includes('remove') || types.includes('move');
     const state = {
       name,
       cid,
-      bytes,
-      blocks,
+      ...(lacksOnlyHoles ? { bytes: null, blocks: null } : { bytes, blocks }),
       policy,
       allocation: allocationOf(cid, gathered, copying),
       hasLoss: tree.hasLoss,

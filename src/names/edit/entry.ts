@@ -26,8 +26,9 @@ const bucketSettings = { ...settingsDefault, keepForMs: 30 * 86_400_000 };
 export interface NewState {
   readonly name: string;
   readonly cid: CidText;
-  readonly bytes: number;
-  readonly blocks: number;
+  /** Both are unknown if the state has holes. */
+  readonly bytes: number | null;
+  readonly blocks: number | null;
   readonly policy: NamePolicy;
   /** Gives the state its holders, unless it has a pin already. */
   readonly allocation: SimpleCommand;

@@ -45,13 +45,14 @@ function byAllocation(context: EditContext, situation: Situation, pin: PinRecord
   return {
     policy,
     holders: { needed, chosen: staying.filter(isUsable), uncounted, standIns },
-    allocationOf: (cid, { confirmed }, copying) => {
+    allocationOf: (cid, { confirmed, withHoles }, copying) => {
       const slower = staying.filter((peer) => !confirmed.includes(peer));
       return {
         type: 'allocation.advance',
         from: pin.cid,
         cid,
         stored: [...confirmed],
+        ...(withHoles.length > 0 && { withHoles: [...withHoles] }),
         close: slower.filter((peer) => copying.isClose(name, peer, pin.cid)),
         failing: slower.filter((peer) => copying.isFailing(name, peer)),
         outside: peers.filter((peer) => outside.includes(peer)),

@@ -60,7 +60,7 @@ export interface HolderCalls extends CatalogCalls {
   /** Returns the CIDs that the store refuses. */
   'store.pin'(args: Cids): readonly { cid: CidText; error: string }[];
   'store.prepare'(
-    args: Pick<Prepare, 'cid' | 'blocks' | 'more'> & { lease: LeaseTerms },
+    args: Pick<Prepare, 'cid' | 'blocks' | 'more' | 'holes'> & { lease: LeaseTerms },
   ): CopyStatus;
   'store.leases'(args: {
     epoch: EpochId;

@@ -62,8 +62,17 @@ export interface Lag {
 export type Verdict = 'keep' | 'wait' | 'store' | 'spend' | 'offer' | 'end';
 
 /**
- * The newest complete state of a name whose current one this node lacks. Rival editors may have
- * leased several under one index, and the catalog no longer shows which of them got its entry.
+ * Rival editors may have leased several states under one index, and the catalog no longer shows
+ * which of them got its entry.
+ */
+function newestOf(states: readonly Seen[]): Seen[] {
+  const newest = Math.max(...states.map(({ lease }) => lease.index));
+  return states.filter(({ lease }) => lease.index === newest);
+}
+
+/**
+ * What this node keeps of a name whose current state it lacks: the newest complete state, and later
+ * ones that lack only damaged files.
  */
 export function lastStatesOf(
   ofName: readonly Seen[],
@@ -75,12 +84,12 @@ export function lastStatesOf(
   if (state === 'pinned') return [];
   // A holder that has no room for the difference must be able to make room.
   const lag = { version: current.version, isCatchingUp: current.isAllocated && state !== 'failed' };
-  const complete = ofName.filter(({ copy }) => copy?.state === 'pinned');
+  const complete = newestOf(ofName.filter(({ copy }) => copy?.state === 'pinned'));
+  const later = ofName.filter(({ lease }) => lease.index > (complete[0]?.lease.index ?? -1));
   // One damaged block, or a kubo that is down, must not cost the node all that it has.
-  if (complete.length === 0)
-    return ofName.filter(({ lease }) => lease.wasComplete).map((seen) => [seen, lag]);
-  const newest = Math.max(...complete.map(({ lease }) => lease.index));
-  return complete.filter(({ lease }) => lease.index === newest).map((seen) => [seen, lag]);
+  const damaged = later.filter(({ lease }) => lease.wasComplete);
+  const withHoles = newestOf(later.filter(({ copy }) => copy?.lacksOnlyHoles));
+  return [...complete, ...damaged, ...withHoles].map((seen) => [seen, lag]);
 }
 
 /**

@@ -147,7 +147,7 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
   }
 
   function* store(
-    dag: Pick<Prepare, 'cid' | 'blocks' | 'more'>,
+    dag: Pick<Prepare, 'cid' | 'blocks' | 'more' | 'holes'>,
     lease: Lease,
   ): Procedure<CopyStatus> {
     const { name, index } = lease;
@@ -162,18 +162,18 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
     }
   }
 
-  function* prepare({ cid, blocks, more, wantedBy }: Prepare): Procedure<CopyStatus> {
+  function* prepare({ cid, blocks, more, holes, wantedBy }: Prepare): Procedure<CopyStatus> {
     if (!isLoaded) yield* load();
     while (deps.isUnpinning(cid)) yield* runtime.sleep(firstPollMs);
     const lease = changed(cid);
     if ('upload' in wantedBy) lease.uploads.set(wantedBy.upload, runtime.nowMs() + wantedBy.forMs);
     else relyOn(lease, wantedBy.name, wantedBy.index);
-    const first = yield* store({ cid, blocks, more }, lease);
+    const first = yield* store({ cid, blocks, more, holes }, lease);
     // The store tries a failed copy again, so only a further failure is news.
-    const isComing = ({ state, attempts }: CopyStatus): boolean =>
-      state === 'queued' ||
-      state === 'fetching' ||
-      (state !== 'pinned' && attempts === first.attempts);
+    const isComing = ({ state, attempts, lacksOnlyHoles }: CopyStatus): boolean => {
+      if (state === 'pinned' || (holes && lacksOnlyHoles)) return false;
+      return state === 'queued' || state === 'fetching' || attempts === first.attempts;
+    };
     const endMs = runtime.nowMs() + (more ? 0 : answerMsMax);
     let copy = first;
     for (let pauseMs = firstPollMs; isComing(copy) && runtime.nowMs() < endMs; pauseMs *= 1.5) {
@@ -182,7 +182,8 @@ export function createLeases(context: HolderContext, deps: LeasesDeps): Leases {
       if (now === undefined) throw new AgentError('unavailable', `the copy of ${cid} is gone`);
       copy = now;
     }
-    return copy;
+    // A request without holes, such as an upload's, needs the whole DAG.
+    return copy.lacksOnlyHoles && !holes ? { ...copy, lacksOnlyHoles: false } : copy;
   }
 
   /** Groups the leases into pages, and keeps those of one name together where they fit. */

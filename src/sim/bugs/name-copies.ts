@@ -83,6 +83,18 @@ export const nameCopyBugs: readonly PlantedBug[] = [
     ],
   },
   {
+    name: 'holes-count-as-copies',
+    what: 'a holder that lacks a damaged file counts as a copy of the state',
+    directed: 'holders with holes count for an edit, and not as copies',
+    edits: [{ file: 'catalog/apply-allocations.ts', find: 'stored: whole,', replace: 'stored,' }],
+  },
+  {
+    name: 'state-with-holes-dropped',
+    what: 'a holder that falls behind drops the edits that it has stored beside a hole',
+    directed: 'a holder that falls behind keeps its last state with holes',
+    edits: [{ file: 'replication/holder/lease-rules.ts', find: ', ...withHoles]', replace: ']' }],
+  },
+  {
     name: 'failure-forgotten',
     what: 'each state gives a failing holder a new grace time',
     directed: 'a full holder of a busy name is replaced after the grace time',

@@ -93,7 +93,9 @@ export function createEditChecks({ world, catalog, folders, disks }: EditChecksD
   function checkCopies({ name, versions: [{ cid }], settings }: NameRecord): void {
     // A fault may have taken a copy since. Only a drop or a missing copy is the machines' doing.
     const had = (disk: ModelDisk): boolean =>
-      disk.rows.get(cid)?.state === 'pinned' || (disk.heldMs.has(cid) && !disk.unpinned.has(cid));
+      disk.rows.get(cid)?.state === 'pinned' ||
+      disk.withHoles.has(cid) ||
+      (disk.heldMs.has(cid) && !disk.unpinned.has(cid));
     const holders = [...disks].flatMap(([peer, disk]) => (had(disk) ? peer : []));
     if (holders.length < copiesNeeded(settings.copies?.min ?? 1, storingMin))
       fail('state-without-copies', `${cid} of ${name} is only on [${holders}]`);

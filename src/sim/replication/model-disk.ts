@@ -34,6 +34,8 @@ export interface ModelDisk {
   readonly heldMs: Map<CidText, Ms>;
   /** The copies that the holder has dropped, and not completed again. */
   readonly unpinned: Set<CidText>;
+  /** The states that were stored without their holes, and not dropped since. */
+  readonly withHoles: Set<CidText>;
   /** When a fault last spoilt each whole copy. */
   readonly spoiltMs: Map<CidText, Ms>;
   scrub: ScrubState | null;
@@ -65,6 +67,7 @@ export function createModelDisk(blocksOf: BlocksOf): ModelDisk {
     pass: null,
     heldMs: new Map(),
     unpinned: new Set(),
+    withHoles: new Set(),
     spoiltMs: new Map(),
     scrub: null,
     capacity: 1e9,

@@ -48,6 +48,8 @@ export interface ModelStore {
   takePushed(cid: CidText): void;
   /** Reads a block for a peer or a user. */
   serve(block: CidText): boolean;
+  /** The blocks that neither this store nor its sources can give. */
+  holesOf(cid: CidText, done: Done<CidText[]>): void;
   /** The disk was wiped, and the store has noticed. */
   reopen(): void;
 }
@@ -59,6 +61,9 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
   /** How many pushes hold each block against a collection. */
   const pushes = new Map<CidText, number>();
   const fetching = new Set<Row>();
+  /** The holes that a copy's next attempt leaves out, and the copies that have all the rest. */
+  const holes = new WeakMap<Row, readonly CidText[]>();
+  const lackingOnlyHoles = new WeakSet<Row>();
   let epoch = '';
   const toStore = createPort();
   const fromStore = createPort();
@@ -86,12 +91,14 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
     fromStore(() => deps.onEvent(event, atMs));
   }
 
-  function statusOf(cid: CidText, { state, attempts }: Row): CopyStatus {
+  function statusOf(cid: CidText, row: Row): CopyStatus {
+    const { state, attempts } = row;
+    const ofHoles = state !== 'pinned' && lackingOnlyHoles.has(row) && { lacksOnlyHoles: true };
     const count = blocksOf(cid).length;
     const bytesDone = state === 'pinned' ? count * blockBytes : 0;
     const shown = state === 'pinned' && disk.isKnownDown ? 'unavailable' : state;
     const sizes = { bytesDone, bytesTotal: bytesDone || null, blocks: count };
-    return { cid, state: shown, sinceMs: 0, attempts, ...sizes, lastError: null };
+    return { cid, state: shown, sinceMs: 0, attempts, ...sizes, ...ofHoles, lastError: null };
   }
 
   const oldestHashOf = (cid: CidText): Ms =>
@@ -132,17 +139,25 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
     return false;
   }
 
-  function fetch(cid: CidText): Row['state'] {
+  function fetch(cid: CidText, row: Row): Row['state'] {
     if (disk.isDown) return 'unavailable';
     const complete = [...rows].filter(([, { state }]) => state === 'pinned');
     const shared = new Set(complete.flatMap(([other]) => blocksOf(other)));
     const unhashed = blocksOf(cid).filter((block) => !(shared.has(block) && hashes.has(block)));
+    const skipped = unhashed.filter((block) => holes.get(row)?.includes(block) && !read(block));
     for (const block of unhashed) {
-      if (read(block)) continue;
+      if (read(block) || skipped.includes(block)) continue;
       if (disk.isFull) return 'failed';
       if (!prng.shuffle(deps.sources()).some((source) => source.serve(block))) return 'unavailable';
       blocks.set(block, 'whole');
     }
+    holes.delete(row);
+    if (skipped.length > 0) {
+      lackingOnlyHoles.add(row);
+      disk.withHoles.add(cid);
+      return 'unavailable';
+    }
+    lackingOnlyHoles.delete(row);
     for (const block of unhashed) noteHash(block);
     return 'pinned';
   }
@@ -155,7 +170,7 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       toStore(() => {
         fetching.delete(row);
         if (rows.get(cid) !== row || row.state === 'pinned') return;
-        const state = fetch(cid);
+        const state = fetch(cid, row);
         row.attempts = state === 'pinned' ? 0 : row.attempts + 1;
         setState(cid, row, state);
       }),
@@ -188,8 +203,14 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
     leases.set(cid, { ...dag.lease, epoch });
     const isNew = !rows.has(cid);
     const row = ensure(cid);
+    const isStored = row.state === 'pinned' || lackingOnlyHoles.has(row);
+    if (dag.holes && !isStored && `${dag.holes}` !== `${holes.get(row)}`) {
+      holes.set(row, dag.holes);
+      row.attempts = 0;
+      setState(cid, row, 'queued');
+    }
     const isHere = row.state !== 'pinned' && blocksOf(cid).every((block) => blocks.has(block));
-    if (isHere) setState(cid, row, fetch(cid));
+    if (isHere) setState(cid, row, fetch(cid, row));
     else if (isNew) setState(cid, row, 'queued');
     return statusOf(cid, row);
   }
@@ -266,6 +287,7 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       if (rows.get(cid)?.state === 'pinned') disk.heldMs.set(cid, queue.nowMs());
       rows.delete(cid);
       disk.unpinned.add(cid);
+      disk.withHoles.delete(cid);
       leases.delete(cid);
     }),
     'store.verify': (args, done) => {
@@ -346,6 +368,11 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
         });
       }),
     serve: (block) => !disk.isDown && !disk.isStuck && blocks.has(block) && read(block),
+    holesOf: call((cid: CidText) =>
+      blocksOf(cid).filter(
+        (block) => !blocks.has(block) && !deps.sources().some((source) => source.serve(block)),
+      ),
+    ),
     reopen: () => toStore(() => emit({ type: 'store-restarted' })),
   };
 }

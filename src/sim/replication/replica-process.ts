@@ -218,6 +218,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     'tree.apply': (args, done) => {
       queue.in(prng.range(0, 2), () => done({ ok: true, value: deps.folders.apply(args) }));
     },
+    'tree.holes': ({ cid }, done) => store.holesOf(cid, done),
     takers: (_, done) =>
       askForTakers((list) => {
         queue.in(0, () => done(list.ok ? list : { ok: true, value: { term: 0, takers: [] } }));

@@ -8,6 +8,7 @@ import type { SimNode } from '../sim-node-api.ts';
 import { createSimAddGroups } from './add-groups.ts';
 import { settledMs } from './copy-checks.ts';
 import { editStories } from './edit-scenarios.ts';
+import { holeStories } from './hole-scenarios.ts';
 import { moveStories } from './move-scenarios.ts';
 import { nameCopyStories } from './name-copy-scenarios.ts';
 import { namePlacementStories } from './name-placement-scenarios.ts';
@@ -297,4 +298,5 @@ export const replicationScenarios: readonly Scenario[] = Object.entries<(stage: 
   ...editStories,
   ...nameCopyStories,
   ...namePlacementStories,
+  ...holeStories,
 }).map(([name, play]) => ({ name, play: staged(play) }));

@@ -43,6 +43,7 @@ export const VerifiedCopies = z.object({
   cid: text,
   nodes: z.array(result.extend(upkeepAnswerSchemas.verify.partial().shape)),
   damage: upkeepAnswerSchemas['lost-paths']
+    .omit({ holes: true })
     .extend({ advice: text })
     .optional()
     .describe('The paths that need a block which no running node has'),

@@ -1,11 +1,16 @@
 /** Which paths a lost block is reported under, on a real store. */
+
+import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { decode } from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
 import { afterAll, expect, test } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
 import { resolvePath } from '../../../src/content/formats/resolve-path.ts';
+import { contradictions } from '../../../src/content/stores/content-schema.ts';
+import { findDefect } from '../../../src/system/sqlite-defect.ts';
 import { bytesOf } from '../../conformance/content.ts';
+import { checkHoles } from '../../conformance/holes.ts';
 import { embeddedBlocks } from '../../e2e/stored-blocks.ts';
 import { createEnginePlace } from './engine-fixture.ts';
 
@@ -36,12 +41,14 @@ async function storeOf(name: string, files: Record<string, string | Uint8Array>)
 test('a lost leaf names each file that has it, and a lost folder only itself', async () => {
   const files = { a: 'twin', 'b/c': 'twin', 'd/e': 'e', intact: 'i', large: bytesOf(1, 3e6) };
   const { at, linksOf, damage, lost } = await storeOf('flat', files);
-  expect(await lost()).toEqual({ paths: [], isComplete: true });
+  expect(await lost()).toMatchObject({ paths: [], isComplete: true });
   const leaf = present((await linksOf(await at('large')))[1], 'a leaf').Hash;
+  const holes = [await at('a'), await at('d'), await at('large')].map(String).sort();
   await damage(await at('a'), await at('d'), leaf);
-  expect(await lost()).toEqual({ paths: ['/a', '/b/c', '/d', '/large'], isComplete: true });
+  expect(await lost()).toMatchObject({ holes });
+  expect(await lost()).toMatchObject({ paths: ['/a', '/b/c', '/d', '/large'], isComplete: true });
   await damage(await at());
-  expect(await lost()).toEqual({ paths: ['/'], isComplete: true });
+  expect(await lost()).toMatchObject({ paths: ['/'], isComplete: true });
 });
 
 test('in a sharded folder, the search is bounded in count and time', async () => {
@@ -49,7 +56,7 @@ test('in a sharded folder, the search is bounded in count and time', async () =>
   const files = Object.fromEntries(names.map((name) => [`many/${name}`, 'twin']));
   const { at, linksOf, damage, lost } = await storeOf('sharded', { ...files, 'many/one': 'one' });
   await damage(await at('many', 'one'));
-  expect(await lost()).toEqual({ paths: ['/many/one'], isComplete: true });
+  expect(await lost()).toMatchObject({ paths: ['/many/one'], isComplete: true });
 
   await damage(await at('many', names[0] ?? ''));
   const { paths, isComplete } = await lost();
@@ -58,5 +65,16 @@ test('in a sharded folder, the search is bounded in count and time', async () =>
 
   const shards = (await linksOf(await at('many'))).filter(({ Name }) => Name?.length === 2);
   await damage(present(shards[3], 'an inner shard').Hash);
-  expect(await lost()).toEqual({ paths: ['/many'], isComplete: true });
+  expect(await lost()).toMatchObject({ paths: ['/many'], isComplete: true });
+});
+
+test('a state is stored around its holes, and becomes whole once they are filled', async () => {
+  const { engine, dir } = await place.openHere('holes');
+  const { read, remove } = embeddedBlocks(dir);
+  function has(cid: string): boolean {
+    expect(findDefect({ path: join(dir, 'content.sqlite'), contradictions })).toBeNull();
+    return read(CID.parse(cid)) !== null;
+  }
+  await checkHoles(engine, { has, remove: (cid) => remove(CID.parse(cid)) });
+  expect(await engine.usage()).toMatchObject({ blocks: 0 });
 });

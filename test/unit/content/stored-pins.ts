@@ -24,7 +24,7 @@ export async function completeBlock(
   await table.lists.write(id, [key]);
   return table.complete(
     id,
-    { root, rootId, nodes, stamp: 1, whole: [], count: { blocks: 1, bytes } },
+    { root, rootId, nodes, stamp: 1, whole: [], broken: [], count: { blocks: 1, bytes } },
     0,
   );
 }

@@ -145,7 +145,7 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
       return Promise.resolve({ blocks: 3, bytes: 10 });
     },
     sizesOf: async (cids) => cids.map(() => null),
-    lostPaths: async () => ({ paths: [], isComplete: true }),
+    lostPaths: async () => ({ paths: [], holes: [], isComplete: true }),
     retry: async () => 0,
     collectGarbage: () => Promise.resolve({ blocks: 0, bytes: 0 }),
     reclaim: async () => ({ leftInKubo: false }),

@@ -11,7 +11,7 @@ import { present } from '../../../base/assert.ts';
 import type { CidText } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { createMutex } from '../../../system/mutex.ts';
-import { type BlockKey, wantedCid } from '../../formats/cid-text.ts';
+import { type BlockKey, cidOfKey, wantedCid } from '../../formats/cid-text.ts';
 import { isInStore } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
@@ -192,6 +192,15 @@ export function openKuboStorage(
   const table: PinTable = {
     ...inner.table,
     remove,
+    // kubo pins no DAG with holes.
+    keepAroundHoles: (id, trace) => {
+      const keys = [...trace.nodes, ...trace.broken].map(({ key }) => key);
+      return holds.during([keys], async () => {
+        for (const key of keys)
+          if ((await kubo.blockSize(cidOfKey(key))) === null) throw collectedError(`block ${key}`);
+        await inner.table.keepAroundHoles(id, trace);
+      });
+    },
     complete: async (id, trace, nowMs) => {
       const cid = queries.cidOf(id);
       if (cid === null) throw new AgentError('not-found', 'the pin was removed meanwhile');

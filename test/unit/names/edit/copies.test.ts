@@ -85,6 +85,7 @@ test.each<[string, Script, Partial<EditView>, string, string, number]>([
   pass(limitMs);
   expect(result()).toEqual({
     confirmed: [...confirmed],
+    withHoles: [],
     failed: [...failed],
     copy: copyOf('pinned'),
     atMs: 2000 + atMs,

@@ -124,6 +124,7 @@ export function answersOf(world: World): Handlers<EditCalls> {
       if (claim?.type === 'edit.claim') world.record = recordOf(claim.cid, claim.version ?? index);
       return { ok: true, index, version: null, value: unusedTicket };
     },
+    'tree.holes': () => [],
     'tree.apply': ({ base, edits }) => {
       const paths = edits.map(({ changes: [first] }) =>
         first && 'path' in first ? first.path : '',

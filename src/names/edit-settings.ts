@@ -1,0 +1,26 @@
+/** Reads the settings of a name for the answer to an edit. Only some doors need them. */
+import { present } from '../base/assert.ts';
+import type { Made } from '../catalog/edit-rows.ts';
+import { settingsDefault } from '../catalog/names.ts';
+import { localRead } from '../pins/api.ts';
+import { createBatcher } from '../system/batcher.ts';
+import type { NameDeps } from './api.ts';
+import type { Moved } from './changes.ts';
+
+/** Adds the name's settings to what an edit has made. Equal edits that end together share that. */
+export function createSettingsReader(
+  deps: NameDeps,
+): (made: Made & { readonly name: string }) => Promise<Moved> {
+  return createBatcher<Made & { readonly name: string }, Moved>({
+    run: async (batch) => {
+      const groups = Map.groupBy(batch, ({ item }) => `${item.name} ${item.version} ${item.moved}`);
+      for (const waiting of groups.values()) {
+        const { name, ...made } = present(waiting[0], 'an edit').item;
+        // The edits hold even if this read fails.
+        const read = await deps.query('names.get', { name }, localRead).catch(() => null);
+        const moved = { ...made, settings: read?.value?.settings ?? settingsDefault };
+        for (const { resolve } of waiting) resolve(moved);
+      }
+    },
+  });
+}
