@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { openCatalogStore } from '../../../src/store/catalog-store.ts';
 import { unsyncedMark } from '../../../src/store/synced-files.ts';
+import { apiTokenRows } from '../../../src/wire/api-token.ts';
 import { decodeResult, encodeEnvelope } from '../../../src/wire/command.ts';
 import { chainStart, type Entry, makeEntry } from '../../../src/wire/entry.ts';
 import { epoch, withFolder } from './log-fixture.ts';
@@ -12,7 +13,7 @@ import { epoch, withFolder } from './log-fixture.ts';
 const session = 'a'.repeat(32);
 
 /** Entry 1 opens a session, the others put one index row each. */
-function puts(count: number): Entry[] {
+function puts(count: number, tokenAt = 0): Entry[] {
   const out: Entry[] = [];
   let previousHash = chainStart;
   for (let index = 1; index <= count; index++) {
@@ -23,6 +24,7 @@ function puts(count: number): Entry[] {
             type: 'index.put',
             index: 'peer_lists',
             key: `key-${index}`,
+            ...(index === tokenAt && { index: apiTokenRows.index, key: `${apiTokenRows.prefix}a` }),
             value: { n: index },
             expectedVersion: null,
           } as const);
@@ -65,6 +67,18 @@ describe('a catalog', () => {
       const again = await openCatalogStore({ dir, log });
       expect(again.appliedIndex()).toBe(20);
       expect(await again.digest()).toBe(digest);
+      await again.close();
+    }));
+
+  test('tells when an API token has last changed, and assumes a change at its start', () =>
+    withFolder(async (dir) => {
+      const log = fakeLog(0, 100);
+      const store = await openCatalogStore({ dir, log });
+      for (const entry of puts(5, 3)) await store.apply([entry]);
+      expect(store.tokensIndex()).toBe(3);
+      await store.close();
+      const again = await openCatalogStore({ dir, log });
+      expect(again.tokensIndex()).toBe(5);
       await again.close();
     }));
 
