@@ -121,11 +121,14 @@ export function onAppend(core: RaftState, from: PeerId, message: Append): void {
     replyToAppend(core, from, { ok: false, refused: prevIndex });
     return;
   }
+  // The reply would repeat an earlier one. If that was lost, the next heartbeat's reply does.
+  const isCommitNotice =
+    entries.length === 0 && prevIndex === core.matched && core.commit < Math.min(commit, prevIndex);
   core.matched = Math.max(core.matched, prevIndex + entries.length);
   core.learner.direct = true;
   core.learner.directMs = core.now.monoMs;
   advanceCommit(core, Math.min(commit, core.matched));
-  replyToAppend(core, from, { ok: true, refused: 0 });
+  if (!isCommitNotice) replyToAppend(core, from, { ok: true, refused: 0 });
 }
 
 function replyToAppend(

@@ -20,6 +20,22 @@ describe('replication', () => {
     expect(cluster.status('b').appliedIndex).toBe(cluster.status('a').commitIndex);
   });
 
+  test('a follower answers a lone entry, and not its commit notice', () => {
+    let replies = 0;
+    const cluster = formed(three, {
+      drop: (from, _, { type }) => {
+        if (from === 'b' && type === 'append-reply') replies += 1;
+        return false;
+      },
+    });
+    cluster.run(1000);
+    replies = 0;
+    cluster.propose('a', 'x');
+    cluster.run(1000);
+    expect(replies).toBe(1);
+    expect(cluster.node('b').catalog).toEqual(cluster.node('a').catalog);
+  });
+
   test('a lost append is sent again', () => {
     let lost = 0;
     let losing = false;
