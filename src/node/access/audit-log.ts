@@ -7,7 +7,7 @@ import { type EventStore, openEventStore } from '../../store/event-store.ts';
 import type { AuditLog, Change } from './api.ts';
 
 /** Each write of the file takes three trips to the thread pool, more than the request itself. */
-const gatherMs: Ms = 25;
+const gatherMs: Ms = 250;
 
 export interface OpenAuditLog extends AuditLog {
   open(): Promise<void>;

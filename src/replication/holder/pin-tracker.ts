@@ -74,7 +74,7 @@ interface Scan {
 interface Findings {
   /** Copies that may be unneeded. */
   readonly needless: CidText[];
-  /** Some checked pin is allocated here. */
+  /** Some checked pin is allocated here, and no edit's entry has told the leader of that copy. */
   concernsSelf: boolean;
 }
 
@@ -178,7 +178,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
       const pin = pins[i] ?? null;
       const copy = held.get(cid);
       const wanted = pin?.allocation.peers.includes(self) ?? false;
-      findings.concernsSelf ||= wanted;
+      findings.concernsSelf ||= wanted && !pin?.positions?.stored.includes(self);
       if (pin !== null) added.forget(cid);
       const isState = pin?.kind === 'state';
       if (isState && (wanted || copy !== undefined)) leases.adopt(pin);

@@ -9,7 +9,7 @@ import { attempt, type Procedure, type Scheduler } from './runtime.ts';
 /** Triggers within this time cause one round. */
 const gatherMs: Ms = 20;
 /** The same for changes that nobody waits for. */
-const gatherLateMs: Ms = 500;
+const gatherLateMs: Ms = 1000;
 /** The minimum time between the starts of two rounds. */
 const apartMs: Ms = 100;
 /** Short rounds take at most a tenth of the time, long ones at most a half. */
