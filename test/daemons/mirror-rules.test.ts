@@ -84,6 +84,25 @@ test("the mirror keeps to max and the rules, and takes back all but a user's own
   expect(await cli('cat alone narrowed withdrawn', bare)).toBe('alonenarrowedwithdrawn');
 });
 
+test('a move gives no block to another peer, and leaves only the pin', async () => {
+  const cid = await add('moved', '--on master-1 --min 1 --max 1');
+  await pinning(cid).toEqual(['master-1']);
+  await cli(`pin add ${cid} --on master-2 --min 1 --max 1`);
+  await pinning(cid).toEqual(['master-2']);
+  await poll(async () => {
+    const list = await (
+      await call('master-2', 'ipfs_cluster_service', 'allocations', 'GET')
+    ).text();
+    return list.split('\n').flatMap((line) => (line.includes('"moved"') ? JSON.parse(line) : []));
+  }).toMatchObject([{ cid, replication_factor_max: 1, metadata: { bellwether: 'pin' } }]);
+  const logs = await Promise.all(
+    ['master-1', 'master-2'].map((node) => cli('daemon logs ipfs_cluster_service -n 1000', node)),
+  );
+  expect(logs.join()).toContain(`pinning ${cid} on`);
+  expect(logs.join()).not.toContain(`pinning ${cid} everywhere`);
+  expect(await kubosWith(`block/stat?offline=true&arg=${cid}`)).not.toContain('leecher-1');
+});
+
 test('status names the worker, and the fleet is listed as one', async () => {
   const { warnings } = jsonOf<{ warnings: unknown[] }>(await run('status --json'));
   expect(warnings).toContainEqual({

@@ -17,7 +17,6 @@ import {
   isOurs,
   isPinnedEverywhere,
   markName,
-  movingMarks,
   pin,
   recover,
   repin,
@@ -31,7 +30,8 @@ import { withDeadline } from '../../system/deadline.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import type { CopyProofs } from './copy-proofs.ts';
 import type { MirrorCapacity } from './mirror-capacity.ts';
-import { isNowhere, mustForget, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';
+import { dropsPeer, isNowhere, narrows, type Wanted, wantedOf } from './mirrored-pin.ts';
+import { movingPin, reallocate } from './reallocate.ts';
 
 const changeMsMax: Ms = 30_000;
 /** How long an import may make no progress. Its total time is not limited. */
@@ -160,12 +160,35 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     if (isDone) emitPinned(first);
   }
 
+  /** Leaves the pin on exactly these peers, marked as moving. Returns whether it did. */
+  async function setPeers(to: Target, known: ClusterAllocation, wanted: Wanted): Promise<boolean> {
+    const { client, node } = to;
+    const { peers } = wanted;
+    // A user may have changed it since it was listed, for example during a proof.
+    const mayWrite = async (): Promise<boolean> =>
+      isDeepStrictEqual(await readPin(to, known.cid), known) && mayChange(node);
+    if (!(await mayWrite())) return false;
+    if (dropsPeer(known, wanted))
+      return ask((signal) => reallocate(client, { known, peers, mayWrite }, signal));
+    // The service adds peers only up to the minimum.
+    await ask((signal) => repin(client, movingPin(known, peers.length), peers, signal));
+    return true;
+  }
+
+  /** Removes what interrupted moves have left. No move may be running. */
+  async function removePlaceholders(
+    { client, node }: Target,
+    cids: readonly string[],
+  ): Promise<void> {
+    for (const cid of cids)
+      if (await mayChange(node)) await ask((signal) => unpin(client, cid, signal));
+  }
+
   /** Changes the peers or the replication factor of one of the mirror's pins. */
   async function move(to: Target, wanted: Wanted, known: ClusterAllocation): Promise<void> {
     if (!(await mayMove(to, known, wanted))) return;
     await deps.announceChange(wanted.cid);
-    // Briefly pin it everywhere, so that no peer drops it before its successor is named.
-    if (mustForget(known, wanted)) await post(to, { ...wanted, min: -1, max: -1, peers: [] });
+    if (dropsPeer(known, wanted) && !(await setPeers(to, known, wanted))) return;
     if (await post(to, wanted)) emitPinned(wanted);
   }
 
@@ -203,30 +226,16 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     move: Wanted | null,
   ): Promise<ClusterAllocation | null> {
     const { client, node } = to;
-    const marked = (mark: string) => ({ ...shown.metadata, [markName]: mark });
-    const step = (factor: number): ClusterAllocation => ({
-      ...shown,
-      replication_factor_min: factor,
-      replication_factor_max: factor,
-      metadata: marked(isOurs(known) ? movingMarks.ours : movingMarks.theirs),
-    });
-    const steps = [isOurs(known) ? { ...shown, metadata: marked('pin') } : shown];
-    if (move !== null) {
-      if (!(await mayMove(to, known, move))) return null;
-      // The service adds peers only up to the minimum, and keeps those that it has.
-      steps.unshift(step(move.peers.length));
-      if (mustForget(known, move)) steps.unshift(step(-1));
-    }
+    if (move !== null && !(await mayMove(to, known, move))) return null;
     await deps.announceChange(known.cid);
-    // A user may have changed it during a proof.
-    if (move !== null && !isDeepStrictEqual(await readPin(to, known.cid), known)) return null;
-    let written: ClusterAllocation | null = null;
-    for (const each of steps) {
-      if (!(await mayChange(node))) return null;
-      written = await ask((signal) => repin(client, each, move?.peers ?? [], signal));
-    }
+    if (move !== null && !(await setPeers(to, known, move))) return null;
+    if (!(await mayChange(node))) return null;
+    const metadata = { ...shown.metadata, ...(isOurs(known) && { [markName]: 'pin' }) };
+    const written = await ask((signal) =>
+      repin(client, { ...shown, metadata }, move?.peers ?? [], signal),
+    );
     const min = shown.replication_factor_min;
-    deps.event('cluster-pin', { cid: known.cid, min, peers: written?.allocations ?? [] });
+    deps.event('cluster-pin', { cid: known.cid, min, peers: written.allocations ?? [] });
     return written;
   }
 
@@ -270,6 +279,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     rewrite,
     unpinShared,
     removeTwin,
+    removePlaceholders,
     failed,
     refill,
   };

@@ -119,15 +119,18 @@ export function createMirror(deps: MirrorDeps): Mirror {
   /**
    * A small pinset is read for every round. Reading a large one takes a small share of the time.
    */
-  async function currentPinset(client: DaemonClient): Promise<ServicePinset> {
+  async function currentPinset(to: Target): Promise<ServicePinset> {
     const begunMs = deps.nowMs();
     if (pinset !== null && pinset.size() >= windowPins && begunMs < listAtMs) return pinset;
     const list = (signal: AbortSignal, goesOn: () => void) =>
-      readServicePinset(client, signal, goesOn);
+      readServicePinset(to.client, signal, goesOn);
     const read = await withDeadline(listSilentMsMax, 'the pinset', list, stop);
     pinset?.close();
     pinset = read;
     listAtMs = begunMs + (deps.nowMs() - begunMs) / listShareMax;
+    await change
+      .removePlaceholders(to, read.placeholders)
+      .catch(reportFailure('the placeholder of a move was not removed'));
     return read;
   }
 
@@ -178,7 +181,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     total: number,
   ): Promise<MirrorState> {
     const to = { client: clientFor(endpoint), node };
-    const there = await currentPinset(to.client);
+    const there = await currentPinset(to);
     deps.hold(there);
     if (await change.isPaused(node)) {
       const queued = absentOf(total, there);
@@ -221,9 +224,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
     endpoint: Endpoint,
     total: number,
   ): Promise<MirrorState> {
-    const client = clientFor(endpoint);
-    const to = { client, node };
-    const there = await currentPinset(client);
+    const to = { client: clientFor(endpoint), node };
+    const there = await currentPinset(to);
     deps.hold(there);
     const window = await scope.next(node, there);
     noteLeftOut(node, record, window);

@@ -68,9 +68,6 @@ export function matches(have: ClusterAllocation, wanted: Wanted): boolean {
 export const narrows = (have: ClusterAllocation, peers: readonly string[]): boolean =>
   peers.length > 0 && (have.allocations ?? []).length === 0;
 
-/**
- * Whether the allocation must be cleared first. The service keeps the current peers if there are
- * enough of them, whichever peers are requested.
- */
-export const mustForget = (have: ClusterAllocation, wanted: Wanted): boolean =>
+/** Whether a named peer is to lose the pin, which takes more than a plain pin (reallocate.ts). */
+export const dropsPeer = (have: ClusterAllocation, wanted: Wanted): boolean =>
   wanted.peers.length > 0 && (have.allocations ?? []).some((peer) => !wanted.peers.includes(peer));

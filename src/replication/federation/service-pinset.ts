@@ -7,8 +7,13 @@ import { DatabaseSync } from 'node:sqlite';
 import { type ClusterAllocation, eachAllocation } from '../../daemons/cluster/rest.ts';
 import type { DaemonClient } from '../../daemons/daemon-client.ts';
 import { adoptableCidOf } from '../adoption/their-pins.ts';
+import { isPlaceholder } from './reallocate.ts';
+
+const placeholdersMax = 64;
 
 export interface ServicePinset {
+  /** What interrupted moves have left. These count as no pins. */
+  readonly placeholders: readonly string[];
   size(): number;
   get(cid: string): ClusterAllocation | undefined;
   /** The service's entries for our pin of this CID, under either version. */
@@ -39,6 +44,7 @@ export async function readServicePinset(
     AND (peers = '' OR instr(peers, ?2) > 0) ORDER BY cid LIMIT ?3`);
   const findAll = db.prepare('SELECT pin FROM pins WHERE ours = ? ORDER BY cid');
   const ourPage = db.prepare('SELECT DISTINCT ours FROM pins WHERE ours > ? ORDER BY ours LIMIT ?');
+  const placeholders: string[] = [];
   let size = 0;
 
   function set(cid: string, pin: ClusterAllocation | null): void {
@@ -55,12 +61,16 @@ export async function readServicePinset(
   }
 
   try {
-    await eachAllocation(client, { signal, onPart }, (pin) => set(pin.cid, pin));
+    await eachAllocation(client, { signal, onPart }, (pin) => {
+      if (!isPlaceholder(pin.cid)) set(pin.cid, pin);
+      else if (placeholders.length < placeholdersMax) placeholders.push(pin.cid);
+    });
   } catch (thrown) {
     db.close();
     throw thrown;
   }
   return {
+    placeholders,
     set,
     size: () => size,
     get: (cid) => {

@@ -52,6 +52,7 @@ async function serviceWith(...pins: Pin[]) {
   const refusing = { pins: false };
   const live = ['the-service'];
   const asked: string[] = [];
+  const hooks = { onPinned: (_cid: string): unknown => undefined };
   const url = await serve((what, response) => {
     asked.push(what);
     const [method, path = ''] = what.split(' ');
@@ -83,13 +84,16 @@ async function serviceWith(...pins: Pin[]) {
       response.writeHead(lines.length > 0 ? 200 : 204).end(lines.join(''));
       return;
     }
-    if (method === 'POST') pinset.set(one, ofMirror(one));
+    if (method === 'POST') {
+      pinset.set(one, ofMirror(one));
+      hooks.onPinned(one);
+    }
     const pin = pinset.get(one);
     if (method === 'DELETE') pinset.delete(one);
     response.writeHead(pin === undefined ? 404 : 200).end(JSON.stringify(pin ?? { code: 404 }));
   });
   const changes = (): string[] => asked.filter((what) => !what.startsWith('GET'));
-  return { url, pinset, changes, failed, refusing, live };
+  return { url, pinset, changes, failed, refusing, live, hooks };
 }
 
 async function* oneBlock(): AsyncGenerator<Uint8Array> {
@@ -447,4 +451,28 @@ test('a pin waits for its peer, in whose place the service would put another', a
   mirror.start();
   await expect.poll(mirror.state, { timeout: 20_000 }).toMatchObject({ queued: 1 });
   expect(service.changes()).toEqual([]);
+});
+
+test('the placeholder of an interrupted move is removed', async () => {
+  const placeholder = 'bafkreidcmvwgy53forugk4r2ebww65tfgaytemzugu3doobzmfrggzdfmy';
+  const service = await serviceWith(ofMirror(cid), ofMirror(placeholder));
+  const { mirror } = open({ service: service.url, kubo: null });
+  onTestFinished(mirror.stop);
+  mirror.start();
+  await expect.poll(service.changes, { timeout: 20_000 }).toEqual([`DELETE /pins/${placeholder}`]);
+});
+
+test.each<[string, (placeholder: string) => Pin]>([
+  ['the service chooses another peer', (of) => ({ ...ofMirror(of), allocations: ['another'] })],
+  ['a user pins it anew', () => pinned],
+])('a move leaves the pin alone if %s', async (_, meanwhile) => {
+  const service = await serviceWith({ ...ofMirror(cid), allocations: ['former'] });
+  service.hooks.onPinned = (of) => service.pinset.set(meanwhile(of).cid, meanwhile(of));
+  const { mirror } = open({ service: service.url, kubo: null });
+  onTestFinished(mirror.stop);
+  mirror.start();
+  await expect.poll(() => mirror.state().state, { timeout: 20_000 }).toBe('mirroring');
+  expect(service.changes()).toHaveLength(2);
+  expect(service.changes().join()).not.toContain(cid);
+  expect([...service.pinset.keys()]).toEqual([cid]);
 });

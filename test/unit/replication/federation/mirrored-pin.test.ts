@@ -1,8 +1,8 @@
 /** What the mirror asks of ipfs-cluster for a pin of the catalog. */
 import { expect, test } from 'vitest';
 import {
+  dropsPeer,
   matches,
-  mustForget,
   takersOf,
   wantedOf,
 } from '../../../../src/replication/federation/mirrored-pin.ts';
@@ -80,12 +80,10 @@ test('what is there already is left alone; other peers or another factor are not
 test('peers that the service would keep have to be forgotten first', () => {
   const have = { cid, name: 'n', replication_factor_min: 2, replication_factor_max: 2 };
   const wanted = { cid, name: 'n', bytes: 9, min: 2, max: 2, peers: ['x', 'y'] };
-  expect(mustForget({ ...have, allocations: ['x', 'z'] }, wanted)).toBe(true);
-  expect(mustForget({ ...have, allocations: ['x'] }, wanted)).toBe(false);
-  expect(mustForget({ ...have, allocations: [] }, wanted)).toBe(false);
-  expect(mustForget({ ...have, allocations: ['z'] }, { ...wanted, max: -1, peers: [] })).toBe(
-    false,
-  );
+  expect(dropsPeer({ ...have, allocations: ['x', 'z'] }, wanted)).toBe(true);
+  expect(dropsPeer({ ...have, allocations: ['x'] }, wanted)).toBe(false);
+  expect(dropsPeer({ ...have, allocations: [] }, wanted)).toBe(false);
+  expect(dropsPeer({ ...have, allocations: ['z'] }, { ...wanted, max: -1, peers: [] })).toBe(false);
 });
 
 test('room is needed where the pin is not yet, and on the leader for a new one', () => {
