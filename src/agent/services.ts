@@ -96,6 +96,7 @@ export function createServices(context: Context): Services {
       statusUrl: () => state.statusUrl,
       car: (cid) => joined(services.content).engine.car(cid),
       verify: (peer, cid) => joined(services.replication).upkeep(peer, { type: 'verify', cid }),
+      copiesOf: async (cid) => (await joined(services.replication).pin(cid)).copies,
     }),
     access: createAccessServices({
       ...commonOf(context),

@@ -18,7 +18,6 @@ async function cli(line: string, node = 'master-1', input = ''): Promise<string>
   return out;
 }
 
-/** A peer's pin stalls for minutes if it begins before any kubo has the blocks. */
 const add = async (text: string, flags: string, via = 'master-1'): Promise<string> =>
   (await cli(`add - --name ${text} --no-index --wait ${flags}`, via, text)).split(/\s/)[0] ?? '';
 
@@ -57,7 +56,7 @@ test("the mirror keeps to max and the rules, and takes back all but a user's own
   const onTwo = `--on ${bare} --on master-1 --min 2 --max 2`;
   const onBare = `--on ${bare} --min 1 --max 1`;
   const [ruled, alone, narrowed, withdrawn] = await Promise.all([
-    add('ruled', onTwo),
+    add('ruled', onTwo, bare),
     add('alone', onBare, bare),
     add('narrowed', '--everywhere'),
     add('withdrawn', '--everywhere'),

@@ -24,6 +24,7 @@ import type { DataFolder } from '../../node/datadir/data-folder.ts';
 import { sendingKeyText } from '../../node/trust/network-key-ring.ts';
 import { createHandOver } from '../../replication/adoption/hand-over.ts';
 import { createLeftovers } from '../../replication/adoption/leftovers.ts';
+import type { ArrivalsDeps } from '../../replication/federation/arrivals.ts';
 import { createFederation, type FederationNode } from '../../replication/federation/federation.ts';
 import {
   createFollowerCopies,
@@ -37,7 +38,7 @@ import type { Leftovers } from '../../wire/adoption-rows.ts';
 import type { Answer } from '../../wire/answers/answer.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 
-export interface DaemonServicesDeps {
+export interface DaemonServicesDeps extends ArrivalsDeps {
   readonly config: Config;
   readonly clock: Clock;
   readonly folder: Pick<DataFolder, 'path' | 'token'>;
@@ -153,6 +154,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     announceChange: guard.announceChange,
     car: deps.car,
     verify: deps.verify,
+    copiesOf: deps.copiesOf,
     kuboIsStore,
     bytesFreeOf: (peer) => deps.health()?.of(peer).record?.resources?.diskFreeBytes ?? null,
   });

@@ -16,6 +16,7 @@ import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { type ArrivalsDeps, createArrivals } from './arrivals.ts';
 import { type CopyProofsDeps, createCopyProofs } from './copy-proofs.ts';
 import { createImportQueue } from './import-queue.ts';
 import { createMirrorCapacity, type MirrorCapacityDeps } from './mirror-capacity.ts';
@@ -42,6 +43,7 @@ const leftOutMax = 100_000;
 
 export interface MirrorDeps
   extends Omit<MirrorChangesDeps, 'capacity' | 'proofs'>,
+    ArrivalsDeps,
     MirrorCapacityDeps,
     Pick<CopyProofsDeps, 'verify'> {
   /** Set if both sides have one pinset. */
@@ -97,6 +99,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   });
   const change = createMirrorChanges({ ...deps, capacity, proofs }, stop);
   const shared = deps.shared && createSharedPinset({ ...deps, ...deps.shared, change, proofs });
+  const arrivals = createArrivals(deps);
   const importQueue = createImportQueue();
   const reportFailure = (text: string) => (error: unknown) => {
     if (!stop.aborted) deps.onFailure(text, error);
@@ -193,6 +196,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
         queued,
       };
     }
+    for (const cid of arrivals.take(mayTry)) scope.include(cid);
     const window = await scope.next(node, { cids: there.ourCids });
     noteLeftOut(node, record, window);
     let changes = 0;
@@ -207,7 +211,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const unknown = await pins.compare({ to, record, there, cids, total, absent, mayChange });
     for (const pin of unknown) {
       const wanted = wantedOf(pin, record, node.directory.isMember);
-      if (wanted !== null && mayChange(pin.cid)) await put(to, wanted);
+      if (wanted === null || !mayChange(pin.cid)) continue;
+      if (!(await arrivals.isAwaited(pin.cid, record))) await put(to, wanted);
     }
     if (changes < changesMax) window.advance();
     if (changes > 0) rounds.trigger();

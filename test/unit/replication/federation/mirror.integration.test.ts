@@ -161,6 +161,7 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
     daemons: () => ({ one }) as unknown as Daemons,
     car,
     verify: () => catalog.verify(),
+    copiesOf: async () => [],
     bytesFreeOf: () => catalog.bytesFree,
     nowMs: () => performance.now() + passed.ms,
     wallMs: () => Date.now(),
