@@ -82,7 +82,7 @@ function backupText(facts: BackupInfo): string {
   const blocks =
     facts.blocks === null
       ? 'without blocks'
-      : `${facts.blocks} blocks of ${facts.blockBytes} bytes, of ${complete}`;
+      : `${plural(facts.blocks, 'block')} of ${facts.blockBytes} bytes, of ${complete}`;
   return (
     `cluster ${clusterId}, epoch ${epochNumber} (${epoch}), made ${createdAt} by ${facts.node}\n` +
     `log entry ${index}, ${plural(members, 'member')}, ${plural(pins, 'pin')}, ` +

@@ -1,6 +1,7 @@
 /** The `graph` commands, which query and export the knowledge graph. */
 
 import { type Command, Option } from 'commander';
+import { plural } from '../../base/words.ts';
 import type { GraphEdge, IndexEntry, InputOf } from '../../client/index.ts';
 import { directions } from '../../search/api.ts';
 import type { Act, Context } from '../command.ts';
@@ -58,7 +59,9 @@ async function neighbors({ client, args: [node = ''], options, print }: Context)
   const answer = await client.getGraphNeighbors({ node, depth, direction, type, limit });
   print(answer, () => {
     const rows = answer.edges.map((edge) => [edge.from, edge.type, edge.to]);
-    const cut = answer.truncated ? `cut at ${answer.nodes.length} nodes; --limit shows more\n` : '';
+    const cut = answer.truncated
+      ? `cut at ${plural(answer.nodes.length, 'node')}; --limit shows more\n`
+      : '';
     return rows.length === 0
       ? `no edges\n${cut}`
       : `${tableOf(['FROM', 'TYPE', 'TO'], rows)}${cut}`;

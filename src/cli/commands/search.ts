@@ -112,7 +112,7 @@ export function indexingText(
   ];
   if (totals !== null)
     lines.push(
-      `graph: ${totals.graph.nodes} nodes, ${totals.graph.edges} edges`,
+      `graph: ${plural(totals.graph.nodes, 'node')}, ${plural(totals.graph.edges, 'edge')}`,
       `rows with an unusable vector: ${totals.unusable.count}`,
       `search index on this node: ${sizeOf(totals.bytes)}`,
       ...(totals.notice ? [clean(totals.notice)] : []),

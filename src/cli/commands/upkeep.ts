@@ -127,7 +127,8 @@ async function verifyNode({ client, io, print, exit }: Context, name: string): P
   const pass = await askUntil(await client.startScrub({ name }), {
     ask: () => client.getScrub({ name }),
     done: ({ running, checked, total }) => {
-      if (io.watched) io.err(running ? `${erase}${checked} of ${total} copies` : erase);
+      if (io.watched)
+        io.err(running ? `${erase}${checked} of ${plural(total, 'copy', 'copies')}` : erase);
       return !running;
     },
     limitMs: Number.POSITIVE_INFINITY,

@@ -4,6 +4,7 @@
  * follower's default port. It prints the measurements as one JSON object.
  */
 
+import { plural } from '../../base/words.ts';
 import type { Daemon } from '../../client/index.ts';
 import type { DaemonType } from '../../wire/enums.ts';
 import { copiesMax } from '../../wire/pin-fields.ts';
@@ -196,7 +197,8 @@ async function perform(
     syncMsMax,
   );
   const follow = await followers(stage, pins.length);
-  say(`the followers hold ${follow.pinset.pinned} of ${follow.pinset.expected} pins`);
+  const expected = plural(Number(follow.pinset.expected), 'pin');
+  say(`the followers hold ${follow.pinset.pinned} of ${expected}`);
   const worker = cluster.node('worker-1');
   const killed = [
     await killOne(worker, 'ipfs'),

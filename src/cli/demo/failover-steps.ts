@@ -5,6 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import { plural } from '../../base/words.ts';
 import type { Pin } from '../../client/index.ts';
 import { hasCopies } from '../copies.ts';
 import { ExitError } from '../exit-code.ts';
@@ -214,6 +215,7 @@ export async function repairAfterLoss(scene: Scene, victim: string, leaderName: 
   const restored = (pin: Pin): boolean => copiesOn(pin, stay) >= pin.min;
   const after = await waitForPins(() => leader, cids, copiesMsMax, restored);
   const seconds = Math.round(performance.now() - killedMs) / 1000;
-  scene.say(`lost ${victim}: ${short.length} pins were short and are repaired after ${seconds} s`);
+  const pins = plural(short.length, 'pin was short and is', 'pins were short and are');
+  scene.say(`lost ${victim}: ${pins} repaired after ${seconds} s`);
   return { pins: short.length, seconds, verified: after.every(restored) };
 }

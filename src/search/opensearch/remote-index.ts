@@ -3,9 +3,11 @@
  * changes and record how far it has come. Every node compares that record with its own catalog, to
  * know how fresh an answer is and which pins are pending.
  */
+
 import { LRUCache } from 'lru-cache';
 import type { CidText, LogIndex, Ms, Term } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import { workerFile } from '../../base/worker-file.ts';
 import type { RowName } from '../../catalog/index-changes.ts';
 import type { CatalogStore } from '../../store/api.ts';
@@ -149,7 +151,7 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
   function missing(): string | null {
     const [cause] = unread.values();
     if (cause === undefined) return null;
-    return `results of ${unread.size} pins may be missing, since ${cause}`;
+    return `results of ${plural(unread.size, 'pin')} may be missing, since ${cause}`;
   }
 
   /** An audit reads one page in each round, so that new content does not wait for it. */
