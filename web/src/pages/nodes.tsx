@@ -72,7 +72,7 @@ function Fleet({ status }: { status: StatusPage }): VNode {
               <div class="muted">
                 {[zone !== 'default' && zone, version].filter(Boolean).join(' · ')}
               </div>
-              <div class="muted">{addressOf(addresses)}</div>
+              <div class="muted address">{addressOf(addresses)}</div>
             </>
           ),
           Role: (member) => (

@@ -10,10 +10,11 @@ import { warningTitle } from '../../../src/wording/health-text.ts';
 import { count, plural, size } from '../format.ts';
 import { Chart } from '../parts/chart.tsx';
 import { ClusterMap } from '../parts/cluster-map.tsx';
-import { severityTone } from '../parts/incidents.tsx';
+import { severityTone, withCode } from '../parts/incidents.tsx';
 import { Badge, Card, Empty, Loaded, Stat } from '../parts/layout.tsx';
 import { Timeline, useEvents } from '../parts/timeline.tsx';
 import { linkTo } from '../route.ts';
+import { daemonsNote } from './daemons-note.ts';
 import { firing, namesDown, type PageProps, useUsage } from './page.ts';
 import { pinsNote } from './pins-note.ts';
 
@@ -43,25 +44,11 @@ function Capacity(): VNode {
   );
 }
 
-function Daemons({ status: { members } }: { status: StatusPage }): VNode | null {
-  const states = members.flatMap(({ daemonStates }) => Object.values(daemonStates ?? {}));
-  if (states.length === 0) return null;
-  const running = states.filter((state) => state === 'running').length;
-  const silent = members.filter(({ daemonStates }) => daemonStates === null).length;
-  return (
-    <Stat
-      label="Daemons"
-      value={`${count(running)} of ${count(states.length)}`}
-      note={silent === 0 ? 'running' : `running; ${plural(silent, 'node')} not known`}
-      tone={running < states.length || silent > 0 ? 'warn' : 'plain'}
-    />
-  );
-}
-
 function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale: boolean }): VNode {
   const { election, counts, replication, indexing, backup } = status;
   const { leader, voters, quorum, failureTolerance: spare } = election;
   const up = voters.filter(({ state }) => ['leader', 'follower', 'alive'].includes(state)).length;
+  const daemons = daemonsNote(status);
   const hasQuorum = status.degradedReason !== 'no-quorum';
   const isIndexing = indexing.embedder.state !== 'off' || indexing.indexed + indexing.failed > 0;
   return (
@@ -90,7 +77,7 @@ function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale:
       />
       <Stat label="Pins" value={count(replication?.pins)} {...pinsNote(status)} />
       <Capacity />
-      <Daemons status={status} />
+      {daemons && <Stat label="Daemons" {...daemons} />}
       {isIndexing && (
         <Stat
           label={indexing.files === undefined ? 'File versions indexed' : 'Files indexed'}
@@ -153,7 +140,7 @@ export function Overview({ status, alerts }: PageProps): VNode {
               {status.warnings.map(({ code, detail, remedy }) => (
                 <li key={detail}>
                   <Badge tone="warn">{warningTitle(code)}</Badge> {detail};{' '}
-                  <span class="muted">{remedy}</span>
+                  <span class="muted">{withCode(remedy)}</span>
                 </li>
               ))}
             </ul>

@@ -18,14 +18,15 @@ function linkOf({ code, nodes: [node, ...more] }: Incident): [href: string, labe
     : [linkTo('nodes', { name: node }), 'Show node'];
 }
 
+/** Sets what is between backticks as code. */
+export const withCode = (text: string): (string | VNode)[] =>
+  text.split('`').map((part, at) => (at % 2 === 1 ? <code key={part}>{part}</code> : part));
+
 function IncidentNotice({ incident }: { incident: Incident }): VNode {
   const link = linkOf(incident);
-  const parts = incident.text
-    .split('`')
-    .map((part, at) => (at % 2 === 1 ? <code key={part}>{part}</code> : part));
   return (
     <p class={`notice incident ${severityTone(incident.severity)}`}>
-      <span>{parts}</span>
+      <span>{withCode(incident.text)}</span>
       {link && link[0] !== location.hash && <a href={link[0]}>{link[1]}</a>}
     </p>
   );
