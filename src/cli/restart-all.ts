@@ -7,11 +7,11 @@
 import { AgentError, errorText } from '../base/error.ts';
 import { plural } from '../base/words.ts';
 import type { Client, Daemon } from '../client/index.ts';
-import { type DaemonView, waitingOf } from '../daemons/api.ts';
+import type { DaemonView } from '../daemons/api.ts';
 import { readinessOf } from '../daemons/readiness.ts';
-import { askFleet, type MemberDaemons } from '../status/fleet-daemons.ts';
+import { askFleet, type MemberDaemons, whyNotRunning } from '../status/fleet-daemons.ts';
 import { actMsMax } from '../wire/daemon-message.ts';
-import { daemonCauseText, daemonStateText, daemonTitle } from '../wording/daemon-text.ts';
+import { daemonStateText, daemonTitle } from '../wording/daemon-text.ts';
 import { explained } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';
@@ -40,9 +40,16 @@ function whyUnready(daemons: Views, type: string): string | null {
   const { ready, unmet } = readinessOf(view, kubo);
   if (ready) return null;
   if (view.state === 'running') return `runs, but is not ready (unmet: ${unmet.join(', ')})`;
-  const { lastFailure: last } = view;
-  const why = waitingOf(view) ?? (last && `${daemonCauseText(last.cause)}: ${last.detail}`);
+  const why = whyNotRunning(view);
   return `${daemonStateText(view.state)}${why ? `: ${why}` : ''}`;
+}
+
+/** An ipfs-cluster daemon does not start without its kubo, so a restart would only stop it. */
+function checkKubo(daemons: Views, type: string, node: string): void {
+  const { mode = 'off', state } = viewIn(daemons, 'ipfs') ?? {};
+  if (!type.startsWith('ipfs_cluster_') || mode === 'off' || state === 'running') return;
+  const text = `${daemonTitle(type)} on ${node} was not restarted, because its kubo`;
+  throw new ExitError('failure', clean(`${text} ${whyUnready(daemons, 'ipfs')}`));
 }
 
 function whySkipped({ daemons, error }: MemberDaemons, type: string): string | null {
@@ -78,7 +85,9 @@ async function restartOne(
 ): Promise<void> {
   const { type, timeoutMs } = round;
   const ask = async (): Promise<Views> => (await client.listDaemons({ node })).daemons;
-  const before = viewIn(await ask(), type)?.pid ?? null;
+  const first = await ask();
+  checkKubo(first, type, node);
+  const before = viewIn(first, type)?.pid ?? null;
   const begunMs = performance.now();
   say(`restarting ${daemonTitle(type)}`);
   await takeTurn(client, node, round, say);

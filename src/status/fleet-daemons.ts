@@ -4,8 +4,10 @@
  */
 
 import { errorText } from '../base/error.ts';
-import type { DaemonView } from '../daemons/api.ts';
+import { plural } from '../base/words.ts';
+import { type DaemonView, presentFailureOf, waitingOf } from '../daemons/api.ts';
 import { isDown } from '../monitoring/rules/incidents.ts';
+import { daemonCauseText } from '../wording/daemon-text.ts';
 import type { MemberRow } from './status-document.ts';
 
 const askedAtOnceMax = 4;
@@ -60,11 +62,28 @@ export async function askFleet(
 const numberIn = (...values: unknown[]): number | null =>
   values.find((value) => typeof value === 'number') ?? null;
 
+/** Why a managed daemon that should run does not. Null during an ordinary start or stop. */
+export function whyNotRunning(view: DaemonView): string | null {
+  const failure = view.desired === 'stopped' ? null : presentFailureOf(view);
+  return waitingOf(view) ?? (failure && `${daemonCauseText(failure.cause)}: ${failure.detail}`);
+}
+
+function problemsOf(view: DaemonView): string[] {
+  const { mode, state, finding, checkError, pendingRestart = [] } = view;
+  const error = mode === 'managed' && state !== 'running' ? whyNotRunning(view) : checkError;
+  if (error !== null) return [error];
+  if (state !== 'running' || finding === null) return [];
+  const missing = numberIn(finding.facts.pinset_missing) ?? 0;
+  return [
+    ...finding.problems.map(({ text }) => text).filter((text) => !pendingRestart.includes(text)),
+    ...(missing > 0 ? [`lacks ${plural(missing, 'pin')}`] : []),
+  ];
+}
+
 export function summaryOf(view: DaemonView): Omit<FleetDaemon, 'node'> {
   const { type, mode, state, finding, checkError } = view;
   // The figures of a daemon that no longer answers are old.
-  const { facts = {}, problems = [] } =
-    (state === 'running' && checkError === null && finding) || {};
+  const { facts = {} } = (state === 'running' && checkError === null && finding) || {};
   const network = view.network ?? finding?.facts.network;
   return {
     type,
@@ -76,7 +95,7 @@ export function summaryOf(view: DaemonView): Omit<FleetDaemon, 'node'> {
     height: numberIn(facts.chain_height),
     network: typeof network === 'string' ? network : null,
     pendingRestart: view.pendingRestart ?? [],
-    problems: checkError === null ? problems.map(({ text }) => text) : [checkError],
+    problems: problemsOf(view),
   };
 }
 

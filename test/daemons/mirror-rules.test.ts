@@ -116,3 +116,11 @@ test('status names the worker, and the fleet is listed as one', async () => {
     peers.map((node) => ({ node, state: 'running', peers: expect.any(Number) })),
   );
 });
+
+test('a round of restarts leaves a follower alone whose kubo is down', async () => {
+  await cli('daemon stop ipfs', 'leecher-1');
+  expect(await run('daemon restart ipfs_cluster_follow --all')).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining('on leecher-1 was not restarted, because its kubo'),
+  });
+});

@@ -1,7 +1,7 @@
 /** The `status`, `members` and `leader` commands. */
 
 import type { Command } from 'commander';
-import { plural, spanOf } from '../../base/words.ts';
+import { spanOf } from '../../base/words.ts';
 import type { Client, DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
 import { isLoopbackUrl } from '../../system/loopback.ts';
 import { shortId } from '../../system/release.ts';
@@ -11,6 +11,7 @@ import { rebalanceText } from '../../wording/rebalance-text.ts';
 import type { Act } from '../command.ts';
 import { printing } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
+import { federationLines } from '../federation-text.ts';
 import { degradedText, incidentsText } from '../incident-text.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
 import { fieldsText, wrapped } from '../terminal.ts';
@@ -164,20 +165,7 @@ function statusText(page: Status): string {
   }
   if (page.backup) lines.push(['backup', backupText(page.backup)]);
   const { engine = 'embedded' } = page.content ?? {};
-  const { removalsHeld = 0, queued = 0 } = page.federation?.mirror ?? {};
-  if (engine === 'ipfs-cluster' && queued > 0)
-    lines.push(['pinset', `${plural(queued, 'pin')} not yet in ipfs-cluster`]);
-  if (removalsHeld > 0)
-    lines.push([
-      'pinset',
-      `${plural(removalsHeld, 'pin')} gone from ipfs-cluster and kept here; see adopt ipfs-cluster`,
-    ]);
-  for (const { node, pins, bytes } of page.federation?.followers ?? [])
-    lines.push([
-      'follower',
-      `${node} holds ${plural(pins, 'pin')} of ipfs-cluster, ${sizeOf(bytes)} in kubo` +
-        (pins === 0 ? '; it gets those added with --everywhere' : ''),
-    ]);
+  if (page.federation) lines.push(...federationLines(page.federation, engine));
   const stored =
     engine === 'embedded' ? 'mirrored pins or earlier copies are in' : 'copies are stored in';
   if (page.publishesContent)

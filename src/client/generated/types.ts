@@ -2933,6 +2933,7 @@ export interface Federation {
     node: string;
     pins: number;
     bytes: number;
+    missing?: number;
   }[];
 }
 export interface HealthReason {

@@ -25,7 +25,11 @@ const perMemberMs: Ms = 500;
 const askedMax = 32;
 /** The request is a CID, or `*` for the totals. The answer is JSON. */
 const request = 'follower-copies';
-const totalsSchema = z.object({ pins: z.int().min(0), bytes: z.number().min(0) });
+const totalsSchema = z.object({
+  pins: z.int().min(0),
+  bytes: z.number().min(0),
+  missing: z.int().min(0).optional(),
+});
 const stateSchema = z.object({ state: z.string().max(64) });
 
 export type FollowerCopy = NonNullable<Answer<'Pin'>['followerCopies']>[number];
@@ -55,8 +59,12 @@ export function createFollowerCopies(deps: FollowerCopiesDeps) {
       const cid = cidSchema.parse(asked);
       return JSON.stringify({ state: await call(type, (to, signal) => ownState(to, cid, signal)) });
     }
-    const pins = deps.daemons().one(type).view().finding?.facts.pinset_pinned ?? 0;
-    return JSON.stringify({ pins, bytes: (await call('ipfs', repoStat)).RepoSize });
+    const facts = deps.daemons().one(type).view().finding?.facts;
+    return JSON.stringify({
+      pins: facts?.pinset_pinned ?? 0,
+      bytes: (await call('ipfs', repoStat)).RepoSize,
+      missing: facts?.pinset_missing || undefined,
+    });
   }
 
   async function askAll<T>(schema: z.ZodType<T>, asked: string): Promise<(T & { node: string })[]> {

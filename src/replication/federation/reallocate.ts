@@ -37,7 +37,7 @@ const placeholderStart = newPlaceholder().slice(0, 33);
 
 export const isPlaceholder = (cid: string): boolean => cid.startsWith(placeholderStart);
 
-/** The pin in the middle of a move. Its mark keeps every release from taking it for a user's wish. */
+/** The pin during a move. Its mark keeps every release from taking it for a user's wish. */
 export const movingPin = (known: ClusterAllocation, copies: number): ClusterAllocation => ({
   ...known,
   replication_factor_min: copies,

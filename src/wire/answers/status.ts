@@ -123,7 +123,15 @@ export const Federation = z.object({
     removalsHeld: int.optional().describe('Pins that ipfs-cluster has dropped and we keep'),
   }),
   /** What the followers hold besides the planned copies. `bytes` is the size of a kubo's repo. */
-  followers: z.array(z.object({ node: text, pins: int, bytes: number })),
+  followers: z.array(
+    z.object({
+      node: text,
+      pins: int,
+      bytes: number,
+      /** The pins that it should hold and does not, if any. */
+      missing: int.optional(),
+    }),
+  ),
 });
 
 const epoch = { epoch: int, epochId: text, parentEpochId: text.nullable() };

@@ -1,0 +1,33 @@
+/** The lines of `status` about ipfs-cluster's pinset and its followers. */
+
+import { plural, sizeOf } from '../base/words.ts';
+import type { Status } from '../client/index.ts';
+import { clean } from './table.ts';
+
+type Federation = Pick<NonNullable<Status['federation']>, 'mirror' | 'followers'>;
+
+function followerText({ node, pins, bytes, missing = 0 }: Federation['followers'][number]): string {
+  const holds = `${node} holds ${plural(pins, 'pin')} of ipfs-cluster, ${sizeOf(bytes)} in kubo`;
+  if (missing > 0) return `${holds}; it lacks ${plural(missing, 'pin')}`;
+  return pins === 0 ? `${holds}; it gets those added with --everywhere` : holds;
+}
+
+/** Agents of early releases leave the followers out. */
+export function federationLines(
+  { mirror, followers = [] }: Federation,
+  engine: string,
+): [string, string][] {
+  const { detail, queued, removalsHeld = 0 } = mirror;
+  const lines: [string, string][] = [];
+  // Without its service, the leader does not know how many pins wait.
+  if (detail !== null) lines.push(['pinset', `changes to ipfs-cluster wait: ${clean(detail)}`]);
+  else if (engine === 'ipfs-cluster' && queued > 0)
+    lines.push(['pinset', `${plural(queued, 'pin')} not yet in ipfs-cluster`]);
+  if (removalsHeld > 0)
+    lines.push([
+      'pinset',
+      `${plural(removalsHeld, 'pin')} gone from ipfs-cluster and kept here; see adopt ipfs-cluster`,
+    ]);
+  for (const follower of followers) lines.push(['follower', followerText(follower)]);
+  return lines;
+}
