@@ -7,6 +7,8 @@ import { userOf } from './engine-cluster.ts';
 const bare = 'worker-1';
 const peers = ['master-1', 'master-2', 'leecher-1'];
 let cluster: DaemonCluster;
+/** Added early, because the mirror pauses between two changes of a pin. */
+let toMove: string;
 
 const poll = <T>(ask: () => Promise<T>) => expect.poll(ask, { timeout: 90_000, interval: 250 });
 const run = (line: string, node = 'master-1', input = '') =>
@@ -49,6 +51,7 @@ beforeAll(async () => {
   await cluster.leader();
   for (const name of peers)
     await cluster.runs(name, name === 'leecher-1' ? 'ipfs_cluster_follow' : 'ipfs_cluster_service');
+  toMove = await add('moved', '--on master-1 --min 1 --max 1');
 });
 afterAll(() => cluster.end());
 
@@ -84,7 +87,7 @@ test("the mirror keeps to max and the rules, and takes back all but a user's own
 });
 
 test('a move gives no block to another peer, and leaves only the pin', async () => {
-  const cid = await add('moved', '--on master-1 --min 1 --max 1');
+  const cid = toMove;
   await pinning(cid).toEqual(['master-1']);
   await cli(`pin add ${cid} --on master-2 --min 1 --max 1`);
   await pinning(cid).toEqual(['master-2']);

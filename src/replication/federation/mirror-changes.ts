@@ -161,17 +161,23 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   }
 
   /** Leaves the pin on exactly these peers, marked as moving. Returns whether it did. */
-  async function setPeers(to: Target, known: ClusterAllocation, wanted: Wanted): Promise<boolean> {
+  async function setPeers(
+    to: Target,
+    known: ClusterAllocation,
+    wanted: Wanted,
+    options: ClusterAllocation = known,
+  ): Promise<boolean> {
     const { client, node } = to;
     const { peers } = wanted;
+    const moving = movingPin(options, peers.length);
     // A user may have changed it since it was listed, for example during a proof.
     const mayWrite = async (): Promise<boolean> =>
       isDeepStrictEqual(await readPin(to, known.cid), known) && mayChange(node);
     if (!(await mayWrite())) return false;
     if (dropsPeer(known, wanted))
-      return ask((signal) => reallocate(client, { known, peers, mayWrite }, signal));
+      return ask((signal) => reallocate(client, { moving, peers, mayWrite }, signal));
     // The service adds peers only up to the minimum.
-    await ask((signal) => repin(client, movingPin(known, peers.length), peers, signal));
+    await ask((signal) => repin(client, moving, peers, signal));
     return true;
   }
 
@@ -228,12 +234,11 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     const { client, node } = to;
     if (move !== null && !(await mayMove(to, known, move))) return null;
     await deps.announceChange(known.cid);
-    if (move !== null && !(await setPeers(to, known, move))) return null;
-    if (!(await mayChange(node))) return null;
     const metadata = { ...shown.metadata, ...(isOurs(known) && { [markName]: 'pin' }) };
-    const written = await ask((signal) =>
-      repin(client, { ...shown, metadata }, move?.peers ?? [], signal),
-    );
+    const marked = { ...shown, metadata };
+    if (move !== null && !(await setPeers(to, known, move, marked))) return null;
+    if (!(await mayChange(node))) return null;
+    const written = await ask((signal) => repin(client, marked, move?.peers ?? [], signal));
     const min = shown.replication_factor_min;
     deps.event('cluster-pin', { cid: known.cid, min, peers: written.allocations ?? [] });
     return written;

@@ -49,27 +49,28 @@ export const movingPin = (known: ClusterAllocation, copies: number): ClusterAllo
 });
 
 interface Reallocation {
-  readonly known: ClusterAllocation;
+  /** The `movingPin` to write. */
+  readonly moving: ClusterAllocation;
   readonly peers: readonly string[];
   /** Asked just before the pin itself is written. */
   readonly mayWrite: () => Promise<boolean>;
 }
 
-/** Returns whether the pin has moved. It is then a `movingPin` until the caller writes it again. */
+/** Returns whether the pin has moved. It keeps the mark until the caller writes it again. */
 export async function reallocate(
   client: DaemonClient,
-  { known, peers, mayWrite }: Reallocation,
+  { moving, peers, mayWrite }: Reallocation,
   signal: AbortSignal,
 ): Promise<boolean> {
   const cid = newPlaceholder();
-  const placed = await repin(client, { ...movingPin(known, peers.length), cid }, peers, signal);
+  const placed = await repin(client, { ...moving, cid }, peers, signal);
   // The service substitutes another peer for one that has just gone.
   const isExact = isDeepStrictEqual(new Set(placed.allocations), new Set(peers));
   const moves = isExact && (await mayWrite());
   if (moves)
     await client.json(allocationSchema, {
       method: 'POST',
-      path: `/pins/${encodeURIComponent(known.cid)}`,
+      path: `/pins/${encodeURIComponent(moving.cid)}`,
       query: { 'pin-update': cid },
       signal,
     });
