@@ -21,6 +21,12 @@ export interface MemberFacts {
   readonly record: Pick<HealthGossip, 'resources' | 'daemons' | 'reasons' | 'figures'> | null;
 }
 
+interface OverdueCopies {
+  readonly node: string;
+  readonly cause: string;
+  readonly forMs: Ms;
+}
+
 export interface Facts {
   readonly self: string;
   readonly wallMs: Ms;
@@ -31,7 +37,7 @@ export interface Facts {
   /** null while the leader has not counted them. */
   readonly underReplicated: number | null;
   /** Members whose copies have been unknown for the whole grace time, and count as lost. */
-  readonly overdue?: readonly { readonly node: string; readonly cause: string }[];
+  readonly overdue?: readonly OverdueCopies[];
   readonly members: readonly MemberFacts[];
   /** When the record of each public name's current version ends; null if it has none. */
   readonly ipnsEnds?: readonly { readonly name: string; readonly endMs: Ms | null }[] | null;
@@ -120,7 +126,13 @@ const recordChecks = {
 /** The most members that one alert names. */
 const namedMax = 3;
 
-const lostText = ({ node, cause }: { node: string; cause: string }): string =>
+/** A member's first report may take longer than a short grace time, such as the demo's. */
+const firstReportMsMax: Ms = 60_000;
+
+const suggestsDamage = ({ cause, forMs }: OverdueCopies): boolean =>
+  cause === 'not-reported' ? forMs >= firstReportMsMax : cause !== 'silent';
+
+const lostText = ({ node, cause }: OverdueCopies): string =>
   `the copies on ${node} count as lost, because it ${unknownCopyText(cause)}`;
 
 function failureOf({ name, state, draining }: MemberFacts): Verdict {
@@ -182,7 +194,7 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
     const { name, record } = member;
     // A silent member has an alert of its own.
     const isDown = member.state === 'failed' || member.state === 'left';
-    const lost = overdue.find(({ node, cause }) => node === name && cause !== 'silent' && !isDown);
+    const lost = overdue.find((one) => one.node === name && suggestsDamage(one) && !isDown);
     check('member-failed', name, () => failureOf(member));
     for (const [rule, judge] of judges)
       check(rule as RuleName, name, (limit) => {

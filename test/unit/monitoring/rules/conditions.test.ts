@@ -104,3 +104,12 @@ test('a rule follows its settings', () => {
   expect(found(factsWith(), { ...defaultRules, disk })).toHaveLength(3);
   expect(found(factsWith(), { ...defaultRules, disk: { ...disk, enabled: false } })).toEqual([]);
 });
+
+test.each([
+  ['not-reported', 5000, []],
+  ['not-reported', 60_000, ['storage-damage']],
+  ['store-down', 5000, ['storage-damage']],
+])('overdue copies that are %s for %i ms raise %j', (cause, forMs, rules) => {
+  const facts = factsWith({}, { overdue: [{ node: 'b', cause, forMs }] });
+  expect(conditionsOf(facts, defaultRules).map(({ rule }) => rule)).toEqual(rules);
+});
