@@ -21,7 +21,9 @@ test.each([
     peerId,
     status: state && { state },
   }));
-  const arrivals = createArrivals({ copiesOf: async () => copies as unknown as PinReport['copies'] });
+  const arrivals = createArrivals({
+    copiesOf: async () => copies as unknown as PinReport['copies'],
+  });
   expect(await arrivals.isAwaited('cid', record)).toBe(waits);
   expect(arrivals.take(() => false)).toEqual([]);
   expect(arrivals.take(() => true)).toEqual(waits ? ['cid'] : []);
