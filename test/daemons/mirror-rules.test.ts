@@ -7,6 +7,8 @@ import { userOf } from './engine-cluster.ts';
 const bare = 'worker-1';
 const peers = ['master-1', 'master-2', 'leecher-1'];
 let cluster: DaemonCluster;
+/** Added early, because the mirror pauses between two changes of a pin. */
+let toMove: string;
 
 const poll = <T>(ask: () => Promise<T>) => expect.poll(ask, { timeout: 90_000, interval: 250 });
 const run = (line: string, node = 'master-1', input = '') =>
@@ -18,7 +20,6 @@ async function cli(line: string, node = 'master-1', input = ''): Promise<string>
   return out;
 }
 
-/** A peer's pin stalls for minutes if it begins before any kubo has the blocks. */
 const add = async (text: string, flags: string, via = 'master-1'): Promise<string> =>
   (await cli(`add - --name ${text} --no-index --wait ${flags}`, via, text)).split(/\s/)[0] ?? '';
 
@@ -50,6 +51,7 @@ beforeAll(async () => {
   await cluster.leader();
   for (const name of peers)
     await cluster.runs(name, name === 'leecher-1' ? 'ipfs_cluster_follow' : 'ipfs_cluster_service');
+  toMove = await add('moved', '--on master-1 --min 1 --max 1');
 });
 afterAll(() => cluster.end());
 
@@ -57,7 +59,7 @@ test("the mirror keeps to max and the rules, and takes back all but a user's own
   const onTwo = `--on ${bare} --on master-1 --min 2 --max 2`;
   const onBare = `--on ${bare} --min 1 --max 1`;
   const [ruled, alone, narrowed, withdrawn] = await Promise.all([
-    add('ruled', onTwo),
+    add('ruled', onTwo, bare),
     add('alone', onBare, bare),
     add('narrowed', '--everywhere'),
     add('withdrawn', '--everywhere'),
@@ -84,6 +86,25 @@ test("the mirror keeps to max and the rules, and takes back all but a user's own
   expect(await cli('cat alone narrowed withdrawn', bare)).toBe('alonenarrowedwithdrawn');
 });
 
+test('a move gives no block to another peer, and leaves only the pin', async () => {
+  const cid = toMove;
+  await pinning(cid).toEqual(['master-1']);
+  await cli(`pin add ${cid} --on master-2 --min 1 --max 1`);
+  await pinning(cid).toEqual(['master-2']);
+  await poll(async () => {
+    const list = await (
+      await call('master-2', 'ipfs_cluster_service', 'allocations', 'GET')
+    ).text();
+    return list.split('\n').flatMap((line) => (line.includes('"moved"') ? JSON.parse(line) : []));
+  }).toMatchObject([{ cid, replication_factor_max: 1, metadata: { bellwether: 'pin' } }]);
+  const logs = await Promise.all(
+    ['master-1', 'master-2'].map((node) => cli('daemon logs ipfs_cluster_service -n 1000', node)),
+  );
+  expect(logs.join()).toContain(`pinning ${cid} on`);
+  expect(logs.join()).not.toContain(`pinning ${cid} everywhere`);
+  expect(await kubosWith(`block/stat?offline=true&arg=${cid}`)).not.toContain('leecher-1');
+});
+
 test('status names the worker, and the fleet is listed as one', async () => {
   const { warnings } = jsonOf<{ warnings: unknown[] }>(await run('status --json'));
   expect(warnings).toContainEqual({
@@ -97,4 +118,12 @@ test('status names the worker, and the fleet is listed as one', async () => {
   expect(rows.filter(({ type }) => type === 'ipfs')).toMatchObject(
     peers.map((node) => ({ node, state: 'running', peers: expect.any(Number) })),
   );
+});
+
+test('a round of restarts leaves a follower alone whose kubo is down', async () => {
+  await cli('daemon stop ipfs', 'leecher-1');
+  expect(await run('daemon restart ipfs_cluster_follow --all')).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining('on leecher-1 was not restarted, because its kubo'),
+  });
 });

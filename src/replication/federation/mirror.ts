@@ -16,6 +16,7 @@ import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { type ArrivalsDeps, createArrivals } from './arrivals.ts';
 import { type CopyProofsDeps, createCopyProofs } from './copy-proofs.ts';
 import { createImportQueue } from './import-queue.ts';
 import { createMirrorCapacity, type MirrorCapacityDeps } from './mirror-capacity.ts';
@@ -42,6 +43,7 @@ const leftOutMax = 100_000;
 
 export interface MirrorDeps
   extends Omit<MirrorChangesDeps, 'capacity' | 'proofs'>,
+    ArrivalsDeps,
     MirrorCapacityDeps,
     Pick<CopyProofsDeps, 'verify'> {
   /** Set if both sides have one pinset. */
@@ -97,6 +99,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   });
   const change = createMirrorChanges({ ...deps, capacity, proofs }, stop);
   const shared = deps.shared && createSharedPinset({ ...deps, ...deps.shared, change, proofs });
+  const arrivals = createArrivals(deps);
   const importQueue = createImportQueue();
   const reportFailure = (text: string) => (error: unknown) => {
     if (!stop.aborted) deps.onFailure(text, error);
@@ -119,15 +122,18 @@ export function createMirror(deps: MirrorDeps): Mirror {
   /**
    * A small pinset is read for every round. Reading a large one takes a small share of the time.
    */
-  async function currentPinset(client: DaemonClient): Promise<ServicePinset> {
+  async function currentPinset(to: Target): Promise<ServicePinset> {
     const begunMs = deps.nowMs();
     if (pinset !== null && pinset.size() >= windowPins && begunMs < listAtMs) return pinset;
     const list = (signal: AbortSignal, goesOn: () => void) =>
-      readServicePinset(client, signal, goesOn);
+      readServicePinset(to.client, signal, goesOn);
     const read = await withDeadline(listSilentMsMax, 'the pinset', list, stop);
     pinset?.close();
     pinset = read;
     listAtMs = begunMs + (deps.nowMs() - begunMs) / listShareMax;
+    await change
+      .removePlaceholders(to, read.placeholders)
+      .catch(reportFailure('the placeholder of a move was not removed'));
     return read;
   }
 
@@ -178,7 +184,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     total: number,
   ): Promise<MirrorState> {
     const to = { client: clientFor(endpoint), node };
-    const there = await currentPinset(to.client);
+    const there = await currentPinset(to);
     deps.hold(there);
     if (await change.isPaused(node)) {
       const queued = absentOf(total, there);
@@ -190,6 +196,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
         queued,
       };
     }
+    for (const cid of arrivals.take(mayTry)) scope.include(cid);
     const window = await scope.next(node, { cids: there.ourCids });
     noteLeftOut(node, record, window);
     let changes = 0;
@@ -204,7 +211,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const unknown = await pins.compare({ to, record, there, cids, total, absent, mayChange });
     for (const pin of unknown) {
       const wanted = wantedOf(pin, record, node.directory.isMember);
-      if (wanted !== null && mayChange(pin.cid)) await put(to, wanted);
+      if (wanted === null || !mayChange(pin.cid)) continue;
+      if (!(await arrivals.isAwaited(pin.cid, record))) await put(to, wanted);
     }
     if (changes < changesMax) window.advance();
     if (changes > 0) rounds.trigger();
@@ -221,9 +229,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
     endpoint: Endpoint,
     total: number,
   ): Promise<MirrorState> {
-    const client = clientFor(endpoint);
-    const to = { client, node };
-    const there = await currentPinset(client);
+    const to = { client: clientFor(endpoint), node };
+    const there = await currentPinset(to);
     deps.hold(there);
     const window = await scope.next(node, there);
     noteLeftOut(node, record, window);
