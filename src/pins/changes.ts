@@ -6,6 +6,7 @@
 import { present } from '../base/assert.ts';
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { plural } from '../base/words.ts';
 import type { Holds } from '../catalog/holds.ts';
 import { usersPinsIn } from '../catalog/query-records.ts';
 import { isNameReference, versionReferenceOf } from '../content/formats/name-reference.ts';
@@ -206,7 +207,8 @@ function checkBacklog(deps: PinDeps, planned: readonly Planned[]): void {
   if (!planned.some(makesPin)) return;
   throw new AgentError(
     'overloaded',
-    `${underReplicated} pins lack copies and ${failed} copies cannot be fetched; make their ` +
+    `${plural(underReplicated, 'pin lacks', 'pins lack')} copies and ` +
+      `${plural(failed, 'copy', 'copies')} cannot be fetched; make their ` +
       'content available or remove those pins (`pin ls --state under-replicated`), then try again',
   );
 }

@@ -3,6 +3,7 @@
  * agent's state.
  */
 
+import { plural } from '../../../base/words.ts';
 import type { DaemonView } from '../../../daemons/api.ts';
 import { holdersOf, listeningPorts } from '../../../daemons/port-table.ts';
 import type { IndexTotals } from '../../../search/api.ts';
@@ -103,10 +104,14 @@ function alertsOf({ backends, page, at }: Snapshot): Alert[] {
     add(
       'under_replicated',
       'warning',
-      `${underReplicated} pins have fewer copies than they should`,
+      `${plural(underReplicated, 'pin has', 'pins have')} too few copies`,
     );
   if (overReplicated > 0)
-    add('over_replicated', 'info', `${overReplicated} pins have more copies than they should`);
+    add(
+      'over_replicated',
+      'info',
+      `${plural(overReplicated, 'pin has', 'pins have')} too many copies`,
+    );
   return alerts;
 }
 
