@@ -6,6 +6,7 @@ import type { Role } from '../wire/member.ts';
 import { readSecret } from './authorization.ts';
 import { findBinary, programs } from './binaries.ts';
 import { ownSettings } from './cluster/home.ts';
+import { unknownSettings } from './cluster/known-settings.ts';
 import { overriddenSettings } from './kubo/kubo-settings.ts';
 import { modeOfRole } from './local-daemons.ts';
 import { located } from './lotus/first-start.ts';
@@ -61,6 +62,7 @@ function findingsOf(
       ...failureOf('auth.file', () => auth && readSecret(auth.file)),
       ...failureOf('snapshot', () => snapshot && located(snapshot)),
       ...(type === 'ipfs' ? overriddenSettings(options) : []),
+      ...(type.startsWith('ipfs_cluster_') ? unknownSettings(options) : []),
     ],
   };
 }

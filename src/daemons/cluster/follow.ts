@@ -13,7 +13,6 @@ import { copyDurably, writeDurably } from '../../system/durable-file.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
-import { withheldNotes } from '../environment.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import { readSource, sourceToCome, writeSource } from './follow-source.ts';
 import { type Foreign, foreignCluster, peerIdOf } from './foreign.ts';
@@ -22,6 +21,7 @@ import {
   apiOf,
   classifyCluster,
   identityIn,
+  ignoredSettings,
   kuboMultiaddr,
   kuboProblems,
   kuboSetting,
@@ -258,7 +258,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-follow' && args.at(-1) === 'run',
     prepare,
-    ignoredSettings: withheldNotes,
+    ignoredSettings,
     endpoint: (context) => {
       foreign = foreignCluster(context.options); // also when an earlier agent started it
       return apiOf(context);

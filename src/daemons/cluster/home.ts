@@ -12,10 +12,12 @@ import { type DaemonContext, type Exit, outdated } from '../api.ts';
 import { managedEndpoint } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
 import type { Endpoint } from '../daemon-client.ts';
+import { withheldNotes } from '../environment.ts';
 import { firstUrl } from '../listen-address.ts';
 import { madeByAgent, makeHome } from '../repo-init.ts';
 import type { Cause } from '../supervise/api.ts';
 import { sourceToCome } from './follow-source.ts';
+import { unknownSettings } from './known-settings.ts';
 
 const identitySchema = z.looseObject({ id: z.string().min(1).max(128) });
 const socketMsMax = 1000;
@@ -137,6 +139,11 @@ export function ownSettings({ options }: Pick<DaemonContext, 'options'>): Record
   });
   return Object.fromEntries(entries);
 }
+
+export const ignoredSettings = ({ options }: Pick<DaemonContext, 'options'>): string[] => [
+  ...withheldNotes(),
+  ...unknownSettings(options),
+];
 
 export const apiOf = ({ ports, options }: DaemonContext): Endpoint =>
   managedEndpoint(`http://127.0.0.1:${ports.api}`, options);

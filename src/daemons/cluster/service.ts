@@ -11,12 +11,12 @@ import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { refusalFinding } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
-import { withheldNotes } from '../environment.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import {
   apiOf,
   classifyCluster,
   identityIn,
+  ignoredSettings,
   kuboMultiaddr,
   kuboProblems,
   kuboSetting,
@@ -132,7 +132,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-service' && args.includes('daemon'),
     prepare,
-    ignoredSettings: withheldNotes,
+    ignoredSettings,
     endpoint: apiOf,
     check: (client, signal, context) =>
       check(client, signal, context).catch((thrown: unknown) => {
