@@ -64,6 +64,9 @@ const serious = [
   outdatedEverywhere,
 ];
 const lastingMs: Ms = 30_000;
+/** By default, a follower hears a peer every 15 s, and misses it only after 30 s. */
+const externalAloneMs: Ms = 18_000;
+const aloneRemedy = 'check that one runs, the swarm port and the secret';
 
 function problemsOf({ state, finding, checkError }: DaemonView): Problem[] {
   if (state !== 'running') return [];
@@ -76,10 +79,12 @@ function findingsAfter(forMs: Ms, problem: Problem, view: DaemonView): Finding[]
   const waits = waitingOf(view) !== null;
   if (code === outdatedEverywhere && (view.held === null || waits) && forMs < turnMsMax)
     return [{ code: 'daemon-restarting', detail: `it waits for its turn: ${detail}` }];
-  const lasts = forMs >= lastingMs && serious.includes(code) && !waits;
+  const isAlone = code === 'leader-disconnected';
+  const afterMs = isAlone && view.mode === 'external' ? externalAloneMs : lastingMs;
+  if (forMs < afterMs || !serious.includes(code) || waits) return [findingOf(problem)];
   return [
     findingOf(problem),
-    ...(lasts ? [{ code: 'daemon-problem-lasts' as const, detail }] : []),
+    { code: 'daemon-problem-lasts', detail: isAlone ? `${detail}; ${aloneRemedy}` : detail },
   ];
 }
 
@@ -87,8 +92,10 @@ function stateOf(view: DaemonView): Pick<DaemonStats, 'state' | 'start' | 'detai
   const { state, plannedRestart, alertSince, checkError } = view;
   // Members of every release take a daemon that starts for no incident.
   if (plannedRestart) return { state: 'starting', start: 'planned', detail: plannedRestart.reason };
+  // The cause says more than the stop, which is already the cure.
+  const hung = view.lastFailure?.cause === 'unresponsive' && checkError?.includes('no answer');
   return {
-    state,
+    state: state === 'stopping' && hung ? 'unresponsive' : state,
     start: state === 'starting' && alertSince !== null ? 'retry' : null,
     detail: waitingOf(view) ?? presentFailureOf(view)?.detail ?? checkError ?? `it is ${state}`,
   };

@@ -39,18 +39,31 @@ async function optional<T>(answer: Promise<T>, signal: AbortSignal): Promise<T |
   }
 }
 
-/** Makes the calls that are cheap enough for every probe. Only `id` must succeed. */
-export async function probeKubo(client: DaemonClient, signal: AbortSignal): Promise<KuboProbe> {
-  const [id, peers, bandwidth] = await Promise.all([
+/** Only `id` must succeed. With a `recent` probe, it is the only call. */
+export async function probeKubo(
+  client: DaemonClient,
+  signal: AbortSignal,
+  recent: KuboProbe | null = null,
+): Promise<KuboProbe> {
+  const [id, traffic] = await Promise.all([
     client.json(idSchema, rpc('id', signal)),
+    recent ?? trafficOf(client, signal),
+  ]);
+  return { ...traffic, peerId: id.ID, version: id.AgentVersion.split('/')[1] ?? id.AgentVersion };
+}
+
+async function trafficOf(
+  client: DaemonClient,
+  signal: AbortSignal,
+): Promise<Omit<KuboProbe, 'peerId' | 'version'>> {
+  const [peers, bandwidth] = await Promise.all([
     optional(client.json(peersSchema, rpc('swarm/peers', signal)), signal),
     optional(client.json(bandwidthSchema, rpc('stats/bw', signal)), signal),
   ]);
   return {
-    peerId: id.ID,
-    version: id.AgentVersion.split('/')[1] ?? id.AgentVersion,
     peerAddresses: peers?.Peers?.flatMap(({ Addr }) => Addr ?? []) ?? [],
-    peers: peers === null ? null : (peers.Peers?.length ?? 0),
+    // kubo lists a peer once for each connection.
+    peers: peers && new Set(peers.Peers?.map(({ Peer }) => Peer)).size,
     bytesIn: bandwidth?.TotalIn ?? null,
     bytesOut: bandwidth?.TotalOut ?? null,
   };
@@ -113,6 +126,18 @@ export async function kuboAddresses(client: DaemonClient, signal: AbortSignal) {
 
 export async function connectTo(client: DaemonClient, addresses: string[], signal: AbortSignal) {
   await client.status({ ...rpc('swarm/connect', signal), query: { arg: addresses } });
+}
+
+/** Whether a ping stays unanswered until the signal aborts. A refused call proves nothing. */
+export function isSilent(
+  client: DaemonClient,
+  peer: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  return client.bytes({ ...rpc('ping', signal), query: { arg: peer, count: 1 } }).then(
+    () => false,
+    () => signal.aborted,
+  );
 }
 
 export async function askToShutDown(client: DaemonClient, signal: AbortSignal): Promise<void> {

@@ -9,7 +9,14 @@ import { AgentError } from '../../base/error.ts';
 import { peerIdOf } from '../../daemons/cluster/foreign.ts';
 import { type DaemonClient, withClient } from '../../daemons/daemon-client.ts';
 import { isOnThisMachine } from '../../daemons/kubo/kubo-network.ts';
-import { connectedPeers, connectTo, kuboAddresses, ownId } from '../../daemons/kubo/kubo-rpc.ts';
+import {
+  connectedPeers,
+  connectTo,
+  isSilent,
+  kuboAddresses,
+  ownId,
+} from '../../daemons/kubo/kubo-rpc.ts';
+import { createSilenceWatch } from '../../daemons/kubo/kubo-silence.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { DaemonOptions } from '../../daemons/options.ts';
 import type { Node } from '../../node/node.ts';
@@ -45,6 +52,7 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
   /** The members whose kubos listen beyond their own machine. */
   const dialable = new Set<PeerId>();
   const peerWatch = createPeerWatch({ ...deps, nowMs: () => performance.now() });
+  const hearsAny = createSilenceWatch(() => performance.now());
 
   async function withKubo<T>(work: (client: DaemonClient) => Promise<T>): Promise<T | null> {
     const daemon = deps.daemons().one('ipfs');
@@ -80,14 +88,19 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     await connectTo(client, addresses, AbortSignal.timeout(askMsMax));
   }
 
-  function report(missing: readonly PeerId[]): void {
+  async function report(client: DaemonClient, connected: ReadonlySet<string>): Promise<void> {
     const view = deps.daemons().one('ipfs').view();
-    const { network, peer_count: peers } = view.finding?.facts ?? {};
+    const { network, bandwidth_in: bytesIn } = view.finding?.facts ?? {};
+    const peers = [...kubos.values()].filter((id) => connected.has(id));
     // A public kubo finds the members' content through any peer.
-    const needsMembers = network === 'private' || (network !== 'local' && peers === 0);
+    const hasOthers = connected.size > peers.length;
+    const needsMembers = network === 'private' || (network !== 'local' && !hasOthers);
+    const ping = (id: string): Promise<boolean> =>
+      isSilent(client, id, AbortSignal.timeout(askMsMax));
+    const isApart = needsMembers && !(await hearsAny({ peers, bytesIn, isSilent: ping }));
     deps
       .daemons()
-      .remark('ipfs', { problems: peerWatch.ofKubo(view, needsMembers ? missing : []) });
+      .remark('ipfs', { problems: peerWatch.ofKubo(view, isApart ? [...dialable] : []) });
   }
 
   async function round(node: Pick<Node, 'mesh'>, client: DaemonClient): Promise<void> {
@@ -97,7 +110,7 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     for (const member of dialable) if (!members.has(member)) dialable.delete(member);
     const peers = await connectedPeers(client, AbortSignal.timeout(askMsMax));
     const apart = [...members].filter((member) => !peers.has(kubos.get(member) ?? ''));
-    report(apart.length === members.size ? [...dialable] : []);
+    await report(client, peers);
     while (apart.length > askedMax) apart.splice(randomInt(apart.length), 1);
     // A member may have no such kubo, or a stopped one. The next round asks again.
     await Promise.allSettled(apart.map((member) => meet(node, member, client)));

@@ -14,7 +14,9 @@ const namedMax = 3;
 const kuboApartMs: Ms = 9000;
 const managedApartMs: Ms = 20_000;
 /** By default, ipfs-cluster's peers announce themselves only every 15 s. */
-const externalApartMs: Ms = 40_000;
+const externalApartMs: Ms = 35_000;
+/** A peer that was on its list has been silent for two such periods when it drops out. */
+const externalLostMs: Ms = 12_000;
 /** Longer than a managed peer takes to hear of a change that it has missed. */
 const behindMs: Ms = 35_000;
 /** A large pinset is counted less often. */
@@ -32,7 +34,7 @@ export interface PeerWatchDeps {
 }
 
 export interface PeerWatch {
-  /** `missing` are the members whose kubos it has dialled in vain while it has none as a peer. */
+  /** `missing` are the members whose kubos it could reach, while it hears none of them. */
   ofKubo(view: DaemonView, missing: readonly string[]): Problem[];
   /** `leader` is the peer id of the leader's service. */
   ofClusterPeer(
@@ -44,6 +46,8 @@ export interface PeerWatch {
 
 export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
   const seen = new Map<string, { readonly value: string; readonly sinceMs: Ms }>();
+  /** The members that an external service has listed since it, or their service, last started. */
+  let listed: ReadonlySet<string> = new Set();
 
   /** For how long `what` has had this value; 0 for null. */
   function unchangedMs(what: string, value: string | null): Ms {
@@ -113,9 +117,18 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
       // A follower needs one service. A service must be on the larger side of a split.
       const isApart = type === 'ipfs_cluster_follow' ? reached === 0 : reached < missing.length;
       const isManaged = mode === 'managed';
+      if (!isManaged) {
+        const met = services.filter(
+          ({ peerId, node }) => connected.has(peerId) || listed.has(node),
+        );
+        listed = new Set(met.map(({ node }) => node));
+      }
+      const externalMs = missing.every((node) => listed.has(node))
+        ? externalLostMs
+        : externalApartMs;
       const source = services.find(({ peerId }) => peerId === leader && connected.has(peerId));
       return [
-        ...cutOff(view, isApart ? missing : [], isManaged ? managedApartMs : externalApartMs),
+        ...cutOff(view, isApart ? missing : [], isManaged ? managedApartMs : externalMs),
         ...behind(view, isManaged ? source : undefined),
       ];
     },

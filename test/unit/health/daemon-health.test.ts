@@ -130,3 +130,13 @@ test.each([
   expect(scoreOf(view)).toBeLessThan(85);
   expect(readinessOf(view, view).ready).toBe(false);
 });
+
+test('a hung daemon is reported as such while the agent ends it, and a later stop is not', () => {
+  const lastFailure = { cause: 'unresponsive', detail: 'no answer', at: '' } as const;
+  const stateWith = (checkError: string | null) => {
+    const view = running('ipfs', { state: 'stopping', lastFailure, checkError });
+    return createDaemonEvaluator().judge([view], 'master', 0)[0]?.facts.state;
+  };
+  expect(stateWith('kubo: no answer within 3000 ms')).toBe('unresponsive');
+  expect(stateWith(null)).toBe('stopping');
+});
