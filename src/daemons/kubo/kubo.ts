@@ -44,6 +44,7 @@ import {
 import { ignoredSettings } from './kubo-settings.ts';
 import { createKuboWrites, type KuboWrites } from './kubo-writes.ts';
 
+const trafficEveryMs = 3000;
 const stockEveryMs = 60_000;
 const stockMsMax = 45_000;
 /** The pause after a count is at least this multiple of its duration. */
@@ -274,6 +275,21 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
   let bytesIn = 0;
   /** Read from the configuration once per context. It does not change while the daemon runs. */
   let known: (ReturnType<typeof readRepo> & { context: DaemonContext }) | null = null;
+  let traffic: { context: DaemonContext; probe: KuboProbe; dueMs: number } | null = null;
+
+  /** Once a managed kubo has peers, they and its counters are read only every few seconds. */
+  async function ask(
+    client: DaemonClient,
+    signal: AbortSignal,
+    context: DaemonContext | null,
+  ): Promise<KuboProbe> {
+    if (traffic?.context === context && performance.now() < traffic.dueMs)
+      return probeKubo(client, signal, traffic.probe);
+    const probe = await probeKubo(client, signal);
+    if (context !== null && probe.peers)
+      traffic = { context, probe, dueMs: performance.now() + trafficEveryMs };
+    return probe;
+  }
 
   function knownOf(context: DaemonContext | null) {
     if (context === null) return null;
@@ -316,7 +332,7 @@ export function createKubo(deps: KuboDeps): DaemonAdapter {
     context: DaemonContext | null,
   ): Promise<Finding> {
     const freeBytes = context && (await roomInRepository(context.folder));
-    const probe = await probeKubo(client, signal).catch((thrown: unknown) => {
+    const probe = await ask(client, signal, context).catch((thrown: unknown) => {
       // This is how the restart of an external kubo shows.
       if (errorText(thrown).includes('ECONNREFUSED')) kuboWrites.note(null);
       throw thrown;
