@@ -348,7 +348,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
         throw new AgentError(
           'cooling-down',
           `${title} failed (${daemonCauseText(before.lastFailure?.cause)}) and starts again in ` +
-            `${Math.ceil(before.cooldownMsRemaining / 1000)} s; use force to start it now`,
+            `${Math.ceil(before.cooldownMsRemaining / 1000)} s; use --force to start it now`,
         );
       post({ type: 'ask', what, force, reason });
       const other = what === 'restart' || (what === 'start' && force);

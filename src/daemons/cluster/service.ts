@@ -93,7 +93,8 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     const pinned = counts.map(([state, count]) => `${count} ${state}`).join(', ');
     const problems = [
       ...pinProblems(counts),
-      ...listed.problems,
+      // Without its kubo it lists nothing, which is no second problem.
+...(id.ipfs.error === '' ? listed.problems : []),
       ...kuboProblems(id.ipfs, context),
     ];
     const peers = id.cluster_peers.length;

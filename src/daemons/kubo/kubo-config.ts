@@ -250,6 +250,10 @@ export const copiesIn = (folder: string): string[] =>
     .sort();
 
 async function keepCopy(folder: string): Promise<void> {
+  const read = (name: string): string => readFileSync(join(folder, name), 'utf8');
+  const newest = copiesIn(folder).at(-1);
+  // A setting that kubo drops is written again at every start.
+  if (newest !== undefined && read(newest) === read('config')) return;
   const stamp = new Date().toISOString().replace(/[:.]/g, '-');
   await copyDurably(join(folder, 'config'), join(folder, `${copyPrefix}${stamp}`));
   // Always keep the oldest copy, which is the operator's original.
