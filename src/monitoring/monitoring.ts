@@ -73,7 +73,10 @@ function recordOf({ health, node }: MonitoringDeps, peer: PeerId): HealthGossip 
 function factsOf(deps: MonitoringDeps): Facts {
   const configuration = deps.node.directory.configuration();
   const cuts = cutsAmong(configuration.voters, deps.health.of);
-  const { underReplicated = null, checking = null, unknown = [] } = deps.replication() ?? {};
+  const summary = deps.replication();
+  const { checking = null, unknown = [], arriving = 0 } = summary ?? {};
+  // Otherwise a stream of adds would look like one lasting lack of copies.
+  const underReplicated = summary && summary.underReplicated - arriving;
   return {
     self: deps.live.config.nodeId,
     wallMs: deps.clock.wallMs(),

@@ -203,6 +203,8 @@ export type Rebalance = z.infer<typeof rebalanceSchema>;
 const summarySchema = z.object({
   pins: z.int().min(0),
   underReplicated: z.int().min(0),
+  /** Those of them that were added a moment ago, and have enough holders. Absent if none. */
+  arriving: z.int().min(0).optional(),
   overReplicated: z.int().min(0),
   /** Pins that keep a copy outside their rule, because too few nodes match it. Absent if none. */
   outsideRule: z.int().min(0).optional(),

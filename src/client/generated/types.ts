@@ -2846,6 +2846,8 @@ export interface Trust {
 export interface Replication {
   pins: number;
   underReplicated: number;
+  /** Under-replicated pins that were just added; absent if none */
+  arriving?: number;
   checking: number | null;
   overReplicated: number;
   /** Pins whose rule too few nodes match; absent if none */

@@ -79,6 +79,7 @@ export interface Situation {
   /** The leader's counts; null while no leader reports. */
   readonly replication: {
     readonly underReplicated: number;
+    readonly arriving?: number | undefined;
     readonly outsideRule?: number | undefined;
     readonly stranded?: readonly { name: string; cid: string; node: string }[] | undefined;
     readonly fetching: number;
@@ -543,7 +544,7 @@ function pinsShort(situation: Situation): Incident[] {
   const { enabled = false, threshold } = situation.shortRule ?? {};
   // An alert that is due but missing opens in the next round.
   const isNew = forMs === null ? enabled && total > (threshold ?? 0) : forMs < shortMsMin;
-  if (count <= 0 || (isNew && tooFewNodes === 0)) return [];
+  if (count <= (replication.arriving ?? 0) || (isNew && tooFewNodes === 0)) return [];
   const isRestart =
     situation.members.some(restartsKubo) ||
     replication.unknown?.some((one) => isPlanned(situation, one));

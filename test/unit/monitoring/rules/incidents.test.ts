@@ -199,6 +199,13 @@ test('pins that lack copies are told unless they are new, and at once if nodes a
   expect(textsOf({}, cramped)[0]).toContain('add a machine, or lower the minimum');
 });
 
+test('pins that were just added are no incident, and hide no other', () => {
+  const alerts = [alert('under-replicated', null, 20_000, false)];
+  const replication = { underReplicated: 2, fetching: 0 };
+  expect(textsOf({}, { alerts, replication: { ...replication, arriving: 2 } })).toEqual([]);
+  expect(textsOf({}, { alerts, replication: { ...replication, arriving: 1 } })).toHaveLength(1);
+});
+
 test('a rule that too few nodes match is named as the cause', () => {
   const replication = { underReplicated: 1, fetching: 0 };
   expect(textsOf({}, { replication, outlook: outlook({ tooFewNodes: 1, bound: 1 }) })[0]).toContain(
