@@ -142,7 +142,8 @@ test('a dead node, whose copies are repaired when the grace time has passed', as
   const holders: string[] = pin.copies.map(({ node }: { node: string }) => node);
   const dead = holders.find((name) => ['worker-2', 'worker-3'].includes(name)) ?? '';
   await cluster.signal(dead, 'SIGKILL');
-  const text = await incident(/1 pin has 3 of 4 copies; repair starts within 10 min\./);
+  // Until the leader's count has caught up, a sentence on that follows the remedy.
+  const text = await incident(/1 pin has 3 of 4 copies; repair starts within 10 min\..*`\.$/);
   await expectEverywhere(text, dead);
   await browser.page.getByText('Loading…').first().waitFor({ state: 'detached' });
   const shown = await browser.page.getByRole('main').textContent();
