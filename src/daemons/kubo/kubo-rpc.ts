@@ -1,5 +1,6 @@
 /** The kubo RPC calls for probes, peering and shutdown. A schema checks each body read. */
 import { z } from 'zod';
+import { errorText } from '../../base/error.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import type { Json } from './json-paths.ts';
 
@@ -128,7 +129,7 @@ export async function connectTo(client: DaemonClient, addresses: string[], signa
   await client.status({ ...rpc('swarm/connect', signal), query: { arg: addresses } });
 }
 
-/** Whether a ping stays unanswered until the signal aborts. A refused call proves nothing. */
+/** Whether a ping fails, or has no answer when the signal aborts. A refused call proves nothing. */
 export function isSilent(
   client: DaemonClient,
   peer: string,
@@ -136,7 +137,7 @@ export function isSilent(
 ): Promise<boolean> {
   return client.bytes({ ...rpc('ping', signal), query: { arg: peer, count: 1 } }).then(
     () => false,
-    () => signal.aborted,
+    (thrown: unknown) => signal.aborted || errorText(thrown).includes('ping failed'),
   );
 }
 

@@ -13,10 +13,8 @@ import type { DaemonType } from '../../wire/enums.ts';
 const namedMax = 3;
 const kuboApartMs: Ms = 9000;
 const managedApartMs: Ms = 20_000;
-/** By default, ipfs-cluster's peers announce themselves only every 15 s. */
-const externalApartMs: Ms = 35_000;
-/** A peer that was on its list has been silent for two such periods when it drops out. */
-const externalLostMs: Ms = 12_000;
+/** By default, ipfs-cluster's peers announce themselves every 15 s, and miss one after 30 s. */
+const externalApartMs: Ms = 18_000;
 /** Longer than a managed peer takes to hear of a change that it has missed. */
 const behindMs: Ms = 35_000;
 /** A large pinset is counted less often. */
@@ -46,8 +44,6 @@ export interface PeerWatch {
 
 export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
   const seen = new Map<string, { readonly value: string; readonly sinceMs: Ms }>();
-  /** The members that an external service has listed since it, or their service, last started. */
-  let listed: ReadonlySet<string> = new Set();
 
   /** For how long `what` has had this value; 0 for null. */
   function unchangedMs(what: string, value: string | null): Ms {
@@ -117,18 +113,9 @@ export function createPeerWatch(deps: PeerWatchDeps): PeerWatch {
       // A follower needs one service. A service must be on the larger side of a split.
       const isApart = type === 'ipfs_cluster_follow' ? reached === 0 : reached < missing.length;
       const isManaged = mode === 'managed';
-      if (!isManaged) {
-        const met = services.filter(
-          ({ peerId, node }) => connected.has(peerId) || listed.has(node),
-        );
-        listed = new Set(met.map(({ node }) => node));
-      }
-      const externalMs = missing.every((node) => listed.has(node))
-        ? externalLostMs
-        : externalApartMs;
       const source = services.find(({ peerId }) => peerId === leader && connected.has(peerId));
       return [
-        ...cutOff(view, isApart ? missing : [], isManaged ? managedApartMs : externalMs),
+        ...cutOff(view, isApart ? missing : [], isManaged ? managedApartMs : externalApartMs),
         ...behind(view, isManaged ? source : undefined),
       ];
     },
