@@ -7,7 +7,10 @@ import { apiPorts, daemonsOf, type Machines, type Target } from './machines.ts';
 
 export interface Operator {
   pidOf(target: Target): number;
-  restart(target: Target): Promise<void>;
+  /** `env` is added for this run. */
+  restart(target: Target, env?: object): Promise<void>;
+  /** Moves a machine's daemons, with their folders, to another one. */
+  move(names: { readonly from: string; readonly to: string }): Promise<void>;
 }
 
 interface Unit {
@@ -21,27 +24,45 @@ export async function makeExternal(machines: Machines): Promise<Operator> {
   const all = names.flatMap(daemonsOf);
   const units = new Map<string, Unit>();
   const unitOf = (target: Target): Unit => present(units.get(machines.binaryOf(target)), 'a unit');
-  for (const target of all) {
-    const { pid } = await machines.view(target);
-    const read = (file: string) =>
-      readFileSync(`/proc/${pid}/${file}`, 'utf8').split('\0').slice(0, -1);
-    const env = Object.fromEntries(read('environ').map((entry) => entry.split(/=(.*)/s)));
-    units.set(machines.binaryOf(target), { argv: read('cmdline'), env });
+
+  function install(target: Target, unit: Unit): void {
+    units.set(machines.binaryOf(target), unit);
     machines.configure(target, {
       mode: 'external',
       url: `http://127.0.0.1:${apiPorts[target.type]}`,
     });
   }
 
-  async function restart(target: Target): Promise<void> {
+  for (const target of all) {
+    const { pid } = await machines.view(target);
+    const read = (file: string) =>
+      readFileSync(`/proc/${pid}/${file}`, 'utf8').split('\0').slice(0, -1);
+    const env = Object.fromEntries(read('environ').map((entry) => entry.split(/=(.*)/s)));
+    // These are ipfs-cluster's defaults. Its peers then miss each other only after 30 s.
+    env.CLUSTER_MONITORPINGINTERVAL = '15s';
+    env.CLUSTER_LISTENMULTIADDRESS &&= env.CLUSTER_LISTENMULTIADDRESS.replace(
+      /[\d.]{7,}/,
+      '0.0.0.0',
+    );
+    install(target, { argv: read('cmdline'), env });
+  }
+
+  async function restart(target: Target, env: object = {}): Promise<void> {
     const unit = unitOf(target);
     if (unit.child?.kill('SIGKILL')) await once(unit.child, 'exit');
     const log = openSync(`${machines.binaryOf(target)}.log`, 'a');
     unit.child = spawn('nsenter', [...machines.entranceOf(target.name), ...unit.argv], {
-      env: unit.env,
+      env: { ...unit.env, ...env },
       stdio: ['ignore', log, log],
     });
   }
+
+  const move: Operator['move'] = async ({ from, to }) => {
+    for (const { type } of daemonsOf(from)) {
+      install({ name: to, type }, unitOf({ name: from, type }));
+      await restart({ name: to, type });
+    }
+  };
 
   await Promise.all(names.map((name) => machines.signal(name, 'SIGTERM')));
   for (const target of all.filter(({ type }) => type === 'ipfs')) await restart(target);
@@ -49,5 +70,5 @@ export async function makeExternal(machines: Machines): Promise<Operator> {
   // A follower gets its configuration from its agent.
   await machines.leader();
   for (const target of all.filter(({ type }) => type !== 'ipfs')) await restart(target);
-  return { restart, pidOf: (target) => present(unitOf(target).child?.pid, 'a pid') };
+  return { restart, move, pidOf: (target) => present(unitOf(target).child?.pid, 'a pid') };
 }

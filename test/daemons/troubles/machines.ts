@@ -93,6 +93,7 @@ export async function createMachines(dir: string, names: readonly string[]) {
   return {
     ...cluster,
     diskOf,
+    folderOf,
     binaryOf,
     optionsOf,
     entranceOf,

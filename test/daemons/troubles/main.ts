@@ -25,7 +25,7 @@ if (operator !== null) await allWork(machines);
 report('all work');
 for (const row of chosen as Row[]) {
   await rows[row]({ machines, operator, targets });
-  report(`${row} was healed or named`);
+  report(`${row} is over`);
   await allWork(machines);
   report('all work');
 }

@@ -9,14 +9,27 @@ import { daemonsOf, type Machines, type Target } from './machines.ts';
 
 export const leader = 'master-1';
 
-/** Repeats the check until it passes. The deadline leaves room for a busy machine. */
+/** A trouble must be healed, or named on all members, within this time. */
+const troubleMsMax = 60_000;
+
+/** Runs `step` from a trouble's cause until it is healed or named, and prints its time. */
+export async function inTime({ type }: Target, step: () => Promise<unknown>): Promise<void> {
+  const begunMs = performance.now();
+  await step();
+  const tookMs = performance.now() - begunMs;
+  const text = `${daemonTitle(type)} was healed or named after ${Math.round(tookMs / 1000)} s`;
+  console.log(`  ${text}`);
+  assert(tookMs <= troubleMsMax, text);
+}
+
+/** Repeats the check until it passes. ipfs-cluster may take a minute to dial a peer again. */
 export async function eventually(check: () => Promise<unknown>): Promise<void> {
   const endMs = performance.now() + 90_000;
   for (;;) {
     const [result] = await Promise.allSettled([check()]);
     if (result.status === 'fulfilled') return;
     if (performance.now() > endMs) throw result.reason;
-    await wait(500);
+    await wait(1000);
   }
 }
 
@@ -26,19 +39,21 @@ async function statusOf(machines: Machines, name: string): Promise<Status> {
   return page;
 }
 
-export const add = (machines: Machines, name = leader, min = 2): Promise<string> =>
-  addFile(machines, name, randomUUID(), { min, max: 3 });
+export const add = (machines: Machines, name = leader): Promise<string> =>
+  addFile(machines, name, randomUUID(), { min: 2, max: 3 });
 
 export const takesPin = async (machines: Machines, kubo: Target): Promise<boolean> =>
   (await machines.ask(kubo, `pin/add?arg=bafkqaaa&name=${randomUUID()}`)) !== null;
 
-/** Whether the daemon itself answers and has a peer, and a kubo takes a pin. */
-async function works(machines: Machines, target: Target): Promise<boolean> {
+/** Whether the daemon itself answers and reaches a peer, and a kubo takes a pin. */
+export async function works(machines: Machines, target: Target): Promise<boolean> {
   const isKubo = target.type === 'ipfs';
   const answer = JSON.parse((await machines.ask(target, isKubo ? 'swarm/peers' : 'id')) ?? '{}');
-  return isKubo
-    ? answer.Peers?.length > 0 && takesPin(machines, target)
-    : answer.cluster_peers?.length > 1;
+  if (!isKubo) return answer.cluster_peers?.length > 1;
+  // kubo lists a peer long after its packets have ceased to arrive.
+  const peer = answer.Peers?.[0]?.Peer;
+  const pinged = peer && (await machines.ask(target, `ping?count=1&arg=${peer}`));
+  return /Average latency/.test(`${pinged}`) && takesPin(machines, target);
 }
 
 /** Every member has the incident, and the score, the probe and the daemon agree with it. */
@@ -75,7 +90,9 @@ export async function allWork(machines: Machines): Promise<void> {
         assert.equal((await machines.request(name, `/readyz/${target.type}`)).status, 200);
       }
     }
-    for (const target of all) assert(await works(machines, target), JSON.stringify(target));
+    await Promise.all(
+      all.map(async (one) => assert(await works(machines, one), JSON.stringify(one))),
+    );
   });
   const cid = await add(machines);
   for (const peer of all.filter(({ type }) => type !== 'ipfs'))
@@ -84,14 +101,20 @@ export async function allWork(machines: Machines): Promise<void> {
     );
 }
 
-/** Runs the work under adds. No member may see an election or an incident, or lose an add. */
+/**
+ * Runs the work under adds. None of these members may see an election or an incident, and no add
+ * may fail or get lost.
+ */
 export async function costsNothing(
   machines: Machines,
   work: () => Promise<unknown>,
+  names: readonly string[] = machines.running(),
 ): Promise<void> {
   const { term } = (await statusOf(machines, leader)).election;
-  const names = machines.running();
   const added: string[] = [];
+  const leavers = machines.running().filter((name) => !names.includes(name));
+  const isOfLeaver = ({ nodes }: Status['incidents'][number]): boolean =>
+    nodes.length > 0 && nodes.every((name) => leavers.includes(name));
   let isDone = false;
   const meanwhile = async (step: () => Promise<unknown>, everyMs: number): Promise<void> => {
     while (!isDone) await Promise.all([step(), wait(everyMs)]);
@@ -102,12 +125,15 @@ export async function costsNothing(
       .finally(() => {
         isDone = true;
       }),
-    // With a higher minimum, a stream of new pins can look like one lasting lack of copies.
-    meanwhile(async () => added.push(await add(machines, leader, 1)), 1500),
+    meanwhile(async () => added.push(await add(machines)), 1500),
     ...names.map((name) =>
       meanwhile(async () => {
         const { election, incidents } = await statusOf(machines, name);
-        assert.deepEqual({ term: election.term, incidents }, { term, incidents: [] });
+        assert.equal(election.term, term);
+        assert.deepEqual(
+          incidents.filter((one) => !isOfLeaver(one)),
+          [],
+        );
       }, 300),
     ),
   ]);
