@@ -13,7 +13,6 @@ import { copyDurably, writeDurably } from '../../system/durable-file.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
-import { withheldNotes } from '../environment.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import { readSource, sourceToCome, writeSource } from './follow-source.ts';
 import { type Foreign, foreignCluster, peerIdOf } from './foreign.ts';
@@ -22,6 +21,7 @@ import {
   apiOf,
   classifyCluster,
   identityIn,
+  ignoredSettings,
   kuboMultiaddr,
   kuboProblems,
   kuboSetting,
@@ -235,7 +235,8 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
           ? []
           : [{ code: 'leader-disconnected', text: 'no trusted peer is connected' }]),
         ...pinProblems(counts),
-        ...listed.problems,
+        // Without its kubo it lists nothing, which is no second problem.
+...(id.ipfs.error === '' ? listed.problems : []),
         ...kuboProblems(id.ipfs, context),
         ...(foreign === null ? [] : foreignPeers.silent()).map((text) => ({
           code: 'bootstrap-peer-silent',
@@ -258,7 +259,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-follow' && args.at(-1) === 'run',
     prepare,
-    ignoredSettings: withheldNotes,
+    ignoredSettings,
     endpoint: (context) => {
       foreign = foreignCluster(context.options); // also when an earlier agent started it
       return apiOf(context);

@@ -11,12 +11,12 @@ import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { refusalFinding } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
-import { withheldNotes } from '../environment.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import {
   apiOf,
   classifyCluster,
   identityIn,
+  ignoredSettings,
   kuboMultiaddr,
   kuboProblems,
   kuboSetting,
@@ -93,7 +93,8 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     const pinned = counts.map(([state, count]) => `${count} ${state}`).join(', ');
     const problems = [
       ...pinProblems(counts),
-      ...listed.problems,
+      // Without its kubo it lists nothing, which is no second problem.
+...(id.ipfs.error === '' ? listed.problems : []),
       ...kuboProblems(id.ipfs, context),
     ];
     const peers = id.cluster_peers.length;
@@ -132,7 +133,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-service' && args.includes('daemon'),
     prepare,
-    ignoredSettings: withheldNotes,
+    ignoredSettings,
     endpoint: apiOf,
     check: (client, signal, context) =>
       check(client, signal, context).catch((thrown: unknown) => {

@@ -13,8 +13,8 @@ import type { DaemonType } from '../../wire/enums.ts';
 const namedMax = 3;
 const kuboApartMs: Ms = 9000;
 const managedApartMs: Ms = 20_000;
-/** By default, ipfs-cluster's peers announce themselves only every 15 s. */
-const externalApartMs: Ms = 40_000;
+/** By default, ipfs-cluster's peers announce themselves every 15 s, and miss one after 30 s. */
+const externalApartMs: Ms = 18_000;
 /** Longer than a managed peer takes to hear of a change that it has missed. */
 const behindMs: Ms = 35_000;
 /** A large pinset is counted less often. */
@@ -32,7 +32,7 @@ export interface PeerWatchDeps {
 }
 
 export interface PeerWatch {
-  /** `missing` are the members whose kubos it has dialled in vain while it has none as a peer. */
+  /** `missing` are the members whose kubos it could reach, while it hears none of them. */
   ofKubo(view: DaemonView, missing: readonly string[]): Problem[];
   /** `leader` is the peer id of the leader's service. */
   ofClusterPeer(
