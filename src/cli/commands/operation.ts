@@ -72,8 +72,8 @@ function drainText(state: Drain): string {
   if (!state.draining) return `${name} is not draining\n`;
   if (drained) {
     const staying = allocated
-      ? `It is still allocated ${plural(allocated, 'pin')}. Those that no other node can take ` +
-        'stay below their minimum, and status counts them.\n'
+      ? `It keeps its copies of ${plural(allocated, 'pin')} until they are released. If too few ` +
+        'other nodes can take a pin, status counts it as below its minimum.\n'
       : '';
     return `${name} is drained: it does not lead, and it may be stopped\n${staying}`;
   }
