@@ -1,5 +1,6 @@
 /** The agent as the program that runs it sees it. The doors get only `Agent`. */
 
+import type { ConfigFile } from '../daemons/edited-options.ts';
 import type { Agent } from '../http/agent.ts';
 import type { NameDeps } from '../names/api.ts';
 import type { TlsCredentials } from '../node/access/tls-files.ts';
@@ -35,6 +36,8 @@ export interface PortOptions {
 }
 
 export interface AgentOptions {
+  /** The file that the configuration was read from, if there is one. */
+  readonly configFile?: ConfigFile | undefined;
   /** Without this the agent opens no port but the mesh's. */
   readonly ports?: PortOptions;
   /** The files of `http.tls`, already checked. */

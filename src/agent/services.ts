@@ -91,6 +91,7 @@ export function createServices(context: Context): Services {
     node,
     daemons: createDaemonServices({
       ...commonOf(context),
+      configFile: options.configFile,
       health: () => services.health.current(),
       node: node.current,
       statusUrl: () => state.statusUrl,

@@ -13,6 +13,7 @@ import type { EmitEvent } from '../wire/event.ts';
 import { type Role, rightsOf } from '../wire/member.ts';
 import { type AdapterDeps, adapterFactories } from './adapters.ts';
 import type { Daemon, DaemonView, Remarks } from './api.ts';
+import { type ConfigFile, followEditedOptions } from './edited-options.ts';
 import { createExternalDaemon } from './external-daemon.ts';
 import { createKuboWrites } from './kubo/kubo-writes.ts';
 import { createManagedDaemon } from './managed-daemon.ts';
@@ -23,6 +24,7 @@ import { type DaemonTimeouts, timeoutsOf } from './timeouts.ts';
 
 export interface DaemonsDeps {
   readonly config: { readonly daemons: DaemonsConfig; readonly workersMayLead: boolean };
+  readonly configFile?: ConfigFile | undefined;
   readonly adapters: AdapterDeps;
   readonly clock: Clock;
   readonly dataFolder: string;
@@ -85,6 +87,7 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
   const ports = new Map<DaemonType, () => Readonly<Record<string, number>>>();
   const needs = new Map<DaemonType, readonly DaemonType[]>();
   const remarks = new Map<DaemonType, readonly Remarks[]>();
+  const nextOptionsOf = followEditedOptions(config.daemons, deps.configFile);
   const kuboWrites = createKuboWrites();
 
   function make(type: DaemonType): Daemon {
@@ -106,6 +109,7 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
       return createExternalDaemon({ ...common, silentMsMax: config.daemons.unresponsiveMs });
     const managed = createManagedDaemon({
       ...common,
+      nextOptions: () => nextOptionsOf(type),
       runFolder: join(deps.dataFolder, 'daemons', type),
       policy: supervisionPolicyOf(config.daemons, timeoutsOf(adapter)),
       prng: prng.fork(),

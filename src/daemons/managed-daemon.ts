@@ -17,6 +17,7 @@ import { type BinaryChoice, findBinary } from './binaries.ts';
 import { daemonFailureOf } from './cause.ts';
 import type { Endpoint } from './daemon-client.ts';
 import { createDaemonContext, homeDirOf } from './daemon-context.ts';
+import type { NextOptions } from './edited-options.ts';
 import { exitReason, howOf } from './exit-reason.ts';
 import { rememberHome } from './known-home.ts';
 import { limitHitBy } from './limits.ts';
@@ -50,6 +51,7 @@ const adoptRetryMs = 1000;
 
 export interface ManagedDeps extends StartParts {
   readonly adapter: DaemonAdapter & BinaryChoice;
+  readonly nextOptions?: () => Promise<NextOptions>;
   readonly policy: SupervisePolicy;
   readonly checkMs: Ms;
   readonly clock: Clock;
@@ -94,7 +96,8 @@ function createWatchers(view: () => DaemonView): Watchers {
 }
 
 export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
-  const { adapter, options, runFolder, clock, policy } = deps;
+  const { adapter, runFolder, clock, policy } = deps;
+  let { options } = deps;
   const { type, title } = adapter;
   const { stopMs, signalEveryMs } = timeoutsOf(adapter);
   const file = createSupervisionFile(runFolder, options.autoHeal ?? true, clock, (detail) =>
@@ -115,10 +118,12 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   const folder = homeDirOf(options, runFolder);
   const binaries = (): readonly string[] => adapter.binariesFor?.(folder) ?? adapter.binaries;
   const reservations = createPortReservations();
+  const { nextOptions = async () => ({ options, withheld: [] }) } = deps;
   const conditions = watchStartConditions({
-    options,
+    options: () => options,
+    next: nextOptions,
     folder,
-    binary: () => findBinary(binaries(), options.binary, env),
+    binary: ({ binary }) => findBinary(binaries(), binary, env),
     onCauseGone: () => post({ type: 'cause-gone' }),
   });
   let ignored: readonly string[] = [];
@@ -179,7 +184,8 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   async function start(): Promise<void> {
     outputFrom = (await output.tail(1)).cursor;
     oomBefore = oomKills();
-    const parts = { ...deps, adapter: { ...adapter, binaries: binaries() } };
+    options = (await nextOptions()).options;
+    const parts = { ...deps, options, adapter: { ...adapter, binaries: binaries() } };
     const started = await startProcess(parts, reservations, aborter.signal);
     context = started.context;
     unenforced = started.unenforced;

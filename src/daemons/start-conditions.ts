@@ -3,10 +3,12 @@
  * means a pending restart for a daemon that runs, and a new chance for one that has failed.
  */
 import { hash } from 'node:crypto';
-import { stat } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
 import type { Ms } from '../base/brand.ts';
 import { freeBytesOf } from '../system/disk-space.ts';
+import { fileStamp } from '../system/file-stamp.ts';
 import { outdatedEverywhere, type Remarks } from './api.ts';
+import type { NextOptions } from './edited-options.ts';
 import type { DaemonOptions } from './options.ts';
 import type { ProcessNote } from './process.ts';
 
@@ -45,18 +47,13 @@ export function changedOptions({ applied }: ProcessNote, options: DaemonOptions)
   return applied ? readAtStart.filter((name) => applied.options[name] !== hashes[name]) : [];
 }
 
-/** Changes when the file is replaced; null if there is none. */
-export const programStamp = (path: string): Promise<string | null> =>
-  stat(path).then(
-    ({ size, mtimeMs }) => `${size} ${mtimeMs}`,
-    () => null,
-  );
-
 export interface ConditionsDeps {
-  readonly options: DaemonOptions;
+  /** The options of the last start, or those with which the agent has started. */
+  readonly options: () => DaemonOptions;
+  readonly next: () => Promise<NextOptions>;
   readonly folder: string;
   /** The program that a start would run. Throws if there is none. */
-  readonly binary: () => string;
+  readonly binary: (options: DaemonOptions) => string;
   readonly onCauseGone: () => void;
 }
 
@@ -68,23 +65,36 @@ export interface StartConditions {
   remarks(): Remarks;
 }
 
+const changedText = (names: readonly string[]): string =>
+  `its configuration has changed: ${names.join(', ')}`;
+
 export function watchStartConditions(deps: ConditionsDeps): StartConditions {
   let running: ProcessNote | null = null;
   let remarks: Remarks = { problems: [] };
   let whileDown: { readonly stamp: string | null; readonly hasRoom: boolean } | null = null;
   let dueMs: Ms = Number.NEGATIVE_INFINITY;
 
-  async function lookAtProgram(note: ProcessNote): Promise<void> {
-    const stamp = await programStamp(note.argv[0] ?? '');
-    if (note !== running || note.applied === undefined) return;
-    const isReplaced = stamp !== null && stamp !== note.applied.program;
-    remarks = { ...remarks, pendingRestart: isReplaced ? ['its program was replaced'] : [] };
+  const editedIn = (options: DaemonOptions): string[] =>
+    readAtStart.filter((name) => !isDeepStrictEqual(options[name], deps.options()[name]));
+
+  async function lookForPending(note: ProcessNote): Promise<void> {
+    const stamp = await fileStamp(note.argv[0] ?? '');
+    const { options, withheld } = await deps.next();
+    if (note !== running) return;
+    const pendingRestart = [...withheld];
+    const edited = editedIn(options);
+    if (edited.length > 0) pendingRestart.push(changedText(edited));
+    if (stamp !== null && note.applied !== undefined && stamp !== note.applied.program)
+      pendingRestart.push('its program was replaced');
+    remarks = { ...remarks, pendingRestart };
   }
 
   async function lookForCure(): Promise<void> {
-    const stamp = await Promise.resolve()
+    const { options } = await deps.next();
+    if (editedIn(options).length > 0) return deps.onCauseGone();
+    const stamp = await Promise.resolve(options)
       .then(deps.binary)
-      .then(programStamp, () => null);
+      .then(fileStamp, () => null);
     const hasRoom = (await freeBytesOf(deps.folder).catch(() => roomBytesMin)) >= roomBytesMin;
     const before = whileDown;
     whileDown = { stamp, hasRoom };
@@ -97,14 +107,14 @@ export function watchStartConditions(deps: ConditionsDeps): StartConditions {
       running = note;
       whileDown = null;
       dueMs = Number.NEGATIVE_INFINITY;
-      const changed = note === null ? [] : changedOptions(note, deps.options);
-      const text = `its configuration has changed: ${changed.join(', ')}`;
+      const changed = note === null ? [] : changedOptions(note, deps.options());
+      const text = changedText(changed);
       remarks = { problems: changed.length === 0 ? [] : [{ code: outdatedEverywhere, text }] };
     },
     look: async (nowMs) => {
       if (nowMs < dueMs) return;
       dueMs = nowMs + lookEveryMs;
-      await (running === null ? lookForCure() : lookAtProgram(running));
+      await (running === null ? lookForCure() : lookForPending(running));
     },
     remarks: () => remarks,
   };

@@ -6,6 +6,7 @@
 import { mkdirSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import { withDeadline } from '../system/deadline.ts';
+import { fileStamp } from '../system/file-stamp.ts';
 import { daemonTypes } from '../wire/enums.ts';
 import type { DaemonAdapter, DaemonContext } from './api.ts';
 import { findBinary } from './binaries.ts';
@@ -16,7 +17,7 @@ import { limitsOf, machineOf } from './limits.ts';
 import type { PortReservations } from './port-reservations.ts';
 import { choosePorts } from './ports.ts';
 import { type DaemonProcess, launchProcess, noteFor, readNote } from './process.ts';
-import { optionHashes, programStamp } from './start-conditions.ts';
+import { optionHashes } from './start-conditions.ts';
 
 const prepareMsMax: Ms = 90_000;
 
@@ -69,7 +70,7 @@ export async function startProcess(
   if (signal.aborted) throw new CauseError('failed', 'the agent is stopping');
   const spread = daemonTypes.indexOf(adapter.type);
   const limits = limitsOf(options.limits ?? {}, machineOf(process.env), spread);
-  const applied = { options: optionHashes(options), program: await programStamp(binary) };
+  const applied = { options: optionHashes(options), program: await fileStamp(binary) };
   const process_ = await launchProcess({
     folder: runFolder,
     note: { ...noteFor([binary, ...prepared.args], ports, wanted), applied },

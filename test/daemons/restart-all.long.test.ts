@@ -1,5 +1,5 @@
 /** `daemon restart ipfs --all` on three machines whose copies are in kubo. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -63,6 +63,30 @@ test('a broken program takes one kubo down however often it is tried, and a good
   const ended = await round('--force --json');
   expect(ended).toMatchObject({ exit: 0, touched: names });
   expect(jsonOf<{ restarted: string[] }>(ended).restarted[0]).toBe(failed.touched[0]);
+});
+
+test('an edited setting is pending until a round gives it to every kubo', async () => {
+  const pending = async () => (await run('daemon ls --all')).out.match(/restart pending.*/g) ?? [];
+  const patience = { timeout: 60_000 };
+  for (const name of names) {
+    const file = join(cluster.dir, `${name}.yaml`);
+    const config = JSON.parse(readFileSync(file, 'utf8'));
+    const { ipfs } = config.daemons;
+    ipfs.settings = { ...ipfs.settings, 'Swarm.ConnMgr.HighWater': 321 };
+    writeFileSync(file, JSON.stringify(config));
+  }
+  await expect
+    .poll(pending, patience)
+    .toEqual(names.map(() => expect.stringContaining('changed: settings')));
+  expect(await round('--force')).toMatchObject({ exit: 0, touched: names });
+  for (const name of names) {
+    const url = (await cluster.daemon(name, 'ipfs'))?.url;
+    const answer = await fetch(`${url}/api/v0/config?arg=Swarm.ConnMgr.HighWater`, {
+      method: 'POST',
+    });
+    expect(await answer.json()).toMatchObject({ Value: 321 });
+  }
+  await expect.poll(pending, patience).toEqual([]);
 });
 
 test('a stopped kubo stays stopped, and a member that is down fails the round', async () => {

@@ -6,6 +6,7 @@ import type { Command } from 'commander';
 import type { PortOptions } from '../../agent/api.ts';
 import { gatewayTlsOf } from '../../agent/ports/public-gateway.ts';
 import { asAgentError } from '../../base/error.ts';
+import type { ConfigFile } from '../../daemons/edited-options.ts';
 import { filecoinStopMs } from '../../daemons/timeouts.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadStart } from '../../node/config/config.ts';
@@ -17,6 +18,7 @@ import { withRemedy } from '../../node/datadir/remedies.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { trialVariable } from '../../operations/update/state.ts';
+import { fileStamp } from '../../system/file-stamp.ts';
 import { saveMemoryWhenIdle } from '../../system/memory-saver.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
@@ -206,6 +208,20 @@ function rememberDaemons({ config, record }: AgentStart, io: Io): void {
   }
 }
 
+function configFileOf(first: AgentStart, options: Options, io: Io): ConfigFile | undefined {
+  const { config: path } = options;
+  if (typeof path !== 'string') return undefined;
+  return {
+    stamp: () => fileStamp(path),
+    read: () => {
+      const edited = startFor(options, io);
+      const record = { ...first.record, daemons: edited.record.daemons };
+      const remember = (): void => rememberDaemons({ ...first, record }, io);
+      return { daemons: edited.config.daemons, remember };
+    },
+  };
+}
+
 async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise<number> {
   const { config } = start;
   const tls = await loadTls(config.http.tls);
@@ -218,7 +234,8 @@ async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise
     print: (line) => io.err(`${line}\n`),
     onListening: () => rememberPorts(config, options, io),
   };
-  const agent = createAgent(config, { ...hooks, startsAgain, tls, updateHooks, ports });
+  const configFile = configFileOf(start, options, io);
+  const agent = createAgent(config, { ...hooks, startsAgain, tls, updateHooks, ports, configFile });
   for (const notice of start.notices) io.err(`bellwether: ${notice}\n`);
   rememberDaemons(start, io);
   await recordSettings(config.data, options.config, io);

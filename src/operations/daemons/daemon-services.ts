@@ -16,6 +16,7 @@ import {
   foreignTemplate,
 } from '../../daemons/cluster/template.ts';
 import { openTemplatePort, type TemplatePort } from '../../daemons/cluster/template-port.ts';
+import type { ConfigFile } from '../../daemons/edited-options.ts';
 import { createDaemons, type Daemons } from '../../daemons/local-daemons.ts';
 import type { HealthWatch } from '../../health/api.ts';
 import { askPeerId } from '../../mesh/ask-peer-id.ts';
@@ -40,6 +41,7 @@ import type { EmitEvent } from '../../wire/event.ts';
 
 export interface DaemonServicesDeps extends ArrivalsDeps {
   readonly config: Config;
+  readonly configFile?: ConfigFile | undefined;
   readonly clock: Clock;
   readonly folder: Pick<DataFolder, 'path' | 'token'>;
   readonly health: () => Pick<HealthWatch, 'of'> | null;
@@ -109,6 +111,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const foreignPeers = createForeignPeers(askPeerId);
   const daemons = createDaemons({
     config,
+    configFile: deps.configFile,
     clock,
     dataFolder: deps.folder.path,
     event: deps.event,

@@ -1,28 +1,43 @@
-/** What a replaced program means for a daemon that runs, and for one that has failed. */
+/** What a replaced program or an edited option means for a daemon that runs, and for one that has failed. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { noteFor } from '../../../src/daemons/process.ts';
-import { programStamp, watchStartConditions } from '../../../src/daemons/start-conditions.ts';
+import { watchStartConditions } from '../../../src/daemons/start-conditions.ts';
+import { fileStamp } from '../../../src/system/file-stamp.ts';
 
-test('a new program is a new chance, and then a pending restart', async ({ onTestFinished }) => {
+test('a change is a new chance, or else a pending restart', async ({ onTestFinished }) => {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-conditions-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'ipfs');
   const onCauseGone = vi.fn();
-  const watch = watchStartConditions({ options: {}, folder, binary: () => path, onCauseGone });
+  let edited = {};
+  const watch = watchStartConditions({
+    options: () => ({}),
+    next: async () => ({ options: edited, withheld: [] }),
+    folder,
+    binary: () => path,
+    onCauseGone,
+  });
   await watch.look(0);
   writeFileSync(path, 'one');
   await watch.look(5000);
   await watch.look(10_000);
   expect(onCauseGone).toHaveBeenCalledOnce();
 
-  const applied = { options: {}, program: await programStamp(path) };
+  const applied = { options: {}, program: await fileStamp(path) };
   watch.follow({ ...noteFor([path], {}, {}), applied });
   await watch.look(15_000);
   expect(watch.remarks()).toEqual({ problems: [], pendingRestart: [] });
   writeFileSync(path, 'another');
   await watch.look(20_000);
   expect(watch.remarks().pendingRestart).toEqual(['its program was replaced']);
+
+  edited = { settings: { a: 1 } };
+  await watch.look(25_000);
+  expect(watch.remarks().pendingRestart).toContain('its configuration has changed: settings');
+  watch.follow(null);
+  await watch.look(30_000);
+  expect(onCauseGone).toHaveBeenCalledTimes(2);
 });
