@@ -40,6 +40,8 @@ import { timeoutsOf, unansweredStopMs } from './timeouts.ts';
 import { socketExists, viewOf } from './view.ts';
 
 const tickMs = 200;
+/** While the daemon runs, only its next probe is due. Two such ticks are just over a second. */
+const restingTickMs = 505;
 /** A starting daemon is probed more often, so that readiness is reported promptly. */
 const startingCheckMs = 250;
 const shutdownAskMs = 1500;
@@ -283,7 +285,16 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     }
     checkDependencies();
     post({ type: 'found', pid: found?.pid ?? null });
-    timer = setInterval(onTick, tickMs);
+    scheduleTick();
+  }
+
+  function scheduleTick(): void {
+    const rests = supervisor.view(nowMs()).state === 'running' && deps.checkMs > restingTickMs;
+    const tick = (): void => {
+      scheduleTick();
+      onTick();
+    };
+    timer = setTimeout(tick, rests ? restingTickMs : tickMs);
   }
 
   /** Retries a failed adoption (no free file descriptors), as an earlier daemon may be running. */
@@ -323,7 +334,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       // Abort a start that still waits for other nodes, so that it does not delay the stop.
       aborter.abort();
       if (!leave) await watchers.until(({ state }) => state === 'stopped', stopMs + stopExtraMs);
-      if (timer !== null) clearInterval(timer);
+      if (timer !== null) clearTimeout(timer);
       reservations.keep([]);
       prober.forget();
       await Promise.all([file.written(), remembered]);

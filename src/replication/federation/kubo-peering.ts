@@ -26,6 +26,7 @@ import { createPeerWatch, type PeerWatchDeps } from './peer-watch.ts';
 
 const roundMs: Ms = 3000;
 const askMsMax: Ms = 3000;
+const listedMsMax: Ms = 15_000;
 const askedMax = 8;
 const addressesMax = 16;
 /** The answer is a list of multiaddrs with kubo's peer id, separated by spaces. */
@@ -51,6 +52,8 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
   const kubos = new Map<PeerId, string>();
   /** The members whose kubos listen beyond their own machine. */
   const dialable = new Set<PeerId>();
+  /** kubo's last list of peers, if all members were on it. */
+  let listed: { readonly peers: ReadonlySet<string>; readonly atMs: Ms } | null = null;
   const peerWatch = createPeerWatch({ ...deps, nowMs: () => performance.now() });
   const hearsAny = createSilenceWatch(() => performance.now());
 
@@ -103,13 +106,23 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
       .remark('ipfs', { problems: peerWatch.ofKubo(view, isApart ? [...dialable] : []) });
   }
 
+  /** While the probes count as many peers, the last list is used for a while. */
+  async function peersOf(client: DaemonClient): Promise<ReadonlySet<string>> {
+    const count = deps.daemons().one('ipfs').view().finding?.facts.peer_count;
+    const atMs = performance.now();
+    if (listed === null || listed.peers.size !== count || atMs - listed.atMs > listedMsMax)
+      listed = { peers: await connectedPeers(client, AbortSignal.timeout(askMsMax)), atMs };
+    return listed.peers;
+  }
+
   async function round(node: Pick<Node, 'mesh'>, client: DaemonClient): Promise<void> {
     const links = node.mesh.links().filter(({ connected }) => connected);
     const members = new Set(links.map(({ peerId }) => peerId));
     for (const member of kubos.keys()) if (!members.has(member)) kubos.delete(member);
     for (const member of dialable) if (!members.has(member)) dialable.delete(member);
-    const peers = await connectedPeers(client, AbortSignal.timeout(askMsMax));
+    const peers = await peersOf(client);
     const apart = [...members].filter((member) => !peers.has(kubos.get(member) ?? ''));
+    if (apart.length > 0) listed = null;
     await report(client, peers);
     while (apart.length > askedMax) apart.splice(randomInt(apart.length), 1);
     // A member may have no such kubo, or a stopped one. The next round asks again.
