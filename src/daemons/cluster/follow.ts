@@ -236,7 +236,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
           : [{ code: 'leader-disconnected', text: 'no trusted peer is connected' }]),
         ...pinProblems(counts),
         // Without its kubo it lists nothing, which is no second problem.
-...(id.ipfs.error === '' ? listed.problems : []),
+        ...(id.ipfs.error === '' ? listed.problems : []),
         ...kuboProblems(id.ipfs, context),
         ...(foreign === null ? [] : foreignPeers.silent()).map((text) => ({
           code: 'bootstrap-peer-silent',

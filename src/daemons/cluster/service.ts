@@ -94,7 +94,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     const problems = [
       ...pinProblems(counts),
       // Without its kubo it lists nothing, which is no second problem.
-...(id.ipfs.error === '' ? listed.problems : []),
+      ...(id.ipfs.error === '' ? listed.problems : []),
       ...kuboProblems(id.ipfs, context),
     ];
     const peers = id.cluster_peers.length;
