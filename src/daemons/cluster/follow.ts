@@ -19,6 +19,7 @@ import { type Foreign, foreignCluster, peerIdOf } from './foreign.ts';
 import type { ForeignPeers } from './foreign-peers.ts';
 import {
   apiOf,
+  checkRoom,
   classifyCluster,
   identityIn,
   ignoredSettings,
@@ -141,6 +142,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
 
   async function prepare(context: DaemonContext, signal: AbortSignal): Promise<Launch> {
     foreign = foreignCluster(context.options);
+    await checkRoom(context.folder);
     const followed = foreign
       ? await followForeign(deps, context, foreign, signal)
       : await followOwn(deps, context, signal);

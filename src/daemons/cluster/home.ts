@@ -7,6 +7,7 @@ import { createConnection } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { tcpAddress } from '../../base/tcp-address.ts';
+import { freeBytesOf } from '../../system/disk-space.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { type DaemonContext, type Exit, outdated } from '../api.ts';
 import { managedEndpoint } from '../authorization.ts';
@@ -15,6 +16,7 @@ import type { Endpoint } from '../daemon-client.ts';
 import { withheldNotes } from '../environment.ts';
 import { firstUrl } from '../listen-address.ts';
 import { madeByAgent, makeHome } from '../repo-init.ts';
+import { roomBytesMin } from '../start-conditions.ts';
 import type { Cause } from '../supervise/api.ts';
 import { sourceToCome } from './follow-source.ts';
 import { unknownSettings } from './known-settings.ts';
@@ -97,6 +99,12 @@ export const makeFollowHome = (folder: string, run: Run): Promise<void> =>
   makeMarkedHome(folder, (draft) =>
     run(['--config', dirname(draft), basename(draft), 'init', sourceToCome], {}),
   );
+
+/** On a full disk, the datastore may retry its recovery for ever, which looks like a long start. */
+export async function checkRoom(folder: string): Promise<void> {
+  if ((await freeBytesOf(folder).catch(() => roomBytesMin)) < roomBytesMin)
+    throw new CauseError('disk-full', `the disk of ${folder} is full`);
+}
 
 /** Multiaddr of the kubo that a cluster daemon works with. */
 export function kuboMultiaddr({ endpointOf }: DaemonContext): string {

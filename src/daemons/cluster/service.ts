@@ -14,6 +14,7 @@ import type { DaemonClient } from '../daemon-client.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import {
   apiOf,
+  checkRoom,
   classifyCluster,
   identityIn,
   ignoredSettings,
@@ -47,6 +48,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
   async function prepare(context: DaemonContext, signal: AbortSignal): Promise<Launch> {
     const { folder, ports } = context;
     await checkServiceHome(context, federation, signal);
+    await checkRoom(folder);
     await removeStaleSocket(socketIn(folder));
     await makeServiceHome(folder, context.run);
     const peerId = identityIn(folder);
