@@ -1,12 +1,14 @@
 // What an agent costs while nothing happens: memory and processor time of five agents as the demo
 // starts them, some seconds after the last of them has joined. The leader beats for four others, a
 // voter answers and beats back, a learner only listens.
+// With `--only daemons [--count PINS]`, it runs idle-daemons.mjs instead.
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { actingLeader, until, votersKnownTo } from '../../src/cli/demo/wait.ts';
 import { startFive } from '../harness/cluster.mjs';
 import { cpuSecondsOf, threadSecondsOf } from '../harness/cpu-time.mjs';
 import { rounded, row } from '../harness/figures.mjs';
+import { idleWithDaemons } from './idle-daemons.mjs';
 
 /**
  * Long enough for the reader threads to end. What runs at each heartbeat is compiled over some
@@ -51,8 +53,9 @@ async function settled(cluster, settleMs) {
   return { leader: leader.name, voters: voters ?? [] };
 }
 
-export async function run({ seconds, say }) {
+export async function run({ seconds, say, only, count = 0 }) {
   const settleMs = Number(process.env.IDLE_SETTLE_MS ?? settleMsUsual);
+  if (only === 'daemons') return idleWithDaemons({ count: Number(count), seconds, settleMs, say });
   const { cluster, end } = await startFive(say);
   try {
     const { leader, voters } = await settled(cluster, settleMs);

@@ -21,7 +21,7 @@ export const catalogOf = (node) => join(node.data, 'catalog', 'catalog-1.sqlite'
 const contentOf = (node, name) => join(node.data, 'content', name);
 
 /** In CID order, which is the cheapest order to insert. */
-function blocksOf(count) {
+export function blocksOf(count) {
   const blocks = Array.from({ length: count }, (_, n) => {
     const text = String(n).padStart(blockBytes, '0');
     const cid = CID.createV1(rawCode, createDigest(0x12, hash('sha256', text, 'buffer')));
@@ -37,7 +37,7 @@ function copyDatabase(from, to) {
   copyFileSync(from, to);
 }
 
-function seedCatalogs(nodes, peers, blocks) {
+export function seedCatalogs(nodes, peers, blocks) {
   const opened = nodes.map((node) => {
     const db = new DatabaseSync(catalogOf(node));
     return { node, db, catalog: openCatalog(db) };
@@ -49,7 +49,12 @@ function seedCatalogs(nodes, peers, blocks) {
   tables.digest.load(catalog.digest());
   const placed = { peers: JSON.stringify(peers.toSorted()), copies: peers.length, relies_on: '[]' };
   const allocation = { allocation_version: 1, allocation_term: 1, allocation_reason: 'new-pin' };
-  const policy = { copies_min: 2, copies_max: peers.length, labels: '{}', expires_at_ms: null };
+  const policy = {
+    copies_min: Math.min(2, peers.length),
+    copies_max: peers.length,
+    labels: '{}',
+    expires_at_ms: null,
+  };
   const made = { version: 1, created_index: 1, created_at_ms: Date.now() };
   const row = { bytes: blockBytes, blocks: 1, ...placed, ...allocation, ...policy, ...made };
   db.exec(fastWrites);
@@ -67,17 +72,8 @@ function seedCatalogs(nodes, peers, blocks) {
   for (const other of others) copyDatabase(catalogOf(node), catalogOf(other.node));
 }
 
-function seedContent([first, ...others], blocks) {
-  for (const [shard, own] of Map.groupBy(blocks, ({ key }) => key.slice(-2))) {
-    const folders = [first, ...others].map((node) => join(contentOf(node, 'blocks'), shard));
-    for (const folder of folders) mkdirSync(folder, { recursive: true });
-    for (const { key, text } of own) {
-      const [file, ...links] = folders.map((folder) => join(folder, `${key}.data`));
-      writeFileSync(file, text);
-      for (const link of links) linkSync(file, link);
-    }
-  }
-  const db = new DatabaseSync(contentOf(first, 'content.sqlite'));
+export function seedPinTable(file, blocks) {
+  const db = new DatabaseSync(file);
   db.exec(fastWrites);
   const block = db.prepare(`INSERT INTO blocks VALUES (?, ?, ${blockBytes})`);
   const pin =
@@ -91,6 +87,19 @@ function seedContent([first, ...others], blocks) {
     INSERT INTO links SELECT -id, 0, id * 4 FROM pins;
     ${db.prepare(hasNoLists).get() ? '' : endLists} COMMIT`);
   db.close();
+}
+
+function seedContent([first, ...others], blocks) {
+  for (const [shard, own] of Map.groupBy(blocks, ({ key }) => key.slice(-2))) {
+    const folders = [first, ...others].map((node) => join(contentOf(node, 'blocks'), shard));
+    for (const folder of folders) mkdirSync(folder, { recursive: true });
+    for (const { key, text } of own) {
+      const [file, ...links] = folders.map((folder) => join(folder, `${key}.data`));
+      writeFileSync(file, text);
+      for (const link of links) linkSync(file, link);
+    }
+  }
+  seedPinTable(contentOf(first, 'content.sqlite'), blocks);
   for (const other of others)
     for (const name of ['content.sqlite', 'generation'])
       copyDatabase(contentOf(first, name), contentOf(other, name));

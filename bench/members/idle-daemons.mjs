@@ -1,0 +1,137 @@
+// The CPU time of resting masters with a private kubo and ipfs-cluster-service each, beside that of
+// release 0.5.0. Both run at the same time, and so meet the same noise. Each has two masters, or
+// one if there are pins.
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as wait } from 'node:timers/promises';
+import { CarWriter } from '@ipld/car';
+import { execa } from 'execa';
+import { CID } from 'multiformats/cid';
+import { identityIn } from '../../src/daemons/cluster/home.ts';
+import { markName } from '../../src/daemons/cluster/rest.ts';
+import { openUserPinFile } from '../../src/replication/federation/user-pin-file.ts';
+import { daemonBinary } from '../../test/daemons/binaries.ts';
+import { createDaemonCluster } from '../../test/daemons/daemon-cluster.ts';
+import { until } from '../../test/e2e/cluster.ts';
+import { programOfCommit, releasedCommits } from '../../test/upgrade/releases.ts';
+import { programOf } from '../harness/cluster.mjs';
+import { cpuSecondsOf } from '../harness/cpu-time.mjs';
+import { row } from '../harness/figures.mjs';
+import { blocksOf, seedCatalogs, seedPinTable } from '../pins/pins-seed.mjs';
+
+const types = ['ipfs', 'ipfs_cluster_service'];
+const peerRelease = '0.5.0';
+
+const create = (program, names) =>
+  createDaemonCluster({
+    names,
+    program,
+    logLevel: 'info',
+    workersMayLead: true,
+    engine: 'ipfs-cluster',
+    kubo: { network: undefined, privateNetwork: true },
+    daemonsOf: () => ({ checkMs: undefined, unresponsiveMs: undefined }),
+  });
+
+/** Starts the agents, and waits until they and their services have this many pins. */
+async function start(cluster, count) {
+  cluster.startAll();
+  const countsOf = async ({ name }) => {
+    const { pins, underReplicated, checking } = (await cluster.status(name))?.replication ?? {};
+    const service = await cluster.daemon(name, 'ipfs_cluster_service');
+    return [pins - underReplicated - checking, service?.finding?.facts.pins_pinned];
+  };
+  const seen = async () => (await Promise.all(cluster.nodes.map(countsOf))).flat();
+  const isDone = async () => (await seen()).every((pins) => pins === count) || null;
+  await until(`${count} pins`, isDone, { deadlineMs: 1_800_000, everyMs: 2000, seen });
+}
+
+async function carOf(blocks) {
+  const roots = blocks.map(({ cid }) => CID.parse(cid));
+  const { writer, out } = CarWriter.create(roots);
+  const car = buffer(out);
+  for (const [n, cid] of roots.entries())
+    await writer.put({ cid, bytes: Buffer.from(blocks[n].text) });
+  await writer.close();
+  return car;
+}
+
+async function seedService(home, blocks) {
+  const pin = {
+    type: 'pin',
+    max_depth: -1,
+    timestamp: new Date(),
+    replication_factor_min: 1,
+    replication_factor_max: 1,
+    allocations: [identityIn(home)],
+    metadata: { [markName]: 'pin' },
+  };
+  const lines = blocks.map(({ cid }, n) => JSON.stringify({ ...pin, cid, name: `file-${n}` }));
+  const args = ['-c', home, 'state', 'import', '-f'];
+  await execa(daemonBinary('ipfs-cluster-service'), args, { input: lines.join('\n') });
+}
+
+/** Stops the only agent, and writes the pins into its data folder, its kubo and its service. */
+async function seed(cluster, count) {
+  const [{ name, data }] = cluster.nodes;
+  const { node } = await cluster.status(name);
+  await cluster.signal(name, 'SIGTERM');
+  const blocks = blocksOf(count);
+  seedCatalogs(cluster.nodes, [node.peerId], blocks);
+  seedPinTable(join(data, 'content/kubo/content.sqlite'), blocks);
+  const makers = openUserPinFile(data);
+  for (const { cid } of blocks) makers.set(cid, 'cluster');
+  await makers.save();
+  const env = { IPFS_PATH: join(data, 'daemons/ipfs/home') };
+  await execa(daemonBinary('ipfs'), ['dag', 'import'], { env, input: await carOf(blocks) });
+  await seedService(join(data, 'daemons/ipfs_cluster_service/home'), blocks);
+}
+
+/** The mean of the machines, in percent of a core: of the agent, of each daemon, and of all. */
+async function measure(cluster, seconds) {
+  const names = cluster.nodes.map(({ name }) => name);
+  const pidsOf = (type) =>
+    Promise.all(names.map(async (name) => (await cluster.daemon(name, type)).pid));
+  const groups = [
+    cluster.nodes.map((node) => node.pid()),
+    ...(await Promise.all(types.map(pidsOf))),
+  ];
+  const sample = () =>
+    [...groups, groups.flat()].map((pids) => pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0));
+  const before = sample();
+  await wait(seconds * 1000);
+  return sample().map((after, i) => (100 * (after - before[i])) / seconds / names.length);
+}
+
+async function costOf(program, { count, seconds, settleMs, say }) {
+  const cluster = await create(program, count > 0 ? ['master-1'] : ['master-1', 'master-2']);
+  try {
+    await start(cluster, 0);
+    if (count > 0) {
+      await seed(cluster, count);
+      await start(cluster, count);
+    }
+    say(`${program} rests; after ${settleMs / 1000} s, ${seconds} s are measured`);
+    await wait(settleMs);
+    return await measure(cluster, seconds);
+  } finally {
+    await cluster.end();
+  }
+}
+
+export async function idleWithDaemons(how) {
+  const { count, seconds } = how;
+  const released = programOfCommit(releasedCommits[peerRelease]);
+  const [ours, theirs] = await Promise.all([costOf(programOf(), how), costOf(released, how)]);
+  const rows = ['the agent', ...types, 'all three'].map((what, i) =>
+    row({
+      what: `processor of ${what}, ${count} pins`,
+      unit: '% of a core',
+      ours: ours[i],
+      peer: theirs[i],
+      peerName: `release ${peerRelease}`,
+      digits: 2,
+    }),
+  );
+  return { rows, seconds, profileText: '' };
+}
