@@ -139,7 +139,8 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const { cid, allocation, min, max } = copies.pin;
     const expected = expectedStateOf({ peers: allocation.peers, min, max }, round.nodeStates);
     const isCounted = !isPackPin(copies.pin);
-    deviations.note(cid, { expected, found: replicationStateOf(copies), isCounted });
+    const addedAtMs = allocation.reason === 'new-pin' ? copies.pin.createdAtMs : null;
+    deviations.note(cid, { expected, found: replicationStateOf(copies), isCounted, addedAtMs });
     const behind = copies.copies.find(({ state }) => causeOf(state) === 'behind');
     if (behind !== undefined) scope.waitFor(cid, behind.peer, allocation.version);
     if (!surplus.note(copies, round.cluster)) scope.postpone(cid);
@@ -264,8 +265,9 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     }
   }
 
-  function* count(survey: Survey, { cluster }: Round): Procedure {
+  function* count(survey: Survey, { cluster, wallMs }: Round): Procedure {
     const { short, checking } = deviations.counts(survey, yield* scope.backlog());
+    const arriving = Math.min(short, deviations.arriving(wallMs));
     const stranded = short > 0 ? yield* strandedNames(context) : [];
     // A node that is down fetches nothing, whatever it last reported.
     const totals = [...cluster.nodes.values()]
@@ -275,6 +277,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const summary = {
       pins: survey.pins,
       underReplicated: short,
+      ...(arriving > 0 && { arriving }),
       overReplicated: survey.aboveMax,
       ...(survey.outsideRule > 0 && { outsideRule: survey.outsideRule }),
       ...(stranded.length > 0 && { stranded }),

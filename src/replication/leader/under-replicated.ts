@@ -3,15 +3,20 @@
  * placements let one expect. Only pins that differ from that are stored here, so in a healthy
  * cluster the map is nearly empty however many pins there are.
  */
-import type { CidText } from '../../base/brand.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
 import type { ReplicationState } from '../../catalog/placements.ts';
 import type { Survey } from '../../catalog/query-placements.ts';
+
+/** Every new pin lacks copies until its holders have reported them. */
+const arrivalMs: Ms = 5000;
 
 interface Deviation {
   readonly expected: ReplicationState;
   readonly found: ReplicationState;
   /** False for a pin that the survey leaves out. */
   readonly isCounted: boolean;
+  /** The wall time of the add, while the pin has its first allocation. */
+  readonly addedAtMs: Ms | null;
 }
 
 export interface Deviations {
@@ -20,10 +25,13 @@ export interface Deviations {
   cids(): Iterable<CidText>;
   /** `unexamined` pins may deviate too, so they count as `checking`. */
   counts(survey: Survey, unexamined: number): { checking: number; short: number };
+  /** How many of the short pins were added a moment ago, and have enough working holders. */
+  arriving(wallMs: Ms): number;
 }
 
 export function createDeviations(): Deviations {
   const pins = new Map<CidText, Deviation>();
+  const arrivals = new Map<CidText, Ms>();
   const change = { placed: 0, checking: 0, short: 0 };
 
   function count({ expected, found, isCounted }: Deviation, sign: 1 | -1): void {
@@ -37,9 +45,18 @@ export function createDeviations(): Deviations {
       const old = pins.get(cid);
       if (old !== undefined) count(old, -1);
       pins.delete(cid);
+      arrivals.delete(cid);
       if (states === null || states.expected === states.found) return;
       pins.set(cid, states);
       count(states, 1);
+      const { found, isCounted, addedAtMs } = states;
+      if (found === 'short' && isCounted && addedAtMs !== null) arrivals.set(cid, addedAtMs);
+    },
+    arriving: (wallMs) => {
+      // The clock of the node that added it may be ahead.
+      for (const [cid, atMs] of arrivals)
+        if (Math.abs(wallMs - atMs) >= arrivalMs) arrivals.delete(cid);
+      return arrivals.size;
     },
     cids: () => pins.keys(),
     counts: (survey, unexamined) => {
