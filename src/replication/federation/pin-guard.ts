@@ -29,6 +29,9 @@ import { openUserPinFile } from './user-pin-file.ts';
 import { createUserPins, type PinSources, type UserPins } from './user-pins.ts';
 
 const roundMs: Ms = 3000;
+/** A round lists all of kubo's pins. Each so many add a period, up to `periodsMax`. */
+const pinsPerPeriod = 2000;
+const periodsMax = 10;
 const askMsMax: Ms = 10_000;
 const silentMsMax: Ms = 45_000;
 const pageLimit = 500;
@@ -65,6 +68,7 @@ export function createPinGuard(deps: PinGuardDeps) {
   const aborter = new AbortController();
   const stop = aborter.signal;
   let pins: UserPins | null = null;
+  let listed = 0;
 
   const ask = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
     withDeadline(askMsMax, "checking users' kubo pins", work, stop);
@@ -78,6 +82,7 @@ export function createPinGuard(deps: PinGuardDeps) {
         (...how) => listKuboPins(client, ...how),
         stop,
       );
+      listed = pins.size;
       for (const [cid, pin] of pins) if (isAgentsPin(cid, pin.name)) pins.delete(cid);
       return pins;
     },
@@ -141,6 +146,7 @@ export function createPinGuard(deps: PinGuardDeps) {
   const rounds = createReconcileLoop({
     periodMs: roundMs,
     apartMs: roundMs,
+    stretch: () => Math.min(periodsMax, 1 + Math.floor(listed / pinsPerPeriod)),
     run: async () => {
       const begunMs = deps.nowMs();
       await whileRunning((all, from) => all.reconcile(from));
