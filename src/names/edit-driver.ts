@@ -14,7 +14,12 @@ export function startEditDriver(deps: NameDeps, stop: AbortSignal): EditDriver {
   const machine = createEditMachine({
     ...view,
     copiesDefault: () => deps.copiesDefault,
-    wallMs: () => clock.wallMs(),
+    // The clock that dates the versions. This node's own may be wrong, and would then end every run
+    // or let a version expire early.
+    wallMs: () => {
+      const reachedMs = deps.reachedWallMs();
+      return Number.isFinite(reachedMs) ? Math.floor(reachedMs) : clock.wallMs();
+    },
   });
   const handlers: Handlers<EditCalls> = {
     ...calls,

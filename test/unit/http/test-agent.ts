@@ -148,7 +148,7 @@ function addingOf(agent: () => TestAgent, tasks: Tasks) {
 /** This node is the only holder. Its engine must be a real one. */
 function editPortsOf(agent: () => TestAgent): EditPorts {
   return {
-    clock: { ...createSystemClock(), wallMs: () => agent().clusterWallMs() },
+    clock: createSystemClock(),
     onFailure: (_, error) => {
       throw error;
     },

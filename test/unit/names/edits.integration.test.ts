@@ -28,7 +28,8 @@ function setUp({ isLegacy = false } = {}) {
   agent.verifiedCopiesOf = () => 2;
   const record = (name = 'home') => queries['names.get'](bench.db, { name });
   // No time passes between two edits.
-  agent.clusterWallMs = () => record()?.versions[0].atMs ?? 0;
+  agent.reachedWallMs = () => record()?.versions[0].atMs ?? 0;
+  agent.clusterWallMs = agent.reachedWallMs;
   agent.reads.block = (where) => engine.block(where, { timeoutMs: 1000 });
   agent.search = ((search) => () => ({ ...search, isEnabled: false }))(agent.search());
   if (isLegacy) Object.assign(agent, { features: featuresOf('0.4.0') });

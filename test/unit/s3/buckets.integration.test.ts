@@ -52,3 +52,17 @@ test('the guard lets a young bucket go, and names the command for an older one',
   await expect(names.remove(owner, change)).rejects.toThrow('name rm --confirm-many');
   await names.remove(owner, { ...change, confirmMany: true });
 });
+
+test.each([
+  ['ahead', hourMs],
+  ['behind', -40 * 24 * hourMs],
+])('an editor whose clock is %s ends no run, and ages no version', async (_, aheadMs) => {
+  const { agent, names, owner, buckets } = await open();
+  vi.setSystemTime(entriesMs + aheadMs);
+  agent.reachedWallMs = () => entriesMs;
+  await buckets.create(owner, 'bucket');
+  await names.edit(owner, { name: 'bucket' }, [{ type: 'mkdir', path: 'a' }]);
+  await names.edit(owner, { name: 'bucket' }, [{ type: 'remove', path: 'a', recursive: true }]);
+  const { versions } = await buckets.get(owner, 'bucket');
+  expect(versions.map(({ replacedAtMs }) => replacedAtMs)).toEqual([undefined, entriesMs]);
+});

@@ -28,7 +28,7 @@ async function setUp() {
   useEngine(agent, engine);
   agent.verifiedCopiesOf = () => 2;
   // No time passes between two edits.
-  agent.clusterWallMs = () =>
+  agent.reachedWallMs = () =>
     queries['names.get'](bench.db, { name: 'home' })?.versions[0].atMs ?? 0;
   agent.reads.block = (where) => engine.block(where, { timeoutMs: 1000 });
   agent.search = ((search) => () => ({ ...search, isEnabled: false }))(agent.search());

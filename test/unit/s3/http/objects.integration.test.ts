@@ -193,7 +193,7 @@ test('a bucket is removed only once a batch has emptied it', async () => {
 test('a rollback undoes a series of deletes, metadata included', async () => {
   const { agent, send, keys, record } = await open();
   // The edits come two seconds apart, as those of a slow script do.
-  agent.clusterWallMs = () => (record()?.versions[0].atMs ?? 0) + 2000;
+  agent.reachedWallMs = () => (record()?.versions[0].atMs ?? 0) + 2000;
   for (const key of ['a', 'b', 'c'])
     await send(`PUT /home/${key}`, { headers: { 'x-amz-meta-n': key } });
   for (const key of ['a', 'b', 'c']) await send(`DELETE /home/${key}`);
