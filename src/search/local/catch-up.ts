@@ -26,6 +26,7 @@ export interface Changes {
 type Source = readonly [type: string, key: string];
 
 const pageRows = 1000;
+const checkedPinsMin = 256;
 const transactionMsMax = 50;
 
 function* pagesOfNamedRows(rows: readonly RowName[]): Generator<Source[]> {
@@ -57,9 +58,31 @@ function* pagesOfDifferingRows(db: DatabaseSync, hasFiles: boolean): Generator<S
   }
 }
 
-function* pagesOfChangedPins(db: DatabaseSync, above: LogIndex): Generator<Source[]> {
-  for (const page of allPages((after) => pinsChanged(db, { above, after, limit: pageRows })))
+/**
+ * The state of a name leaves no tombstone, so no list of changes has its removal. This checks the
+ * next pins of the index in turn, and returns those that the catalog no longer has.
+ */
+function nextRemovedPins(db: DatabaseSync, count: number): Source[] {
+  const after = String(storedProgressOf(db, 'checked pins') ?? '');
+  const sql = `SELECT key, EXISTS (SELECT 1 FROM pins WHERE cid = key) AS is_pinned FROM sources
+    WHERE type = ? AND key > ? ORDER BY key LIMIT ?`;
+  const rows = statement(db, sql).all(pinType, after, count);
+  const next = String(rows[count - 1]?.key ?? '');
+  if (next !== after) setProgress(db, 'checked pins', next);
+  return rows.filter((row) => !row.is_pinned).map(({ key }) => [pinType, String(key)]);
+}
+
+function* pagesOfChangedPins(
+  db: DatabaseSync,
+  reached: LogIndex,
+  toIndex: LogIndex,
+): Generator<Source[]> {
+  const above = Math.min(reached, toIndex);
+  for (const page of allPages((after) => pinsChanged(db, { above, after, limit: pageRows }))) {
     yield page.changes.map(({ cid }) => [pinType, cid]);
+    // More are checked than are added, so the removed ones cannot pile up.
+    if (reached !== toIndex) yield nextRemovedPins(db, checkedPinsMin + 2 * page.changes.length);
+  }
 }
 
 /** The next keys of the rows of packs that have not been read. */
@@ -84,7 +107,7 @@ export async function catchUp(
   const reached = Number(storedProgressOf(db, 'index') ?? 0);
   const isContinued = rows !== null && reached === fromIndex;
   const rowPages = isContinued ? pagesOfNamedRows(rows) : pagesOfDifferingRows(db, hasFiles);
-  const pinPages = hasFiles ? pagesOfChangedPins(db, Math.min(reached, toIndex)) : [];
+  const pinPages = hasFiles ? pagesOfChangedPins(db, reached, toIndex) : [];
   for (const pages of [rowPages, pinPages])
     for (const page of pages) {
       let done = 0;

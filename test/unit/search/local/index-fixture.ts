@@ -48,6 +48,7 @@ export function setUp(native: typeof usearch | null = usearch, hasFiles = true) 
     propose,
     feed,
     apply,
+    rowsOf: (table: string) => index.db.prepare(`SELECT count(*) AS n FROM ${table}`).get()?.n,
     spaces: () => index.spaces,
     write: async (...commands: SimpleCommand[]) => {
       apply(commands);

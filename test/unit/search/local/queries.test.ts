@@ -185,3 +185,15 @@ test('scores do not depend on what was indexed before', async () => {
   await write(...others('It has fins.'));
   expect([before.length, await scores()]).toEqual([1, before]);
 });
+
+test('the states of names leave the index, although they have no tombstones', async () => {
+  const { write, rowsOf } = setUp();
+  const cids = Array.from({ length: 600 }, (_, at) => cidOf(at + 1));
+  await write(...cids.map((one) => ({ ...named(one, 'bucket'), kind: 'state' as const })));
+  const passed = cids.filter((_, at) => at % 2 === 0);
+  await write(
+    ...passed.map((one) => ({ type: 'pin.rm', cid: one, expectedVersion: null }) as const),
+  );
+  for (const key of ['a', 'b']) await write(put(key, {}));
+  expect(['sources', 'parts', 'bodies'].map(rowsOf)).toEqual([300, 300, 300]);
+});
