@@ -5,16 +5,19 @@
  *
  * Damage is dealt only where every affected pin has two whole allocated copies. A trim leaves two
  * re-hashed ones, so a sound cluster loses nothing.
+ *
+ * The profile `drains` has drains in place of damage, because a drain can't know of unnoticed damage.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { CID } from 'multiformats/cid';
+import { code as rawCode } from 'multiformats/codecs/raw';
 import { createPrng } from '../../src/base/prng.ts';
 import { createDaemonCluster } from '../daemons/daemon-cluster.ts';
 import { getJson, until } from '../e2e/ask.ts';
-import { filesOfTar, tarOf, wideFiles } from '../e2e/folders.ts';
+import { cidOfFile, filesOfTar, tarOf, wideFiles } from '../e2e/folders.ts';
 import { blocksOf, keyOf, storedBlocks } from '../e2e/stored-blocks.ts';
 import { createFolders, type Folder } from './content-folders.ts';
 import type { Round, RoundResult } from './round.ts';
@@ -30,6 +33,7 @@ type Name = keyof typeof engines;
 const names = Object.keys(engines) as Name[];
 const keptMax = 8;
 const burstFiles = 64;
+const drainEditors = 3;
 const minUsual = 2;
 const settleMsMax = 150_000;
 
@@ -81,6 +85,8 @@ const findings: string[] = [];
 const faults: Record<string, number> = {};
 const answers: Record<string, number> = {};
 let acknowledged = 0;
+/** The nodes that a fault has stopped, and will start again. */
+const stopped = new Set<Name>();
 
 const say = (text: string) => process.stderr.write(`  ${new Date().toISOString()} ${text}\n`);
 const isWhole = (name: Name, { blocks }: Stored): boolean => blocks.every(storeOf(name).has);
@@ -234,26 +240,99 @@ async function damage(): Promise<void> {
   else store.overwrite(key, prng.hex(32));
 }
 
+const asJson = (value: object) => ({ type: 'application/json', data: JSON.stringify(value) });
+
+const insistOn = (...request: Parameters<typeof call>): Promise<void> =>
+  insist(`${request[0]} ${request[1]}`, async () => (await call(...request)) !== null);
+
+/** Writes small files into the name while `goesOn`, and adds the acknowledged ones to `written`. */
+async function keepEditing(written: CID[], goesOn: () => boolean): Promise<void> {
+  for (; goesOn(); await wait(prng.int(100))) {
+    const path = `wide/${prng.hex(8)}`;
+    const data = Buffer.alloc(700, path);
+    const cid = CID.parse(await cidOfFile(data));
+    const body = { type: 'application/octet-stream', data };
+    const text = await call('PUT', `/v1/names/edited/files/${path}?timeoutMs=30000`, body);
+    if (text === null) continue;
+    acknowledged += 1;
+    editedFiles.set(path, data);
+    written.push(cid);
+  }
+}
+
+async function untilDrained(name: Name): Promise<void> {
+  const seen = () => call('GET', `/v1/drains/${name}`);
+  const isDrained = async () =>
+    (JSON.parse((await seen()) ?? '{}').drained === true && !stopped.has(name)) || null;
+  await insistOn('PUT', `/v1/drains/${name}`, asJson({ owner: 'chaos', reason: 'new disk' }));
+  await until(`${name} is drained`, isDrained, { deadlineMs: settleMsMax, everyMs: 100, seen });
+}
+
+function checkCopiesWithout(name: Name, needed: readonly [string, Stored][]): void {
+  for (const [what, one] of needed) {
+    const holders = names.filter((other) => other !== name && isWhole(other, one));
+    if (holders.length < one.min)
+      findings.push(`drained too early: without ${name}, ${what} is whole only on [${holders}]`);
+  }
+}
+
+/** Drains a holder of the name under edits, kills it at "drained", and wipes an embedded store. */
+async function drain(): Promise<void> {
+  await insist('the name is edited', editFile);
+  const name = prng.pick(names.filter((one) => editedState && isWhole(one, editedState[1])));
+  const small = smallFiles.map((cid): [string, Stored] => [
+    `${cid}`,
+    { blocks: [cid], min: minUsual },
+  ]);
+  const held = [...small, ...kept].filter(([, one]) => isWhole(name, one));
+  // The folders of this state will be replaced, and its files stay.
+  const written = editedState?.[1].blocks.filter(({ code }) => code === rawCode) ?? [];
+  editedState = null;
+  let isBusy = true;
+  const editors = Array.from({ length: drainEditors }, () => keepEditing(written, () => isBusy));
+  say(`${name} is being drained`);
+  await untilDrained(name);
+  await whileStopped(name, async () => {
+    say(`${name} is drained, and taken away`);
+    count(faults, 'drained and taken away');
+    checkCopiesWithout(name, [['the name', { blocks: written, min: minUsual }], ...held]);
+    if (engines[name] === 'embedded')
+      rmSync(join(cluster.node(name).data, 'content'), { recursive: true, maxRetries: 10 });
+    isBusy = false;
+    await Promise.all(editors);
+    await insist(`the name is edited without ${name}`, editFile);
+    if (editedState !== null) checkCopiesWithout(name, [editedState]);
+  });
+  await insistOn('DELETE', `/v1/drains/${name}`);
+}
+
 async function act(): Promise<void> {
   const kind = prng.int(13);
   if (kept.size >= keptMax || (kind < 2 && kept.size > 2)) await remove(prng.pick([...kept]));
   else if (kind < 3 && removed.size > 0) await add(prng.pick([...removed.values()]).folder);
   else if (kind < 4 && kept.size > 0) await add(prng.pick([...kept.values()]).folder);
-  else if (kind < 7) await damage();
+  else if (kind < 7) await (round.hasDrains ? drain() : damage());
   else if (kind < 8) await addBurst();
   else if (kind < 10) await add(await folders.next());
   else await editFile();
 }
 
+async function whileStopped(name: Name, meanwhile: () => Promise<void>): Promise<void> {
+  stopped.add(name);
+  await cluster.signal(name, 'SIGKILL');
+  await meanwhile();
+  cluster.start(name);
+  stopped.delete(name);
+}
+
 async function kill(): Promise<void> {
   const name = prng.pick(names);
   const kubo = engines[name] === 'kubo' && prng.chance(0.5) && (await cluster.daemon(name, 'ipfs'));
+  if (stopped.has(name)) return;
   say(`${kubo ? 'the kubo of ' : ''}${name} is killed`);
   count(faults, kubo ? 'kubo killed' : 'agent killed');
   if (kubo) return void (kubo.pid !== null && process.kill(kubo.pid, 'SIGKILL'));
-  await cluster.signal(name, 'SIGKILL');
-  await wait(prng.range(500, 12_000));
-  cluster.start(name);
+  await whileStopped(name, () => wait(prng.range(500, 12_000)));
 }
 
 /** A block may move between two stores while they are read, so a loss must be seen twice. */
@@ -306,6 +385,9 @@ async function play(): Promise<number> {
   for (const name of names) if (engines[name] === 'kubo') await cluster.runs(name, 'ipfs');
   const tar = { type: 'application/x-tar', data: await tarOf(firstFiles) };
   await insist('the name is made', () => edit('PUT', '', tar));
+  // A spare copy would hide a drain that ends too early.
+  if (round.hasDrains)
+    await insistOn('PUT', '/v1/pins/@edited', asJson({ min: minUsual, max: minUsual }));
   const endMs = performance.now() + round.seconds * 1000;
   const goesOn = (): boolean => performance.now() < endMs && findings.length === 0;
   const killing = (async () => {

@@ -20,6 +20,7 @@ const hangSeconds = 420;
 const profiles: Readonly<Record<string, Round['lossy']>> = {
   fire: null,
   content: null,
+  drains: null,
   distant: null,
   // What a bad radio link does: five in a hundred lost, 50 ms late, give or take 50.
   lossy: { loss: 0.05, ms: 50, jitterMs: 50 },
@@ -120,7 +121,7 @@ function tidyUp(dir: string, keep: boolean): void {
   if (kept.length === 0) rmSync(dir, { recursive: true, force: true });
 }
 
-type Kind = Pick<Round, 'plant' | 'directed' | 'lossy' | 'isContent' | 'isDistant'>;
+type Kind = Pick<Round, 'plant' | 'directed' | 'lossy' | 'isContent' | 'hasDrains' | 'isDistant'>;
 
 interface Wanted {
   readonly seed: number;
@@ -227,18 +228,20 @@ async function main(): Promise<number> {
   if (process.getuid?.() !== 0) return usage('network namespaces need root');
   const minutes = numberOf('minutes', given.minutes, 5);
   const seed = numberOf('seed', given.seed, Date.now() % 1_000_000_000);
+  const isContent = profile === 'content' || profile === 'drains';
   const wanted: Wanted = {
     seed,
     profile,
     rounds: numberOf('rounds', given.rounds, Infinity),
     endMs: performance.now() + minutes * 60_000,
-    fireSeconds: numberOf('seconds', given.seconds, profile === 'content' ? minutes * 60 : 45),
+    fireSeconds: numberOf('seconds', given.seconds, isContent ? minutes * 60 : 45),
     keep: given.keep,
     kind: {
       plant: plant ?? null,
       directed: null,
       lossy,
-      isContent: profile === 'content',
+      isContent,
+      hasDrains: profile === 'drains',
       isDistant: profile === 'distant',
     },
     program: null,

@@ -30,6 +30,8 @@ export interface Round {
   readonly plant: Plant;
   /** The round of content-round.ts runs instead of this one. */
   readonly isContent: boolean;
+  /** That round drains nodes, instead of damaging their stores. */
+  readonly hasDrains?: boolean;
   /** The nodes are far apart, and use the timing of the preset `wan`. */
   readonly isDistant?: boolean;
   /** The faults to try, and where; null: by the seed. */
