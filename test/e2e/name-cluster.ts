@@ -1,8 +1,8 @@
 /** Three holders with a gateway, kubo's API and S3 each, for the tests of writes under faults. */
-import { globSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DatabaseSync } from 'node:sqlite';
 import { present } from '../../src/base/assert.ts';
+import { catalogRowsIn } from './catalog-rows.ts';
 import { createCluster, freePorts, until } from './cluster.ts';
 import { carOf } from './folders.ts';
 import { type Answer, carType, type Sending, send } from './requests.ts';
@@ -141,20 +141,7 @@ export async function createNameCluster({ isIndexed = false } = {}) {
     await startAll();
   }
 
-  /** The number of rows in each table of the node's catalog. */
-  function catalogRows(node: NodeName): Record<string, number> {
-    const pattern = join(cluster.node(node).data, 'catalog/catalog-*.sqlite');
-    const [path] = globSync(pattern).sort((a, b) => b.localeCompare(a, 'en', { numeric: true }));
-    using db = new DatabaseSync(present(path, 'a catalog'), { readOnly: true, timeout: 10_000 });
-    const tables = db
-      .prepare(
-        "SELECT name FROM pragma_table_list WHERE type = 'table' AND name NOT LIKE 'sqlite%'",
-      )
-      .all();
-    const rowsOf = (table: unknown) =>
-      Number(db.prepare(`SELECT count(*) AS n FROM ${table}`).get()?.n);
-    return Object.fromEntries(tables.map(({ name }) => [name, rowsOf(name)]));
-  }
+  const catalogRows = (node: NodeName) => catalogRowsIn(cluster.node(node).data);
 
   const requests = { ask, must, s3Url, createKey, catchUp, rootOf, read, sync };
   const stored = { storeOf, holdersOf, copied, catalogRows };
