@@ -93,12 +93,16 @@ export function createClockWatch(deps: ClockWatchDeps): ClockWatch {
 
   async function ask(peer: PeerId): Promise<void> {
     const sentMs = clock.now().monoMs;
+    const sentWallMs = clock.wallMs();
     try {
       const how = { timeoutMs: askTimeoutMs, linkedOnly: true };
       const answer = await mesh.request(peer, timeRequest, new Uint8Array(0), how);
       const { wallMs: theirMs } = decodeNodeMessage('time', timeAnswerSchema, answer);
       const roundTripMs = clock.now().monoMs - sentMs;
-      readings.set(peer, provenAheadMs({ theirMs, receivedMs: clock.wallMs(), roundTripMs }));
+      const receivedMs = clock.wallMs();
+      // This clock was set or the machine slept meanwhile, so the answer proves nothing.
+      if (Math.abs(receivedMs - sentWallMs - roundTripMs) > askTimeoutMs) return;
+      readings.set(peer, provenAheadMs({ theirMs, receivedMs, roundTripMs }));
       explained.set(peer, gossipedAheadMs(peer));
     } catch {
       // The peer is slow, or runs a release before 0.5. An earlier reading stays.
