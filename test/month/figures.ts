@@ -52,12 +52,15 @@ function ceilingsAfter(days: number): Figures {
   };
 }
 
-/** The figures that are above their ceiling, or a quarter higher in the last week than the second. */
+/**
+ * The figures that are above their ceiling, or a quarter above the second week's peak. The last week
+ * counts by its median, because the garbage that awaits collection varies with the machine's speed.
+ */
 export function stillGrowing(evenings: readonly Figures[]): string[] {
-  const peakOf = (week: readonly Figures[], name: string): number =>
-    Math.max(...week.map((figures) => figures[name] ?? 0));
-  const early = (name: string): number => peakOf(evenings.slice(7, 14), name);
-  const late = (name: string): number => peakOf(evenings.slice(-7), name);
+  const sortedIn = (week: readonly Figures[], name: string): number[] =>
+    week.map((figures) => figures[name] ?? 0).sort((a, b) => b - a);
+  const early = (name: string): number => sortedIn(evenings.slice(7, 14), name)[0] ?? 0;
+  const late = (name: string): number => sortedIn(evenings.slice(-7), name)[3] ?? 0;
   const newResults = late('rows session_results') - early('rows session_results');
   const ceilings = ceilingsAfter(evenings.length);
   return Object.keys(Object.assign({}, ...evenings)).flatMap((name) => {

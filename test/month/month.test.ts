@@ -136,6 +136,8 @@ test.for(Array.from({ length: days }, (_, at) => at + 1))('day %i', async (day) 
   evenings.push(figuresOf(nodes.map(cluster.node)));
   const writes = all.reduce((sum, bucket) => sum + bucket.writes(), 0);
   console.log(`day ${day}, after ${writes} writes: ${JSON.stringify(evenings.at(-1))}`);
+  // The weekly restarts would hide a leak from the comparison of weeks.
+  expect.soft(evenings.at(-1)?.['MB memory']).toBeLessThan(500);
 
   await archive.abandonUpload();
   await syncFolder(day);
