@@ -189,7 +189,7 @@ test('scores do not depend on what was indexed before', async () => {
 test('the states of names leave the index, although they have no tombstones', async () => {
   const { write, rowsOf } = setUp();
   const cids = Array.from({ length: 600 }, (_, at) => cidOf(at + 1));
-  await write(...cids.map((one) => ({ ...named(one, 'bucket'), kind: 'state' as const })));
+  await write(...cids.map((one) => ({ ...named(one, 'bucket'), kind: 'state' }) as never));
   const passed = cids.filter((_, at) => at % 2 === 0);
   await write(
     ...passed.map((one) => ({ type: 'pin.rm', cid: one, expectedVersion: null }) as const),
