@@ -243,7 +243,7 @@ export function createAdds(deps: AddsDeps): Adds {
     });
   }
 
-  /** The pin begins anew, because its failures so far say nothing of an attempt without the holes. */
+  /** The pin begins anew, because its failures say nothing of an attempt without the holes. */
   const allowHoles = (cid: CidText, holes: readonly CidText[]): Promise<void> =>
     runner.exclusively(cid, async () => {
       const row = table.find(cid);

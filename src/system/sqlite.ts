@@ -59,8 +59,8 @@ function ensureAccess(path: string, isReadOnly: boolean): void {
 
 /**
  * SQLite's planner reads the value of a bare parameter after `LIMIT`, and after `=` in a join or on
- * a table with a partial index. It then compiles the statement again for every call, which takes ten
- * times as long as a lookup. A unary plus hides the value. Node can't set ENABLE_QPSG instead.
+ * a table with a partial index. It then compiles the statement again for every call, which takes
+ * ten times as long as a lookup. A unary plus hides the value. Node can't set ENABLE_QPSG instead.
  */
 const withHiddenValues = (sql: string): string => sql.replace(/(?<=\s(?:=|IS|LIMIT) )\?/g, '+?');
 

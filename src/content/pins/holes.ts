@@ -1,7 +1,7 @@
 /**
- * Remembers which unfinished pins may be stored without some damaged parts, their *holes*. So a lost
- * block costs a name one file, and not all further edits. Such a pin's first attempt stores all the
- * rest. Its later attempts seek the holes like any missing block.
+ * Remembers which unfinished pins may be stored without some damaged parts, their *holes*. So a
+ * lost block costs a name one file, and not all further edits. Such a pin's first attempt stores
+ * all the rest. Its later attempts seek the holes like any missing block.
  */
 import type { CidText } from '../../base/brand.ts';
 import type { PinStatus } from '../api.ts';

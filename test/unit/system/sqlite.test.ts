@@ -14,7 +14,7 @@ test("syncs flush the drive's cache, which on macOS they do only on request", ()
 
 test('every database that is written and kept is opened that way', () => {
   const src = join(import.meta.dirname, '../../../src');
-  const opensFile = /new DatabaseSync\((?!':memory:'|''|.*readOnly: true)/;
+  const opensFile = /new Database(Sync)?\((?!':memory:'|''|.*readOnly: true)/;
   const files = globSync('**/*.ts', { cwd: src }).filter((file) =>
     opensFile.test(readFileSync(join(src, file), 'utf8')),
   );

@@ -101,7 +101,7 @@ test('a large backlog of content that nobody has refuses new pins, but no other 
   counts.mockReturnValue({ underReplicated: 20_001, failed: 15_001 } as never);
   const refused = await post({ pin: [a, c] });
   expect(refused.json()).toMatchObject({ status: 503, code: 'overloaded' });
-  expect(refused.json().detail).toContain('15001 copies cannot be fetched');
+  expect(refused.json().detail).toContain('15,001 copies cannot be fetched');
   expect(commands()).toEqual([]);
   expect((await post({ pin: [{ cid: c, name: 'renamed' }] })).statusCode).toBe(200);
   expect((await post({ unpin: [c] })).statusCode).toBe(200);
