@@ -324,9 +324,15 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       first.unclaimAdded([rehearsal.cid]);
       await first.unpin(rehearsal.cid);
       await first.collectGarbage();
-      const waiting = pinStatus(second, rehearsal.cid, (s) => s.state === 'unavailable');
+      // kubo serves the blocks until its own collection, which the call above may leave for later.
+      await first.reclaim(false);
+      const waiting = pinStatus(
+        second,
+        rehearsal.cid,
+        (s) => s.attempts > 0 || s.state === 'pinned',
+      );
       second.pin(rehearsal.cid);
-      expect(await waiting).toMatchObject({ attempts: 1 });
+      expect(await waiting).toMatchObject({ state: 'unavailable', attempts: 1 });
       expect((await waiting).lastError).toMatch(/unavailable: /);
       const found = pinStatus(second, rehearsal.cid, (s) => s.state === 'pinned');
       await first.add(entriesOf({ late: bytes }), noProgress);
