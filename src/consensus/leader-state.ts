@@ -88,6 +88,9 @@ export interface LeaderState {
   /** Forwarded proposals that wait, so that a repeated one is not appended again. */
   readonly remote: Map<PeerId, Set<number>>;
   uncommittedBytes: number;
+  /** The newest entry whose commit a follower may be waiting for. */
+  awaitedIndex: LogIndex;
+  appendedMs: Ms;
   reads: WaitingRead[];
   transfer: Transfer | null;
   /** Targets of failed transfers, and until when other targets are preferred. */

@@ -27,7 +27,7 @@ import {
 } from './progress.ts';
 import { isVoter, reached } from './quorum.ts';
 import { abandonOwnReads, parts, resolveReads } from './read-index.ts';
-import { checkForLoss, chooseDirect, progressOf } from './replicate.ts';
+import { checkForLoss, chooseDirect, noteAppended, progressOf } from './replicate.ts';
 import { maybeResign, stalledMs } from './resignation.ts';
 import { cannotLead, header, type RaftState, rankOfPeer, send } from './state.ts';
 import { cooldownAtStart, noteLeadershipEnded } from './takeover.ts';
@@ -71,6 +71,8 @@ export function becomeLeader(core: RaftState, campaign: Campaign): void {
     waiting: new Map(),
     remote: new Map(),
     uncommittedBytes: 0,
+    awaitedIndex: 0,
+    appendedMs: core.now.monoMs,
     reads: [],
     transfer: null,
     failedHeirs: new Map(),
@@ -109,6 +111,7 @@ export function appendAsLeader(
   assert(!lead.leaseDropped, 'a log that was handed over grows no more');
   const entry = core.log.append(core.hard.term, kind, data);
   core.out.append(entry);
+  noteAppended(core, lead, entry);
   lead.uncommittedBytes += data.length + 64;
   lead.dirty = true;
   return entry.index;

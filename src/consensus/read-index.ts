@@ -76,6 +76,9 @@ export function onRead(core: RaftState, from: PeerId, message: Read): void {
     return;
   }
   for (const id of message.ids) enqueue(lead, { from, id });
+  // The round's heartbeat carries the commit index, but may skip this peer or overtake its entries.
+  lead.awaitedIndex = core.log.lastIndex;
+  lead.dirty = true;
 }
 
 function enqueue(lead: LeaderState, origin: Origin): void {

@@ -6,6 +6,7 @@
 import { present } from '../base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Append } from '../wire/consensus-message.ts';
+import { looksLikeEdit } from '../wire/edit-command.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { LeaderState } from './leader-state.ts';
 import { holdLogFor } from './log-retention.ts';
@@ -29,6 +30,8 @@ const gatherMs: Ms = 2;
 const gatherEntriesMax = 128;
 /** A new commit index waits this long for an append to carry it, and is then sent alone. */
 const commitNoticeMs: Ms = 5;
+/** Edits this close together are a run, and the commit of one waits this long for the next. */
+const editRunMs: Ms = 100;
 /** A snapshot that was asked for and never came is asked for again after this. */
 const snapshotMsMax = 60_000;
 
@@ -88,10 +91,18 @@ function gathers(core: RaftState, lead: LeaderState, progress: Progress): boolea
   return true;
 }
 
+/** No follower waits for an edit, because its copies are stored before its entry. */
+export function noteAppended(core: RaftState, lead: LeaderState, { index, data }: Entry): void {
+  const isInRun = core.now.monoMs - lead.appendedMs < editRunMs && looksLikeEdit(data);
+  if (!isInRun) lead.awaitedIndex = index;
+  lead.appendedMs = core.now.monoMs;
+}
+
 /** Whether the commit index must now be sent alone. If it can wait, schedules the flush. */
 function commitIsDue(core: RaftState, lead: LeaderState, progress: Progress): boolean {
   if (progress.sentCommit >= Math.min(core.commit, progress.match)) return false;
-  progress.commitDueMs ??= core.now.monoMs + commitNoticeMs;
+  const waitMs = progress.sentCommit < lead.awaitedIndex ? commitNoticeMs : editRunMs;
+  progress.commitDueMs = Math.min(progress.commitDueMs ?? Infinity, core.now.monoMs + waitMs);
   if (core.now.monoMs >= progress.commitDueMs) return true;
   lead.flushAtMs = Math.min(lead.flushAtMs, progress.commitDueMs);
   return false;

@@ -73,3 +73,9 @@ const allocationAdvance = z.looseObject({
 });
 
 export const editCommands = [editClaim, editSettle, editFence, allocationAdvance] as const;
+
+const editMark = Buffer.from('edit.claim');
+
+/** Guesses without decoding, so it may decide only how soon followers apply the entry. */
+export const looksLikeEdit = (data: Uint8Array): boolean =>
+  Buffer.from(data.buffer, data.byteOffset, data.length).includes(editMark);

@@ -10,6 +10,7 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { AppliedResult } from '../../catalog/api.ts';
 import type { PersistJob, SnapshotMeta } from '../../consensus/api.ts';
 import type { CatalogStore, LogStore } from '../../store/api.ts';
+import { looksLikeEdit } from '../../wire/edit-command.ts';
 import type { Entry } from '../../wire/entry.ts';
 
 /** Entries in one transaction of the catalog; keeps one apply below its 50 ms. */
@@ -67,6 +68,8 @@ export interface StorageDeps {
 }
 
 const bytesOfEntry = (entry: Entry): number => entry.data.length;
+/** The copies of an edit are stored before its entry, so no client waits for a follower. */
+const isBatch = ({ data }: Entry): boolean => data.length >= batchBytesMin && !looksLikeEdit(data);
 const bytesOfJob = ({ append }: PersistJob): number =>
   append.reduce((sum, entry) => sum + bytesOfEntry(entry), 0);
 
@@ -161,7 +164,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
   /** How much longer the waiting entries may wait for others. */
   function gatherLeftMs(): Ms {
     if (soon || entries.length >= gatherEntriesMax) return 0;
-    if (entries.some((entry) => bytesOfEntry(entry) >= batchBytesMin)) return 0;
+    if (entries.some(isBatch)) return 0;
     return appliedMs + gatherMs - performance.now();
   }
 

@@ -36,6 +36,29 @@ describe('replication', () => {
     expect(cluster.node('b').catalog).toEqual(cluster.node('a').catalog);
   });
 
+  test('a run of edits needs commit notices only at its ends, unlike other entries', () => {
+    function noticesFor(text: string): number {
+      let notices = 0;
+      const cluster = formed(three, {
+        drop: (_, to, message) => {
+          if (to === 'b' && message.type === 'append' && message.entries.length === 0) notices += 1;
+          return false;
+        },
+      });
+      cluster.run(1000);
+      notices = 0;
+      for (let at = 0; at < 20; at++) {
+        cluster.propose('a', `${text} ${at}`);
+        cluster.run(50);
+      }
+      cluster.run(150);
+      expect(cluster.node('b').catalog).toEqual(cluster.node('a').catalog);
+      return notices;
+    }
+    expect(noticesFor('edit.claim')).toBe(2);
+    expect(noticesFor('pin.put')).toBe(20);
+  });
+
   test('a lost append is sent again', () => {
     let lost = 0;
     let losing = false;

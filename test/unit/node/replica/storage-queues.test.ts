@@ -232,6 +232,16 @@ describe('storage queues', () => {
       await queues.idle();
     });
 
+    test('also beyond the large entry of an edit', async () => {
+      const { queues, happened, finish } = await gathering();
+      queues.apply([{ ...entry(3), data: Buffer.from('edit.claim'.padEnd(2048)) }], false);
+      expect(happened).toEqual([]);
+      const idle = queues.idle();
+      expect(happened).toEqual(['apply 2,3']);
+      await finish();
+      await idle;
+    });
+
     test('until a snapshot or the end needs it done', async () => {
       const { queues, happened, finish } = await gathering();
       queues.persist({ ...job(2), installSnapshot: { meta, ref: 'file' } });
