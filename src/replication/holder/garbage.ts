@@ -87,10 +87,11 @@ export function createGarbage(context: HolderContext, leases: Pick<Leases, 'adop
       runtime.failure(failureText, outcome.error);
       return collectAfterMs;
     }
-    const [oldestMs] = recent.values();
-    if (oldestMs === undefined) return null;
+    // A busy name drops a copy every second, and each collection would read the spared ones again.
+    const newestMs = [...recent.values()].at(-1);
+    if (newestMs === undefined) return null;
     const pauseMs = Math.min(collectAfterMs, pauseFactor * (runtime.nowMs() - begunMs));
-    return Math.max(pauseMs, oldestMs + collectAfterMs - runtime.nowMs());
+    return Math.max(pauseMs, newestMs + collectAfterMs - runtime.nowMs());
   }
 
   function* loop(): Procedure {
