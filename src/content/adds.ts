@@ -63,7 +63,8 @@ export interface AddsDeps {
   readonly loaderOf: (root: CID) => BlockLoader;
   readonly newGcLease: () => number;
   readonly discard: (gcLease: number) => Promise<void>;
-  readonly onPinChange: (status: PinStatus) => void;
+  /** `canWait`: whoever waits for this copy gets its status as an answer. */
+  readonly onPinChange: (status: PinStatus, canWait?: boolean) => void;
 }
 
 /** How an add has stored its blocks: under which lease, and without reading which whole nodes. */
@@ -72,6 +73,8 @@ interface Stored {
   readonly skipped?: Set<NodeId>;
   /** Blocks that it has hashed and stored, and that need not be read back for their links. */
   readonly given?: ReadonlyMap<BlockKey, Uint8Array>;
+  /** The caller has put a lease for the root. */
+  readonly isLeased?: boolean;
 }
 
 const queuedStatus = (cid: CidText): PinStatus => ({
@@ -105,13 +108,16 @@ export function createAdds(deps: AddsDeps): Adds {
   }
 
   /** Returns the pin, and whether it is new. */
-  async function pinTraced(trace: DagTrace): Promise<{ row: PinRow; isNew: boolean }> {
+  async function pinTraced(
+    trace: DagTrace,
+    { isLeased }: Stored,
+  ): Promise<{ row: PinRow; isNew: boolean }> {
     const cid = cidText(trace.root);
     const known = table.find(cid);
     const isNew = known === null;
     if (known?.state === 'pinned') return { row: known, isNew };
     // If the process ends before the add's entry, only the lease lets this copy go.
-    if (isNew) leases.putForAdds([cid]);
+    if (isNew && !isLeased) leases.putForAdds([cid]);
     const { id } = known ?? present(table.ensure([cid], Date.now())[0], 'the new pin');
     await completePin(deps, id, trace, Date.now()).catch(async (thrown: unknown) => {
       if (isNew) await table.remove(id);
@@ -120,7 +126,7 @@ export function createAdds(deps: AddsDeps): Adds {
     store.endGcLease(id);
     runner.holes.forget(cid);
     const row = present(table.find(cid), 'the pin just made');
-    deps.onPinChange(pinStatusOf(row));
+    deps.onPinChange(pinStatusOf(row), isNew && isLeased);
     return { row, isNew };
   }
 
@@ -129,7 +135,7 @@ export function createAdds(deps: AddsDeps): Adds {
     const read = async (key: BlockKey) => how.given?.get(key) ?? verifiedBlocks.read(key);
     const reading = { links, store, verifiedBlocks: { read } };
     const { row, isNew } = await traceAndRecord(reading, root, { ...how, signal }, (trace) =>
-      runner.exclusively(cid, () => pinTraced(trace)),
+      runner.exclusively(cid, () => pinTraced(trace, how)),
     );
     const given = root.version === 0 && { given: root.toString() };
     return { cid, ...given, bytes: row.bytesDone, blocks: row.blocks, files: 0, isNew };
@@ -186,7 +192,10 @@ export function createAdds(deps: AddsDeps): Adds {
   };
 
   /** Makes sure that a block of `base` is here and intact. Its holders need no push. */
-  function supplierOf({ gcLease, skipped }: Required<Omit<Stored, 'given'>>, base: CID): Supply {
+  function supplierOf(
+    { gcLease, skipped }: Required<Pick<Stored, 'gcLease' | 'skipped'>>,
+    base: CID,
+  ): Supply {
     const load = deps.loaderOf(base);
     return {
       block: async (cid) => {
@@ -264,7 +273,7 @@ export function createAdds(deps: AddsDeps): Adds {
       leases.put(cid, lease, known === null ? 'together' : 'durably');
       if (more && known === null) return queuedStatus(cid);
       const isWorthTrying = known === null || (known.state !== 'pinned' && blocks.length > 0);
-      if (isWorthTrying) await pinIfStored(root, { gcLease, given });
+      if (isWorthTrying) await pinIfStored(root, { gcLease, given, isLeased: true });
       const row = table.find(cid);
       if (row?.state === 'pinned') return pinStatusOf(row);
       if (holes && !runner.holes.has(cid, holes)) await allowHoles(cid, holes);

@@ -5,7 +5,7 @@
 
 import type { BlockCount } from '../api.ts';
 import { createPace } from '../formats/pace.ts';
-import type { BlockLinks, StoredNode } from '../stores/block-links.ts';
+import { type BlockLinks, rowsAtOnce, type StoredNode } from '../stores/block-links.ts';
 import type { NodeId } from '../stores/node-id.ts';
 import { blockOf, isPin, isSpan, nodeOfBlock } from '../stores/stored-states.ts';
 
@@ -66,8 +66,8 @@ interface Side {
   readonly met: Set<NodeId>;
   /** The nodes of the present level of its walk. */
   level: NodeId[];
-  /** The blocks that the other copy lacks, with their sizes. */
-  readonly own: Map<number, number>;
+  /** The nodes that the other copy lacks, without spans. */
+  readonly own: NodeId[];
 }
 
 /**
@@ -86,7 +86,7 @@ async function countDifference(
     has: new Map([[top, true]]),
     met: new Set(roots),
     level: roots,
-    own: new Map(),
+    own: [],
   });
   const sides = [sideOf(parent, [root]), sideOf(other, links.partIdsOf(other))] as const;
   let steps = 0;
@@ -116,12 +116,22 @@ async function countDifference(
       await pace();
       if (isIn(rival, node)) continue;
       side.level.push(node);
-      if (isSpan(node)) continue;
-      const block = blockOf(node);
-      const kinds = links.nodesOfBlock(block) === 1 ? [] : [0, 1, 2, 3];
-      const isShared = kinds.some((kind) => isIn(rival, nodeOfBlock(block, kind)));
-      if (!isShared) side.own.set(block, links.blockAt(node)?.bytes ?? 0);
+      if (!isSpan(node)) side.own.push(node);
     }
+  }
+
+  /** The rival may have a block under another codec. */
+  async function countOwn({ own }: Side, rival: Side): Promise<BlockCount> {
+    const sizes = new Map<number, number>();
+    for (let at = 0; at < own.length; at += rowsAtOnce) {
+      await pace();
+      for (const [node, bytes, nodes] of links.sizesOf(own.slice(at, at + rowsAtOnce))) {
+        const block = blockOf(node);
+        const kinds = nodes === 1 ? [] : [0, 1, 2, 3];
+        if (!kinds.some((kind) => isIn(rival, nodeOfBlock(block, kind)))) sizes.set(block, bytes);
+      }
+    }
+    return { blocks: sizes.size, bytes: [...sizes.values()].reduce((sum, one) => sum + one, 0) };
   }
 
   const [mine, theirs] = sides;
@@ -131,9 +141,10 @@ async function countDifference(
     if (steps > stepsMax) return null;
     for (const side of sides) await descend(side);
   }
-  const bytesOf = ({ own }: Side): number =>
-    [...own.values()].reduce((sum, bytes) => sum + bytes, 0);
-  return { blocks: mine.own.size - theirs.own.size, bytes: bytesOf(mine) - bytesOf(theirs) };
+  const more = await countOwn(mine, theirs);
+  const fewer = await countOwn(theirs, mine);
+  if (steps > stepsMax) return null;
+  return { blocks: more.blocks - fewer.blocks, bytes: more.bytes - fewer.bytes };
 }
 
 /** Counts the blocks below the pin. A busy name may release a base during the count. */

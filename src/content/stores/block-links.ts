@@ -12,6 +12,7 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CID } from 'multiformats/cid';
+import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import type { ScrubPass } from '../api.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
@@ -47,6 +48,8 @@ export interface StoredNode extends NodeFigures {
   readonly key: BlockKey;
 }
 
+type NodeSize = readonly [node: NodeId, bytes: number, nodesOfBlock: number];
+
 export interface BlockLinks {
   /** Returns null if the table has no row for the block. */
   find(cid: Pick<CID, 'code'>, key: BlockKey): StoredNode | null;
@@ -62,6 +65,8 @@ export interface BlockLinks {
   parentsOf(node: NodeId): NodeId[];
   /** The block of a node that a pin needs, or that is held. */
   blockAt(node: NodeId): Pick<StoredNode, 'key' | 'bytes'> | undefined;
+  /** For each of these nodes, in one query: its block's size and `nodesOfBlock`. */
+  sizesOf(nodes: readonly NodeId[]): NodeSize[];
   /** The number of codecs under which pins need the block. */
   nodesOfBlock(block: number): number;
   /** Yields each node below `parent` once, apart from those that `isSkipped` and their children. */
@@ -166,6 +171,11 @@ function prepareAll({ sql }: ContentDb) {
        UPDATE nodes SET stamp = ${doubtedStamp} WHERE id IN below AND stamp >= ${firstStamp}`,
     ),
     nodesOfBlock: sql.prepare('SELECT count(*) AS n FROM nodes WHERE id BETWEEN ?1 AND ?1 + 3'),
+    sizes: sql.prepare(
+      `SELECT json_group_array(json_array(value, ifnull(bytes, 0),
+       (SELECT count(*) FROM nodes n WHERE n.id BETWEEN value & ~3 AND value | 3))) AS json
+       FROM json_each(?) LEFT JOIN blocks b ON b.id = value >> 2`,
+    ),
     restamp: sql.prepare(
       `UPDATE nodes SET stamp = ?1 WHERE id IN (SELECT value FROM json_each(?2))
        AND stamp BETWEEN ${firstStamp} AND ?1`,
@@ -185,7 +195,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     passId: '',
   };
   const wholeNodes = createWholeNodes(db);
-  const findSpan = createSpanFinder(db);
+  const findSpans = createSpanFinder(db);
   let tag = 0;
   let releasing: Promise<void> | null = null;
 
@@ -255,9 +265,11 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     const stored = partIdsOf(node);
     for (const span of stored.filter(isSpan)) record(span, partIdsOf(span), stamp);
     if (stored.length > 0) return stored;
-    return cutIntoSpans(children).flatMap((members) => {
+    const lists = cutIntoSpans(children);
+    const spans = findSpans(lists);
+    return lists.flatMap((members, at) => {
       if (members.length === 1) return members;
-      const span = findSpan(members);
+      const span = present(spans[at], 'a span');
       if (span.stamp < stamp) record(span.id, members, stamp);
       return span.id;
     });
@@ -330,6 +342,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     partIdsOf,
     blockAt: (node) => q.block.get(node) as ReturnType<BlockLinks['blockAt']>,
     parentsOf,
+    sizesOf: (nodes) => parsed(q.sizes.get(JSON.stringify(nodes))),
     nodesOfBlock: (block) => Number(q.nodesOfBlock.get(nodeOfBlock(block, 0))?.n),
     below,
     add,

@@ -3,6 +3,8 @@
  * about 16 neighbouring children. Whether a span ends at a child depends on that child alone, so
  * the next version of a large folder shares most spans, and adds only a few rows.
  */
+
+import { present } from '../../base/assert.ts';
 import type { ContentDb } from './content-db.ts';
 import type { NodeFigures, NodeId } from './node-id.ts';
 import { blockOf, doubtedStamp, firstSpan, isLostSql, isSpanSql } from './stored-states.ts';
@@ -26,23 +28,32 @@ export function cutIntoSpans(children: readonly NodeId[]): NodeId[][] {
   return spans;
 }
 
+type Span = Pick<NodeFigures, 'id' | 'stamp'>;
+
 /**
- * Gives the stored span with exactly these children, or else an unused number as doubted. While
- * any block is lost, every span is given as doubted, since the loss may not have reached it yet.
+ * Gives for each list the stored span with exactly those children, or else an unused number as
+ * doubted. While any block is lost, every span is given as doubted, since the loss may not have
+ * reached it yet.
  */
-export type SpanFinder = (children: readonly NodeId[]) => Pick<NodeFigures, 'id' | 'stamp'>;
+export type SpanFinder = (lists: readonly (readonly NodeId[])[]) => Span[];
 
 export function createSpanFinder({ sql }: ContentDb): SpanFinder {
-  const stored = sql.prepare(
-    `SELECT id, iif(EXISTS (SELECT 1 FROM blocks WHERE ${isLostSql}), ${doubtedStamp}, stamp) stamp
-     FROM (SELECT parent FROM links WHERE child = ?1 AND ${isSpanSql('parent')}
-     ORDER BY parent DESC LIMIT ${comparedMax}) CROSS JOIN nodes ON id = parent
-     WHERE ?2 = (SELECT json_group_array(child) FROM links WHERE parent = id) LIMIT 1`,
+  const stored = `SELECT json_object('id', id, 'stamp', stamp)
+    FROM (SELECT parent FROM links WHERE child = list.value ->> 0 AND ${isSpanSql('parent')}
+    ORDER BY parent DESC LIMIT ${comparedMax}) CROSS JOIN nodes n ON n.id = parent
+    WHERE list.value = (SELECT json_group_array(child) FROM links WHERE parent = n.id) LIMIT 1`;
+  const select = sql.prepare(
+    `SELECT (SELECT json_group_array(json((${stored}))) FROM json_each(?) list) AS json,
+     (SELECT max(${firstSpan}, ifnull(max(id), 0) + 1) FROM nodes) AS unused,
+     EXISTS (SELECT 1 FROM blocks WHERE ${isLostSql}) AS hasLost`,
   );
-  const unused = sql.prepare(
-    `SELECT max(${firstSpan}, ifnull(max(id), 0) + 1) AS id, ${doubtedStamp} AS stamp FROM nodes`,
-  );
-  return (children) =>
-    (stored.get(children[0] ?? 0, JSON.stringify(children)) ??
-      unused.get()) as ReturnType<SpanFinder>;
+  return (lists) => {
+    const row = present(select.get(JSON.stringify(lists)), 'the spans');
+    const found: (Span | null)[] = JSON.parse(`${row.json}`);
+    let unused = Number(row.unused);
+    return found.map((span) => {
+      if (span === null) return { id: unused++, stamp: doubtedStamp };
+      return row.hasLost ? { id: span.id, stamp: doubtedStamp } : span;
+    });
+  };
 }

@@ -33,6 +33,7 @@ import type { FromWorker, Operations } from './worker-protocol.ts';
 
 const port = present(parentPort, 'the port to the main thread');
 const pinEventMs = 20;
+const unawaitedEventMs = 250;
 const refusalEventMs = 500;
 const progressMsMin = 100;
 const questionsMax = 10_000;
@@ -74,22 +75,28 @@ const errorOf = (thrown: unknown): SerializedError => serializeError(explained(t
 
 const changed = new Map<string, PinStatus>();
 
-let isPosting = false;
+/** When the changes are posted at the latest. */
+let dueMs: Ms = Infinity;
 
 function postChanges(): void {
-  isPosting = false;
+  dueMs = Infinity;
   if (changed.size === 0) return;
   post({ type: 'pins', statuses: [...changed.values()] });
   changed.clear();
 }
 
-function onPinChange(status: PinStatus): void {
-  if (changed.size === 0) setTimeout(postChanges, pinEventMs);
+function postWithin(delayMs: Ms): void {
+  if (dueMs <= performance.now() + delayMs) return;
+  dueMs = performance.now() + delayMs;
+  if (delayMs === 0) setImmediate(postChanges);
+  else setTimeout(postChanges, delayMs).unref();
+}
+
+function onPinChange(status: PinStatus, canWait = false): void {
   changed.set(status.cid, status);
-  // An add may be waiting for this copy.
-  if (status.state !== 'pinned' || isPosting) return;
-  isPosting = true;
-  setImmediate(postChanges);
+  if (canWait) postWithin(unawaitedEventMs);
+  // An add may be waiting for a complete copy.
+  else postWithin(status.state === 'pinned' ? 0 : pinEventMs);
 }
 
 let refusals: { count: number; last: RefusedPeer } | null = null;
