@@ -163,8 +163,8 @@ export const readCommands = (agent: Deps): RpcCommand[] => [
     args: some,
     options: [
       {
-        known: ['resolve-type', 'size', 'stream', 'long'],
-        short: { v: 'headers', l: 'long', s: 'stream' },
+        known: ['resolve-type', 'size', 'stream', 'long', 'human'],
+        short: { v: 'headers', l: 'long', s: 'stream', H: 'human', S: 'sort-size' },
       },
     ],
     run: (call) => ls(agent, call),
