@@ -11,7 +11,7 @@ import type { DaemonView } from '../daemons/api.ts';
 import { readinessOf } from '../daemons/readiness.ts';
 import { askFleet, type MemberDaemons, whyNotRunning } from '../status/fleet-daemons.ts';
 import { actMsMax } from '../wire/daemon-message.ts';
-import { daemonStateText, daemonTitle } from '../wording/daemon-text.ts';
+import { daemonStateText, daemonTitle, oldOptionsText } from '../wording/daemon-text.ts';
 import { explained } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';
@@ -98,7 +98,7 @@ async function restartOne(
     ['cooling-down', 'crash-loop'].includes(viewIn(views, type)?.state ?? '');
   const limitMs = begunMs + timeoutMs - performance.now();
   const views = await askUntil(await ask(), { ask, done, limitMs });
-  const why = whyNotBack(views);
+  const why = whyNotBack(views) ?? oldOptionsText(viewIn(views, type)?.pendingRestart);
   if (why !== null) throw new ExitError('failure', clean(`${daemonTitle(type)} on ${node} ${why}`));
   const version = viewIn(views, type)?.finding?.version ?? 'unknown';
   say(`serves again after ${ageOf(performance.now() - begunMs)}, version ${version}`);

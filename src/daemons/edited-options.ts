@@ -7,12 +7,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { listOf } from '../base/words.ts';
 import { createMutex } from '../system/mutex.ts';
 import { type DaemonType, daemonTypes } from '../wire/enums.ts';
+import { withheldEditTexts } from '../wording/daemon-text.ts';
 import type { DaemonOptions, DaemonsOptions } from './options.ts';
 
 type OptionName = keyof DaemonOptions;
 
 const ofDaemonAlone: readonly OptionName[] = ['binary', 'limits', 'storageMax', 'settings'];
-const unusableText = "the edited configuration can't be used; run 'bellwether config check'";
 
 export interface ConfigFile {
   /** Changes with each edit. */
@@ -32,7 +32,7 @@ function nextOf(before: DaemonOptions, edited: DaemonOptions = {}): NextOptions 
     (name) => !ofDaemonAlone.includes(name) && !isDeepStrictEqual(before[name], edited[name]),
   );
   if (others.length === 0) return { options: edited, withheld: [] };
-  return { options: before, withheld: [`restart the agent to apply ${listOf(others)}`] };
+  return { options: before, withheld: [`${withheldEditTexts.needsAgent} ${listOf(others)}`] };
 }
 
 /** `first` is the section with which the agent has started. */
@@ -54,7 +54,8 @@ export function followEditedOptions(
       if (daemonTypes.every((type) => known(type).withheld.length === 0)) remember();
     } catch {
       // The cause may quote a secret, and these texts go to every member.
-      for (const type of daemonTypes) taken.set(type, { ...known(type), withheld: [unusableText] });
+      for (const type of daemonTypes)
+        taken.set(type, { ...known(type), withheld: [withheldEditTexts.unusable] });
     }
   }
 

@@ -84,3 +84,16 @@ export const daemonHeldText = phrasesOf({
   paused: 'the cluster is paused',
   draining: 'the node is draining',
 });
+
+/** The beginnings of the pending notes that a restart of the daemon does not end. */
+export const withheldEditTexts = {
+  unusable: "the edited configuration can't be used; run 'bellwether config check'",
+  needsAgent: 'restart the agent to apply',
+} as const;
+
+/** Says why a restarted daemon lacks the edits of its configuration, or returns null. */
+export function oldOptionsText(pendingRestart: readonly string[] = []): string | null {
+  const beginnings = Object.values(withheldEditTexts);
+  const note = pendingRestart.find((text) => beginnings.some((one) => text.startsWith(one)));
+  return note === undefined ? null : `runs again, but with its old options: ${note}`;
+}

@@ -89,6 +89,16 @@ test('an edited setting is pending until a round gives it to every kubo', async 
   await expect.poll(pending, patience).toEqual([]);
 });
 
+test("a round ends at the first machine whose edited configuration can't be used", async () => {
+  const files = names.map((name) => join(cluster.dir, `${name}.yaml`));
+  const texts = new Map(files.map((file) => [file, readFileSync(file, 'utf8')]));
+  for (const [file, text] of texts) writeFileSync(file, text.replace('"managed"', '"mannaged"'));
+  const ended = await round('--force');
+  for (const [file, text] of texts) writeFileSync(file, text);
+  expect(ended).toMatchObject({ exit: 1, err: expect.stringContaining('with its old options') });
+  expect(ended.touched).toHaveLength(1);
+});
+
 test('a stopped kubo stays stopped, and a member that is down fails the round', async () => {
   await run('daemon stop ipfs --node master-2');
   await cluster.signal('worker-1', 'SIGTERM');

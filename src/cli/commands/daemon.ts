@@ -24,6 +24,7 @@ import {
   daemonStateLabel,
   daemonStateText,
   daemonTitle,
+  oldOptionsText,
 } from '../../wording/daemon-text.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -185,6 +186,8 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
         const text = `${view.title} ${daemonStateText(view.state)}${why ? `: ${why}` : ''}`;
         throw new ExitError('failure', printable(text));
       }
+      const warning = oldOptionsText(view.pendingRestart);
+      if (warning !== null) context.io.err(printable(`warning: ${view.title} ${warning}\n`));
       print(view, () => daemonText(view));
     }),
   );

@@ -3,7 +3,7 @@
  * open, round-trip times, whether gossip arrives, and links that work in one direction only.
  */
 import type { Ms } from '../../base/brand.ts';
-import { listOf } from '../../base/words.ts';
+import { listOf, plural } from '../../base/words.ts';
 import { type Component, componentOf, type Finding } from './score.ts';
 
 const roundTripMsMax: Ms = 500;
@@ -50,7 +50,7 @@ export function meshComponent(stats: MeshStats): Component {
   if (discovered < members)
     findings.push({
       code: 'undiscovered-members',
-      detail: `no address is known for ${members - discovered} members`,
+      detail: `no address is known for ${plural(members - discovered, 'member')}`,
     });
   const roundTripMs = median(stats.roundTripsMs);
   if (roundTripMs !== null && roundTripMs > roundTripMsMax)
