@@ -22,6 +22,7 @@ import type { BlockStore } from '../stores/block-store.ts';
 import type { NodeFigures, NodeId } from '../stores/node-id.ts';
 import { type BlockExchange, blockBytesGuess } from '../transfer/block-exchange.ts';
 import type { FetchSession } from '../transfer/lookups.ts';
+import { firstLostBlock } from './lost-block.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
 import { sharedBytesOf } from './shared-bytes.ts';
 import { createStallGuard, type StallGuard } from './stall-guard.ts';
@@ -77,6 +78,8 @@ export interface DagFetchOptions {
   readonly leaves?: Set<WalkKey>;
   /** Links that are not followed. */
   readonly holes?: ReadonlySet<WalkKey> | undefined;
+  /** Asks for a block that the store has lost before it hashes the others. @default false */
+  readonly isLostFirst?: boolean;
   /** Of a DAG that seems to lack more bytes, only the root is stored. @default Infinity */
   readonly bytesMax?: number;
   onProgress(progress: FetchProgress): void;
@@ -233,7 +236,16 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
     });
   }
 
+  async function restoreLostBlock(): Promise<void> {
+    const link = await firstLostBlock(deps, root, signal);
+    if (link === null) return;
+    const key = blockKey(link.cid);
+    store.adopt(options.gcLease, key);
+    if (!store.has(key)) await verifiedBlocks.put(options.gcLease, key, await fetchBlock(link));
+  }
+
   async function run(): Promise<boolean> {
+    if (options.isLostFirst && holes === undefined) await restoreLostBlock();
     const pace = createPace(signal);
     for (launch(); active.size > 0; launch()) {
       // A race would add a reaction to every block in flight, each time that one ends.

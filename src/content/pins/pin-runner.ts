@@ -43,6 +43,8 @@ const failedSlotMs: Ms = 1000;
 const backoffMsFirst: Ms = 600;
 const pauseMsMax: Ms = 30_000; // short, so that pins resume soon after space is freed
 const hurrySpreadMs: Ms = 500;
+/** One attempt in this many walks a pin in spite of a lost block, and may mend further damage. */
+const fullWalkEvery = 10;
 
 type Lane = 'fresh' | 'tried';
 /** What a fetch has learned, and its trace need not find out again. */
@@ -169,6 +171,12 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     await record(job, root);
   }
 
+  function isLostFirst({ attempts }: PinRow): boolean {
+    // A pull may find the block at peers that only kubo has.
+    if (attempts === 0 && store.pull !== undefined) return false;
+    return (attempts + 1) % fullWalkEvery > 0 && table.anyLostBlock() !== null;
+  }
+
   /** Returns false if the pin was put off. */
   async function fetchAll(job: Job, root: CID): Promise<boolean> {
     const { row, abort } = job;
@@ -193,6 +201,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       const isWhole = await fetchDag({ ...deps, exchange }, root, {
         ...walked,
         bytesMax,
+        isLostFirst: isLostFirst(row),
         gcLease: row.id,
         session,
         stallMs: options.stallMs,
