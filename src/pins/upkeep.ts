@@ -68,7 +68,7 @@ export async function verifyPin(
   const { cid, allocation } = await existingPinRecord(deps, text);
   const results = await Promise.all(allocation.peers.map((peer) => verifyOn(deps, peer, text)));
   const nodes = results.flat().sort((a, b) => (a.node < b.node ? -1 : 1));
-  const damage = nodes.some(({ ok }) => ok) ? null : await damageOf(deps, cid);
+  const damage = nodes.some(({ ok }) => ok) ? null : await damageOf(deps, text);
   return { cid, nodes, ...(damage && { damage }) };
 }
 

@@ -679,7 +679,7 @@ const reasonTexts = new Map<string, { severity: Severity; advice: string }>([
       advice:
         'The block is fetched again from any node that has it. If this lasts, repair the disk or ' +
         `its permissions, and add the content again; ${run('pin ls --state under-replicated')} ` +
-        'shows which.',
+        `shows which, and ${run('pin verify CID')} lists its damaged paths.`,
     },
   ],
   [
