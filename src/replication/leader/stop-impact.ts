@@ -62,6 +62,7 @@ interface JudgedPin {
   readonly min: number;
   /** The pin's copies on the nodes that would stay. */
   readonly others: readonly { readonly peer: PeerId; readonly state: CopyState }[];
+  readonly followsProof: (peer: PeerId) => boolean;
 }
 
 /**
@@ -133,15 +134,19 @@ function proveOthers(context: LeaderContext, pins: readonly JudgedPin[], proofs:
   let unproved = 0;
   for (const judged of byRisk) {
     if (pinsLeft === 0) break;
-    const { pin } = judged;
+    const { pin, followsProof } = judged;
     const bytes = storedBytesOf(pinCopiesOf(pin, cluster));
     if (bytes > bytesLeft) continue;
     pinsLeft -= 1;
     bytesLeft -= bytes;
-    const peers = verifiedOf(judged)
-      .filter(({ peer, state }) => state.type !== 'proved' && pin.allocation.peers.includes(peer))
-      .map(({ peer }) => peer);
-    const proved = judged.others.filter(({ state }) => state.type === 'proved').length;
+    const verified = verifiedOf(judged);
+    const open = verified.filter(
+      ({ peer, state }) => state.type !== 'proved' && !followsProof(peer),
+    );
+    const peers = open
+      .map(({ peer }) => peer)
+      .filter((peer) => pin.allocation.peers.includes(peer));
+    const proved = verified.length - open.length;
     if (peers.length === 0 || proved >= judged.min) continue;
     unproved += 1;
     proofs.ask(pin, peers);
@@ -196,6 +201,7 @@ function judge(
     .map((pin) => ({
       pin,
       min: neededOf(pin),
+      followsProof: (peer: PeerId) => names.followsProof(pin, peer),
       others: staying
         .map((node) => ({ peer: node.peer, state: copyStateOf(pin, node, cluster) }))
         .filter(({ state }) => state.type !== 'absent'),

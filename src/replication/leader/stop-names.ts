@@ -40,6 +40,11 @@ export interface StopNames {
   covers(cid: CidText): boolean;
   /** Whether edits of a busy name made the pin. Further ones come as long as the edits go on. */
   isOfRun(pin: PinRecord): boolean;
+  /**
+   * Whether edits made the pin from a state that the holder has just re-hashed. It hashed their
+   * blocks as they came. A run keeps new states for undoing faster than each could be re-hashed.
+   */
+  followsProof(pin: PinRecord, holder: PeerId): boolean;
   /** Asks the holders of those names of which the node has a copy. */
   locate(mayHold: (pin: PinRecord) => boolean): Procedure;
   /** Also begins the re-hashes that fit into the budget. */
@@ -59,6 +64,8 @@ export function createStopNames(
   let covered: ReadonlySet<CidText> = new Set();
 
   const heldHeads = (): NameHead[] => heads.filter(({ name }) => wanted.has(name));
+  const isOfRun = (pin: PinRecord): boolean =>
+    pin.kind === 'state' && heads.some(({ name }) => name === pin.name);
 
   function* read(): Procedure {
     const also = lastStates.namesOf(peer);
@@ -113,7 +120,11 @@ export function createStopNames(
   return {
     read,
     covers: (cid) => covered.has(cid),
-    isOfRun: (pin) => pin.kind === 'state' && heads.some(({ name }) => name === pin.name),
+    isOfRun,
+    followsProof: (pin, holder) =>
+      isOfRun(pin) &&
+      nameProofs.isProved(pin.name, holder, 0) &&
+      !nameProofs.isProved(pin.name, holder, pin.createdIndex + 1),
     locate,
     judge,
   };

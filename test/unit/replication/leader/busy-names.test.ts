@@ -66,6 +66,21 @@ describe('a stop', () => {
     expect(node('b').rehashed).toHaveLength(1);
   });
 
+  test.each([
+    ['needs no re-hash of a kept state from after', 0, 0],
+    ['waits for the re-hash of a kept state from before', 70, 1],
+  ])('%s the re-hash of its name', (_, editsAgo, unproved) => {
+    const { impactOf, catalog, hold, write } = setUp({ min: 1 });
+    impactOf('a');
+    hold('order');
+    const createdIndex = catalog.appliedIndex() - editsAgo;
+    catalog.put(
+      pinRecord('undo', ['a', 'b'], { name: 'home', kind: 'state', max: 2, createdIndex }),
+    );
+    write(2000);
+    expect(impactOf('a')).toMatchObject({ atRisk: [], unproved });
+  });
+
   test.each(lacks)('is not safe if the other holder %s', (_, fault) => {
     const leader = setUp({ min: 1 });
     fault(leader);
