@@ -4,7 +4,7 @@ import { withoutCode } from '../../base/error.ts';
 import type { Outcome } from '../../replication/machine/api.ts';
 import type { Refusal } from '../../wire/edit-message.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
-import type { EditView } from './api.ts';
+import type { EditView, Holders } from './api.ts';
 import { notMade } from './waiting.ts';
 
 type Answers = ReadonlyMap<PeerId, Outcome<CopyStatus>>;
@@ -64,12 +64,14 @@ export function shortfallOf(
   context: Pick<EditView, 'members'>,
   answers: Answers,
   asked: readonly PeerId[],
-  needed: number,
+  { needed, uncounted = [] }: Holders,
 ): Shortfall {
   const lacking = asked.filter((peer) => !isStored(answers.get(peer)));
   const nameOf = (peer: PeerId): string =>
     context.members().find(({ peerId }) => peerId === peer)?.name ?? peer;
   const causes = lacking.map((peer) => `${nameOf(peer)} ${causeOf(answers.get(peer))}`);
+  for (const peer of uncounted)
+    causes.push(`${nameOf(peer)} does not count, as it is drained or has the stop reservation`);
   if (asked.length < needed) causes.push('no further node takes a copy');
   const stored = asked.length - lacking.length;
   const count = `${stored} of the ${needed} copies that it needs are stored`;

@@ -267,7 +267,7 @@ export function createCopying(context: EditContext): Copying {
       while (asked.filter(isCountedOn).length < needed && spares.length > 0)
         add(spares.shift() ?? '');
       if (search) seekStandIns(failed, confirmed.length > 0);
-      const shortfall = shortfallOf(context, answers, asked, needed);
+      const shortfall = shortfallOf(context, answers, asked, holders);
       const isWaiting = (peer: PeerId): boolean => isCountedOn(peer) && !confirmed.includes(peer);
       const isHopeless = asked.filter((peer) => !hasFailed(answers.get(peer))).length < needed;
       if (!goesOn(shortfall.refusal)) return { ...shortfall, isFinal: false };

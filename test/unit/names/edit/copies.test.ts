@@ -291,3 +291,10 @@ test('a holder is close while it has the base, or a recent state', () => {
   expect(among((peer) => copying.isClose('home', peer, 'later'))).toBe('');
   expect(among((peer) => copying.isClose('home', peer, 's'))).toBe('a');
 });
+
+test('a refusal names the holder that has the DAG but does not count', () => {
+  const { gather, pass } = startCopying({ b: [full] });
+  const result = gather('s', { spares: [], uncounted: ['c'] });
+  pass(limitMs);
+  expect(JSON.stringify(result())).toMatch(/b is full.*c does not count.*stop reservation/);
+});
