@@ -119,7 +119,7 @@ export function createSafety(deps: SafetyDeps): Safety {
   async function answer(peer: PeerId, waitMs: Ms): Promise<SafetyAnswer> {
     const reservedBy = async () => taken(reservationClock.inForce(await deps.reservation()), peer);
     const impact = await holding(peer, (await reservedBy()) === null ? waitMs : 0);
-    const { held, allocated, moreAtRisk = 0, bound, isSealed, namesAlone } = impact;
+    const { held, allocated, moreAtRisk = 0, bound, isSealed, namesAlone, lastParts } = impact;
     const reserved = await reservedBy();
     const status = replica.status();
     const { term } = status;
@@ -141,6 +141,7 @@ export function createSafety(deps: SafetyDeps): Safety {
       ...(bound !== undefined && { pinsBound: bound }),
       ...(isSealed !== undefined && { isSealed }),
       ...(namesAlone !== undefined && { namesAlone }),
+      ...(lastParts !== undefined && { lastParts }),
     };
   }
 
@@ -250,13 +251,20 @@ export const verdictOn = (safety: Safety, peer: PeerId, reserveMs?: Ms): Promise
 export const verdictOnTurn = (safety: Safety, reserveMs: Ms): Promise<Verdict> =>
   verdictOf(safety.askTurn(reserveMs), () => null);
 
-/** An edit between the answer and the member's removal must not have its only copy there. */
+function objectionToLeaving({ lastParts, namesAlone, isSealed }: SafetyAnswer): Verdict | null {
+  if (lastParts)
+    return against(
+      'pins',
+      `it has parts of ${plural(lastParts, 'pin')} that no running node has whole`,
+    );
+  // An edit between the answer and the member's removal must not have its only copy there.
+  return namesAlone && isSealed === false
+    ? against('pins', `it may get the only copy of an edit, in ${plural(namesAlone, 'name')}`)
+    : null;
+}
+
 export const verdictOnLeaving = (safety: Safety, peer: PeerId): Promise<Verdict> =>
-  verdictOf(safety.ask(peer), ({ namesAlone, isSealed }) =>
-    namesAlone && isSealed === false
-      ? against('pins', `it may get the only copy of an edit, in ${plural(namesAlone, 'name')}`)
-      : null,
-  );
+  verdictOf(safety.ask(peer), objectionToLeaving);
 
 /** A pin may be below its minimum for a restart, but not for good. */
 export function reasonsAgainstLeaving({ reasons, pinsBound }: Verdict): Verdict['reasons'] {

@@ -50,6 +50,8 @@ export const safetyAnswerSchema = z.looseObject({
   isSealed: z.boolean().optional(),
   /** Busy names whose next edit may be stored on this member alone. Absent if there are none. */
   namesAlone: z.int().min(0).optional(),
+  /** Pins that it has in part, and no other node has whole. Absent if there are none. */
+  lastParts: z.int().min(0).optional(),
   /** The member itself leads. */
   leads: z.boolean(),
   /** The requested reservation was granted. */

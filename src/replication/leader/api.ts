@@ -61,6 +61,8 @@ export interface StopImpact {
   readonly unproved?: number;
   /** Busy names whose next edit may be stored on this member alone. */
   readonly namesAlone?: number;
+  /** Pins that it has in part, and no other node has whole. They are at risk only in a drain. */
+  readonly lastParts?: number;
   /** Whether the answer follows the seal of its drain. Absent if the cluster is too old for one. */
   readonly isSealed?: boolean;
   /** Pins whose allocation names it. */

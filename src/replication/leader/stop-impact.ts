@@ -113,6 +113,22 @@ function mayHold(pin: PinRecord, own: NodeView, { nowMs }: Cluster): boolean {
   return own.claim.type === 'none' || pin.version > own.claim.through;
 }
 
+/**
+ * Whether the node has a part of content that the cluster has accepted, and of which no other node
+ * has a whole copy. The node may restart, but the intact files could be lost if it left.
+ */
+function hasLastPart(
+  pin: PinRecord,
+  own: NodeView,
+  staying: readonly NodeView[],
+  cluster: Cluster,
+): boolean {
+  if ((pin.kind !== 'state' && pin.bytes === null) || pin.blocks === 1) return false;
+  const state = copyStateOf(pin, own, { nowMs: cluster.nowMs, graceMs: Infinity });
+  if (state.type !== 'incomplete' || state.status.bytesDone === 0) return false;
+  return !staying.some((node) => isVerified(copyStateOf(pin, node, cluster)));
+}
+
 const verifiedOf = ({ others }: JudgedPin) => others.filter(({ state }) => isVerified(state));
 
 /** Whether the copies that the pin lacks are being made or re-hashed. */
@@ -196,8 +212,9 @@ function judge(
   const members = othersOf(own, cluster);
   const staying = reachable(context, own, cluster);
   const neededOf = (pin: PinRecord): number => neededAmong(pin, members, own.draining);
+  const parts = new Set(pins.filter((pin) => hasLastPart(pin, own, staying, cluster)));
   const judged = pins
-    .filter((pin) => mayHold(pin, own, cluster))
+    .filter((pin) => mayHold(pin, own, cluster) || (own.draining && parts.has(pin)))
     .map((pin) => ({
       pin,
       min: neededOf(pin),
@@ -227,6 +244,7 @@ function judge(
     moreAtRisk,
     unproved,
     ...(namesAlone > 0 && { namesAlone }),
+    ...(parts.size > 0 && { lastParts: parts.size }),
     isPending: !isHopeless && atRisk(held).length + unproved > 0,
     maySeal:
       moreAtRisk === 0 &&

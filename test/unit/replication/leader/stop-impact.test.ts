@@ -156,3 +156,25 @@ test('the answer waits for a pin in flight, and leaves out the pins that come la
   settle(2000);
   expect(answer()).toBe(0);
 });
+
+test.each([
+  ['holds up a drain', { isDraining: true }, 1],
+  [
+    'holds up a drain if edits have inherited its holes',
+    { pin: { kind: 'state', bytes: null } },
+    1,
+  ],
+  ['holds up no restart', { isDraining: false }, 0],
+  ['is not missed beside a whole one', { peers: ['a', 'b'] }, 0],
+  ['is not missed if it is empty', { bytesDone: 0 }, 0],
+  ['is not missed if the cluster never had the content', { pin: { bytes: null } }, 0],
+] as const)('a copy that lacks a block %s', (_, given, expected) => {
+  const usual = { isDraining: true, peers: ['b'], bytesDone: 5, pin: {} };
+  const { isDraining, peers, bytesDone, pin } = { ...usual, ...given };
+  const leader = startLeader([pinRecord('harmed', peers, { blocks: 3, ...pin })]);
+  leader.own.paused = true;
+  leader.node('b').isDraining = isDraining;
+  leader.node('b').listed = [{ ...pinStatus('harmed', 'unavailable'), bytesDone }];
+  leader.settle();
+  expect(risked(leader, 'b')).toBe(expected);
+});
