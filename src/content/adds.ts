@@ -25,6 +25,7 @@ import type { AddedRoots } from './pins/added-roots.ts';
 import { completePin } from './pins/complete-pin.ts';
 import { type DagTrace, traceAndRecord } from './pins/dag-trace.ts';
 import type { LeaseTable } from './pins/lease-table.ts';
+import { firstLostBlock } from './pins/lost-block.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import { type PinRow, type PinTable, pinStatusOf } from './pins/pin-table.ts';
 import type { SmallPins } from './pins/small-pins.ts';
@@ -247,6 +248,8 @@ export function createAdds(deps: AddsDeps): Adds {
   async function pinIfStored(root: CID, how: Stored): Promise<void> {
     const node = links.find(root, blockKey(root));
     if (node === null) return;
+    // The trace would hash a doubted pin up to that block, for longer than an editor waits.
+    if (table.anyLostBlock() !== null && (await firstLostBlock(deps, root, signal))) return;
     await pinRoot(root, { ...how, skipped: new Set([node.id]) }).catch((thrown: unknown) => {
       if (!(thrown instanceof AgentError) || thrown.code !== 'not-found') throw thrown;
     });

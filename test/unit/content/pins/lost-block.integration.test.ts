@@ -33,3 +33,9 @@ test('only the tenth attempt reads the other blocks', async () => {
   await whenAll(engine, [cid], ({ attempts }) => attempts >= 10);
   expect(readAfter[0]).toBe(10);
 });
+
+test("an editor's request is answered without reading them", async () => {
+  const { engine, cid, bytes, damage } = await damagedPin('prepared', 60_000);
+  await engine.prepare({ cid, blocks: [{ cid, bytes }], lease: { name: 'home', index: 1 } });
+  expect(damage).toHaveLength(1);
+});
