@@ -108,10 +108,19 @@ export async function sendS3(
     sent.on('error', () => undefined);
     const bytes = await buffer(response);
     const { statusCode: status = 0 } = response;
-    const text = bytes.toString();
-    const [code] = status < 300 ? [] : xmlTexts({ text }, 'Code');
+    const [code] = status < 300 ? [] : xmlTexts({ text: `${bytes}` }, 'Code');
     const json = code === undefined ? {} : { code };
-    return { status, ok: status < 300, bytes, text, json, headers: response.headers };
+    return {
+      status,
+      ok: status < 300,
+      bytes,
+      json,
+      headers: response.headers,
+      // Decoding a large binary object would hold up the test's other requests.
+      get text() {
+        return bytes.toString();
+      },
+    };
   } catch (thrown) {
     const text = `${thrown}`;
     return { status: 0, ok: false, bytes: Buffer.alloc(0), text, json: {}, headers: {} };

@@ -125,6 +125,7 @@ const own: Readonly<Record<string, string>> = {
   'content/formats/attributes.ts': 'blocks that an import has just encoded',
   'content/formats/dag-walk.ts': 'CIDs that it has encoded itself',
   'content/stores/block-links.ts': 'JSON that its own query has made',
+  'content/stores/link-spans.ts': 'JSON that its own query has made',
   'content/stores/whole-nodes.ts': 'JSON that its own query has made',
   'content/stores/embedded/row-salvage.ts': 'rows that this node wrote; a damaged one is skipped',
   'content/thread/embedded-engine.ts': 'listings from a thread of this process',
