@@ -255,7 +255,8 @@ function objectionToLeaving({ lastParts, namesAlone, isSealed }: SafetyAnswer): 
   if (lastParts)
     return against(
       'pins',
-      `it has parts of ${plural(lastParts, 'pin')} that no running node has whole`,
+      `it has parts of ${plural(lastParts, 'pin')} that no running node has whole, ` +
+        "and a drain ends only once those are mended or removed; see 'pin verify'",
     );
   // An edit between the answer and the member's removal must not have its only copy there.
   return namesAlone && isSealed === false

@@ -10,6 +10,7 @@ import type { Predecessor } from '../../catalog/query-fleet.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Survey } from '../../catalog/query-placements.ts';
 import { type Summary, unknownNodesMax } from '../../wire/node-message.ts';
+import { pinKindOf } from '../../wire/pin-kind.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
@@ -140,7 +141,9 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
     const expected = expectedStateOf({ peers: allocation.peers, min, max }, round.nodeStates);
     const isCounted = !isPackPin(copies.pin);
     const addedAtMs = allocation.reason === 'new-pin' ? copies.pin.createdAtMs : null;
-    deviations.note(cid, { expected, found: replicationStateOf(copies), isCounted, addedAtMs });
+    const isUpload = pinKindOf(copies.pin) === 'upload';
+    const found = replicationStateOf(copies);
+    deviations.note(cid, { expected, found, isCounted, addedAtMs, isUpload });
     const behind = copies.copies.find(({ state }) => causeOf(state) === 'behind');
     if (behind !== undefined) scope.waitFor(cid, behind.peer, allocation.version);
     if (!surplus.note(copies, round.cluster)) scope.postpone(cid);
@@ -266,8 +269,13 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
   }
 
   function* count(survey: Survey, { cluster, wallMs }: Round): Procedure {
-    const { short, checking } = deviations.counts(survey, yield* scope.backlog());
-    const arriving = Math.min(short, deviations.arriving(wallMs));
+    const found = deviations.counts(survey, yield* scope.backlog());
+    const fresh = Math.min(found.short, deviations.arriving(wallMs));
+    // A part is acknowledged only with its copies, and their reports follow later.
+    const uploads = Math.min(fresh, deviations.arrivingUploads());
+    const short = found.short - uploads;
+    const checking = found.checking + uploads;
+    const arriving = fresh - uploads;
     const stranded = short > 0 ? yield* strandedNames(context) : [];
     // A node that is down fetches nothing, whatever it last reported.
     const totals = [...cluster.nodes.values()]

@@ -17,6 +17,7 @@ interface Deviation {
   readonly isCounted: boolean;
   /** The wall time of the add, while the pin has its first allocation. */
   readonly addedAtMs: Ms | null;
+  readonly isUpload?: boolean;
 }
 
 export interface Deviations {
@@ -27,6 +28,8 @@ export interface Deviations {
   counts(survey: Survey, unexamined: number): { checking: number; short: number };
   /** How many of the short pins were added a moment ago, and have enough working holders. */
   arriving(wallMs: Ms): number;
+  /** Those of them that are parts of uploads, as of the last call of `arriving`. */
+  arrivingUploads(): number;
 }
 
 export function createDeviations(): Deviations {
@@ -58,6 +61,7 @@ export function createDeviations(): Deviations {
         if (Math.abs(wallMs - atMs) >= arrivalMs) arrivals.delete(cid);
       return arrivals.size;
     },
+    arrivingUploads: () => [...arrivals.keys()].filter((cid) => pins.get(cid)?.isUpload).length,
     cids: () => pins.keys(),
     counts: (survey, unexamined) => {
       // The survey is a moment older than the notes, so a pin may be counted twice.

@@ -19,3 +19,11 @@ test.each([
   deviations.note('a', { ...fresh, ...change });
   expect(deviations.arriving(10_000)).toBe(count);
 });
+
+test('the part of an upload is told apart only while it is new', () => {
+  const deviations = createDeviations();
+  deviations.note('a', fresh);
+  deviations.note('b', { ...fresh, isUpload: true });
+  expect([deviations.arriving(10_000), deviations.arrivingUploads()]).toEqual([2, 1]);
+  expect([deviations.arriving(20_000), deviations.arrivingUploads()]).toEqual([0, 0]);
+});
