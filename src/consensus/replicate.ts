@@ -31,7 +31,7 @@ const gatherEntriesMax = 128;
 /** A new commit index waits this long for an append to carry it, and is then sent alone. */
 const commitNoticeMs: Ms = 5;
 /** Edits this close together are a run, and the commit of one waits this long for the next. */
-const editRunMs: Ms = 100;
+const editRunMs: Ms = 50;
 /** A snapshot that was asked for and never came is asked for again after this. */
 const snapshotMsMax = 60_000;
 

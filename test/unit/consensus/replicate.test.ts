@@ -49,7 +49,7 @@ describe('replication', () => {
       notices = 0;
       for (let at = 0; at < 20; at++) {
         cluster.propose('a', `${text} ${at}`);
-        cluster.run(50);
+        cluster.run(30);
       }
       cluster.run(150);
       expect(cluster.node('b').catalog).toEqual(cluster.node('a').catalog);
