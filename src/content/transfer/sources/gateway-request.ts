@@ -2,6 +2,7 @@
 import { isIP } from 'node:net';
 import type { HttpClient, HttpResponse } from '../../../system/http-client.ts';
 import { bareHostOf } from '../../../system/loopback.ts';
+import { type Waiter, withinRateLimit } from './rate-limit.ts';
 
 const redirectsMax = 3;
 const redirectStatuses = [301, 302, 303, 307, 308];
@@ -51,10 +52,9 @@ async function bodyOf(
   return Buffer.concat(chunks);
 }
 
-interface GatewayRequest {
+interface GatewayRequest extends Waiter {
   readonly accept: string;
   readonly bytesMax: number;
-  readonly signal: AbortSignal;
   readonly onBytes?: ((count: number) => void) | undefined;
 }
 
@@ -68,7 +68,9 @@ export async function askGateway(
   let hop: Hop = { url: first, host: first.host };
   for (let redirects = 0; ; redirects++) {
     const headers = { accept, host: hop.host };
-    const response = await http.request(hop.url, { method: 'GET', headers, signal });
+    const send = (): Promise<HttpResponse> =>
+      http.request(hop.url, { method: 'GET', headers, signal });
+    const response = await withinRateLimit(first.origin, request, send);
     const { statusCode: status, headers: got } = response;
     if (status < 300) return bodyOf(response, request);
     await response.body.dump();
