@@ -106,6 +106,12 @@ export function pinText(pin: Pin): string {
   );
 }
 
+/** Why a pin has no copy at all, as one of its holders says. */
+function failureOf({ verified, copies }: Pin): string | null {
+  const error = copies.find(({ status }) => status?.lastError)?.status?.lastError;
+  return verified === 0 && error ? withoutCode(error) : null;
+}
+
 /** One row per pin; the columns that few pins need appear only if one does. */
 export function pinsText(pins: readonly Pin[]): string {
   const columns: [string, (pin: Pin) => string | null][] = [
@@ -121,6 +127,7 @@ export function pinsText(pins: readonly Pin[]): string {
     columns.push(['ENDS', ({ expiresAt }) => expiresAt]);
   if (pins.some((pin) => labelsText(pin) !== '')) columns.push(['LABELS', labelsText]);
   if (pins.some(spellingOf)) columns.push(['GIVEN AS', spellingOf]);
+  if (pins.some(failureOf)) columns.push(['LAST ERROR', failureOf]);
   return tableOf(
     columns.map(([heading]) => heading),
     pins.map((pin) => columns.map(([, cell]) => cell(pin))),

@@ -64,7 +64,8 @@ export function cidReferenceOf(text: string): CidReference {
     if (cid !== null) return { cid, spelling, names: segments.slice(count).filter(Boolean) };
   }
   const takes = 'It takes a CID such as bafy... or Qm..., /ipfs/CID, ipfs://CID or a gateway URL';
-  throw wrongField('cid', text, takes);
+  const isIpns = /^\s*(\/ipns\/|ipns:)/.test(text);
+  throw wrongField('cid', text, isIpns ? `${takes}. For an IPNS name, use 'name follow'` : takes);
 }
 
 /**
