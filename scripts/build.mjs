@@ -191,6 +191,9 @@ const options = {
   define: {
     __BELLWETHER_VERSION__: JSON.stringify(version),
     __BELLWETHER_BUILD__: JSON.stringify(id),
+    // Otherwise ws looks for its optional native helpers.
+    'process.env.WS_NO_BUFFER_UTIL': 'true',
+    'process.env.WS_NO_UTF_8_VALIDATE': 'true',
   },
   legalComments: 'none',
   logLevel: 'warning',

@@ -10,6 +10,8 @@ import type { CidText, Ms } from '../base/brand.ts';
 import { errorText } from '../base/error.ts';
 import { plural } from '../base/words.ts';
 import { currentRecordOf } from '../catalog/names.ts';
+import { parseCid } from '../content/formats/cid-text.ts';
+import { positionOf } from '../content/transfer/network/dht-position.ts';
 import type { NetworkService } from '../content/transfer/network/network-service.ts';
 import type { Finding } from '../health/rules/score.ts';
 import { type CatalogReader, localRead } from '../pins/api.ts';
@@ -55,6 +57,8 @@ interface Subject {
 }
 
 interface Entry extends Subject {
+  /** Where the root lies in the DHT. */
+  readonly position: number;
   /** When other peers last returned the record, and when the whole check last passed. */
   storedMs: Ms;
   confirmedMs: Ms;
@@ -78,6 +82,7 @@ export function createAnnouncer(
   let unlisted = new Set<string>();
   let queue: Entry[] = [];
   let running = 0;
+  let sweptTo = 0;
   let listed = { appliedIndex: -1, atMs: 0 };
   let checkMs: Ms = 0;
   let isChecking = false;
@@ -105,7 +110,8 @@ export function createAnnouncer(
       const old = entries.get(key);
       if (old !== undefined && old.record?.base64 === subject.record?.base64) return [key, old];
       const idle = { failures: 0, error: null, isRunning: false, dropped: new AbortController() };
-      return [key, { ...subject, ...never, ...idle }];
+      const position = positionOf(parseCid(subject.cid, 'cid').multihash.bytes);
+      return [key, { ...subject, position, ...never, ...idle }];
     });
     const before = entries;
     entries = new Map(kept);
@@ -186,6 +192,7 @@ export function createAnnouncer(
       const entry = queue.pop();
       if (entry === undefined) return;
       running += 1;
+      sweptTo = entry.position;
       entry.isRunning = true;
       void announce(entry).then(() => {
         running -= 1;
@@ -204,10 +211,12 @@ export function createAnnouncer(
     // Names that change all the time are always new, and must not let other records lapse.
     const rankOf = ({ confirmedMs, failures, dueMs }: Entry): number =>
       failures > 0 ? 0 : 1 + Number(confirmedMs === -Infinity || nowMs - dueMs > overdueMs);
+    // Neighbours share their walk and their connections, so a sweep goes round the key space.
+    const aheadOf = ({ position }: Entry): number => (position - sweptTo - 1) >>> 0;
     // The last one starts first.
     queue = [...entries.values()]
       .filter(({ isRunning, tryMs }) => !isRunning && tryMs <= nowMs)
-      .sort((a, b) => rankOf(a) - rankOf(b) || b.dueMs - a.dueMs);
+      .sort((a, b) => rankOf(a) - rankOf(b) || aheadOf(b) - aheadOf(a));
     ofRound = overdue();
     startDue();
   }

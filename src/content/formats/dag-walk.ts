@@ -17,6 +17,8 @@ export interface DagLink {
   readonly cid: CID;
   /** Bytes of everything below, as the parent claims, or null. */
   readonly bytes: number | null;
+  /** What `descend` was given with this link. */
+  readonly above?: readonly CID[];
 }
 
 /** A block's identity in a walk: the bytes of its CIDv1, as a compact string. */
@@ -53,7 +55,7 @@ export interface DagWalk {
   /** The next block that has not been visited, or undefined. Throws `too-large`. */
   next(): DagLink | undefined;
   /** Visits these links next, in order. Throws `too-large`. */
-  descend(links: readonly DagLink[]): void;
+  descend(links: readonly DagLink[], above?: readonly CID[]): void;
   hasPending(): boolean;
   /** Up to `count` blocks that come next unless they have links, with their claimed sizes. */
   upcoming(count: number): [WalkKey, number | null][];
@@ -67,25 +69,28 @@ export function createDagWalk(root: CID): DagWalk {
   // A CID object takes ten times the memory of its key.
   const pending: WalkKey[] = [walkKey(root)];
   const claims: (number | null)[] = [null];
+  const parents: DagLink['above'][] = [undefined];
 
   function next(): DagLink | undefined {
     for (let key = pending.pop(); key !== undefined; key = pending.pop()) {
       const bytes = claims.pop() ?? null;
+      const above = parents.pop();
       if (visited.has(key)) continue;
       if (visited.size >= blocksMax)
         throw new AgentError('too-large', `${root} has more than ${blocksMax} blocks`);
       visited.add(key);
-      return { cid: cidOfWalkKey(key), bytes };
+      return { cid: cidOfWalkKey(key), bytes, ...(above && { above }) };
     }
     return undefined;
   }
 
-  function descend(links: readonly DagLink[]): void {
+  function descend(links: readonly DagLink[], above?: readonly CID[]): void {
     const distinct = new Map(links.map((link) => [keyOfLink(link), link.bytes]));
     for (const [key, bytes] of [...distinct].reverse()) {
       if (visited.has(key)) continue;
       pending.push(key);
       claims.push(bytes);
+      parents.push(above);
     }
     if (pending.length <= pendingMax) return;
     const why = `the blocks on one of its paths have more than ${pendingMax} links`;

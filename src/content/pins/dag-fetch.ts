@@ -34,6 +34,8 @@ const inHandMax = 16 * blockBytesGuess;
 
 /** A smaller leaf is not worth the memory that it takes to remember it. */
 const leafBytesMin = 32 * 1024;
+/** A search for a missing block may ask for the providers of this many of its parents. */
+const parentsMax = 4;
 
 export type FetchProgress = Pick<PinStatus, 'bytesDone' | 'bytesTotal' | 'blocks'>;
 
@@ -118,8 +120,8 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   let failure: { readonly error: unknown } | null = null;
   let onVisited = (): void => undefined;
 
-  function fetchBlock({ cid, bytes }: DagLink): Promise<Uint8Array> {
-    const how = { bytesHint: bytes, isRead: false, signal, onQueued: guard.moved };
+  function fetchBlock({ cid, bytes, above }: DagLink): Promise<Uint8Array> {
+    const how = { bytesHint: bytes, isRead: false, signal, onQueued: guard.moved, above };
     return exchange.fetch(options.session, cid, how);
   }
 
@@ -142,7 +144,7 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
     unchecked = Math.min(bytesTotal - sharedBytes, rootBytes + missingBytes(store, below));
   }
 
-  function follow(cid: CID, bytes: Uint8Array): void {
+  function follow({ cid, above = [] }: DagLink, bytes: Uint8Array): void {
     // Blocks that a user put into the store's kubo need no space.
     if (unchecked !== null && !isInStore(bytes)) {
       // Pushed blocks may lie below a block that is missing.
@@ -154,7 +156,8 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
     if (isLargeLeaf && cid.code !== rawCode) options.leaves?.add(walkKey(cid));
     const whole = links.findWhole(below);
     skip(whole);
-    walk.descend(below.filter((link) => !whole.has(link) && !holes?.has(keyOfLink(link))));
+    const lacking = below.filter((link) => !whole.has(link) && !holes?.has(keyOfLink(link)));
+    walk.descend(lacking, [cid, ...above].slice(0, parentsMax));
   }
 
   function count(bytes: number, more = 1): void {
@@ -196,7 +199,7 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
     early.delete(key);
     // Without a size there is no estimate and no pull, both of which would ask for the holes.
     if (blocks === 0 && holes === undefined) await measure(bytes);
-    follow(cid, bytes);
+    follow(link, bytes);
     if (known === null) await verifiedBlocks.put(options.gcLease, key, bytes);
     count(bytes.length);
   }

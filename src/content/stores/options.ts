@@ -43,6 +43,7 @@ export interface EmbeddedOptions {
     readonly fetch: boolean;
     readonly dir: string;
     readonly bootstrap: readonly string[];
+    readonly routers?: readonly string[];
     readonly allowPrivateAddresses: boolean;
   };
   /** A pin's attempt ends after this long without a block. @default 120_000 */

@@ -53,6 +53,8 @@ export interface FetchOptions {
   readonly signal: AbortSignal;
   /** Called now and then while the want waits for its turn, and other blocks arrive. */
   readonly onQueued?: (() => void) | undefined;
+  /** The nearest parents of the block. */
+  readonly above?: readonly CID[] | undefined;
 }
 
 export interface BlockExchange {

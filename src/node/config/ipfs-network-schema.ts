@@ -12,6 +12,10 @@ const publicBootstrap = [
   '/ip4/104.131.131.82/tcp/4001/p2p/QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ',
 ];
 
+const router = z
+  .url({ protocol: /^https?$/, error: 'must be an http or https URL' })
+  .refine((text) => !/[@?#]/.test(text), 'must have no login, query or fragment');
+
 export const ipfsNetworkSchema = z.strictObject({
   /** Tells the DHT that `gateway.url` has the public roots, and publishes the public names. */
   announce: z.boolean().default(false),
@@ -19,6 +23,8 @@ export const ipfsNetworkSchema = z.strictObject({
   fetch: z.boolean().default(false),
   /** The first peers of the DHT. */
   bootstrap: z.array(announcedAddress).max(64).default(publicBootstrap),
+  /** Servers of `/routing/v1` that a search asks beside the DHT. Each learns the CID. */
+  routers: z.array(router).max(8).default([]),
   /** Peers and providers at private and loopback addresses may be dialled. */
   allowPrivateAddresses: z.boolean().default(false),
 });

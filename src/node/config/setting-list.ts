@@ -88,6 +88,7 @@ const descriptions: Readonly<Record<string, string>> = {
   'ipfsNetwork.announce': 'Announce what is public to the IPFS network',
   'ipfsNetwork.fetch': 'Pins by CID and followed names may ask the IPFS network',
   'ipfsNetwork.bootstrap': 'First peers of the IPFS network',
+  'ipfsNetwork.routers': 'Servers of /routing/v1 that searches ask too',
   'ipfsNetwork.allowPrivateAddresses': 'Dial peers and providers at private addresses',
   'log.keepEntries': 'Log entries kept for lagging members',
   'log.cutEntries': 'Applied entries between log compactions',

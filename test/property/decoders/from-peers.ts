@@ -11,6 +11,7 @@ import { linksOf } from '../../../src/content/formats/dag.ts';
 import { mendSizes } from '../../../src/content/formats/legacy/malformed-sizes.ts';
 import { usualShardLinks } from '../../../src/content/formats/usual-links.ts';
 import { decodeAnswers } from '../../../src/content/transfer/network/bitswap-messages.ts';
+import { decodeDhtAnswer } from '../../../src/content/transfer/network/dht-messages.ts';
 import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
@@ -155,6 +156,7 @@ export const fromPeers: Decoders = {
   decodeFrames,
   decodeContentFrames,
   decodeAnswers,
+  decodeDhtAnswer,
   decodeSnapshotHeader,
   decodeTokenBody,
   readIndexWrites,

@@ -142,6 +142,8 @@ const own: Readonly<Record<string, string>> = {
   'content/transfer/sources/member-kubos.ts':
     "a member's CID of at most 256 bytes, decoded under a catch",
   'content/transfer/network/dht.ts': 'CIDs and IPNS names that the agent has checked',
+  'content/transfer/network/dht-position.ts': 'a hash that was computed here',
+  'content/transfer/network/routers.ts': "at most 1 MiB of a router's JSON, parsed under a catch",
   'http/compat/dashboard/backends.ts': 'facts that an adapter wrote',
   'replication/adoption/hand-over.ts': 'CIDs of this catalog',
   'replication/plan/placement.ts': 'a hash that was computed here',

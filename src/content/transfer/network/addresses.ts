@@ -5,12 +5,13 @@
 import { lookup } from 'node:dns';
 import { isIP, type LookupFunction, SocketAddress } from 'node:net';
 import { isPrivateIp } from '@libp2p/utils';
+import { listOf } from '../../../base/words.ts';
 import { bareHostOf } from '../../../system/loopback.ts';
 
 export const privateAdvice = 'ipfsNetwork.allowPrivateAddresses permits private ones';
 
 const addressForm =
-  /^\/(?:ip[46]|dns[46]?)\/([\w.:-]+)\/tcp\/(\d+)(\/https|\/tls\/http|\/http)?(?:\/p2p\/\w+)?$/;
+  /^\/(?:ip[46]|dns[46]?)\/([\w.:-]+)(?:\/tcp\/(\d+))?(\/tls(?:\/sni\/([\w.-]+))?)?(?:\/(https?|wss?))?$/;
 /** IPv6 outside 2000::/3 is local, or embeds an IPv4 address. */
 const globalUnicast = /^[23][0-9a-f]{3}:/;
 
@@ -31,6 +32,47 @@ const publicLookup: LookupFunction = (host, options, done) =>
     else done(null, first.address, first.family);
   });
 
+export interface PeerAddresses {
+  readonly id: string;
+  readonly addresses: readonly string[];
+}
+
+export const withoutPeerId = (address: string): string => address.replace(/\/p2p\/\w+$/, '');
+
+/** Where a multiaddr leads: its hosts, and its origin if it speaks HTTP. */
+interface Endpoint {
+  readonly hosts: readonly string[];
+  readonly origin: string | null;
+}
+
+/** Returns null for a transport that this node lacks. */
+function endpointOf(address: string): Endpoint | null {
+  const [, host, port, tls, sni, scheme = ''] = addressForm.exec(withoutPeerId(address)) ?? [];
+  const isHttp = scheme.startsWith('http');
+  if (host === undefined || (port === undefined && !isHttp) || (tls && !scheme)) return null;
+  const protocol = tls || scheme === 'https' ? 'https' : 'http';
+  // A URL reads some names, such as 2130706433, as an IP address.
+  const urlOf = (name: string): URL | null =>
+    URL.parse(`${protocol}://${name.includes(':') ? `[${name}]` : name}:${port ?? ''}`);
+  const given = urlOf(host);
+  const named = urlOf(sni ?? host);
+  if (given === null || named === null) return null;
+  return { hosts: [given, named].map(bareHostOf), origin: isHttp ? named.origin : null };
+}
+
+/** Says why none of a provider's addresses is dialled. */
+export function refusalOf(addresses: readonly string[]): string {
+  const transportOf = (address: string): string =>
+    address.includes('/p2p-circuit')
+      ? 'a relay'
+      : (/web(?:transport|rtc)/.exec(address) ??
+          /quic/.exec(address) ?? ['an unknown transport'])[0];
+  const others = [...new Set(addresses.filter((one) => endpointOf(one) === null).map(transportOf))];
+  const hasPrivate = addresses.some((one) => endpointOf(one) !== null);
+  const only = `it has only ${listOf([...others, ...(hasPrivate ? ['private addresses'] : [])])}`;
+  return `${only}; ${hasPrivate ? privateAdvice : 'this node dials TCP, WebSockets and HTTP'}`;
+}
+
 export interface AddressPolicy {
   /** Every connection must use it, since only then a name's address is known. */
   readonly lookup: LookupFunction;
@@ -43,19 +85,13 @@ export interface AddressPolicy {
 export function createAddressPolicy(allowsPrivate: boolean): AddressPolicy {
   const isAllowed = (host: string): boolean =>
     allowsPrivate || isIP(host) === 0 || isPublicIp(host);
+  function allowedOf(address: string): Endpoint | undefined {
+    const endpoint = endpointOf(address);
+    return endpoint?.hosts.every(isAllowed) ? endpoint : undefined;
+  }
   return {
     lookup: allowsPrivate ? lookup : publicLookup,
-    isDialable: (address) => {
-      const [, host, , scheme] = addressForm.exec(address) ?? [];
-      return host !== undefined && scheme === undefined && isAllowed(host);
-    },
-    originOf: (address) => {
-      const [, host = '', port, scheme] = addressForm.exec(address) ?? [];
-      if (scheme === undefined) return null;
-      const authority = `${host.includes(':') ? `[${host}]` : host}:${port}`;
-      // A URL reads some names, such as 2130706433, as an IP address.
-      const url = URL.parse(`${scheme === '/http' ? 'http' : 'https'}://${authority}`);
-      return url !== null && isAllowed(bareHostOf(url)) ? url.origin : null;
-    },
+    isDialable: (address) => allowedOf(address)?.origin === null,
+    originOf: (address) => allowedOf(address)?.origin ?? null,
   };
 }

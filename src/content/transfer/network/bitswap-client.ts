@@ -130,20 +130,7 @@ function createPeer(connection: Connection) {
   return { ask, read, fail, listen };
 }
 
-/**
- * libp2p rewrites the peer's record for each stream, to note its protocol, and ignores the result.
- * Here a stream often carries only one block, and nothing reads that note.
- */
-function skipProtocolNotes({ peerStore }: Libp2p): void {
-  const merge = peerStore.merge.bind(peerStore);
-  peerStore.merge = async (id, data, options) => {
-    const isNote = Object.keys(data).length === 1 && data.protocols?.join() === protocol;
-    return isNote ? (undefined as never) : merge(id, data, options);
-  };
-}
-
 export async function startBitswapClient(libp2p: Libp2p): Promise<AskPeer> {
-  skipProtocolNotes(libp2p);
   const peers = new Map<string, ReturnType<typeof createPeer>>();
 
   function peerOf(connection: Connection): ReturnType<typeof createPeer> {

@@ -2,11 +2,9 @@
 import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { AgentError } from '../../../base/error.ts';
-import { encodeVarint } from '../../formats/car-file.ts';
+import { bytesField, fieldsOf, withLength } from './protobuf.ts';
 
-const wireTypes = { varint: 0, bytes: 2 } as const;
 const fieldNumbers = { wantlist: 1, block: 3, presence: 4 } as const;
-const fieldsMax = 10_000;
 const dontHave = 1;
 /** Priority 1, and `sendDontHave`. */
 const wantFields = Uint8Array.of(0x10, 1, 0x28, 1);
@@ -30,11 +28,7 @@ export interface Answers {
   readonly missing: CID[];
 }
 
-const withLength = (bytes: Uint8Array): Buffer =>
-  Buffer.concat([encodeVarint(bytes.length), bytes]);
-
-const firstField = (bytes: Uint8Array): Buffer =>
-  Buffer.concat([Uint8Array.of((fieldNumbers.wantlist << 3) | wireTypes.bytes), withLength(bytes)]);
+const firstField = (bytes: Uint8Array): Buffer => bytesField(1, bytes);
 
 /** One message with its length before it. */
 export function encodeWants(wants: readonly WantEntry[]): Uint8Array {
@@ -42,22 +36,6 @@ export function encodeWants(wants: readonly WantEntry[]): Uint8Array {
     firstField(Buffer.concat([firstField(cid.bytes), isCancel ? cancelFields : wantFields])),
   );
   return withLength(firstField(Buffer.concat(entries)));
-}
-
-function fieldsOf(bytes: Uint8Array): [number, Uint8Array | number][] {
-  const fields: [number, Uint8Array | number][] = [];
-  for (let at = 0; at < bytes.length; ) {
-    const [tag, tagBytes] = varint.decode(bytes, at);
-    const [value, valueBytes] = varint.decode(bytes, at + tagBytes);
-    const hasLength = (tag & 7) === wireTypes.bytes;
-    const start = at + tagBytes + valueBytes;
-    at = start + (hasLength ? value : 0);
-    const isKnown = hasLength || (tag & 7) === wireTypes.varint;
-    if (!isKnown || !(at <= bytes.length) || fields.length === fieldsMax)
-      throw new RangeError('a field is cut or unknown, or there are too many');
-    fields.push([tag >>> 3, hasLength ? bytes.subarray(start, at) : value]);
-  }
-  return fields;
 }
 
 /** A prefix is four varints: the CID's version, its codec, the hash and the digest's length. */

@@ -1,44 +1,52 @@
-/**
- * Writes and reads the DHT's records. The library also answers from its own store, which proves
- * nothing, so only the responses of other peers count here.
- */
-import { setTimeout as wait } from 'node:timers/promises';
-import type { AbortOptions, PeerInfo } from '@libp2p/interface';
-import type { KadDHT, PeerResponseEvent, QueryEvent } from '@libp2p/kad-dht';
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
+/** Writes and reads the DHT's records. Decision 41 says why no library walks for it. */
+
+import { peerIdFromString } from '@libp2p/peer-id';
+import { multiaddr } from '@multiformats/multiaddr';
 import { multihashToIPNSRoutingKey } from 'ipns';
 import { ipnsSelector } from 'ipns/selector';
+import { ipnsValidator } from 'ipns/validator';
+import { LRUCache } from 'lru-cache';
+import { base58btc } from 'multiformats/bases/base58';
 import { CID } from 'multiformats/cid';
-import { assert } from '../../../base/assert.ts';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import type { CallContext } from '../../../system/call-server.ts';
 import { withDeadline } from '../../../system/deadline.ts';
+import { type AddressPolicy, type PeerAddresses, withoutPeerId } from './addresses.ts';
+import type { DhtAnswer, DhtRequest, ListedPeer } from './dht-messages.ts';
+import { closestCount, distanceOf, positionOf } from './dht-position.ts';
+import { createDhtRequests } from './dht-requests.ts';
+import { createDhtTable } from './dht-table.ts';
+import { type Ask, createDhtWalk, type DhtPeer, type DhtWalk } from './dht-walk.ts';
 import type { NetworkHost } from './network-host.ts';
-import type { NetworkFunctions } from './network-service.ts';
+import type { NetworkFunctions, NetworkSettings } from './network-service.ts';
 
 const reachMsMax: Ms = 30_000;
 const resolveMsMax: Ms = 30_000;
 const announceMsMax: Ms = 300_000;
-/** A peer does not acknowledge a provider record, and may store it a moment later. */
-const confirmAfterMs: readonly Ms[] = [0, 500, 2000];
+/** Far from the key, a walk asks only this many peers at a time. */
+const approachCount = 3;
+/** Once this share of the closest peers has a record, the slow ones are not waited for. */
+const promptShare = 3 / 4;
+const addressesMax = 8;
+const walkLastsMs: Ms = 600_000;
 /** A lookup takes the newest of this many IPNS records, as in kubo. */
 const recordsEnough = 16;
 
-/** The library has its own release of multiformats. */
-type Key = Parameters<KadDHT['provide']>[0];
-type Query = (options: AbortOptions) => AsyncIterable<QueryEvent>;
-
-/** What we use of the class behind kadDHT. */
-interface DhtInside {
-  readonly contentRouting: {
-    provide(key: CID, addresses: Multiaddr[], options: AbortOptions): AsyncIterable<QueryEvent>;
-  };
-}
-
 export interface Dht extends Pick<NetworkFunctions, 'reach' | 'provide' | 'publish' | 'resolve'> {
   /** A provider may come several times, with different addresses. */
-  providers(cid: CID, signal: AbortSignal): AsyncIterable<PeerInfo>;
+  findProviders(
+    cid: CID,
+    onFound: (peer: PeerAddresses) => void,
+    signal: AbortSignal,
+  ): Promise<void>;
+  findAddresses(id: string, signal: AbortSignal): Promise<readonly string[]>;
+}
+
+interface Announcement {
+  readonly write: DhtRequest;
+  readonly read: DhtRequest;
+  readonly isOurs: (answer: DhtAnswer) => boolean;
 }
 
 const routingKeyOf = (id: string): Uint8Array =>
@@ -46,91 +54,173 @@ const routingKeyOf = (id: string): Uint8Array =>
     CID.parse(id).multihash as Parameters<typeof multihashToIPNSRoutingKey>[0],
   );
 
-export function createDht({
-  libp2p,
-  dht,
-  enter,
-  remember,
-}: NetworkHost): Dht & ThisType<CallContext> {
-  const { contentRouting } = dht as unknown as DhtInside;
-  assert(typeof contentRouting?.provide === 'function', 'the DHT provides with any address');
+const isEqual = (one: Uint8Array, other: Uint8Array): boolean => Buffer.compare(one, other) === 0;
 
-  async function* responses(query: Query, signal: AbortSignal): AsyncGenerator<PeerResponseEvent> {
-    await enter();
-    signal.throwIfAborted();
-    for await (const event of query({ signal }))
-      if (event.name === 'PEER_RESPONSE' && !event.from.equals(libp2p.peerId)) yield event;
-  }
-
-  async function isAnswered(
-    query: Query,
-    isWanted: (response: PeerResponseEvent) => boolean,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    for await (const response of responses(query, signal)) if (isWanted(response)) return true;
-    return false;
-  }
-
-  /** Writes a record, and then looks it up as anybody else would. */
-  function announce(
-    write: Query,
-    read: Query,
-    isOurs: (one: PeerResponseEvent) => boolean,
-    cancelled: AbortSignal,
-  ): Promise<void> {
-    async function work(signal: AbortSignal): Promise<void> {
-      await isAnswered(write, () => false, signal);
-      for (const pauseMs of confirmAfterMs) {
-        await wait(pauseMs, undefined, { signal });
-        if (await isAnswered(read, isOurs, signal)) return remember();
-      }
-      throw new AgentError('unavailable', 'no peer of the DHT returns the record');
+function textsOf({ id, addresses }: ListedPeer): PeerAddresses {
+  const texts = addresses.flatMap((bytes) => {
+    try {
+      return withoutPeerId(`${multiaddr(bytes)}`);
+    } catch {
+      return []; // it may be of a newer transport
     }
-    return withDeadline(announceMsMax, 'the DHT', work, cancelled);
+  });
+  return { id: base58btc.baseEncode(id), addresses: texts };
+}
+
+export function createDht(
+  host: NetworkHost,
+  policy: AddressPolicy,
+  settings: NetworkSettings,
+): Dht & ThisType<CallContext> {
+  const table = createDhtTable(host.libp2p, settings);
+  const requests = createDhtRequests(host);
+  const ownId = host.libp2p.peerId.toMultihash().bytes;
+  /** For the position of each recent announcement, the distance of its farthest peer. */
+  const walked = new LRUCache<number, number>({ max: 64, ttl: walkLastsMs });
+
+  function peerOf(listed: ListedPeer): DhtPeer | null {
+    const { id, addresses: all } = textsOf(listed);
+    const addresses = all.filter(policy.isDialable).slice(0, addressesMax);
+    if (addresses.length === 0 || isEqual(listed.id, ownId)) return null;
+    return { id, addresses, position: positionOf(listed.id) };
   }
+
+  const asking =
+    (read: DhtRequest, signal: AbortSignal, write?: DhtRequest): Ask =>
+    async (peer, onSlow) => {
+      try {
+        const answer = await requests.ask(peer, { write, read, signal, onSlow });
+        table.add(peer);
+        return answer;
+      } catch (thrown) {
+        if (!signal.aborted) table.remove(peer);
+        throw thrown;
+      }
+    };
+
+  /** Runs the first part of a walk, and enters the DHT anew if no known peer answers. */
+  async function begin(
+    key: Uint8Array,
+    count: number,
+    ask: Ask,
+    signal: AbortSignal,
+  ): Promise<DhtWalk> {
+    const position = positionOf(key);
+    const walk = createDhtWalk(position, peerOf, signal);
+    walk.add(table.closest(position));
+    await walk.run(count, ask);
+    if (walk.hasAnswer()) return walk;
+    walk.add(await table.enter());
+    requests.forgive();
+    walk.restart();
+    await walk.run(count, ask);
+    if (walk.hasAnswer()) return walk;
+    throw new AgentError('unavailable', 'no peer of the DHT answers');
+  }
+
+  /** Walks until `isEnough`, or until the closest peers have answered. */
+  async function lookUp(
+    read: DhtRequest,
+    isEnough: (answer: DhtAnswer) => boolean | Promise<boolean>,
+    outer: AbortSignal,
+  ): Promise<void> {
+    const done = new AbortController();
+    const signal = AbortSignal.any([outer, done.signal]);
+    const ask: Ask = async (peer, onSlow) => {
+      const answer = await asking(read, signal)(peer, onSlow);
+      if (!signal.aborted && (await isEnough(answer))) done.abort();
+      return answer;
+    };
+    try {
+      const walk = await begin(read.key, approachCount, ask, signal);
+      await walk.finish(closestCount, ask);
+    } catch (thrown) {
+      if (!done.signal.aborted) throw thrown;
+    } finally {
+      done.abort();
+      await table.remember();
+    }
+  }
+
+  async function store({ write, read, isOurs }: Announcement, signal: AbortSignal): Promise<void> {
+    const { key } = read;
+    const position = positionOf(key);
+    const holders = new Set<string>();
+    const ask: Ask = async (peer, onSlow) => {
+      // A peer that refuses a record resets the stream, and is still among the closest.
+      const answer = await asking(
+        read,
+        signal,
+        write,
+      )(peer, onSlow).catch(() => asking(read, signal)(peer, onSlow));
+      if (isOurs(answer)) holders.add(peer.id);
+      return answer;
+    };
+    // The walk to a neighbouring key has left its peers in the table.
+    const isNear = [...walked.entries()].some(
+      ([other, radius]) => distanceOf(position, other) <= radius,
+    );
+    const approach = asking({ type: 'findNode', key }, signal);
+    const walk = await (isNear
+      ? begin(key, closestCount, ask, signal)
+      : begin(key, approachCount, approach, signal));
+    if (!isNear) walk.restart();
+    const held = (): number => walk.closest().filter(({ id }) => holders.has(id)).length;
+    await walk.run(closestCount, ask);
+    if (held() < walk.closest().length * promptShare) await walk.finish(closestCount, ask);
+    const closest = walk.closest();
+    if (held() <= closest.length / 2) {
+      requests.forgive(closest);
+      const text = `${held()} of the ${closest.length} closest peers of the DHT return the record`;
+      throw new AgentError('unavailable', text);
+    }
+    walked.set(position, distanceOf(position, closest.at(-1)?.position ?? position));
+    await table.remember();
+  }
+
+  const announce = (what: Announcement, cancelled: AbortSignal): Promise<void> =>
+    withDeadline(announceMsMax, 'the DHT', (signal) => store(what, signal), cancelled);
 
   return {
     reach: () =>
-      withDeadline(reachMsMax, 'the DHT', async (signal) => {
-        const query: Query = (how) => dht.getClosestPeers(libp2p.peerId.toMultihash().bytes, how);
-        if (await isAnswered(query, () => true, signal)) return remember();
-        throw new AgentError('unavailable', 'no peer of the DHT answers');
-      }),
-    async provide(text, address) {
-      const cid = CID.parse(text);
-      const key = cid as unknown as Key;
-      const own = multiaddr(address);
-      const isOurs = ({ id, multiaddrs }: PeerInfo): boolean =>
-        id.equals(libp2p.peerId) && multiaddrs.some((one) => one.equals(own));
+      withDeadline(reachMsMax, 'the DHT', (signal) =>
+        lookUp({ type: 'findNode', key: ownId }, () => true, signal),
+      ),
+    provide(cid, address) {
+      const key = CID.parse(cid).multihash.bytes;
+      const own = multiaddr(address).bytes;
       // The address is only in the record. If identify reported it too, kubo would forget it 15
       // minutes after the connection ends.
-      const write: Query = (how) => contentRouting.provide(cid, [own], how);
-      const read: Query = (how) => dht.findProviders(key, how);
-      try {
-        await announce(write, read, ({ providers }) => providers.some(isOurs), this.signal);
-      } finally {
-        // The library would repeat the record, even after the root has become private.
-        await dht.cancelReprovide(key);
-      }
+      const write = {
+        type: 'addProvider',
+        key,
+        provider: { id: ownId, addresses: [own] },
+      } as const;
+      const isOurs = ({ providers }: DhtAnswer): boolean =>
+        providers.some(
+          ({ id, addresses }) => isEqual(id, ownId) && addresses.some((one) => isEqual(one, own)),
+        );
+      return announce({ write, read: { type: 'getProviders', key }, isOurs }, this.signal);
     },
     publish(id, record) {
       const key = routingKeyOf(id);
-      return announce(
-        (how) => dht.put(key, record, how),
-        (how) => dht.get(key, how),
-        (response) => Buffer.compare(response.record?.value ?? Buffer.of(), record) === 0,
-        this.signal,
-      );
+      const write = { type: 'putValue', key, value: record } as const;
+      const isOurs = ({ value }: DhtAnswer): boolean => value !== null && isEqual(value, record);
+      return announce({ write, read: { type: 'getValue', key }, isOurs }, this.signal);
     },
     resolve: async (id) => {
       const key = routingKeyOf(id);
       const records: Uint8Array[] = [];
-      function isEnough({ record, messageName }: PeerResponseEvent): boolean {
-        if (record !== undefined && messageName === 'GET_VALUE') records.push(record.value);
+      async function isEnough({ value }: DhtAnswer): Promise<boolean> {
+        if (value !== null)
+          await ipnsValidator(key, value).then(
+            () => records.push(value),
+            () => undefined,
+          );
         return records.length >= recordsEnough;
       }
-      const collect = (signal: AbortSignal): Promise<boolean> =>
-        isAnswered((how) => dht.get(key, how), isEnough, signal);
+      const collect = (signal: AbortSignal): Promise<void> =>
+        lookUp({ type: 'getValue', key }, isEnough, signal);
       await withDeadline(resolveMsMax, 'the DHT', collect).catch((thrown: unknown) => {
         if (records.length === 0) throw thrown;
       });
@@ -138,12 +228,23 @@ export function createDht({
       if (newest !== undefined) return newest;
       throw new AgentError('not-found', 'the DHT has no record');
     },
-    async *providers(cid, signal) {
-      const query: Query = (how) => dht.findProviders(cid as unknown as Key, how);
-      for await (const { providers } of responses(query, signal)) {
-        void remember();
-        yield* providers;
+    findProviders: (cid, onFound, signal) => {
+      function take({ providers }: DhtAnswer): boolean {
+        for (const provider of providers) onFound(textsOf(provider));
+        return false;
       }
+      return lookUp({ type: 'getProviders', key: cid.multihash.bytes }, take, signal);
+    },
+    findAddresses: async (id, signal) => {
+      const key = peerIdFromString(id).toMultihash().bytes;
+      const found: DhtPeer[] = [];
+      function take({ closer }: DhtAnswer): boolean {
+        found.push(...closer.flatMap((one) => (isEqual(one.id, key) && peerOf(one)) || []));
+        return found.length > 0;
+      }
+      await lookUp({ type: 'findNode', key }, take, signal);
+      if (found[0] !== undefined) return found[0].addresses;
+      throw new AgentError('unavailable', 'the DHT has no address of it that can be dialled');
     },
   };
 }

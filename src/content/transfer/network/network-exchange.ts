@@ -114,11 +114,22 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
     }
 
     /** Returns null, and notes why, if the network does not deliver the block. */
-    async function fromNetwork(cid: CID, { origins }: NetworkTerms, signal: AbortSignal) {
+    async function fromNetwork(
+      cid: CID,
+      { origins }: NetworkTerms,
+      signal: AbortSignal,
+      above: readonly CID[] = [],
+    ) {
       const attempt = { id, root: cidText(root), origins };
       const begunMs = performance.now();
       try {
-        const { bytes, provider } = await service.callWith({ signal }, 'block', attempt, `${cid}`);
+        const { bytes, provider } = await service.callWith(
+          { signal },
+          'block',
+          attempt,
+          `${cid}`,
+          above.map(String),
+        );
         isSlow = performance.now() - begunMs > slowMs;
         if (!(await matchesKey(blockKey(cid), bytes))) throw new Error(`${cid} has a wrong hash`);
         onSource(networkSources.from + provider.slice(0, providerCharactersMax));
@@ -152,7 +163,7 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
       fetch: async (session, cid, options) => {
         const { signal } = options;
         const ask = async (): Promise<Uint8Array | null> =>
-          outside && fromNetwork(cid, outside, signal);
+          outside && fromNetwork(cid, outside, signal, options.above);
         const inShared = () => allSlots.run(ask, signal);
         const inOwn = () => (isSlow ? fewSlots.run(inShared, signal) : inShared());
         const fromStores = (): Promise<Uint8Array | null> =>

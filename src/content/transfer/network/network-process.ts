@@ -12,6 +12,7 @@ import { startNetworkHost } from './network-host.ts';
 import type { Attempt, NetworkFunctions, NetworkSettings } from './network-service.ts';
 import { createProviderSession, type ProviderSession } from './provider-session.ts';
 import { createProviders, type Providers } from './providers.ts';
+import { createRouter } from './routers.ts';
 
 /** The socket, the cipher, the decoder and the channel to the agent each make one. */
 const copiesOfBlock = 4;
@@ -20,8 +21,13 @@ const sessionIdleMs: Ms = 300_000;
 
 const settings = parentInput<NetworkSettings>();
 const policy = createAddressPolicy(settings.allowPrivateAddresses);
-const host = await startNetworkHost(settings, policy);
-const { providers: providersOf, ...records } = createDht(host);
+const host = await startNetworkHost(settings.dir, policy);
+const { findProviders, findAddresses, ...records } = createDht(host, policy, settings);
+const routers = (settings.routers ?? []).map(createRouter);
+const routersAdvice = 'content at a pinning service may need ipfsNetwork.routers';
+// An empty list of bootstrap peers is a way to ask only routers.
+const finders =
+  settings.bootstrap.length === 0 && routers.length > 0 ? routers : [findProviders, ...routers];
 const sessions = new LRUCache<number, ProviderSession>({
   max: sessionsMax,
   ttl: sessionIdleMs,
@@ -36,10 +42,11 @@ function sessionOf({ id, root, origins }: Attempt, providers: Providers): Provid
     createProviderSession({
       root: parseCid(root, 'root'),
       origins: providers.ofOrigins(origins),
-      async *find(cid, signal) {
-        for await (const peer of providersOf(cid, signal))
-          yield* providers.ofPeer(`${peer.id}`, peer.multiaddrs.map(String));
-      },
+      finders: finders.map(
+        (find) => (cid, onFound, signal) =>
+          find(cid, (peer) => providers.ofPeer(peer.id, peer.addresses).forEach(onFound), signal),
+      ),
+      advice: routers.length === 0 ? routersAdvice : undefined,
     });
   sessions.set(id, session);
   return session;
@@ -48,9 +55,11 @@ function sessionOf({ id, root, origins }: Attempt, providers: Providers): Provid
 const functions: NetworkFunctions & ThisType<CallContext> = {
   ...records,
   checkGateway,
-  async block(attempt, cid) {
-    starting ??= createProviders(host.libp2p, policy);
-    const delivery = await sessionOf(attempt, await starting)(parseCid(cid, 'cid'), this.signal);
+  async block(attempt, cid, above = []) {
+    starting ??= createProviders(host, { findAddresses }, policy);
+    const session = sessionOf(attempt, await starting);
+    const parents = above.map((one) => parseCid(one, 'parent'));
+    const delivery = await session(parseCid(cid, 'cid'), this.signal, parents);
     sweepAfter(copiesOfBlock * delivery.bytes.length);
     return delivery;
   },

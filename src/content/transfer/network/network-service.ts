@@ -10,6 +10,7 @@ export interface NetworkSettings {
   /** For the process's key and the peers that it remembers. No other process may use it. */
   readonly dir: string;
   readonly bootstrap: readonly string[];
+  readonly routers?: readonly string[];
   readonly allowPrivateAddresses: boolean;
 }
 
@@ -25,15 +26,20 @@ export interface Attempt {
 export interface NetworkFunctions {
   /** Resolves once a peer of the DHT has answered. */
   reach(): Promise<void>;
-  /** Resolves once another peer returns this provider record. */
+  /** Resolves once most of the closest peers return this provider record. */
   provide(cid: CidText, address: string): Promise<void>;
-  /** Resolves once another peer returns this IPNS record. */
+  /** Resolves once most of the closest peers return this IPNS record. */
   publish(id: string, record: Uint8Array): Promise<void>;
   /** The newest IPNS record that other peers have. */
   resolve(id: string): Promise<Uint8Array>;
   /** Resolves if the gateway serves the block as kubo needs it, by HTTPS and HTTP/2. */
   checkGateway(url: string, cid: CidText): Promise<void>;
-  block(attempt: Attempt, cid: CidText): Promise<{ bytes: Uint8Array; provider: string }>;
+  /** `above`: the nearest parents of the block, whose providers may have it too. */
+  block(
+    attempt: Attempt,
+    cid: CidText,
+    above?: readonly CidText[],
+  ): Promise<{ bytes: Uint8Array; provider: string }>;
 }
 
 export type NetworkService = ChildService<NetworkFunctions>;

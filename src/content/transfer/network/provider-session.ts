@@ -13,7 +13,7 @@ import type { BlockSource } from '../../stores/block-source.ts';
 
 const probesAtOnce = 8;
 const providersMax = 64;
-const progressBytes = 64 * 1024;
+export const progressBytes = 64 * 1024;
 const reasonsShown = 3;
 const reasonCharactersMax = 200;
 
@@ -24,7 +24,7 @@ const sessionTiming = {
   wantMs: 60_000 as Ms,
   /** After this time a probe goes on, but lets the next one start. */
   probeMs: 5000 as Ms,
-  /** The DHT is asked only if the providers so far do not deliver within this time. */
+  /** The finders are asked only if the providers so far do not deliver within this time. */
   headStartMs: 5000 as Ms,
   searchMs: 60_000 as Ms,
 };
@@ -43,11 +43,19 @@ const keyOf = ({ name, key = name }: ProviderSource): string => key;
 /** The name for each key. */
 type Asked = Map<string, string>;
 
+export type Finder = (
+  cid: CID,
+  onFound: (source: ProviderSource) => void,
+  signal: AbortSignal,
+) => Promise<void>;
+
 export interface SessionDeps {
   readonly root: CID;
   readonly origins: readonly ProviderSource[];
-  /** The providers of a CID. Their blocks are verified. */
-  find(cid: CID, signal: AbortSignal): AsyncIterable<ProviderSource>;
+  /** The DHT and the routers. Each finds providers of a CID, whose blocks are verified. */
+  readonly finders: readonly Finder[];
+  /** What else could be tried for a block that nobody delivers. */
+  readonly advice?: string | undefined;
 }
 
 export interface Delivery {
@@ -55,8 +63,12 @@ export interface Delivery {
   readonly provider: string;
 }
 
-/** Throws `unavailable`, with what the providers answered. */
-export type ProviderSession = (cid: CID, signal: AbortSignal) => Promise<Delivery>;
+/** `above`: some of the block's parents. Throws `unavailable`, with what the providers answered. */
+export type ProviderSession = (
+  cid: CID,
+  signal: AbortSignal,
+  above?: readonly CID[],
+) => Promise<Delivery>;
 
 interface Provider {
   readonly source: ProviderSource;
@@ -118,7 +130,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     }
   }
 
-  function failureOf(cid: CID, asked: Asked, ofDht: string | null): AgentError {
+  function failureOf(cid: CID, asked: Asked, ofFinders: readonly string[]): AgentError {
     const lacking = [...asked].filter(([key]) => !dropped.has(key));
     const reasons = [
       ...dropped.values(),
@@ -128,19 +140,27 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     const parts = [
       ...reasons.slice(0, reasonsShown).map((text) => text.slice(0, reasonCharactersMax)),
       ...(more > 0 ? [`${more} more providers failed`] : []),
-      ...(ofDht === null ? [] : [ofDht]),
+      ...(reasons.length === 0 ? ['no provider was found'] : []),
+      ...ofFinders.map((text) => text.slice(0, reasonCharactersMax)),
+      ...(deps.advice === undefined ? [] : [deps.advice]),
     ];
-    return new AgentError('unavailable', parts.join('; ') || 'the DHT knows no provider');
+    return new AgentError('unavailable', parts.join('; '));
   }
 
   /** Returns null if it finds nobody, but a slow provider is left. */
-  async function search(cid: CID, asked: Asked, outer: AbortSignal): Promise<Delivery | null> {
+  async function search(
+    cid: CID,
+    above: readonly CID[],
+    asked: Asked,
+    outer: AbortSignal,
+  ): Promise<Delivery | null> {
     const over = new AbortController();
     const signal = AbortSignal.any([outer, over.signal]);
     const found = Promise.withResolvers<Delivery>();
     const slots = createSemaphore(probesAtOnce);
     const probes: Promise<unknown>[] = [];
-    let ofDht: string | null = null;
+    const ofFinders = new Set<string>();
+    const note = (thrown: unknown): undefined => void ofFinders.add(errorText(thrown));
 
     function probe(source: ProviderSource): void {
       const { name, refusal } = source;
@@ -170,26 +190,21 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
 
     async function probeAll(): Promise<undefined> {
       deps.origins.forEach(probe);
-      try {
-        // Many providers announce only their roots.
-        for (const key of cid.equals(deps.root) ? [cid] : [deps.root, cid]) {
-          await atMost(timing.headStartMs, Promise.all(probes));
-          if (signal.aborted || (await Promise.race([found.promise, null])) !== null) return;
-          for await (const source of deps.find(key, signal)) probe(source);
-        }
-      } catch (thrown) {
-        ofDht = errorText(thrown);
+      const finding: Promise<void>[] = [];
+      // Many providers announce only their roots, which may be a file or a folder of this DAG.
+      const keys = new Map([deps.root, cid, ...above].map((one) => [`${one.toV1()}`, one]));
+      const ended = (): Promise<unknown> => Promise.all(finding).then(() => Promise.all(probes));
+      for (const key of keys.values()) {
+        await atMost(timing.headStartMs, ended());
+        if (signal.aborted || (await Promise.race([found.promise, null])) !== null) return;
+        finding.push(...deps.finders.map((find) => find(key, probe, signal).catch(note)));
       }
-      await Promise.all(probes);
+      await ended();
     }
 
     const first = (): Promise<Delivery | undefined> => Promise.race([found.promise, probeAll()]);
-    const delivery = await withDeadline(timing.searchMs, 'the search', first, outer).catch(
-      (thrown: unknown) => {
-        ofDht ??= errorText(thrown);
-      },
-    );
-    const why = ofDht;
+    const delivery = await withDeadline(timing.searchMs, 'the search', first, outer).catch(note);
+    const why = [...ofFinders];
     over.abort();
     outer.throwIfAborted();
     if (delivery) return delivery;
@@ -207,14 +222,14 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     return null;
   }
 
-  return async (cid, signal) => {
+  return async (cid, signal, above = []) => {
     const asked: Asked = new Map();
     const next = (): Provider | undefined =>
       [...serving].find(({ source }) => !asked.has(keyOf(source)));
     async function searchUnlessFound(): Promise<Delivery | null> {
       if (next() !== undefined) return null;
       if (failure !== null) throw failure;
-      return (await search(cid, asked, signal)) ?? fallBack();
+      return (await search(cid, above, asked, signal)) ?? fallBack();
     }
     for (;;) {
       const provider = next();

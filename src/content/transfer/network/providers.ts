@@ -1,14 +1,14 @@
 /** Turns the addresses of strangers into sources of verified blocks, by HTTP and by Bitswap. */
-import type { Libp2p, PeerId } from '@libp2p/interface';
-import { peerIdFromString } from '@libp2p/peer-id';
-import { multiaddr } from '@multiformats/multiaddr';
+import type { Connection } from '@libp2p/interface';
 import { createHttpClient } from '../../../system/http-client.ts';
 import { blockKey, matchesKey } from '../../formats/cid-text.ts';
 import { askGateway } from '../sources/gateway-request.ts';
 import { rawBlock } from '../sources/gateway-source.ts';
-import { type AddressPolicy, privateAdvice } from './addresses.ts';
+import { type AddressPolicy, refusalOf, withoutPeerId } from './addresses.ts';
 import { startBitswapClient } from './bitswap-client.ts';
-import type { ProviderSource } from './provider-session.ts';
+import type { Dht } from './dht.ts';
+import type { NetworkHost } from './network-host.ts';
+import { type ProviderSource, progressBytes } from './provider-session.ts';
 
 const connectionsPerOrigin = 8;
 const addressesMax = 32;
@@ -22,14 +22,12 @@ export interface Providers {
   ofOrigins(origins: readonly string[]): ProviderSource[];
 }
 
-const refused = (name: string): ProviderSource => ({
-  name,
-  refusal: `it has no public TCP or HTTP address; ${privateAdvice}`,
-  get: async () => null,
-});
-
-export async function createProviders(libp2p: Libp2p, policy: AddressPolicy): Promise<Providers> {
-  const askPeer = await startBitswapClient(libp2p);
+export async function createProviders(
+  host: NetworkHost,
+  dht: Pick<Dht, 'findAddresses'>,
+  policy: AddressPolicy,
+): Promise<Providers> {
+  const askPeer = await startBitswapClient(host.libp2p);
   // A proxy would resolve the names, and so evade the check of their addresses.
   const how = { direct: true, lookup: policy.lookup, connections: connectionsPerOrigin };
   const http = createHttpClient(how);
@@ -38,35 +36,37 @@ export async function createProviders(libp2p: Libp2p, policy: AddressPolicy): Pr
     name: origin,
     get: async (cid, signal, onBytes) => {
       const url = new URL(`${origin}/ipfs/${cid}?format=raw`);
-      const bytes = await askGateway(http, url, { ...rawBlock, signal, onBytes });
+      // A pause that the provider has asked for is no stall.
+      const onWait = (): void => onBytes?.(progressBytes);
+      const bytes = await askGateway(http, url, { ...rawBlock, signal, onBytes, onWait });
       if (bytes === null || (await matchesKey(blockKey(cid), bytes))) return bytes;
       throw new Error('it sent a block that does not match its hash');
     },
   });
 
   function byBitswap(id: string, addresses: readonly string[]): ProviderSource {
-    let peer: PeerId | undefined;
+    let found = addresses;
+    let connection: Connection | undefined;
     const get: ProviderSource['get'] = async (cid, signal, onBytes) => {
-      // An id that can't be parsed must fail only this source.
-      peer ??= peerIdFromString(id);
-      const [open] = libp2p.getConnections(peer).filter(({ status }) => status === 'open');
-      const target = () => addresses.map((one) => multiaddr(`${one}/p2p/${id}`));
-      const connection =
-        open ?? (await libp2p.dial(addresses.length === 0 ? peer : target(), { signal }));
+      if (found.length === 0) found = await dht.findAddresses(id, signal);
+      if (connection?.status !== 'open') connection = await host.dial(id, found, signal);
+      host.keep(connection);
       return askPeer(connection, cid, signal, onBytes);
     };
     return { name: id, key: `${id} ${addresses.toSorted()}`, get };
   }
 
   function ofPeer(id: string | null, given: readonly string[]): ProviderSource[] {
-    const addresses = given.map((one) => one.replace(/\/p2p\/\w+$/, '')).filter(Boolean);
+    const addresses = given.map(withoutPeerId).filter(Boolean);
     const origins = [...new Set(addresses.flatMap((one) => policy.originOf(one) ?? []))];
     // libp2p resolves a dnsaddr, and checks the addresses that it stands for.
     const dialable = addresses.filter((one) => policy.isDialable(one) || /^\/dnsaddr\//.test(one));
     const sources = origins.slice(0, id === null ? addressesMax : originsPerPeerMax).map(byHttp);
     if (id !== null && (dialable.length > 0 || addresses.length === 0))
       sources.push(byBitswap(id, dialable.slice(0, addressesMax)));
-    return sources.length > 0 ? sources : [refused(id ?? addresses.join(', '))];
+    if (sources.length > 0) return sources;
+    const refusal = dialable.length > 0 ? 'its address lacks /p2p/ID' : refusalOf(addresses);
+    return [{ name: id ?? addresses.join(', '), refusal, get: async () => null }];
   }
 
   return {

@@ -1,6 +1,9 @@
 /** Which addresses of strangers may be dialled. No connection is made. */
 import { expect, test } from 'vitest';
-import { createAddressPolicy } from '../../../../../src/content/transfer/network/addresses.ts';
+import {
+  createAddressPolicy,
+  refusalOf,
+} from '../../../../../src/content/transfer/network/addresses.ts';
 
 const policy = createAddressPolicy(false);
 
@@ -21,6 +24,7 @@ test.each([
   const open = createAddressPolicy(true);
   expect(policy.isDialable(`${host}/tcp/4001`)).toBe(false);
   expect(policy.originOf(`${host}/tcp/443/https`)).toBeNull();
+  expect(policy.isDialable(`${host}/tcp/443/wss`)).toBe(false);
   expect(open.isDialable(`${host}/tcp/4001`)).toBe(true);
   expect(open.originOf(`${host}/tcp/443/https`)).toMatch(/^https:/);
 });
@@ -33,7 +37,20 @@ test.each([
   ['/dns4/a@127.0.0.1/tcp/80/http', false, null],
   ['/ip4/1.2.3.4/udp/4001/quic-v1', false, null],
   ['/ip4/1.2.3.4/tcp/4001/p2p/QmRelay/p2p-circuit', false, null],
+  ['/dns/example.org/https', false, 'https://example.org'],
+  ['/dns4/example.org/tcp/443/wss/p2p/QmPeer', true, null],
+  ['/ip4/1.2.3.4/tcp/443/tls/sni/example.org/ws', true, null],
+  ['/ip4/1.2.3.4/tcp/443/tls/sni/127.0.0.1/ws', false, null],
+  ['/dns4/2130706433/tcp/80/ws', false, null],
   ['/unix/%2Frun%2Fsome.sock', false, null],
 ])('%s', (address, isDialable, origin) => {
   expect([policy.isDialable(address), policy.originOf(address)]).toEqual([isDialable, origin]);
+});
+
+test('a refusal names the transports, and the setting only where it helps', () => {
+  const quic = '/ip4/1.2.3.4/udp/4001/quic-v1';
+  expect(refusalOf([quic, `${quic}/p2p/QmRelay/p2p-circuit`])).toBe(
+    'it has only quic and a relay; this node dials TCP, WebSockets and HTTP',
+  );
+  expect(refusalOf([quic, '/ip4/10.1.2.3/tcp/4001'])).toContain('allowPrivateAddresses');
 });

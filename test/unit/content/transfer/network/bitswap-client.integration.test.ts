@@ -78,7 +78,11 @@ test('a peer that sends wrong blocks without end is cut off', async () => {
 });
 
 test('a peer gets two origins, and a key for each set of its addresses', async () => {
-  const { ofPeer } = await createProviders(setUp().libp2p, createAddressPolicy(true));
+  const { ofPeer } = await createProviders(
+    { libp2p: setUp().libp2p } as never,
+    {} as never,
+    createAddressPolicy(true),
+  );
   const [first = '', ...others] = [1, 2, 3].map((port) => `/ip4/127.0.0.1/tcp/${port}`);
   const origins = [first, first, ...others].map((one) => `${one}/http`);
   expect(ofPeer('peer', origins).map(({ name }) => name.at(-1))).toEqual(['1', '2']);

@@ -22,15 +22,19 @@ function setUp(timing = {}) {
       return has.includes(wordOf(cid)) ? cid.multihash.digest : otherwise();
     },
   });
-  function open(origins: ProviderSource[], inDht: Record<string, Iterable<ProviderSource>>) {
-    async function* find(cid: CID): AsyncGenerator<ProviderSource> {
+  function open(
+    origins: ProviderSource[],
+    inDht: Record<string, Iterable<ProviderSource>>,
+    above: string[] = [],
+  ) {
+    async function find(cid: CID, onFound: (source: ProviderSource) => void) {
       asked.push(`DHT ${wordOf(cid)}`);
-      yield* inDht[wordOf(cid)] ?? [];
+      for (const source of inDht[wordOf(cid)] ?? []) onFound(source);
     }
     const ms = 60_000;
     const long = { stallMs: ms, wantMs: ms, probeMs: ms, headStartMs: ms, searchMs: ms, ...timing };
-    const session = createProviderSession({ root: cidOf('root'), origins, find }, long);
-    return async (word: string) => (await session(cidOf(word), signal)).provider;
+    const session = createProviderSession({ root: cidOf('root'), origins, finders: [find] }, long);
+    return async (word: string) => (await session(cidOf(word), signal, above.map(cidOf))).provider;
   }
   return { asked, provider, open };
 }
@@ -57,6 +61,13 @@ test("a block that the root's providers lack is looked up by its own CID", async
   const { provider, open } = setUp();
   const get = open([], { root: [provider('top', ['root'])], a: [provider('part', ['a'])] });
   expect([await get('root'), await get('a')]).toEqual(['top', 'part']);
+});
+
+test('the providers of its parents are asked last, and the root only once', async () => {
+  const { asked, provider, open } = setUp();
+  const get = open([], { file: [provider('of file', ['a'])] }, ['root', 'file']);
+  expect(await get('a')).toBe('of file');
+  expect(asked).toEqual(['DHT root', 'DHT a', 'DHT file', 'of file a']);
 });
 
 test('a search asks at most 64 providers, says why they failed, and is not repeated', async () => {

@@ -1,0 +1,51 @@
+/**
+ * libp2p's WebSocket transport under the rules for strangers' addresses. It dials with the global
+ * class and no options, so this replaces that class. Call it only in the network's own process.
+ */
+import { webSockets } from '@libp2p/websockets';
+import { WebSocket } from 'ws';
+import type { Ms } from '../../../base/brand.ts';
+import type { AddressPolicy } from './addresses.ts';
+
+/** A frame of Noise has at most 64 KiB. */
+const messageBytesMax = 1024 * 1024;
+const handshakeMsMax: Ms = 20_000;
+
+export function guardedWebSockets({ lookup }: AddressPolicy): ReturnType<typeof webSockets> {
+  const options = {
+    lookup,
+    maxPayload: messageBytesMax,
+    handshakeTimeout: handshakeMsMax,
+    perMessageDeflate: false,
+  };
+
+  class GuardedWebSocket extends WebSocket {
+    constructor(url: string) {
+      super(url, options);
+      // A close follows, which libp2p handles.
+      this.on('error', () => undefined);
+      // libp2p leaves the socket of a dial that it has given up.
+      this.once('open', () =>
+        setImmediate(() => {
+          if (this.listenerCount('message') === 0) this.terminate();
+        }),
+      );
+    }
+
+    /** libp2p resets a connection with the code 1006, which may not be sent. */
+    override close(code?: number): void {
+      if (code === 1006) this.terminate();
+      else super.close(code);
+    }
+  }
+
+  Object.assign(globalThis, { WebSocket: GuardedWebSocket });
+  return (components) => {
+    const transport = webSockets()(components);
+    const dial = transport.dial.bind(transport);
+    // It rejects with the event that carries the error.
+    transport.dial = (...given) =>
+      dial(...given).catch((thrown: { error?: unknown }) => Promise.reject(thrown.error ?? thrown));
+    return transport;
+  };
+}
