@@ -68,13 +68,13 @@ folder_of_build() {
 }
 
 # build FOLDER [GO-FLAG...]: compiles the tools of the module there into the cache folder $dir; a
-# half-built file never shows. cgo=1 allows C code.
+# half-built file never shows. cgo=1 allows C code, and package=FILE compiles that file instead.
 build() {
   local started=$SECONDS part
   part=$(mktemp -d "$dir/.part-XXXXXX")
   say "building $1 (1 to 4 minutes on 2 cores, the first time with downloads)"
   (cd "$1" && GOFLAGS='' GOTOOLCHAIN=local GOWORK=off CGO_ENABLED=${cgo:-0} \
-    "$go_command" build -buildvcs=false -trimpath -ldflags='-s -w' "${@:2}" -o "$part" tool) >&2 ||
+    "$go_command" build -buildvcs=false -trimpath -ldflags='-s -w' "${@:2}" -o "$part" "${package:-tool}") >&2 ||
     { rm -rf "$part"; fail "building $1 failed"; }
   mv -f "$part"/* "$dir/"
   rmdir "$part"

@@ -27,7 +27,7 @@ export interface Front {
   readonly caddy: Caddy;
   readonly caFile: string;
   /** The section `gateway` of the node behind Caddy. */
-  readonly gateway: { readonly url: string };
+  readonly gateway: { readonly url: string; readonly port: number };
 }
 
 export async function startFront(dir: string): Promise<Front> {

@@ -20,7 +20,7 @@ const forgottenMs = 16 * 60_000;
 export const startAnnouncer = (
   dir: string,
   front: Front,
-  servers: readonly Kubo[],
+  servers: readonly Pick<Kubo, 'address'>[],
   names = ['master-1'],
 ): Promise<Agents> =>
   startAgents({

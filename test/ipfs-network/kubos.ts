@@ -23,6 +23,8 @@ export interface KuboOptions {
   readonly caFile?: string;
   /** The address that it listens on. @default 127.0.0.1 */
   readonly host?: string;
+  /** Settings of `ipfs config`, by their keys. */
+  readonly settings?: Readonly<Record<string, unknown>>;
 }
 
 /** Brings loopback up. Nothing here may run where it could reach the public network. */
@@ -48,6 +50,8 @@ export async function startKubo(repo: string, options: KuboOptions): Promise<Kub
   config.Provide = { Strategy: 'roots', DHT: { SweepEnabled: false } };
   config.Plugins = { Plugins: { telemetry: { Disabled: true } } };
   writeFileSync(join(repo, 'config'), JSON.stringify(config));
+  for (const [key, value] of Object.entries(options.settings ?? {}))
+    await run('config', '--json', key, JSON.stringify(value));
   let kill = async (): Promise<void> => undefined;
 
   async function start(): Promise<void> {

@@ -3,10 +3,23 @@ import { later, outages } from './announcing.ts';
 import { localKubo, privateKubo } from './confinement.ts';
 import { fetching } from './fetching.ts';
 import { enterOwnNetwork } from './kubos.ts';
+import { largeDht } from './large-dht.ts';
+import { serviceByHttp, serviceByWebSocket } from './pinning-service.ts';
 import { privacy } from './privacy.ts';
 import { slowLink } from './slow-link.ts';
 
-const scenarios = { privacy, later, outages, fetching, slowLink, privateKubo, localKubo };
+const scenarios = {
+  privacy,
+  later,
+  outages,
+  fetching,
+  slowLink,
+  privateKubo,
+  localKubo,
+  largeDht,
+  serviceByWebSocket,
+  serviceByHttp,
+};
 export type Scenario = keyof typeof scenarios;
 
 const [name, dir = ''] = process.argv.slice(2);
