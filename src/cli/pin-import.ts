@@ -151,5 +151,6 @@ export async function importPins(context: Context): Promise<void> {
     { ...counts, errors },
     () => `${plural(pinned, 'pin')} imported, ${plural(skipped, 'line')} skipped, ${bad} bad\n`,
   );
-  if (bad > 0) throw new ExitError('failure', `${bad} lines were not imported`);
+  if (bad > 0)
+    throw new ExitError('failure', `${plural(bad, 'line was', 'lines were')} not imported`);
 }

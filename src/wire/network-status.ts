@@ -14,6 +14,9 @@ export const networkSources = {
 export const providerIn = (source: string | undefined): string | null =>
   source?.startsWith(networkSources.from) ? source.slice(networkSources.from.length) : null;
 
+/** In a copy's error, this follows what the members have answered. */
+export const ofNetworkText = 'on the IPFS network: ';
+
 /** The error of an attempt whose first search found no free slot. */
 export const searchPutOff = 'the search of the IPFS network waits for other searches';
 

@@ -6,7 +6,7 @@ import { plural } from '../../base/words.ts';
 import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
 import { cidReferenceOf } from '../../content/formats/cid-reference.ts';
 import { cidOrName, isNameReference } from '../../content/formats/name-reference.ts';
-import { providerIn } from '../../wire/network-status.ts';
+import { ofNetworkText, providerIn } from '../../wire/network-status.ts';
 import { everywhereMax } from '../../wire/pin-rule.ts';
 import { unknownCopyText } from '../../wording/copy-text.ts';
 import { apiPages } from '../client/pages.ts';
@@ -109,7 +109,8 @@ export function pinText(pin: Pin): string {
 /** Why a pin has no copy at all, as one of its holders says. */
 function failureOf({ verified, copies }: Pin): string | null {
   const error = copies.find(({ status }) => status?.lastError)?.status?.lastError;
-  return verified === 0 && error ? withoutCode(error) : null;
+  if (verified !== 0 || !error) return null;
+  return withoutCode(error.slice(Math.max(0, error.indexOf(ofNetworkText))));
 }
 
 /** One row per pin; the columns that few pins need appear only if one does. */

@@ -42,10 +42,15 @@ export async function* documentItems(text: AsyncIterable<string>): AsyncGenerato
 
   /** A service's answer may be one page of its list. */
   function endList(document: unknown): void {
-    const { count: total } = document as { count?: unknown };
+    const { count: total, data } = document as {
+      count?: unknown;
+      data?: { next_page_token?: unknown };
+    };
     const listed = count - countBefore;
     if (typeof total === 'number' && total > listed)
       items.push({ line, note: `this page has ${listed} of ${total} pins; import the others too` });
+    if (data?.next_page_token)
+      items.push({ line, note: 'this page names a next one; import that too' });
     if (listed === 0) items.push({ line, note: 'the list has no pins' });
   }
 

@@ -111,6 +111,10 @@ test.each([
   [`["${cid}", 5]`, { error: 'item 2: it is neither a CID nor an object with one' }],
   [`[\n"${cid}",\n`, { error: expect.stringContaining('not complete') }],
   [`[\n"${cid}"\n;`, { line: 3, error: expect.stringContaining('not valid JSON') }],
+  [
+    `{"data":{"files":["${cid}"],"next_page_token":"a"}}`,
+    { note: expect.stringContaining('next') },
+  ],
   [`{"count":9,"rows":["${cid}"]}`, { note: expect.stringContaining('1 of 9 pins') }],
   [`cid,name\n${cid}\n${cid},a,b`, { line: 3, error: expect.stringContaining('more cells') }],
 ])('%j keeps its first pin, and says what is wrong', async (text, fault) => {

@@ -10,7 +10,7 @@ import type { CidText, Ms } from '../../../base/brand.ts';
 import { AgentError, asAgentError, errorText } from '../../../base/error.ts';
 import { pause } from '../../../system/deadline.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
-import { networkSources, searchPutOff } from '../../../wire/network-status.ts';
+import { networkSources, ofNetworkText, searchPutOff } from '../../../wire/network-status.ts';
 import type { NetworkTerms } from '../../api.ts';
 import { blockKey, cidText, impliedBytes, matchesKey } from '../../formats/cid-text.ts';
 import type { BlockExchange } from '../block-exchange.ts';
@@ -26,6 +26,8 @@ const exchangeTiming = {
   slowMs: 60_000 as Ms,
 };
 const placesMax = 3;
+/** A larger root is downloaded again, because many pins may wait for their turn. */
+const keptBytesMax = 256 * 1024;
 const blocksAtOnce = { ofPin: 32, ofSlowPin: 4, inAll: 128 };
 /** A pin's source and its last error must fit into a report. */
 const providerCharactersMax = 100;
@@ -52,7 +54,7 @@ const nowhere = (ofMembers: unknown, ofNetwork: string): AgentError =>
   new AgentError(
     'unavailable',
     `${errorText(ofMembers).slice(0, reasonCharactersMax.members)}; ` +
-      `on the IPFS network: ${ofNetwork.slice(0, reasonCharactersMax.network)}`,
+      `${ofNetworkText}${ofNetwork.slice(0, reasonCharactersMax.network)}`,
   );
 
 /** For a node that does not fetch from the network: the error names the setting. */
@@ -84,6 +86,8 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
     /** Set while this node takes blocks from the network. */
     let outside: NetworkTerms | null = null;
     let failure: string | null = null;
+    /** The block that a lookup has brought, until it is fetched. */
+    let brought: { readonly cid: CID; readonly bytes: Uint8Array } | null = null;
     /** The blocks that wait for another holder. */
     const missing = new Set<CID>();
 
@@ -158,9 +162,16 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
             failure = errorText(refusal);
           });
           if (!found) throw nowhere(thrown, failure ?? '');
+          if (found instanceof Uint8Array && found.length <= keptBytesMax)
+            brought = { cid, bytes: found };
           return { peers: new Set<string>() };
         }),
       fetch: async (session, cid, options) => {
+        if (brought?.cid.equals(cid)) {
+          const { bytes } = brought;
+          brought = null;
+          return bytes;
+        }
         const { signal } = options;
         const ask = async (): Promise<Uint8Array | null> =>
           outside && fromNetwork(cid, outside, signal, options.above);

@@ -5,14 +5,14 @@ import { sweepAfter } from '../../../system/buffer-sweeper.ts';
 import type { CallContext } from '../../../system/call-server.ts';
 import { parentInput, serveParent } from '../../../system/child-server.ts';
 import { parseCid } from '../../formats/cid-text.ts';
-import { createAddressPolicy } from './addresses.ts';
+import { createAddressPolicy, type PeerAddresses } from './addresses.ts';
 import { createDht } from './dht.ts';
 import { checkGateway } from './gateway-check.ts';
 import { startNetworkHost } from './network-host.ts';
 import type { Attempt, NetworkFunctions, NetworkSettings } from './network-service.ts';
-import { createProviderSession, type ProviderSession } from './provider-session.ts';
+import { createProviderSession, type Finder, type ProviderSession } from './provider-session.ts';
 import { createProviders, type Providers } from './providers.ts';
-import { createRouter } from './routers.ts';
+import { createRouter, type FindProviders } from './routers.ts';
 
 /** The socket, the cipher, the decoder and the channel to the agent each make one. */
 const copiesOfBlock = 4;
@@ -36,16 +36,24 @@ const sessions = new LRUCache<number, ProviderSession>({
 /** A process that only announces does not speak Bitswap. */
 let starting: Promise<Providers> | undefined;
 
+const findingSources =
+  (find: FindProviders, providers: Providers): Finder =>
+  (cid, onFound, signal) => {
+    function take({ id, addresses }: PeerAddresses): boolean {
+      const sources = providers.ofPeer(id, addresses);
+      sources.forEach(onFound);
+      return sources.some(({ refusal }) => refusal === undefined);
+    }
+    return find(cid, take, signal);
+  };
+
 function sessionOf({ id, root, origins }: Attempt, providers: Providers): ProviderSession {
   const session =
     sessions.get(id) ??
     createProviderSession({
       root: parseCid(root, 'root'),
       origins: providers.ofOrigins(origins),
-      finders: finders.map(
-        (find) => (cid, onFound, signal) =>
-          find(cid, (peer) => providers.ofPeer(peer.id, peer.addresses).forEach(onFound), signal),
-      ),
+      finders: finders.map((find) => findingSources(find, providers)),
       advice: routers.length === 0 ? routersAdvice : undefined,
     });
   sessions.set(id, session);

@@ -34,14 +34,16 @@ export interface ProviderSource extends BlockSource {
   readonly key?: string;
   /** Why it is never asked. */
   readonly refusal?: string;
+  /** What it has said, if it has neither delivered nor failed. */
+  readonly whyLate?: () => string | null;
   /** `onBytes` counts the bytes of blocks that are still arriving. */
   get(cid: CID, signal: AbortSignal, onBytes?: (count: number) => void): Promise<Uint8Array | null>;
 }
 
 const keyOf = ({ name, key = name }: ProviderSource): string => key;
 
-/** The name for each key. */
-type Asked = Map<string, string>;
+/** By their keys. */
+type Asked = Map<string, ProviderSource>;
 
 export type Finder = (
   cid: CID,
@@ -134,7 +136,10 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     const lacking = [...asked].filter(([key]) => !dropped.has(key));
     const reasons = [
       ...dropped.values(),
-      ...lacking.map(([, name]) => `${name} did not deliver ${cid}`),
+      ...lacking.map(([, { name, whyLate }]) => {
+        const why = whyLate?.();
+        return why ? `${name}: ${why}` : `${name} did not deliver ${cid}`;
+      }),
     ];
     const more = reasons.length - reasonsShown;
     const parts = [
@@ -170,7 +175,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
         return;
       }
       if (asked.has(key) || dropped.has(key) || slow.has(key) || asked.size >= providersMax) return;
-      asked.set(key, name);
+      asked.set(key, source);
       const provider = createProvider(source, timing.wantMs);
       async function run(): Promise<void> {
         const delivery = await ask(provider, cid, signal);
@@ -238,7 +243,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
         : ask(provider, cid, signal));
       if (delivery !== null) return delivery;
       if (provider !== undefined && !slow.has(keyOf(provider.source)))
-        asked.set(keyOf(provider.source), provider.source.name);
+        asked.set(keyOf(provider.source), provider.source);
     }
   };
 }

@@ -4,6 +4,7 @@ import { createHttpClient } from '../../../system/http-client.ts';
 import { blockKey, matchesKey } from '../../formats/cid-text.ts';
 import { askGateway } from '../sources/gateway-request.ts';
 import { rawBlock } from '../sources/gateway-source.ts';
+import { pauseTextOf } from '../sources/rate-limit.ts';
 import { type AddressPolicy, refusalOf, withoutPeerId } from './addresses.ts';
 import { startBitswapClient } from './bitswap-client.ts';
 import type { Dht } from './dht.ts';
@@ -34,6 +35,7 @@ export async function createProviders(
 
   const byHttp = (origin: string): ProviderSource => ({
     name: origin,
+    whyLate: () => pauseTextOf(origin),
     get: async (cid, signal, onBytes) => {
       const url = new URL(`${origin}/ipfs/${cid}?format=raw`);
       // A pause that the provider has asked for is no stall.

@@ -25,9 +25,10 @@ const recordSchema = z.object({
 });
 const listSchema = z.object({ Providers: z.array(z.unknown()).nullable() });
 
+/** `onFound` says whether the provider can be dialled. Only those count towards the limit. */
 export type FindProviders = (
   cid: CID,
-  onFound: (peer: PeerAddresses) => void,
+  onFound: (peer: PeerAddresses) => boolean,
   signal: AbortSignal,
 ) => Promise<void>;
 
@@ -88,9 +89,7 @@ export function createRouter(base: string): FindProviders {
       let count = 0;
       for await (const record of recordsOf(response)) {
         const provider = providerOf(record);
-        if (provider === null) continue;
-        onFound(provider);
-        count += 1;
+        if (provider !== null && onFound(provider)) count += 1;
         if (count === providersMax) return;
       }
     }

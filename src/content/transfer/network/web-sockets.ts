@@ -5,6 +5,7 @@
 import { webSockets } from '@libp2p/websockets';
 import { WebSocket } from 'ws';
 import type { Ms } from '../../../base/brand.ts';
+import { notePause, pauseTextOf } from '../sources/rate-limit.ts';
 import type { AddressPolicy } from './addresses.ts';
 
 /** A frame of Noise has at most 64 KiB. */
@@ -21,9 +22,15 @@ export function guardedWebSockets({ lookup }: AddressPolicy): ReturnType<typeof 
 
   class GuardedWebSocket extends WebSocket {
     constructor(url: string) {
+      const paused = pauseTextOf(url);
+      if (paused !== null) throw new Error(paused);
       super(url, options);
-      // A close follows, which libp2p handles.
-      this.on('error', () => undefined);
+      // Otherwise ws would read on until the peer agrees to close.
+      this.on('error', () => this.terminate());
+      this.once('unexpected-response', (_, { statusCode, headers }) => {
+        if (statusCode === 429) notePause(url, headers['retry-after']);
+        this.emit('error', new Error(`HTTP ${statusCode}`));
+      });
       // libp2p leaves the socket of a dial that it has given up.
       this.once('open', () =>
         setImmediate(() => {

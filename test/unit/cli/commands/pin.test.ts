@@ -47,3 +47,12 @@ test('copies that a new leader has still to check are neither counted nor missin
   const leaderless = { ...checking, checking: null };
   expect(pinsText([leaderless]) + pinText(leaderless)).not.toContain('checking');
 });
+
+test('a list says what the network answered for a pin without any copy', () => {
+  const lastError = 'unavailable: no member has it; on the IPFS network: HTTP 502';
+  const copies = [{ node: 'worker-1', status: { lastError } }] as Pin['copies'];
+  expect(pinsText([{ ...plain, verified: 0, copies }])).toMatch(
+    / {2}on the IPFS network: HTTP 502/,
+  );
+  expect(pinsText([{ ...plain, copies }])).not.toContain('ERROR');
+});

@@ -24,6 +24,7 @@ import { createNetworkService } from '../../../../../src/content/transfer/networ
 const block = Buffer.from('the block');
 const root = `${CID.createV1(0x55, await sha256.digest(block))}`;
 const megabyte = Buffer.alloc(2 ** 20);
+const peer = '/p2p/12D3KooWDQndwkhzkK1V6JQHNsuNuiAR111xtkHideshE5RyijS5';
 let lastId = 0;
 
 function serviceOf(allowPrivateAddresses: boolean, routers: string[] = []) {
@@ -109,7 +110,6 @@ test('a wrong block answers no want', async () => {
 
 test('a loopback address is not dialled, not even behind a name', async () => {
   const { port, seen } = await httpProvider((_, response) => response.end(block));
-  const peer = '/p2p/12D3KooWDQndwkhzkK1V6JQHNsuNuiAR111xtkHideshE5RyijS5';
   for (const host of ['/ip4/127.0.0.1', '/dns4/localhost'])
     for (const kind of ['/http', peer, `/ws${peer}`, `/wss${peer}`])
       await expect(guarded.fetchFrom(`${host}/tcp/${port}${kind}`)).rejects.toThrow(
@@ -133,6 +133,10 @@ test('a provider that asks for a pause gets it, unless that is too long', async 
   await expect(open.fetchFrom(closed.address)).rejects.toThrow(/asks to wait another \d+ s/);
   await expect(open.fetchFrom(closed.address)).rejects.toThrow('HTTP 429');
   expect(times).toHaveLength(3);
+  const socket = `/ip4/127.0.0.1/tcp/${closed.port}/ws${peer}`;
+  await expect(open.fetchFrom(socket)).rejects.toThrow('HTTP 429');
+  await expect(open.fetchFrom(socket)).rejects.toThrow('asks to wait');
+  expect(times).toHaveLength(4);
 });
 
 test('a router leads to a WebSocket, although its answer and another router never end', async () => {
@@ -142,6 +146,7 @@ test('a router leads to a WebSocket, although its answer and another router neve
   const router = await httpProvider(({ url }, response) => {
     paths.push(url);
     response.writeHead(200, { 'content-type': 'application/x-ndjson' });
+    response.write('{"ID":"Qm","Addrs":["/ip4/127.0.0.1/udp/1/quic-v1"]}\n'.repeat(20));
     response.write(`{"Schema":"new"}\n${JSON.stringify({ ID: id, Addrs: [place] })}\n`);
   });
   const stalling = await httpProvider(() => undefined);

@@ -88,6 +88,12 @@ test('a search ends in time, however long its providers take', async () => {
   await expect(get('root')).rejects.toThrow(/^slow did not deliver .*the search: no answer/);
 });
 
+test('a provider that asks to wait beyond the search is not said to lack the block', async () => {
+  const { provider, open } = setUp({ searchMs: 20 });
+  const limited = { ...provider('limited', [], () => never), whyLate: () => 'HTTP 429' };
+  await expect(open([limited], {})('root')).rejects.toThrow(/^limited: HTTP 429/);
+});
+
 test('silent providers and refused ones leave room for a good one', async () => {
   const { provider, open } = setUp({ probeMs: 1 });
   const many = (count: number, make: (name: string) => ProviderSource): ProviderSource[] =>
