@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { CID } from 'multiformats/cid';
+import { embeddedBlocks } from '../e2e/stored-blocks.ts';
 import { type Agents, eventually, startAgents, writeFolder } from './agents.ts';
 import { type Kubo, startDht, startKubo } from './kubos.ts';
 
@@ -58,6 +60,25 @@ async function resumes(agents: Agents, provider: Kubo): Promise<void> {
     );
 }
 
+async function savesTheRest(agents: Agents, provider: Kubo): Promise<void> {
+  const files = Array.from({ length: 600 }, (_, at) => [`${at}`, `file ${at}`]);
+  const folder = writeFolder(join(agents.dir, 'damaged'), Object.fromEntries(files));
+  const added = await provider.run('add', '-r', '-q', '--pin=false', '--cid-version=1', folder);
+  const [lost = '', ...others] = added.split('\n');
+  const root = others.at(-1) ?? '';
+  await provider.run('block', 'rm', lost);
+  await provider.run('routing', 'provide', root);
+  await agents.cli('pin', 'add', root);
+  const stores = agents.nodes.map(({ data }) => embeddedBlocks(join(data, 'content')));
+  await eventually(
+    agents,
+    'the other files are on two disks',
+    () => stores.filter((store) => others.every((cid) => store.has(CID.parse(cid)))).length >= 2,
+  );
+  assert.ok(!(await hasCopies(agents, root, 1)));
+  assert.equal(await agents.cli('cat', `${root}/99`), 'file 99');
+}
+
 export async function fetching(dir: string): Promise<void> {
   const bootstrap = (await startDht(dir, 3)).map(({ address }) => address);
   const provider = await startKubo(join(dir, 'provider'), { routing: 'dhtclient', bootstrap });
@@ -84,5 +105,6 @@ export async function fetching(dir: string): Promise<void> {
   await eventually(agents, 'the followed version has copies', () => hasCopies(agents, followed, 2));
   assert.equal(await agents.cli('cat', '@theirs/a.txt'), 'followed');
 
+  await savesTheRest(agents, provider);
   await resumes(agents, provider);
 }

@@ -20,7 +20,11 @@ import type { BlockLinks } from '../stores/block-links.ts';
 import { isInStore } from '../stores/block-source.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { NodeFigures, NodeId } from '../stores/node-id.ts';
-import { type BlockExchange, blockBytesGuess } from '../transfer/block-exchange.ts';
+import {
+  type BlockExchange,
+  blockBytesGuess,
+  MissingBlockError,
+} from '../transfer/block-exchange.ts';
 import type { FetchSession } from '../transfer/lookups.ts';
 import { firstLostBlock } from './lost-block.ts';
 import type { PushedBlocks } from './pushed-blocks.ts';
@@ -36,6 +40,8 @@ const inHandMax = 16 * blockBytesGuess;
 const leafBytesMin = 32 * 1024;
 /** A search for a missing block may ask for the providers of this many of its parents. */
 const parentsMax = 4;
+/** A walk goes on past this many missing blocks, so that one lost file does not cost the others. */
+const missesMax = 1000;
 
 export type FetchProgress = Pick<PinStatus, 'bytesDone' | 'bytesTotal' | 'blocks'>;
 
@@ -118,6 +124,7 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
   let unchecked: number | null = null;
   let rootIsLocal = false;
   let failure: { readonly error: unknown } | null = null;
+  const misses: MissingBlockError[] = [];
   let onVisited = (): void => undefined;
 
   function fetchBlock({ cid, bytes, above }: DagLink): Promise<Uint8Array> {
@@ -213,7 +220,8 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
       inHand += bytes;
       const work: Promise<void> = visit(link, key)
         .catch((error: unknown) => {
-          failure ??= { error };
+          if (error instanceof MissingBlockError && misses.length < missesMax) misses.push(error);
+          else failure ??= { error };
         })
         .finally(() => {
           inHand -= bytes;
@@ -263,7 +271,9 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
       // A pull hashes the shared blocks too.
       if (sharedBytes < bytesTotal / 2 && (await pull(bytesTotal))) return true;
     }
-    return true;
+    if (misses.length === 0) return true;
+    await store.flush(options.gcLease);
+    throw misses[0];
   }
 
   return { run, ended: () => Promise.all(active) };

@@ -376,3 +376,10 @@ export function createBlockExchange(
     },
   };
 }
+
+/** Nobody has this block, but the source of the DAG's other blocks still answers. */
+export class MissingBlockError extends AgentError {
+  constructor(message: string) {
+    super('unavailable', message);
+  }
+}

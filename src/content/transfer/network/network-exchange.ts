@@ -5,6 +5,8 @@
  * The first holder searches at once. The others copy from it as its blocks arrive, and search
  * themselves only if nothing arrives for a while. So a DAG usually crosses the uplink once.
  */
+
+import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../../../base/brand.ts';
 import { AgentError, asAgentError, errorText } from '../../../base/error.ts';
@@ -12,8 +14,14 @@ import { pause } from '../../../system/deadline.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
 import { networkSources, ofNetworkText, searchPutOff } from '../../../wire/network-status.ts';
 import type { NetworkTerms } from '../../api.ts';
-import { blockKey, cidText, impliedBytes, matchesKey } from '../../formats/cid-text.ts';
-import type { BlockExchange } from '../block-exchange.ts';
+import {
+  type BlockKey,
+  blockKey,
+  cidText,
+  impliedBytes,
+  matchesKey,
+} from '../../formats/cid-text.ts';
+import { type BlockExchange, MissingBlockError } from '../block-exchange.ts';
 import { createSlowLimit, NotSearchedError } from '../sources/search-limits.ts';
 import type { NetworkService } from './network-service.ts';
 
@@ -73,6 +81,11 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
   const { turnMs, pollMs, slowMs } = timing;
   const limit = createSlowLimit();
   const allSlots = createSemaphore(blocksAtOnce.inAll);
+  /** Why the last search for a root failed. That still holds if the next one is turned away. */
+  const reasons = new LRUCache<BlockKey, string>({
+    maxSize: 4_000_000,
+    sizeCalculation: ({ length }) => length + 100,
+  });
   let lastId = 0;
 
   return (members, root, onSource) => {
@@ -140,6 +153,10 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
         return bytes;
       } catch (thrown) {
         signal.throwIfAborted();
+        if (asAgentError(thrown).code === 'not-found' && !cid.equals(root)) {
+          const why = errorText(thrown).slice(0, reasonCharactersMax.network);
+          throw new MissingBlockError(`a part is missing; ${ofNetworkText}${why}`);
+        }
         failure ??= errorText(thrown);
         outside = null;
         return null;
@@ -159,8 +176,9 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
             signal.throwIfAborted();
             if (refusal instanceof NotSearchedError)
               throw new AgentError('unavailable', searchPutOff);
-            failure = errorText(refusal);
+            failure = reasons.get(blockKey(cid)) ?? errorText(refusal);
           });
+          if (failure !== null) reasons.set(blockKey(cid), failure);
           if (!found) throw nowhere(thrown, failure ?? '');
           if (found instanceof Uint8Array && found.length <= keptBytesMax)
             brought = { cid, bytes: found };
@@ -181,11 +199,13 @@ export function withNetwork(deps: NetworkDeps, timing = exchangeTiming): Widen {
           stores
             .fetch(session, cid, options)
             .catch((thrown: unknown) => (isMiss(thrown) ? null : Promise.reject(thrown)));
+        const fromMembers = (ofNetwork: unknown): Promise<Uint8Array> =>
+          members.fetch(session, cid, options).catch(() => Promise.reject(ofNetwork));
         for (let isRepeat = false; ; isRepeat = true) {
           if (outside !== null) {
             // An earlier holder may have the block, or may have resumed.
             const held = outside.place > 0 ? await fromStores() : impliedBytes(cid);
-            const bytes = held ?? (await ownSlots.run(inOwn, signal));
+            const bytes = held ?? (await ownSlots.run(inOwn, signal).catch(fromMembers));
             if (bytes !== null) return bytes;
           }
           try {

@@ -65,7 +65,10 @@ export interface Delivery {
   readonly provider: string;
 }
 
-/** `above`: some of the block's parents. Throws `unavailable`, with what the providers answered. */
+/**
+ * `above`: some of the block's parents. An error says what the providers answered. It is
+ * `not-found` while one of them can be asked for other blocks, and else `unavailable`.
+ */
 export type ProviderSession = (
   cid: CID,
   signal: AbortSignal,
@@ -149,7 +152,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
       ...ofFinders.map((text) => text.slice(0, reasonCharactersMax)),
       ...(deps.advice === undefined ? [] : [deps.advice]),
     ];
-    return new AgentError('unavailable', parts.join('; '));
+    return new AgentError(serving.size > 0 ? 'not-found' : 'unavailable', parts.join('; '));
   }
 
   /** Returns null if it finds nobody, but a slow provider is left. */
@@ -164,6 +167,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     const found = Promise.withResolvers<Delivery>();
     const slots = createSemaphore(probesAtOnce);
     const probes: Promise<unknown>[] = [];
+    const lacking: Provider[] = [];
     const ofFinders = new Set<string>();
     const note = (thrown: unknown): undefined => void ofFinders.add(errorText(thrown));
 
@@ -179,7 +183,7 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
       const provider = createProvider(source, timing.wantMs);
       async function run(): Promise<void> {
         const delivery = await ask(provider, cid, signal);
-        if (delivery === null) return;
+        if (delivery === null) return void lacking.push(provider);
         serving.add(provider);
         found.resolve(delivery);
       }
@@ -214,6 +218,8 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
     outer.throwIfAborted();
     if (delivery) return delivery;
     if (slow.size > 0) return null;
+    // They may have the other blocks.
+    for (const one of lacking) if (!dropped.has(keyOf(one.source))) serving.add(one);
     failure = failureOf(cid, asked, why);
     throw failure;
   }
@@ -233,7 +239,8 @@ export function createProviderSession(deps: SessionDeps, timing = sessionTiming)
       [...serving].find(({ source }) => !asked.has(keyOf(source)));
     async function searchUnlessFound(): Promise<Delivery | null> {
       if (next() !== undefined) return null;
-      if (failure !== null) throw failure;
+      if (failure !== null)
+        throw serving.size > 0 ? failure : new AgentError('unavailable', failure.message);
       return (await search(cid, above, asked, signal)) ?? fallBack();
     }
     for (;;) {

@@ -94,6 +94,13 @@ test('a provider that asks to wait beyond the search is not said to lack the blo
   await expect(open([limited], {})('root')).rejects.toThrow(/^limited: HTTP 429/);
 });
 
+test('a provider that lacks the first block still serves the others', async () => {
+  const { provider, open } = setUp();
+  const get = open([], { root: [provider('partial', ['b'])] });
+  await expect(get('a')).rejects.toMatchObject({ code: 'not-found' });
+  expect(await get('b')).toBe('partial');
+});
+
 test('silent providers and refused ones leave room for a good one', async () => {
   const { provider, open } = setUp({ probeMs: 1 });
   const many = (count: number, make: (name: string) => ProviderSource): ProviderSource[] =>
