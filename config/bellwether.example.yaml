@@ -105,6 +105,7 @@ ipfsNetwork:
   announce: false # tell the DHT that gateway.url has what is public
   fetch: false # pins by CID and followed names may ask the network
   # bootstrap: [/dns4/dht.example.org/tcp/4001/p2p/12D3KooW...] # default: those of kubo
+  routers: [] # servers of /routing/v1 that searches ask too, such as https://cid.contact
   allowPrivateAddresses: false # dial peers and providers at private addresses too
 
 log:
