@@ -24,7 +24,8 @@ const modules: Options = {
 };
 /** Node loads the sources itself. Vite's runner would make each use of an import a getter call. */
 const native: Options = { experimental: { viteModuleRunner: false, nodeLoader: false } };
-const shared: Options = { ...modules, ...native, isolate: false };
+const resets = [seeding, 'test/reset-terminal.ts'];
+const shared: Options = { ...modules, ...native, isolate: false, setupFiles: resets };
 const slowModules: Options = { ...modules, testTimeout: 120_000, hookTimeout: 60_000 };
 
 /** Tests that start agents. Their waits have deadlines that report the state of each node. */
@@ -111,7 +112,7 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   ['smoke', /^test\/smoke\//, agents],
   ['unit-mocked', replacesModules, modules],
   ['unit-isolated', needsOwnWorker, { ...modules, ...native }],
-  ['unit-stubbed', stubs, { ...shared, setupFiles: [seeding, 'test/restore-stubs.ts'] }],
+  ['unit-stubbed', stubs, { ...shared, setupFiles: [...resets, 'test/restore-stubs.ts'] }],
   ['unit', /./, shared],
 ];
 
