@@ -1,19 +1,13 @@
-/** The real Lotus under a real agent, at genesis and on snapshots that the test makes. */
+/** The real Lotus under a real agent, at genesis and on snapshots of a test chain. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { serve } from '../http-server.ts';
-import {
-  isAnswering,
-  lotusBinary,
-  managed,
-  name,
-  problemsOf,
-  startAgent,
-  writeSnapshot,
-} from './lotus-node.ts';
+import { exportSnapshot } from './chain/chain.ts';
+import { lotusBinary } from './chain/lotus-program.ts';
+import { chain, isAnswering, managed, name, problemsOf, startAgent } from './lotus-node.ts';
 
 const lotus = async ({ folder }: DaemonView, ...args: string[]): Promise<string> =>
   (await execa(lotusBinary, args, { env: { LOTUS_PATH: folder ?? '' } })).stdout;
@@ -26,7 +20,7 @@ test('smoke: it starts, is healed after a kill, is adopted by the next agent, an
   const agent = await startAgent(managed());
   const first = await agent.lotusUntil('answers', isAnswering);
   expect(first.finding?.facts).toMatchObject({
-    version: expect.stringMatching(/^1\.36\.2/),
+    version: expect.stringMatching(/^1\.39\.1/),
     node_type: 'lotus',
     chain_height: 0,
     wallet_balance: 'no wallet',
@@ -46,20 +40,17 @@ test('smoke: it starts, is healed after a kill, is adopted by the next agent, an
 });
 
 test('it imports a snapshot once, and is synced or behind by the age of its head', async () => {
-  const source = await startAgent(managed());
-  const genesis = join(source.dir, 'genesis.car');
-  await lotus(await source.lotusUntil('answers', isAnswering), 'chain', 'export', genesis);
-  await source.signal(name, 'SIGTERM');
-  const snapshot = join(source.dir, 'snapshot.car');
-
-  await writeSnapshot(genesis, snapshot, { height: 10, ageS: 3600 });
+  const snapshot = join(chain.repo, '../snapshot.car');
+  await chain.halt();
+  const { Height } = await chain.rpc('ChainHead');
+  await exportSnapshot(chain.repo, snapshot);
+  await chain.resume();
   const old = await startAgent(managed({}, { snapshot }));
-  const behind = await old.lotusUntil('answers', isAnswering);
-  expect(behind.finding?.facts).toMatchObject({ sync_status: 'syncing', chain_height: 10 });
+  const behind = await old.lotusUntil('is behind', (it) => problemsOf(it).includes('behind'));
+  expect(behind.finding?.facts).toMatchObject({ sync_status: 'syncing', chain_height: Height });
   expect(problemsOf(behind)).toEqual(['no-peers', 'behind']);
   await old.signal(name, 'SIGTERM');
 
-  await writeSnapshot(genesis, snapshot, { height: 20, ageS: 0 });
   const bytes = readFileSync(snapshot);
   const asked = Promise.withResolvers<void>();
   const mayAnswer = Promise.withResolvers<void>();
@@ -69,15 +60,17 @@ test('it imports a snapshot once, and is synced or behind by the age of its head
     response.writeHead(200, { 'content-length': bytes.length }).end(bytes);
   });
   onTestFinished(server.close);
-  const fresh = await startAgent(managed({}, { snapshot: server.url }));
+  const fresh = await startAgent(managed(chain.following, { snapshot: server.url }));
   await asked.promise;
   await fresh.lotusUntil('imports', ({ checkError }) => /is importing/.test(checkError ?? ''));
   mayAnswer.resolve();
-  const synced = await fresh.lotusUntil('answers', isAnswering);
-  expect(synced.finding?.facts).toMatchObject({ sync_status: 'synced', chain_height: 20 });
+  const synced = await fresh.lotusUntil(
+    'syncs',
+    (it) => it.finding?.facts.sync_status === 'synced',
+  );
   await fresh.leader();
   const again = await fresh.act(name, 'POST', 'lotus/restart');
-  expect(again.body.finding?.facts.chain_height).toBe(20);
+  expect(again.body.finding?.facts.chain_height).toBeGreaterThan(Height);
   expect(outputOf(synced).match(/importing chain from/g)).toHaveLength(1);
 });
 

@@ -1,5 +1,5 @@
-// Package ffi lets Lotus link without its Rust library, for tests only. It has no proofs, no BLS
-// signatures and no virtual machine: every such call fails. It declares only what Lotus uses.
+// Package ffi lets Lotus link without its Rust library, for tests only. It has no proofs and no
+// virtual machine: every such call fails. It declares only what Lotus uses.
 package ffi
 
 import (
@@ -19,28 +19,6 @@ func fail(...any) error { return errAbsent }
 func failWith[T any](...any) (none T, err error) { return none, errAbsent }
 
 func failWithTwo[A, B any](...any) (a A, b B, err error) { return a, b, errAbsent }
-
-// BLS signatures.
-
-const (
-	PrivateKeyBytes = 32
-	PublicKeyBytes  = 48
-	SignatureBytes  = 96
-)
-
-type (
-	Message    = []byte
-	PrivateKey = [PrivateKeyBytes]byte
-	PublicKey  = [PublicKeyBytes]byte
-	Signature  = [SignatureBytes]byte
-)
-
-func Aggregate(...any) *Signature                  { return nil }
-func CreateZeroSignature() Signature               { return Signature{} }
-func HashVerify(...any) bool                       { return false }
-func PrivateKeyGenerateWithSeed(...any) PrivateKey { return PrivateKey{} }
-func PrivateKeyPublicKey(...any) *PublicKey        { return nil }
-func PrivateKeySign(...any) *Signature             { return nil }
 
 // Proofs.
 
