@@ -32,6 +32,7 @@ const pureLayers: Record<string, readonly string[]> = {
     'replication/plan',
     'search/plan',
   ],
+  'filecoin/rules': ['base', 'wire'],
   'monitoring/rules': ['base', 'wire', 'wording'],
 };
 const pure = Object.keys(pureLayers);
@@ -77,6 +78,7 @@ const layers: Record<string, readonly string[]> = {
   operations: [...belowNode, 'daemons', 'node', 'health', 'replication'],
   search: [...belowNode, 'node', 'health'],
   monitoring: [...belowNode, 'daemons', 'node', 'health', 'replication'],
+  filecoin: [...belowNode, 'daemons', 'node', 'health'],
   client: ['base'],
   mcp: ['base', 'wire', 'system', 'daemons', 'search', 'client'],
   status: [...belowNode, ...features],
@@ -87,7 +89,7 @@ const layers: Record<string, readonly string[]> = {
   backup: [...belowPins, 'store', 'replication', 'operations', 'pins'],
   's3/http': [...belowPins, 'wording', 'status', 'pins', 's3', 'http'],
   http: [...belowDoors, 'mcp', 'client'],
-  agent: [...belowDoors, 'store', 'consensus', 'http', 'client'],
+  agent: [...belowDoors, 'store', 'consensus', 'filecoin', 'http', 'client'],
   cli: [
     'base',
     'wire',

@@ -78,6 +78,7 @@ function partsOf(context: Context, services: Services, agent: RunningAgent, loop
       { ...services.monitoring, stopsInBackground: true },
       catalogChecks(context, services),
       { start: services.daemons.joined },
+      services.filecoin,
       services.announcer,
       {
         start: () => context.event('started', { name: config.nodeId, role: config.role, version }),

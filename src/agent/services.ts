@@ -9,6 +9,7 @@ import { AgentError } from '../base/error.ts';
 import type { NodeContent } from '../content/api.ts';
 import { rowFileOf } from '../content/stores/embedded/block-rows.ts';
 import { createFetchLog } from '../content/transfer/network/fetch-log.ts';
+import { type Filecoin, startFilecoin } from '../filecoin/filecoin.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
 import { createGossipedFigures } from '../monitoring/figures.ts';
@@ -58,6 +59,7 @@ export interface Services {
   readonly content: Service<NodeContent>;
   readonly replication: Service<Replication>;
   readonly search: Service<Search>;
+  readonly filecoin: Service<Filecoin>;
   readonly whatIf: Service<WhatIf>;
   readonly monitoring: Service<RunningMonitoring>;
   /** Gossips this node's member record periodically. */
@@ -108,9 +110,10 @@ export function createServices(context: Context): Services {
       features: { require: async (feature) => joined(services.features).require(feature) },
     }),
     askDaemons: createService(() =>
-      startDaemonRelay(started(node), services.daemons, services.access.audit, (forMs, work) =>
-        joined(services.maintenance).operations.inTurn(forMs, work),
-      ),
+      startDaemonRelay(started(node), services.daemons, services.access.audit, {
+        inTurn: (forMs, work) => joined(services.maintenance).operations.inTurn(forMs, work),
+        renew: (order) => joined(services.filecoin).renew(order),
+      }),
     ),
     health: createService(() => healthOf(context, services)),
     view: createService(() => viewOf(context, services)),
@@ -125,6 +128,10 @@ export function createServices(context: Context): Services {
     search: createService(
       () => searchOf(context, services),
       (search) => search.stop(),
+    ),
+    filecoin: createService(
+      () => filecoinOf(context, services),
+      (filecoin) => filecoin.stop(),
     ),
     whatIf: createService(() => whatIfOf(context, services)),
     monitoring: createService(
@@ -216,11 +223,13 @@ function healthOf(context: Context, services: Services): HealthWatch {
       replication: replication()?.summary() ?? null,
       isRoomUnknown: replication()?.isRoomUnknown() ?? false,
       reserveBytes: config.content.reserveBytes,
+      lotusDiskPercent: services.filecoin.current()?.diskPercent() ?? null,
       certificateExpires: node.trust.own().claims.exp,
       events: events.newest(),
       wallMs: clock.wallMs(),
     })),
     gateway: () => context.state.gateway,
+    chain: () => services.filecoin.current()?.report() ?? null,
     setup: setupOf(config),
     bootstrapPeers: config.peers.length,
     dialOutOnly: config.dialOutOnly,
@@ -331,6 +340,18 @@ function searchOf(context: Context, services: Services): Search {
     features: started(services.features),
     isPaused: () => maintenanceState.pause() !== null,
     isDraining: maintenanceState.isDraining,
+  });
+}
+
+function filecoinOf(context: Context, services: Services): Filecoin {
+  return startFilecoin({
+    ...commonOf(context),
+    node: started(services.node),
+    health: started(services.health),
+    content: started(services.content),
+    daemons: services.daemons,
+    inTurn: started(services.maintenance).operations.inLongTurn,
+    reserveBytes: context.config.content.reserveBytes,
   });
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type { CidText, EpochId, LogIndex, Ms, PeerId } from '../base/brand.ts';
+import type { Endpoint } from '../daemons/daemon-client.ts';
 import type { Remote } from '../system/call-protocol.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import type { CopySize } from '../wire/node-message.ts';
@@ -393,8 +394,18 @@ export interface PlainOperations extends PlainReads {
   reclaim(inUsersKubo: boolean): Promise<Reclaimed>;
   /** Counts bytes that go to this host by another way, and resolves when the send limit allows. */
   takeSendTurn(host: string, bytes: number): Promise<void>;
+  /** Lets this host pull a snapshot of that Lotus. Returns the token for `pullSnapshot`. */
+  offerSnapshot(lotus: Endpoint, host: string): string;
+  /** Appends to the file for a few seconds. Returns true once it is complete. */
+  pullSnapshot(pull: SnapshotPull): Promise<boolean>;
   /** `isRoomUnknown`: kubo is down or not measured yet, and `bytesFree` is 0 for that reason. */
   usage(): { bytesStored: number; bytesFree: number; blocks: number; isRoomUnknown?: boolean };
+}
+
+export interface SnapshotPull {
+  readonly host: string;
+  readonly token: string;
+  readonly file: string;
 }
 
 interface ListOptions extends ReadTimeout {

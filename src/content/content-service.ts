@@ -58,6 +58,7 @@ import { createContentHost } from './transfer/content-host.ts';
 import { openHostKey } from './transfer/host-key.ts';
 import { withNetwork, withoutNetwork } from './transfer/network/network-exchange.ts';
 import { createNetworkService } from './transfer/network/network-service.ts';
+import { createSnapshotDonor, pullSnapshot } from './transfer/snapshot-stream.ts';
 import type { RefusedPeer } from './transfer/transport.ts';
 
 /** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
@@ -209,7 +210,13 @@ export async function openContentService(
   );
   // kubo fetches a DAG faster than it takes single blocks.
   const onPush = local === null ? null : pushed.take;
-  await host.start({ handlers: exchange.handlers, onRequest: backend.onRequest, onPush });
+  const donor = createSnapshotDonor((to) => host.limit.throttleOf(to).sliceBytes());
+  await host.start({
+    handlers: exchange.handlers,
+    onRequest: backend.onRequest,
+    onSnapshot: donor.answer,
+    onPush,
+  });
   runner.kick();
   // The conversion fails while the store is down. A collection reports that, and the timer tries
   // again.
@@ -369,6 +376,9 @@ export async function openContentService(
     },
     setSendLimit: host.limit.set,
     takeSendTurn: host.limit.turnsFor,
+    offerSnapshot: donor.offer,
+    pullSnapshot: (pull) =>
+      pullSnapshot(pull, { ask: host.requests.ask, connect: exchange.connect, signal }),
     setNetworkKeys: (next) => {
       keys = next;
     },
@@ -430,6 +440,7 @@ export async function openContentService(
       clearInterval(storeTimer);
       stopping.abort(new AgentError('stopped', 'content is stopping'));
       reading.sortedFolders.forget();
+      donor.close();
       exchange.stop();
       await backend.stop();
       await runner.stop();

@@ -60,6 +60,11 @@ export const outdatedEverywhere = 'outdated-everywhere';
 /** Problem code for a kubo whose datastore keeps a write error although its disk has room. */
 export const stuck = 'stuck';
 
+/** Problem code for a state that the comparison with the other members' chains has found. */
+export const chainProblem = (state: string): string => `chain-${state}`;
+
+export type Renewal = NonNullable<DaemonView['renewal']>;
+
 /** The result of one probe of a daemon's API. */
 export type Finding = NonNullable<DaemonView['finding']>;
 
@@ -69,6 +74,7 @@ export type Problem = Finding['problems'][number];
 export interface Remarks {
   readonly problems: readonly Problem[];
   readonly pendingRestart?: readonly string[];
+  readonly renewal?: Renewal | null;
 }
 
 export interface Exit {

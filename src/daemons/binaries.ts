@@ -52,6 +52,9 @@ export function installAdvice(...flags: readonly string[]): string {
   return ['run', quoted, ...flags].join(' ');
 }
 
+/** The installer's Forest is a build for tests. */
+export const filecoinAdvice = 'install a current official release of Lotus or Forest on PATH';
+
 function installFolder(env: Env): string {
   if (env.BELLWETHER_DAEMONS_DIR) return env.BELLWETHER_DAEMONS_DIR;
   if (env.BELLWETHER_DAEMONS) return join(env.BELLWETHER_DAEMONS, 'current');
@@ -78,9 +81,8 @@ export function findBinary(names: readonly string[], named: string | undefined, 
   }
   for (const folder of binaryFolders(env))
     for (const name of names) if (isProgram(join(folder, name))) return join(folder, name);
-  // The installer builds Forest, but not Lotus.
   const advice = names.includes('forest')
-    ? installAdvice('--filecoin')
+    ? filecoinAdvice
     : names.includes('lotus')
       ? 'the folder holds a Lotus repo, so install Lotus'
       : installAdvice();

@@ -3,7 +3,7 @@
  * for a no: a load balancer counts failures itself, and the supervisor waits minutes for Lotus.
  */
 import type { Answer } from '../wire/answers/answer.ts';
-import { type DaemonView, stuck } from './api.ts';
+import { chainProblem, type DaemonView, stuck } from './api.ts';
 
 /** With these problems a daemon answers, but its state is unknown or it takes no connection. */
 const disabling = ['unauthorized', 'file-limit'];
@@ -15,15 +15,27 @@ const unmetWith = new Map([
   ['unwritable', 'writable'],
   [stuck, 'writable'],
   ['pinset-behind', 'synced'],
+  [chainProblem('forked'), 'chain'],
+  [chainProblem('other-network'), 'chain'],
 ]);
 
-function unmetBy({ type, state, checkError, finding }: DaemonView): string[] {
-  if (state !== 'running') return ['running'];
+export const isRenewing = ({ renewal }: DaemonView): boolean =>
+  renewal !== undefined && renewal.step !== 'done' && renewal.step !== 'failed';
+
+/** These steps begin before the process stops, so that a balancer learns of it in time. */
+export const isSwitchingStore = ({ renewal }: DaemonView): boolean =>
+  renewal?.step === 'importing' || renewal?.step === 'restoring';
+
+function unmetBy(view: DaemonView): string[] {
+  const { type, state, checkError, finding } = view;
+  if (state !== 'running' || isSwitchingStore(view)) return ['running'];
   const isDisabled = finding?.problems.some(({ code }) => disabling.includes(code));
   if (checkError !== null || !finding?.ready || isDisabled) return ['answering'];
-  if (type === 'lotus') return finding.facts.sync_status === 'synced' ? [] : ['synced'];
+  if (type === 'lotus' && finding.facts.sync_status !== 'synced') return ['synced'];
   return [...new Set(finding.problems.flatMap(({ code }) => unmetWith.get(code) ?? []))];
 }
+
+export const isServing = (view: DaemonView): boolean => unmetBy(view).length === 0;
 
 /** `kubo` is that of the same node. An ipfs-cluster daemon can pin nothing without it. */
 export function readinessOf(daemon: DaemonView, kubo: DaemonView): Answer<'DaemonReadiness'> {

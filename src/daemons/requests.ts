@@ -11,12 +11,13 @@ export interface DaemonAnswers {
   readonly logs: OutputPart;
   readonly heal: DaemonView;
   readonly act: DaemonView;
+  readonly renew: DaemonView;
 }
 export type DaemonAnswer = DaemonAnswers[DaemonRequest['type']];
 
 export async function carryOut(
   daemons: Pick<Daemons, 'views' | 'one'>,
-  request: DaemonRequest,
+  request: Exclude<DaemonRequest, { type: 'renew' }>,
 ): Promise<DaemonAnswer> {
   if (request.type === 'list') return { daemons: daemons.views() };
   const daemon = daemons.one(request.daemon);

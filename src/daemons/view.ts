@@ -55,6 +55,7 @@ export function viewOf(parts: ViewParts): DaemonView {
     ...probeState.finding,
     problems: probeState.finding.problems.concat(...parts.remarks.map((one) => one.problems)),
   };
+  const renewal = parts.remarks.find((one) => one.renewal)?.renewal;
   return {
     type: adapter.type,
     title: adapter.title,
@@ -91,6 +92,7 @@ export function viewOf(parts: ViewParts): DaemonView {
     },
     pendingRestart: finding === null ? [] : pendingOf(finding, parts.remarks),
     network: adapter.type === 'ipfs' ? networkIn(finding) : null,
+    ...(renewal && { renewal }),
   };
 }
 

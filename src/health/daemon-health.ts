@@ -5,6 +5,7 @@
  */
 import type { Ms } from '../base/brand.ts';
 import {
+  chainProblem,
   type DaemonView,
   outdated,
   outdatedEverywhere,
@@ -13,6 +14,7 @@ import {
   stuck,
   waitingOf,
 } from '../daemons/api.ts';
+import { isSwitchingStore } from '../daemons/readiness.ts';
 import type { DaemonPhase } from '../daemons/supervise/api.ts';
 import type { DaemonType } from '../wire/enums.ts';
 import type { Role } from '../wire/member.ts';
@@ -68,10 +70,20 @@ const lastingMs: Ms = 30_000;
 const externalAloneMs: Ms = 18_000;
 const aloneRemedy = 'check that one runs, the swarm port and the secret';
 
-function problemsOf({ state, finding, checkError }: DaemonView): Problem[] {
+const isHalted = ({ finding }: DaemonView): boolean =>
+  finding?.problems.some(({ code }) => code === chainProblem('halted')) ?? false;
+
+/** A fault that all members share must not move the lead, and neither must a renewal. */
+const isFree = ({ code }: Problem, { renewal }: DaemonView): boolean =>
+  code === chainProblem('halted') ||
+  code === chainProblem('disputed') ||
+  (code === 'behind' && renewal?.step === 'syncing');
+
+function problemsOf(view: DaemonView): Problem[] {
+  const { state, finding, checkError } = view;
   if (state !== 'running') return [];
   const silence = checkError === null ? [] : [{ code: 'no-answer', text: checkError }];
-  return [...(finding?.problems ?? []), ...silence];
+  return [...(finding?.problems ?? []), ...silence].filter((one) => !isFree(one, view));
 }
 
 function findingsAfter(forMs: Ms, problem: Problem, view: DaemonView): Finding[] {
@@ -92,6 +104,8 @@ function stateOf(view: DaemonView): Pick<DaemonStats, 'state' | 'start' | 'detai
   const { state, plannedRestart, alertSince, checkError } = view;
   // Members of every release take a daemon that starts for no incident.
   if (plannedRestart) return { state: 'starting', start: 'planned', detail: plannedRestart.reason };
+  if (isSwitchingStore(view) && alertSince === null)
+    return { state: 'starting', start: 'planned', detail: 'its chain store is being renewed' };
   // The cause says more than the stop, which is already the cure.
   const hung = view.lastFailure?.cause === 'unresponsive' && checkError?.includes('no answer');
   return {
@@ -133,7 +147,12 @@ export function createDaemonEvaluator(): DaemonEvaluator {
   function progressOf(view: DaemonView, nowMs: Ms): Progress | null {
     const { finding, type } = view;
     const phase = phases.find((one) => one === finding?.facts.phase);
-    if (finding?.progress == null || phase === undefined || view.state !== 'running') {
+    if (
+      finding?.progress == null ||
+      phase === undefined ||
+      view.state !== 'running' ||
+      isHalted(view)
+    ) {
       progresses.delete(type);
       return null;
     }

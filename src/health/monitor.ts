@@ -78,7 +78,14 @@ export interface HealthWatchDeps {
   readonly bootstrapPeers: number;
   readonly extraFields: () => Pick<
     HealthGossip,
-    'dialable' | 'notDialledBy' | 'networkKeys' | 'figures' | 'gateway' | 'voterLinks' | 'setup'
+    | 'dialable'
+    | 'notDialledBy'
+    | 'networkKeys'
+    | 'figures'
+    | 'gateway'
+    | 'voterLinks'
+    | 'setup'
+    | 'chain'
   >;
   readonly daemons: () => readonly DaemonHealth[];
   readonly event: EmitEvent;

@@ -22,6 +22,7 @@ export interface StartHealthDeps
   readonly daemons: () => readonly DaemonView[];
   readonly figures: () => HealthGossip['figures'];
   readonly gateway: () => HealthGossip['gateway'] | null;
+  readonly chain: () => HealthGossip['chain'] | null;
   readonly setup: HealthGossip['setup'];
 }
 
@@ -35,6 +36,7 @@ function networkKeysReport({
 }
 
 const gatewayField = (gateway: HealthGossip['gateway'] | null) => (gateway ? { gateway } : {});
+const chainField = (chain: HealthGossip['chain'] | null) => (chain ? { chain } : {});
 
 const stateValues: Record<string, number> = { alive: 0, suspect: 1, failed: 2, left: 3 };
 
@@ -67,6 +69,25 @@ function registerMetrics({ metrics, node, daemons }: StartHealthDeps, watch: Hea
         members().map(({ name, peerId }) => [name, stateValues[watch.of(peerId).state] ?? 0]),
       ),
   );
+  const ofChains = (figure: 'height' | 'epochsBehind') => () =>
+    Object.fromEntries(
+      members().flatMap(({ name, peerId }) => {
+        const { state, record } = watch.of(peerId);
+        return state === 'alive' && record?.chain ? [[name, record.chain[figure]]] : [];
+      }),
+    );
+  metrics.gauges(
+    'member_lotus_height',
+    "Chain height of each member's Filecoin node",
+    'member',
+    ofChains('height'),
+  );
+  metrics.gauges(
+    'member_lotus_epochs_behind',
+    "Age of the head of each member's Filecoin node",
+    'member',
+    ofChains('epochsBehind'),
+  );
   const views = () => daemons().filter(({ mode }) => mode !== 'off');
   metrics.gauges('daemon_up', 'Daemons that run: 1, others 0', 'daemon', () =>
     Object.fromEntries(views().map(({ type, state }) => [type, state === 'running' ? 1 : 0])),
@@ -96,6 +117,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
       networkKeys: networkKeysReport(node),
       figures: deps.figures(),
       setup: deps.setup,
+      ...chainField(deps.chain()),
       ...gatewayField(deps.gateway()),
       ...voterLinksField(node, deps.leaseMs),
     }),

@@ -51,6 +51,7 @@ interface GossipInput {
   readonly isRoomUnknown?: boolean;
   /** `content.reserveBytes`. */
   readonly reserveBytes?: number;
+  readonly lotusDiskPercent?: number | null;
   /** Unix seconds. */
   readonly certificateExpires: number;
   readonly events: readonly AgentEvent[];
@@ -66,6 +67,7 @@ function gossipedFigures(input: GossipInput): Figures {
   );
   return known({
     lotus_epochs_behind,
+    lotus_disk_percent: input.lotusDiskPercent,
     follower_connected,
     follower_pins_missing,
     cluster_pins,

@@ -52,6 +52,8 @@ export interface Operations {
   safeToStop(reserveMs: Ms | null): Promise<SafeToStop>;
   /** Does work that stops no agent under the stop reservation. Throws `conflict` without it. */
   inTurn<T>(forMs: Ms, work: () => Promise<T>): Promise<T>;
+  /** The same for work that may take hours. */
+  inLongTurn<T>(work: () => Promise<T>): Promise<T>;
   /** Releases the stop reservation. */
   stay(): Promise<void>;
   whyLeader(): Promise<LeaderReport>;

@@ -26,6 +26,7 @@ import { createLeave, createOwnRemoval } from './leave.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
 import {
   createSafety,
+  prolongingTurn,
   reasonsAgainstLeaving,
   verdictOn,
   verdictOnLeaving,
@@ -34,6 +35,9 @@ import {
 import { sealStop } from './seal-stop.ts';
 import { createStopReservation } from './stop-reservation.ts';
 import { createSwitchover } from './switchover.ts';
+
+/** A long turn outlasts an agent that has died by at most this. */
+const longTurnMs: Ms = 60_000;
 
 const proposeTimeoutMs: Ms = 10_000;
 const reconfigureTimeoutMs: Ms = 15_000;
@@ -255,6 +259,11 @@ export function createOperations(
   return {
     ...accounts,
     inTurn: (forMs, work) => ownReservation.during(() => verdictOnTurn(safety, forMs), work),
+    inLongTurn: (work) =>
+      ownReservation.during(
+        () => verdictOnTurn(safety, longTurnMs),
+        () => prolongingTurn(safety, longTurnMs, work()),
+      ),
     stay: ownReservation.giveBack,
     releaseUnusedReservation: ownReservation.seen,
     safeToStop,

@@ -85,7 +85,7 @@ export interface Safety {
    */
   ask(peer: PeerId, reserveMs?: Ms, waitMs?: Ms): Promise<SafetyAnswer>;
   /** Gets this node the reservation if nobody has it, for work during which its agent stays. */
-  askTurn(reserveMs: Ms): Promise<SafetyAnswer>;
+  askTurn(reserveMs: Ms, prolongs?: boolean): Promise<SafetyAnswer>;
 }
 
 export function createSafety(deps: SafetyDeps): Safety {
@@ -145,9 +145,9 @@ export function createSafety(deps: SafetyDeps): Safety {
     };
   }
 
-  /** The member's own reservation counts too, because a shorter one must not replace it. */
-  async function answerOnTurn(): Promise<SafetyAnswer> {
-    const reserved = taken(reservationClock.inForce(await deps.reservation()), null);
+  /** The member's own reservation counts too, unless it prolongs that. It may be a longer one. */
+  async function answerOnTurn(prolonger: PeerId | null): Promise<SafetyAnswer> {
+    const reserved = taken(reservationClock.inForce(await deps.reservation()), prolonger);
     const acting = replica.mayAct() !== null;
     return { ...nobody(replica.status().term), acting, reasons: reserved ? [reserved] : [] };
   }
@@ -186,11 +186,13 @@ export function createSafety(deps: SafetyDeps): Safety {
 
   /** Reservations are serialized, so the second request sees the first one's result. */
   function decide(question: SafetyQuestion): Promise<SafetyAnswer> {
-    const { peer, reserveMs, turnOnly, waitMs = waitMsOlder } = question;
+    const { peer, reserveMs, turnOnly, prolongs, waitMs = waitMsOlder } = question;
     if (reserveMs === undefined) return answer(peer, waitMs);
     const endMs = nowMs() + waitMs;
     return exclusive(() =>
-      turnOnly ? reserve(peer, reserveMs, answerOnTurn) : reserveStop(peer, reserveMs, endMs),
+      turnOnly
+        ? reserve(peer, reserveMs, () => answerOnTurn(prolongs ? peer : null))
+        : reserveStop(peer, reserveMs, endMs),
     );
   }
 
@@ -215,8 +217,8 @@ export function createSafety(deps: SafetyDeps): Safety {
   return {
     ask: (peer, reserveMs, waitMs = waitMsUsual) =>
       askLeader({ peer, waitMs, ...(reserveMs !== undefined && { reserveMs }) }),
-    askTurn: (reserveMs) =>
-      askLeader({ peer: self, reserveMs, waitMs: waitMsOlder, turnOnly: true }),
+    askTurn: (reserveMs, prolongs = false) =>
+      askLeader({ peer: self, reserveMs, waitMs: waitMsOlder, turnOnly: true, prolongs }),
   };
 }
 
@@ -247,6 +249,12 @@ export const verdictOn = (safety: Safety, peer: PeerId, reserveMs?: Ms): Promise
       ? against('not-reserved', 'the leader runs a version without stop reservations')
       : null,
   );
+
+/** Keeps this node's turn until the work ends. A lost request is made up for by the next. */
+export function prolongingTurn<T>(safety: Safety, forMs: Ms, work: Promise<T>): Promise<T> {
+  const timer = setInterval(() => safety.askTurn(forMs, true).catch(() => undefined), forMs / 4);
+  return work.finally(() => clearInterval(timer));
+}
 
 export const verdictOnTurn = (safety: Safety, reserveMs: Ms): Promise<Verdict> =>
   verdictOf(safety.askTurn(reserveMs), () => null);

@@ -6,7 +6,9 @@
 import { errorText } from '../base/error.ts';
 import { plural } from '../base/words.ts';
 import { type DaemonView, presentFailureOf, waitingOf } from '../daemons/api.ts';
+import { isRenewing } from '../daemons/readiness.ts';
 import { isDown } from '../monitoring/rules/incidents.ts';
+import { renewalText } from '../wording/chain-text.ts';
 import { daemonCauseText } from '../wording/daemon-text.ts';
 import type { MemberRow } from './status-document.ts';
 
@@ -26,6 +28,7 @@ export interface FleetDaemon {
   /** Those that are pinned on its machine. */
   readonly pins: number | null;
   readonly height: number | null;
+  readonly epochsBehind: number | null;
   readonly network: string | null;
   readonly pendingRestart: readonly string[];
   readonly problems: readonly string[];
@@ -93,13 +96,25 @@ export function summaryOf(view: DaemonView): Omit<FleetDaemon, 'node'> {
     peers: numberIn(facts.peer_count, facts.peers_count),
     pins: numberIn(facts.pins_pinned, facts.pinset_pinned, facts.pins_count),
     height: numberIn(facts.chain_height),
+    epochsBehind: numberIn(facts.epochs_behind),
     network: typeof network === 'string' ? network : null,
     pendingRestart: view.pendingRestart ?? [],
-    problems: problemsOf(view),
+    problems: [
+      ...(view.renewal && isRenewing(view) ? [renewalText(view.renewal)] : []),
+      ...problemsOf(view),
+    ],
   };
 }
 
-const unknown = { mode: null, version: null, peers: null, pins: null, height: null, network: null };
+const unknown = {
+  mode: null,
+  version: null,
+  peers: null,
+  pins: null,
+  height: null,
+  epochsBehind: null,
+  network: null,
+};
 
 export function rowsOf({ member, daemons, error }: MemberDaemons): FleetDaemon[] {
   const { name: node, daemonStates } = member;

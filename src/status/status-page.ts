@@ -111,7 +111,8 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
   const self = peerId === input.directory.self;
   const info = input.directory.infoOf(peerId);
   const { state, lastSeenMs, health, score, record, flapsForMs } = input.healthOf(peerId);
-  const used = currentHealthRecordOf(input, peerId)?.daemons.filter(({ mode }) => mode !== 'off');
+  const { daemons, chain } = currentHealthRecordOf(input, peerId) ?? {};
+  const used = daemons?.filter(({ mode }) => mode !== 'off');
   return {
     name,
     peerId,
@@ -134,6 +135,14 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
     lastSeenMs: lastSeenMs === null ? null : Math.round(lastSeenMs),
     ...(record?.setup && { engine: record.setup.engine }),
     daemonStates: used ? Object.fromEntries(used.map((one) => [one.type, one.state])) : null,
+    ...(chain && {
+      chain: {
+        network: chain.network,
+        height: chain.height,
+        epochsBehind: chain.epochsBehind,
+        state: chain.state,
+      },
+    }),
   };
 }
 

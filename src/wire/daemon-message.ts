@@ -16,6 +16,16 @@ const caller = z.object({
 export const logCursor = z.string().regex(/^\d{1,20}:\d{1,20}$/);
 export const daemonActions = ['start', 'stop', 'restart'] as const;
 
+export const snapshotSource = z.string().min(1).max(4096);
+const renewalOrder = z.object({
+  /** A file or URL; null for a member's snapshot. */
+  from: snapshotSource.nullable(),
+  force: z.boolean(),
+  discardOld: z.boolean(),
+  confirm: z.boolean(),
+});
+export type RenewalOrder = z.infer<typeof renewalOrder>;
+
 export const daemonRequestSchema = z.discriminatedUnion('type', [
   z.looseObject({ type: z.literal('list') }),
   /** With a timeout, the daemon is probed first. */
@@ -37,5 +47,6 @@ export const daemonRequestSchema = z.discriminatedUnion('type', [
     timeoutMs,
     caller,
   }),
+  z.looseObject({ type: z.literal('renew'), daemon, order: renewalOrder, caller }),
 ]);
 export type DaemonRequest = z.infer<typeof daemonRequestSchema>;

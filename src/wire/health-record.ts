@@ -4,6 +4,7 @@
  * older versions omit get neutral defaults.
  */
 import { z } from 'zod';
+import { chainReportSchema } from './chain-report.ts';
 import { fingerprintSchema } from './fields.ts';
 import { networkKeysMax } from './network-key.ts';
 import { setupSchema } from './setup.ts';
@@ -116,6 +117,8 @@ export const healthGossipSchema = z.looseObject({
     .catch(undefined),
   /** Releases before 0.6 leave it out. */
   setup: setupSchema.optional().catch(undefined),
+  /** Left out without a running Filecoin node, and by releases before 0.6. */
+  chain: chainReportSchema.optional().catch(undefined),
   /** Set in the last record of a node that stops on purpose. */
   leaving: z.boolean().default(false),
   /** The members that it cannot reach, each with the newest of their records that this covers. */

@@ -27,6 +27,8 @@ export const safetySchema = z.looseObject({
   reserveMs: z.number().min(1).max(stopTurnMsMax).optional(),
   /** The agent stays, so only another reservation is a reason. Leaders before 0.6 check all. */
   turnOnly: z.boolean().optional(),
+  /** With `turnOnly`: the member has the turn already, and needs it for longer. */
+  prolongs: z.boolean().optional(),
   /** How long the leader may wait for copies that are being made or re-hashed. */
   waitMs: z.number().min(0).max(60_000).optional(),
 });

@@ -2,6 +2,7 @@
 import { listOf, plural } from '../base/words.ts';
 import type { EventData } from '../wire/answers/events.ts';
 import { ruleTitle } from './alert-text.ts';
+import { renewalStepText } from './chain-text.ts';
 import { planReasonText } from './copy-text.ts';
 import {
   daemonCauseText,
@@ -324,6 +325,7 @@ export const sentences: { readonly [Type in keyof EventData]: Sentence<EventData
   'daemon-auto-heal': plain(
     ({ program, on }) => `Automatic restarts of ${program} are ${on ? 'on' : 'off'}`,
   ),
+  'daemon-renewal': plain(({ program, step }) => `Renewal of ${program}: ${renewalStepText(step)}`),
   'daemon-deaf': warn(({ program }) => `${program} did not take the request to stop`),
   'daemon-not-stored': warn(({ program }) => `The state of ${program} could not be saved`),
   'daemon-refused': warn(({ program }) => `A process that may be ${program} was left alone`),

@@ -1,8 +1,12 @@
 /** The recording of a data folder's engine and daemons is read. */
+
+import { cpSync, globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { readReplaced, withoutSettings } from '../../src/daemons/kubo/kubo-settings.ts';
+import { prepareStore, returnToOldStore } from '../../src/daemons/lotus/chain-store.ts';
 import { readNote } from '../../src/daemons/process.ts';
 import { changedOptions } from '../../src/daemons/start-conditions.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
@@ -27,4 +31,14 @@ test('applied-1 undoes its settings, and tells whether they have changed', () =>
   const settings = { 'Import.CidVersion': 1, 'Gateway.NoFetch': true };
   expect(changedOptions(note, { settings, autoHeal: false })).toEqual([]);
   expect(changedOptions(note, { network: 'local' })).toEqual(['network', 'settings']);
+});
+
+test('renewal-1 returns to its old chain store', async () => {
+  const repo = mkdtempSync(join(tmpdir(), 'bellwether-renewal-'));
+  onTestFinished(() => rmSync(repo, { recursive: true }));
+  cpSync(join(import.meta.dirname, '../fixtures/formats/renewal-1'), repo, { recursive: true });
+  await returnToOldStore(repo);
+  await prepareStore(repo);
+  const texts = globSync(join(repo, '**/MANIFEST')).map((path) => readFileSync(path, 'utf8'));
+  expect(texts).toEqual(['old', 'old']);
 });

@@ -18,6 +18,7 @@ import {
   summaryOf,
 } from '../../status/fleet-daemons.ts';
 import { daemonTypes } from '../../wire/enums.ts';
+import { heightText, renewalText } from '../../wording/chain-text.ts';
 import {
   daemonCauseText,
   daemonHeldText,
@@ -32,6 +33,7 @@ import { parseWholeNumber, waitMs } from '../option-values.ts';
 import { restartAll } from '../restart-all.ts';
 import { clean, tableOf } from '../table.ts';
 import { fieldsText } from '../terminal.ts';
+import { addRenewCommand } from './daemon-renew.ts';
 
 const followEveryMs = 500;
 const typeHelp = 'ipfs (or kubo), ipfs_cluster_service, ipfs_cluster_follow or lotus';
@@ -92,7 +94,7 @@ const fleetTable = (rows: readonly FleetDaemon[]): string =>
       row.state && daemonStateLabel(row.state),
       row.version,
       row.peers,
-      row.height === null ? row.pins : `height ${row.height}`,
+      row.height === null ? row.pins : heightText(row.height, row.epochsBehind),
       row.network,
       notesOf(row),
     ]),
@@ -129,6 +131,7 @@ function daemonText(view: Daemon): string {
     ['network', network],
     ['pending', pendingRestart.length === 0 ? null : `a restart: ${pendingRestart.join(', ')}`],
     ['says', finding === null ? null : `${finding.detail} (${view.findingAt})`],
+    ['renewal', view.renewal ? renewalText(view.renewal) : null],
     ['gets', shareOf(view)],
     ['check', view.checkError],
     ['heal', view.mode === 'managed' ? (view.autoHeal ? 'on' : 'off') : null],
@@ -221,6 +224,7 @@ export function addDaemonCommands(program: Command, act: Act): void {
   addAct(daemon, act, 'start', 'start a daemon and wait until it is ready');
   addAct(daemon, act, 'stop', 'stop a daemon until it is started again');
   addAct(daemon, act, 'restart', 'restart a daemon');
+  addRenewCommand(daemon, act);
   daemon
     .command('logs')
     .description('show the latest output of a daemon')

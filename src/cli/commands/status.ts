@@ -5,15 +5,17 @@ import { spanOf } from '../../base/words.ts';
 import type { Client, DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
 import { isLoopbackUrl } from '../../system/loopback.ts';
 import { shortId } from '../../system/release.ts';
+import { heightText } from '../../wording/chain-text.ts';
 import { obstacleText } from '../../wording/election-text.ts';
 import { alarmLabel, degradedReasonText } from '../../wording/health-text.ts';
+import { spaced } from '../../wording/phrases.ts';
 import { rebalanceText } from '../../wording/rebalance-text.ts';
 import type { Act } from '../command.ts';
 import { printing } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { federationLines } from '../federation-text.ts';
 import { degradedText, incidentsText } from '../incident-text.ts';
-import { ageOf, sizeOf, tableOf } from '../table.ts';
+import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
 import { fieldsText, wrapped } from '../terminal.ts';
 
 type Copies = NonNullable<Status['replication']>;
@@ -164,6 +166,11 @@ function statusText(page: Status): string {
     lines.push(['store', storeText(replication)]);
   }
   if (page.backup) lines.push(['backup', backupText(page.backup)]);
+  for (const { name, chain } of page.members)
+    if (chain) {
+      const head = heightText(chain.height, chain.epochsBehind);
+      lines.push(['lotus', clean(`${name}: ${spaced(chain.state)}, ${chain.network}, ${head}`)]);
+    }
   const { engine = 'embedded' } = page.content ?? {};
   if (page.federation) lines.push(...federationLines(page.federation, engine));
   const stored =

@@ -5,7 +5,13 @@
 
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
-import { findBinary, installAdvice, programs, shippedFile } from '../../daemons/binaries.ts';
+import {
+  filecoinAdvice,
+  findBinary,
+  installAdvice,
+  programs,
+  shippedFile,
+} from '../../daemons/binaries.ts';
 import { ownerOf, type Protocol } from '../../daemons/proc.ts';
 import { isLaunchedByAgent } from '../../daemons/process.ts';
 import { fileSystemTypeOf, freeBytesOf } from '../../system/disk-space.ts';
@@ -76,7 +82,7 @@ async function programFinding(type: DaemonType, env: Io['env']): Promise<Finding
   try {
     path = findBinary(programs[type], undefined, env);
   } catch (thrown) {
-    const install = type === 'lotus' ? installAdvice('--filecoin') : installAdvice();
+    const install = type === 'lotus' ? filecoinAdvice : installAdvice();
     const remedy = `${install}; nothing to do where this node shall not run it`;
     return { state: 'missing', what, detail: asAgentError(thrown).message, remedy };
   }

@@ -210,6 +210,7 @@ export const operations = {
   startDaemon: { method: 'POST', path: '/v1/daemons/{type}/start', effect: 'node' },
   stopDaemon: { method: 'POST', path: '/v1/daemons/{type}/stop', effect: 'node' },
   restartDaemon: { method: 'POST', path: '/v1/daemons/{type}/restart', effect: 'node' },
+  renewDaemon: { method: 'POST', path: '/v1/daemons/{type}/renew', effect: 'node' },
   getFollowerConfig: { method: 'GET', path: '/v1/federation/service.json', effect: 'none' },
   compatGetOverview: { method: 'GET', path: '/api/dashboard/status', effect: 'none' },
   compatGetRealtimeMetrics: {

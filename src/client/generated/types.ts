@@ -758,6 +758,15 @@ export type AgentEvent = {
       };
     }
   | {
+      type: 'daemon-renewal';
+      data: {
+        daemon: string;
+        step: string;
+        source: string;
+        detail: string;
+      };
+    }
+  | {
       type: 'daemon-deaf';
       data: {
         daemon: string;
@@ -2360,6 +2369,25 @@ export interface Operations {
     input: StartDaemonInput;
     answer: Daemon;
   };
+  /** Begins to replace Lotus's chain store with a snapshot */
+  renewDaemon: {
+    input: {
+      type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
+      /** The member to ask; by default this one */
+      node?: string;
+      body: {
+        /** A URL or a file; by default a member's snapshot */
+        from?: string;
+        /** Renews even the fleet's last synced node */
+        force?: boolean;
+        /** Deletes the old store first, if space is short */
+        discardOld?: boolean;
+        /** Confirms that older chain history is deleted */
+        confirm?: boolean;
+      };
+    };
+    answer: Daemon;
+  };
   /** What `ipfs-cluster-follow NAME init URL` takes: peers, trusted peers, secret */
   getFollowerConfig: {
     input: Record<string, never>;
@@ -2800,6 +2828,17 @@ export interface Member {
   daemonStates: {
     [k: string]: string;
   } | null;
+  /** Its Filecoin node, while that runs and its report is current */
+  chain?: {
+    network: string;
+    height: number;
+    epochsBehind: number;
+    /**
+     * `synced`, `behind`, `stuck`, `silent`, `forked`, `other-network`, `disputed` or
+     * `halted`
+     */
+    state: string;
+  };
 }
 export interface DepartedMember {
   name: string;
@@ -4177,10 +4216,26 @@ export interface Daemon {
   } | null;
   pendingRestart?: string[];
   network?: ('public' | 'private') | null;
+  renewal?: {
+    step:
+      | 'fetching'
+      | 'verifying'
+      | 'waiting'
+      | 'importing'
+      | 'syncing'
+      | 'restoring'
+      | 'done'
+      | 'failed';
+    startedAt: string;
+    source: string;
+    bytes: number | null;
+    bytesTotal: number | null;
+    detail: string | null;
+  };
 }
 export interface DaemonReadiness {
   ready: boolean;
-  /** Any of `running`, `answering`, `peers`, `writable`, `synced` and `kubo` */
+  /** Any of `running`, `answering`, `peers`, `writable`, `synced`, `chain` and `kubo` */
   unmet: string[];
 }
 export interface DaemonLogs {

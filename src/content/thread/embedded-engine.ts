@@ -70,6 +70,8 @@ const forwardedNames = [
   'beginPass',
   'reclaim',
   'takeSendTurn',
+  'offerSnapshot',
+  'pullSnapshot',
   'usage',
 ] as const;
 

@@ -146,8 +146,10 @@ export function createRestingEngine(
     unpin: after(wake, thread.unpin),
     endLeases: after(wake, thread.endLeases),
     endLeasesOfAdds: after(wake, thread.endLeasesOfAdds),
+    pullSnapshot: after(wake, thread.pullSnapshot),
 
     pin,
+    offerSnapshot: after(promote, thread.offerSnapshot),
     pinPushed: after(promote, thread.pinPushed),
     prepare: after(promote, thread.prepare),
     add: after(promote, thread.add),

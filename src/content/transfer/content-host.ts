@@ -32,7 +32,9 @@ export interface ContentHost
   readonly peerId: string;
   readonly requests: BlockRequests;
   readonly limit: SendLimit;
-  start(serving: Pick<TransportDeps, 'handlers' | 'onRequest' | 'onPush'>): Promise<void>;
+  start(
+    serving: Pick<TransportDeps, 'handlers' | 'onRequest' | 'onSnapshot' | 'onPush'>,
+  ): Promise<void>;
   addresses(): string[];
   /** Sets the content hosts of certified members and disconnects all other peers. */
   setMembers(members: readonly (Pick<Provider, 'peerId'> & Partial<Provider>)[]): void;

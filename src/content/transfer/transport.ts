@@ -57,6 +57,8 @@ export type RequestHandler = (request: Uint8Array, gone: AbortSignal) => Promise
 /** A request and its answer must end within this time. */
 export const requestMsMax: Ms = 120_000;
 export const requestBytesMax = 256;
+/** The first byte of a request for a part of a snapshot (snapshot-stream.ts). */
+export const snapshotMark = 0x80;
 /** The limit on one peer's open requests. */
 export const requestsMax = 1024;
 
@@ -78,6 +80,8 @@ export interface TransportDeps {
   readonly handlers: HostHandlers;
   /** null if this node answers no requests. */
   readonly onRequest: RequestHandler | null;
+  /** Answers the requests that begin with `snapshotMark`. */
+  readonly onSnapshot?: RequestHandler;
   /** null if this node takes no pushed blocks. */
   readonly onPush: PushHandler | null;
   readonly onRefused: (refused: RefusedPeer) => void;

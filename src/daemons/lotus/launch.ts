@@ -5,9 +5,16 @@ import { basename, join } from 'node:path';
 import { readStored } from '../../system/stored-file.ts';
 import type { DaemonContext, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
-import { flagsOfStart, readStartNote } from './first-start.ts';
+import { readRenewalNote } from './chain-store.ts';
+import { flagsOfStart, located, readStartNote } from './first-start.ts';
 import { forestConfig, programsIn } from './node-folder.ts';
-import { argumentsOf, lotusSettingsOf, type Program, type Settings } from './settings.ts';
+import {
+  argumentsOf,
+  type Flags,
+  lotusSettingsOf,
+  type Program,
+  type Settings,
+} from './settings.ts';
 
 export const programOf = (binary: string): Program =>
   basename(binary).startsWith('forest') ? 'forest' : 'lotus';
@@ -61,6 +68,17 @@ function isFromFirstRelease(folder: string): boolean {
   return (mode & 0o777) === 0o600 && !Object.values(addressesIn(config)).includes(true);
 }
 
+/**
+ * A renewal's snapshot replaces any other, and Lotus must not remove the store that is set aside.
+ */
+function withRenewal(folder: string, flags: Flags): Flags {
+  const renewal = readRenewalNote(folder);
+  if (renewal === null || renewal.stage === 'ready') return flags;
+  const others = Object.entries(flags).filter(([name]) => !name.startsWith('import-'));
+  const own = renewal.stage === 'import' ? { 'import-snapshot': located(renewal.snapshot) } : {};
+  return { ...Object.fromEntries(others), ...own, 'remove-existing-chain': false };
+}
+
 export async function prepareNode(context: DaemonContext): Promise<Launch> {
   const { folder, options, binary } = context;
   const program = programOf(binary);
@@ -83,7 +101,6 @@ export async function prepareNode(context: DaemonContext): Promise<Launch> {
   const keepsChain = hasChain && note.pending['import-snapshot'] === undefined;
   const snapshot = keepsChain || given.flags['import-chain'] ? undefined : options.snapshot;
   const flags = await flagsOfStart(folder, note, { 'import-snapshot': snapshot, ...given.flags });
-  const settings = { ...given, flags };
-  if (program === 'forest') return launchForest(context, settings);
-  return launchLotus(context, settings, note.made);
+  if (program === 'forest') return launchForest(context, { ...given, flags });
+  return launchLotus(context, { ...given, flags: withRenewal(folder, flags) }, note.made);
 }

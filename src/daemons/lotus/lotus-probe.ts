@@ -173,7 +173,7 @@ function balanceOf(wallets: readonly Wallet[] | null): string {
 function whyBehind({ download, height }: LotusProbe, { nodeType }: LotusStock): string {
   if (download !== null) return `; it is downloading a snapshot: ${download}`;
   if (nodeType === 'forest' || height !== 0) return '';
-  return '; it is at genesis and needs a snapshot (daemons.lotus.snapshot, if it is managed)';
+  return "; it is at genesis and needs a snapshot ('daemon renew lotus' or daemons.lotus.snapshot)";
 }
 
 const attoPerFil = 10n ** 18n;
@@ -218,6 +218,7 @@ export function lotusFinding(probe: LotusProbe, stock: LotusStock, apiAddress: s
       sync_status: sync.status,
       phase: sync.phase,
       chain_height: height,
+      block_delay_s: stock.blockDelayS,
       head_age_s: sync.headAgeS,
       epochs_behind: sync.epochsBehind,
       peers_count: peers ?? unavailable,

@@ -11,6 +11,7 @@ import type { BinaryChoice } from '../binaries.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import type { Cause } from '../supervise/api.ts';
 import { filecoinStopMs } from '../timeouts.ts';
+import { prepareStore, readRenewalNote } from './chain-store.ts';
 import { finishImports, isImporting } from './first-start.ts';
 import { prepareNode, programOf } from './launch.ts';
 import { type LotusProbe, lotusFinding, probeLotus } from './lotus-probe.ts';
@@ -32,7 +33,8 @@ function unansweredFinding(thrown: unknown, context: DaemonContext | null): Find
   if (context === null) return refusalFinding(thrown, 'lotus', null);
   const { folder, binary } = context;
   const isClosed = errorText(thrown).includes('ECONNREFUSED');
-  if (isClosed && programOf(binary) === 'lotus' && isImporting(folder)) {
+  const imports = isImporting(folder) || readRenewalNote(folder)?.stage === 'import';
+  if (isClosed && programOf(binary) === 'lotus' && imports) {
     const text = "it is importing its chain and opens its API afterwards; see 'daemon logs lotus'";
     throw new AgentError('unavailable', text, { cause: thrown });
   }
@@ -97,6 +99,7 @@ export function createLotus(): DaemonAdapter & BinaryChoice {
     timeouts: { silentMs: 300_000, readyMs: 600_000, stopMs: filecoinStopMs, signalEveryMs: 1000 },
     matches: ([program = '', ...args]) =>
       basename(program) === 'forest' || (basename(program) === 'lotus' && args.includes('daemon')),
+    mend: prepareStore,
     prepare: (context) => {
       firstHeight = null;
       return prepareNode(context);

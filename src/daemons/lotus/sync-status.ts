@@ -3,12 +3,11 @@
  * or the sync status (Forest). A node is synced if no active sync is behind and its head is within
  * a few epochs of now.
  */
+
+import { syncedEpochsMax } from '../../wire/chain-report.ts';
 import type { DaemonPhase } from '../supervise/api.ts';
 
 export type SyncStatus = 'synced' | 'syncing' | 'checking' | 'error';
-
-/** A head at most this many epochs behind counts as synced. */
-const epochsMax = 5;
 
 const stageErrored = 5;
 const workingStages = new Set([1, 2, 3, 6]);
@@ -58,9 +57,9 @@ export function syncViewOf(probe: SyncProbe): SyncView {
   const epochsBehind = Math.max(probe.behind ?? 0, Math.floor(headAgeS / probe.blockDelayS));
   const working = (probe.activeSyncs ?? []).filter(({ stage }) => workingStages.has(stage));
   const far = working.filter(
-    ({ targetHeight }) => targetHeight === null || targetHeight - head.height > epochsMax,
+    ({ targetHeight }) => targetHeight === null || targetHeight - head.height > syncedEpochsMax,
   );
-  const there = epochsBehind <= epochsMax;
+  const there = epochsBehind <= syncedEpochsMax;
   const failed =
     forestStatus === 'Error' ||
     (working.length === 0 && (probe.activeSyncs?.at(-1)?.stage ?? 0) === stageErrored);
@@ -68,7 +67,7 @@ export function syncViewOf(probe: SyncProbe): SyncView {
     download !== null ||
     (!there && (far.length > 0 || forestStatus === 'Initializing' || forestStatus === 'Syncing'));
   // With a clock that is far behind, the head's age says nothing.
-  const isDated = head.timestampS - probe.nowS <= epochsMax * probe.blockDelayS;
+  const isDated = head.timestampS - probe.nowS <= syncedEpochsMax * probe.blockDelayS;
   const status = there && isDated && far.length === 0 ? 'synced' : failed ? 'error' : 'syncing';
   const steps = download ?? far.map(({ stage, height }) => `${stage}:${height}`).join(' ');
   return {

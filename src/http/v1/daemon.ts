@@ -11,6 +11,7 @@ import {
   type DaemonRequest,
   daemonActions,
   logCursor,
+  snapshotSource,
 } from '../../wire/daemon-message.ts';
 import { daemonTypes } from '../../wire/enums.ts';
 import type { Agent } from '../agent.ts';
@@ -57,8 +58,9 @@ const acts = {
 
 export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>): Route[] {
   function ask<Request extends DaemonRequest>(node: string | undefined, request: Request) {
-    const isPlain = node === undefined && request.inTurn !== true;
-    const answer = isPlain ? carryOut(agent.daemons, request) : agent.askDaemons(node, request);
+    const asked: DaemonRequest = request;
+    const isPlain = node === undefined && asked.type !== 'renew' && asked.inTurn !== true;
+    const answer = isPlain ? carryOut(agent.daemons, asked) : agent.askDaemons(node, asked);
     return answer as Promise<DaemonAnswers[Request['type']]>;
   }
 
@@ -173,6 +175,39 @@ export function createDaemonRoutes(agent: Pick<Agent, 'askDaemons' | 'daemons'>)
         ask(node, { type: 'logs', daemon: typeOf(params), lines, after }),
     }),
     ...actRoutes,
+    route({
+      operationId: 'renewDaemon',
+      method: 'POST',
+      url: '/v1/daemons/{type}/renew',
+      summary: "Begins to replace Lotus's chain store with a snapshot",
+      access: 'local-write',
+      params,
+      query: onNode,
+      body: z.strictObject({
+        from: snapshotSource.optional().describe("A URL or a file; by default a member's snapshot"),
+        force: z.boolean().optional().describe("Renews even the fleet's last synced node"),
+        discardOld: z
+          .boolean()
+          .optional()
+          .describe('Deletes the old store first, if space is short'),
+        confirm: z.boolean().optional().describe('Confirms that older chain history is deleted'),
+      }),
+      answers: {
+        200: { description: 'The daemon; follow its `renewal`', schema: 'Daemon' },
+        ...refusals,
+        409: { description: '`needs-confirmation`, `daemon-external`, `daemon-off` or `conflict`' },
+        501: { description: '`node` runs a release before 0.6' },
+      },
+      handle: ({ params, query, body }, { request }) => {
+        const { from = null, force = false, discardOld = false, confirm = false } = body;
+        return ask(query.node, {
+          type: 'renew',
+          daemon: typeOf(params),
+          order: { from, force, discardOld, confirm },
+          caller: callerOf(request),
+        });
+      },
+    }),
     // The answer holds the cluster secret, so it needs the token, which may be the password of the
     // URL.
     route({

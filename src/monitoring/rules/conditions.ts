@@ -79,7 +79,12 @@ export const failingDaemons = (daemons: Report['daemons']): Report['daemons'] =>
   daemons.filter(({ score, state }) => score !== null && !['running', 'starting'].includes(state));
 
 const recordChecks = {
-  disk: usage('diskPercent', 'disk'),
+  disk: (record, threshold, wallMs) => {
+    const ofData = usage('diskPercent', 'disk')(record, threshold, wallMs);
+    const percent = record.figures?.lotus_disk_percent ?? 0;
+    if (ofData || percent <= threshold) return ofData;
+    return `the disk of the chain store is ${percent}% full, above ${threshold}%`;
+  },
   memory: usage('memoryPercent', 'memory'),
   cpu: usage('cpuPercent', 'processor'),
   'daemon-down': (record) => {

@@ -17,6 +17,7 @@ import type { HealthGossip } from '../../wire/health-record.ts';
 import { daemonStateText, daemonTitle } from '../../wording/daemon-text.ts';
 import { alertText } from '../../wording/event-text.ts';
 import { capitalized } from '../../wording/phrases.ts';
+import { chainIncidents } from './chain-incidents.ts';
 import { type Clocks, clockIncidents } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
 
@@ -31,7 +32,7 @@ export interface MemberSituation
   /** The member takes part in decisions now, if it is a voter. */
   readonly canVote: boolean;
   /** null unless the record is current. */
-  readonly record: Pick<HealthGossip, 'daemons' | 'figures' | 'grade' | 'reasons'> | null;
+  readonly record: Pick<HealthGossip, 'daemons' | 'figures' | 'grade' | 'reasons' | 'chain'> | null;
 }
 
 /** Numbers of pins, by their allocations. */
@@ -466,6 +467,14 @@ function daemonsImpaired(situation: Situation): Incident[] {
   );
 }
 
+const chainsAstray = (situation: Situation): Incident[] =>
+  chainIncidents(
+    situation.members.flatMap((member) => {
+      const command = (words: string): string => daemonCommand(situation, member, words);
+      return member.record?.chain ? { ...member.record.chain, name: member.name, command } : [];
+    }),
+  );
+
 /** The leader may know of a stopped kubo this much earlier than the member's record says why. */
 const recordLagMs: Ms = 5000;
 
@@ -621,7 +630,12 @@ function memberAlarms({ members, strays, self, degradedReason }: Situation): Inc
 /** Incidents report these from the state itself, without waiting for the alert to fire. */
 const rulesCovered = ['no-leader', 'member-failed', 'under-replicated', 'daemon-down'];
 
-function adviceOn({ rule, node }: OpenAlert): string {
+function adviceOn({ rule, node }: OpenAlert, situation: Situation): string {
+  const member = situation.members.find(({ name }) => name === node);
+  if (rule === 'disk' && member?.record?.figures?.lotus_disk_percent !== undefined) {
+    const renew = daemonCommand(situation, member, 'daemon renew lotus');
+    return `If Lotus's chain store fills it, run ${renew}, while a snapshot still fits.`;
+  }
   if (rule === 'backup-stale')
     return `Check the nightly job, or run ${run('backup --to TARGET')} to see why it fails.`;
   return `Run ${run(node === null ? 'members' : `health ${node}`)}.`;
@@ -631,17 +645,22 @@ function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[
   const down = namesOf(situation.members.filter(isDown));
   const isVoterLacking =
     down.length > 0 || Boolean(situation.cuts?.length) || refusedByClock(situation).length > 0;
+  const chains = chainsAstray(situation);
   const isTold = ({ rule, node }: OpenAlert): boolean =>
     rulesCovered.includes(rule) ||
     (rule === 'no-failure-tolerance' && isVoterLacking) ||
     (rule === 'storage-damage' && told.some(({ nodes }) => nodes.includes(node ?? ''))) ||
+    (rule === 'lotus-behind' && chains.some(({ nodes }) => nodes.includes(node ?? ''))) ||
     // The last figures of a member that is down are not current.
     down.includes(node ?? '');
   return situation.alerts
     .filter((alert) => alert.notifies && !isTold(alert))
     .map((alert) => {
       const { rule, severity, node, forMs } = alert;
-      const text = textOf([`${alertText(alert)} (for ${spanOf(forMs)}).`, adviceOn(alert)]);
+      const text = textOf([
+        `${alertText(alert)} (for ${spanOf(forMs)}).`,
+        adviceOn(alert, situation),
+      ]);
       return { code: rule, severity, nodes: node === null ? [] : [node], forMs, text };
     });
 }
@@ -801,6 +820,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...linksCut(situation),
     ...daemonsDown(situation),
     ...daemonsImpaired(situation),
+    ...chainsAstray(situation),
     ...ofStores,
     ...storesFull(situation),
     ...healthReasons(situation),

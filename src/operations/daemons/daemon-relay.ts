@@ -15,7 +15,12 @@ import type { Node } from '../../node/node.ts';
 import { Daemon, DaemonList, DaemonLogs } from '../../wire/answers/daemons.ts';
 import { covers } from '../../wire/api-token.ts';
 import { encode } from '../../wire/cbor.ts';
-import { type DaemonRequest, daemonRequestSchema } from '../../wire/daemon-message.ts';
+import {
+  type DaemonRequest,
+  daemonRequestSchema,
+  type RenewalOrder,
+} from '../../wire/daemon-message.ts';
+import { supports } from '../../wire/features.ts';
 import type { Certificate } from '../../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
 import type { Operations } from '../api.ts';
@@ -30,19 +35,30 @@ const answerSchemas: Readonly<Record<DaemonRequest['type'], z.ZodType>> = {
   logs: DaemonLogs,
   heal: Daemon,
   act: Daemon,
+  renew: Daemon,
 };
 
-type Change = Extract<DaemonRequest, { type: 'heal' | 'act' }>;
+type Change = Extract<DaemonRequest, { type: 'heal' | 'act' | 'renew' }>;
 
 const isChange = (request: DaemonRequest): request is Change =>
-  request.type === 'heal' || request.type === 'act';
+  request.type === 'heal' || request.type === 'act' || request.type === 'renew';
+
+function waitMsOf(request: DaemonRequest): Ms {
+  // Before it begins, a renewal asks other members whether they serve.
+  if (request.type === 'renew') return 30_000;
+  return request.type === 'act' || request.type === 'status' ? (request.timeoutMs ?? 0) : 0;
+}
 
 export interface RelayNode {
   readonly self: PeerId;
   readonly mesh: Pick<Node['mesh'], 'request'>;
   readonly peers: Pick<Node['peers'], 'serve'>;
-  readonly directory: Pick<Node['directory'], 'byName'>;
+  readonly directory: Pick<Node['directory'], 'byName' | 'infoOf'>;
   readonly trust: Pick<Node['trust'], 'judge'>;
+}
+
+interface FleetWork extends Pick<Operations, 'inTurn'> {
+  renew(order: RenewalOrder): Promise<void>;
 }
 
 /** `member` is a name, by default this node's own. */
@@ -92,20 +108,24 @@ export function startDaemonRelay(
   { self, mesh, peers, directory, trust }: RelayNode,
   daemons: Pick<Daemons, 'views' | 'one'>,
   audit: Pick<AuditLog, 'record'>,
-  inTurn: Operations['inTurn'],
+  { inTurn, renew }: FleetWork,
 ): AskDaemons {
-  const carryOutHere = (request: DaemonRequest): Promise<DaemonAnswer> =>
-    request.type === 'act' && request.inTurn
-      ? actInTurn(daemons, request, inTurn)
-      : carryOut(daemons, request);
+  async function carryOutHere(request: DaemonRequest): Promise<DaemonAnswer> {
+    if (request.type === 'act' && request.inTurn) return actInTurn(daemons, request, inTurn);
+    if (request.type !== 'renew') return carryOut(daemons, request);
+    if (request.daemon !== 'lotus')
+      throw new AgentError('bad-request', 'only the daemon lotus can be renewed');
+    await renew(request.order);
+    return daemons.one(request.daemon).view();
+  }
 
   /** The entry reads like that of the same request to this node's own port. */
   function record(change: Change, via: string, status: number): void {
     const path = `/v1/daemons/${encodeURIComponent(change.daemon)}`;
     const request =
-      change.type === 'act'
-        ? { method: 'POST', path: `${path}/${change.action}` }
-        : { method: 'PUT', path };
+      change.type === 'heal'
+        ? { method: 'PUT', path }
+        : { method: 'POST', path: `${path}/${change.type === 'act' ? change.action : 'renew'}` };
     audit.record({ ...request, token: change.caller, subjects: [], status, address: null, via });
   }
 
@@ -129,8 +149,10 @@ export function startDaemonRelay(
     if (peer === undefined)
       throw new AgentError('not-found', `no member is named ${member}; 'members' lists them`);
     if (peer === self) return carryOutHere(request);
-    const waitMs = request.type === 'act' || request.type === 'status' ? request.timeoutMs : null;
-    const how = { timeoutMs: transitMs + (waitMs ?? 0) };
+    const version = request.type === 'renew' ? directory.infoOf(peer).version : null;
+    if (version !== null && !supports(version, 'chain-renewal'))
+      throw new AgentError('not-built', `${member} runs ${version}, which can't renew; upgrade it`);
+    const how = { timeoutMs: transitMs + waitMsOf(request) };
     try {
       const body = await mesh.request(peer, 'daemons', encodeNodeMessage(request), how);
       return decodeNodeMessage<unknown>(

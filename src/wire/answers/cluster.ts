@@ -32,6 +32,17 @@ export const Member = z.object({
     .record(text, text)
     .nullable()
     .describe('The state of each daemon in use, by type; null unless its report is current'),
+  chain: z
+    .object({
+      network: text,
+      height: int,
+      epochsBehind: int,
+      state: text.describe(
+        '`synced`, `behind`, `stuck`, `silent`, `forked`, `other-network`, `disputed` or `halted`',
+      ),
+    })
+    .optional()
+    .describe('Its Filecoin node, while that runs and its report is current'),
 });
 export const MemberList = z.object({ members: z.array(Member), ...freshness });
 

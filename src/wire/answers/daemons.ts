@@ -59,11 +59,35 @@ export const Daemon = z.object({
   pendingRestart: texts.optional(),
   /** Whether strangers can reach a kubo. A local one is private. null: not known, or no kubo. */
   network: z.enum(['public', 'private']).nullable().optional(),
+  /** The running or last renewal of a Lotus's chain store since the agent started. */
+  renewal: z
+    .object({
+      step: z.enum([
+        'fetching',
+        'verifying',
+        'waiting',
+        'importing',
+        'syncing',
+        'restoring',
+        'done',
+        'failed',
+      ]),
+      startedAt: time,
+      /** A member, a file or a URL. */
+      source: text,
+      /** The progress of this step. */
+      bytes: number.nullable(),
+      bytesTotal: number.nullable(),
+      detail: text.nullable(),
+    })
+    .optional(),
 });
 export const DaemonList = z.object({ daemons: z.array(Daemon) });
 export const DaemonReadiness = z.object({
   ready: flag,
-  unmet: texts.describe('Any of `running`, `answering`, `peers`, `writable`, `synced` and `kubo`'),
+  unmet: texts.describe(
+    'Any of `running`, `answering`, `peers`, `writable`, `synced`, `chain` and `kubo`',
+  ),
 });
 export const DaemonLogs = z.object({ lines: texts, cursor: text });
 

@@ -193,6 +193,7 @@ const dataOf = {
   'daemon-waits': daemon({ what: text }),
   'daemon-alert': daemon({ cause: text, ...detail }),
   'daemon-auto-heal': daemon({ on: flag }),
+  'daemon-renewal': daemon({ step: text, source: text, ...detail }),
   'daemon-deaf': daemon(detail),
   'daemon-not-stored': daemon(detail),
   'daemon-refused': daemon(detail),

@@ -1,12 +1,15 @@
 /** Decoders of what the programs beside the agent answer and print. */
 
+import { Readable } from 'node:stream';
 import { hideCredentials } from '../../../src/base/secrets.ts';
+import { verifySnapshot } from '../../../src/content/formats/chain-snapshot.ts';
 import { classifyCluster } from '../../../src/daemons/cluster/home.ts';
 import * as cluster from '../../../src/daemons/cluster/rest.ts';
 import { type DaemonClient, readAnswer } from '../../../src/daemons/daemon-client.ts';
 import { exitReason } from '../../../src/daemons/exit-reason.ts';
 import { createKubo } from '../../../src/daemons/kubo/kubo.ts';
 import { probeKubo, takeStock } from '../../../src/daemons/kubo/kubo-rpc.ts';
+import { decodeExportMessage } from '../../../src/daemons/lotus/chain-export.ts';
 import { createLotus } from '../../../src/daemons/lotus/lotus.ts';
 import { probeHead, probeLotus, takeLotusStock } from '../../../src/daemons/lotus/lotus-probe.ts';
 import { createLotusRpc } from '../../../src/daemons/lotus/lotus-rpc.ts';
@@ -78,5 +81,7 @@ export const fromDaemons: Decoders = {
       nowS: 1_800_000_000,
     }),
   ),
+  decodeExportMessage: (bytes) => decodeExportMessage(textOf(bytes)),
+  verifySnapshot: (bytes) => verifySnapshot(Readable.from([bytes])),
   lotusStock: answered(() => takeLotusStock(rpc)),
 };

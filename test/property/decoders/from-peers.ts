@@ -25,6 +25,7 @@ import {
   successionSchema,
 } from '../../../src/wire/authority-statement.ts';
 import { decodeClaims, decodeStatement, grantSchema } from '../../../src/wire/certificate.ts';
+import { chainExportSchema, chainServesSchema } from '../../../src/wire/chain-report.ts';
 import { decodeEnvelope, decodeResult } from '../../../src/wire/command.ts';
 import { decodeChange, decodeConfiguration } from '../../../src/wire/configuration.ts';
 import { decodeMessage } from '../../../src/wire/consensus-message.ts';
@@ -79,6 +80,8 @@ const schemas = Object.entries<unknown>({
   upkeepRequestSchema,
   leftoversSchema,
   daemonRequestSchema,
+  chainServesSchema,
+  chainExportSchema,
   editRequestSchema,
   editAnswerSchema,
   takeSchema,

@@ -52,6 +52,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'daemons/cluster/home.ts': 'readClusterIdentity',
   'daemons/daemon-client.ts': 'clusterId',
   'daemons/kubo/kubo-config.ts': 'readKuboConfig',
+  'daemons/lotus/chain-export.ts': 'decodeExportMessage',
   'daemons/process.ts': 'readProcessNote',
   'content/formats/cid-reference.ts': 'parseCid',
   'http/compat/dashboard/cluster-config.ts': 'readClusterConfig',

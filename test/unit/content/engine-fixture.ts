@@ -86,6 +86,8 @@ function engineOf(
     provider: service.provider,
     setProviders: service.setProviders,
     setSendLimit: service.setSendLimit,
+    offerSnapshot: async (...offer) => service.offerSnapshot(...offer),
+    pullSnapshot: service.pullSnapshot,
     takeSendTurn: service.takeSendTurn,
     setNetworkKeys: async (keys) => service.setNetworkKeys(keys),
     add: service.add,

@@ -143,6 +143,7 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
       pause = null;
     },
     paused: async () => pause,
+    inLongTurn: (work) => work(),
     inTurn: (_forMs, work) => work(),
     safeToStop: async (reserveMs) => {
       if (reserveMs !== null) asked.push({ reserveMs });

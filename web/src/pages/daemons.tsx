@@ -24,6 +24,7 @@ import { Badge, Blocked, Card, Empty, Facts, Loaded, Table, type Tone } from '..
 import { daemonTone } from '../parts/member-state.tsx';
 import { goTo, linkTo } from '../route.ts';
 import type { PageProps } from './page.ts';
+import { heightText } from '../../../src/wording/chain-text.ts';
 
 type Found = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
@@ -236,8 +237,8 @@ function Fleet({ status: { members } }: Pick<PageProps, 'status'>): VNode {
                 ),
               Version: ({ version }) => version ?? unknown,
               Peers: ({ peers }) => count(peers),
-              Pins: ({ pins, height }) =>
-                height === null ? count(pins) : `height ${count(height)}`,
+              Pins: ({ pins, height, epochsBehind }) =>
+                height === null ? count(pins) : heightText(height, epochsBehind),
               Network: ({ network }) => network ?? unknown,
               Note: notesOf,
             }}

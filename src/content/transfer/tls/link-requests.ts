@@ -1,7 +1,13 @@
 /** The single requests of one connection, in both directions. */
 import { AgentError } from '../../../base/error.ts';
 import { withDeadline } from '../../../system/deadline.ts';
-import { type RequestHandler, requestBytesMax, requestMsMax, requestsMax } from '../transport.ts';
+import {
+  requestBytesMax,
+  requestMsMax,
+  requestsMax,
+  snapshotMark,
+  type TransportDeps,
+} from '../transport.ts';
 import type { FrameWriter } from './frame-writer.ts';
 import { decodeNumbered, encodeNumber, type Frame, frameTypes, protocolError } from './frames.ts';
 
@@ -14,7 +20,7 @@ export interface LinkRequests {
 
 export function createLinkRequests(
   writer: FrameWriter,
-  onRequest: RequestHandler | null,
+  handlers: Pick<TransportDeps, 'onRequest' | 'onSnapshot'>,
 ): LinkRequests {
   const asked = new Map<number, PromiseWithResolvers<Uint8Array>>();
   const answering = new Map<number, AbortController>();
@@ -44,7 +50,8 @@ export function createLinkRequests(
 
   /** An empty answer says that the request failed. */
   async function answer(number: number, request: Uint8Array): Promise<void> {
-    if (onRequest === null || answering.size >= requestsMax || answering.has(number))
+    const onRequest = request[0] === snapshotMark ? handlers.onSnapshot : handlers.onRequest;
+    if (!onRequest || answering.size >= requestsMax || answering.has(number))
       return write(frameTypes.answer, number);
     const gone = new AbortController();
     answering.set(number, gone);

@@ -54,7 +54,7 @@ export interface Link extends Pick<Secured, 'peer' | 'flags'>, Pick<LinkRequests
 }
 
 export interface LinkDeps
-  extends Pick<TransportDeps, 'store' | 'handlers' | 'onRequest' | 'onPush'> {
+  extends Pick<TransportDeps, 'store' | 'handlers' | 'onRequest' | 'onSnapshot' | 'onPush'> {
   readonly throttle: Throttle;
   /** Takes a frame about a circuit. Throws if it is malformed. */
   readonly onSignal: (frame: Frame) => void;
@@ -62,7 +62,7 @@ export interface LinkDeps
 
 export function openLink(secured: Secured, deps: LinkDeps): Link {
   const { socket, peer, flags } = secured;
-  const { store, handlers, onRequest, onPush } = deps;
+  const { store, handlers, onPush } = deps;
   const close = (): void => void socket.destroy();
   const writer = createFrameWriter(socket, deps.throttle, () => {
     feed.resume();
@@ -72,7 +72,7 @@ export function openLink(secured: Secured, deps: LinkDeps): Link {
   const pusher = createBlockPusher(writer);
   const reader = createFrameReader();
   const feed = createBlockFeed(store, writer);
-  const requests = createLinkRequests(writer, onRequest);
+  const requests = createLinkRequests(writer, deps);
   let pushedBytes = 0;
   let usedMs = performance.now();
 

@@ -44,7 +44,7 @@ test('programs with their versions, missing ones with what gets them, broken one
   });
   expect(about('ipfs-cluster-service')).toMatchObject({ state: 'problem' });
   expect(about('ipfs-cluster-follow')).toMatchObject({ state: 'missing' });
-  expect(about('lotus')?.remedy).toContain('--filecoin');
+  expect(about('lotus')?.remedy).toContain('official release');
 });
 
 test('the installer is named by a path that works from any folder', async () => {

@@ -4,8 +4,9 @@
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, type Server } from 'node:http';
 import { join } from 'node:path';
+import { chainOf } from '../../filecoin/snapshots.ts';
 
 export const rpcToken = 'eyJhbGciOiJIUzI1NiJ9.eyJBbGxvdyI6WyJyZWFkIl19.sig';
 
@@ -26,6 +27,20 @@ export function lotusMethods(): Map<string, Answering> {
   return new Map(list.map(({ method, result_example }) => [method, { result: result_example }]));
 }
 
+/** The same for a node that follows a chain with a block in every second. */
+export function followingMethods(): Map<string, Answering> {
+  const tipsetAt = (Height: number, cid = `${Height}`): Answer => ({
+    result: { Height, Cids: [{ '/': cid }], Blocks: [{ Timestamp: Height }] },
+  });
+  return lotusMethods()
+    .set('Filecoin.Version', { result: { Version: '1.39.1', BlockDelay: 1 } })
+    .set('Filecoin.SyncState', { result: { ActiveSyncs: [] } })
+    .set('Filecoin.NodeStatus', { result: { SyncStatus: { Behind: 0 } } })
+    .set('Filecoin.ChainHead', () => tipsetAt(Math.floor(Date.now() / 1000)))
+    .set('Filecoin.ChainGetTipSetByHeight', ([height]) => tipsetAt(Number(height)))
+    .set('Filecoin.ChainGetGenesis', tipsetAt(0, `${chainOf('main').genesis.cid}`));
+}
+
 /** What a real Forest answered offline, word for word; the first answer of each method. */
 export function forestMethods(): Map<string, Answering> {
   const list = JSON.parse(readFileSync(join(fixtures, 'forest-rpc.json'), 'utf8')) as {
@@ -40,6 +55,7 @@ export function forestMethods(): Map<string, Answering> {
 
 export interface RpcServer {
   readonly url: string;
+  readonly server: Server;
   readonly methods: Map<string, Answering>;
   /** Methods that were asked, in order. */
   readonly asked: string[];
@@ -82,6 +98,7 @@ export async function startRpcServer(methods: Map<string, Answering>): Promise<R
   const { port } = server.address() as { port: number };
   const served: RpcServer = {
     url: `http://127.0.0.1:${port}`,
+    server,
     methods,
     asked,
     silent,

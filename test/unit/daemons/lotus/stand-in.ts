@@ -6,7 +6,7 @@
 import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { lotusMethods, rpcToken, startRpcServer } from './rpc-server.ts';
+import { followingMethods, rpcToken, startRpcServer } from './rpc-server.ts';
 
 const repo = process.env.LOTUS_PATH ?? '';
 const step = (text: string): void => appendFileSync(join(repo, 'steps'), `${text}\n`);
@@ -29,10 +29,12 @@ mkdirSync(join(repo, 'keystore'), { recursive: true });
 if (flags.get('remove-existing-chain') === 'true') step('chain removed');
 if (flags.has('import-snapshot')) {
   step('import');
+  mkdirSync(join(repo, 'datastore/chain'), { recursive: true });
+  writeFileSync(join(repo, 'datastore/chain/imported'), '');
   while (existsSync(join(repo, 'hold'))) await wait(20);
   if (flags.get('halt-after-import') === 'true') process.exit(0);
 }
-const { url } = await startRpcServer(lotusMethods());
+const { url } = await startRpcServer(followingMethods());
 serves = true;
 writeFileSync(join(repo, 'token'), rpcToken);
 writeFileSync(join(repo, 'api'), `/ip4/127.0.0.1/tcp/${new URL(url).port}/http`);

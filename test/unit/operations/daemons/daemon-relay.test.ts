@@ -46,7 +46,10 @@ function createFleet() {
       trust: { judge: (peer: string) => ({ certificate: certificateOf(peer) }) },
     } as unknown as RelayNode;
     const log = { record: (change: Change) => audit.push(change) };
-    const ask = startDaemonRelay(node, daemons as unknown as Daemons, log, (_, work) => work());
+    const ask = startDaemonRelay(node, daemons as unknown as Daemons, log, {
+      inTurn: (_, work) => work(),
+      renew: async () => undefined,
+    });
     return { ask, audit, kubo: daemons.one('ipfs') };
   }
   const fail = (name: string, error: AgentError) => handlers.set(name, () => Promise.reject(error));

@@ -1,0 +1,91 @@
+/**
+ * Works on one daemon of every member, one machine at a time, and ends at the first failure. Those
+ * that do not serve go first, so repeating a failed round takes no further daemon down.
+ */
+import { AgentError } from '../base/error.ts';
+import { plural } from '../base/words.ts';
+import type { Daemon } from '../client/index.ts';
+import type { DaemonView } from '../daemons/api.ts';
+import { readinessOf } from '../daemons/readiness.ts';
+import { askFleet, type MemberDaemons, whyNotRunning } from '../status/fleet-daemons.ts';
+import { daemonStateText } from '../wording/daemon-text.ts';
+import type { Context } from './command.ts';
+import { ExitError } from './exit-code.ts';
+import { clean, firstOf } from './table.ts';
+
+const namedMax = 10;
+
+export interface DaemonRound {
+  readonly type: Daemon['type'];
+  /** What has happened to a daemon afterwards. It is also the key of their list in JSON. */
+  readonly done: 'restarted' | 'renewed';
+  /** A further reason to skip a daemon. */
+  readonly whyNot?: (view: DaemonView) => string | null;
+  work(node: string, say: (text: string) => void): Promise<unknown>;
+}
+
+export type Views = readonly DaemonView[];
+
+export const viewIn = (daemons: Views, type: string): DaemonView | undefined =>
+  daemons.find((one) => one.type === type);
+
+/** Why the daemon does not serve, or null. */
+export function whyUnready(daemons: Views, type: string): string | null {
+  const view = viewIn(daemons, type);
+  const kubo = viewIn(daemons, 'ipfs');
+  if (view === undefined || kubo === undefined) return 'is off';
+  const { ready, unmet } = readinessOf(view, kubo);
+  if (ready) return null;
+  if (view.state === 'running') return `runs, but is not ready (unmet: ${unmet.join(', ')})`;
+  const why = whyNotRunning(view);
+  return `${daemonStateText(view.state)}${why ? `: ${why}` : ''}`;
+}
+
+function whySkipped({ daemons, error }: MemberDaemons, round: DaemonRound): string | null {
+  const view = viewIn(daemons, round.type);
+  if (view === undefined) return error;
+  if (view.mode === 'external') return 'it is external';
+  return view.desired === 'stopped' ? 'it was stopped on purpose' : (round.whyNot?.(view) ?? null);
+}
+
+export async function inDaemonRound(
+  { client, io, print }: Context,
+  round: DaemonRound,
+): Promise<void> {
+  const { type, done } = round;
+  const say = (text: string): void => io.err(`${clean(text)}\n`);
+  // The agent refuses an unknown type.
+  const { title } = await client.getDaemon({ type });
+  const { members, election, node: asked } = await client.getStatus();
+  const users = members.filter(({ daemonStates }) => !daemonStates || type in daemonStates);
+  if (asked.role !== 'master' && users.some(({ name }) => name !== asked.name))
+    throw new AgentError('forbidden', `--all needs a master, and ${asked.name} is a ${asked.role}`);
+  const fleet = (await askFleet(users, (node) => client.listDaemons({ node }))).filter(
+    ({ daemons }) => viewIn(daemons, type)?.mode !== 'off',
+  );
+  const skipped = fleet.flatMap((one) => {
+    const reason = whySkipped(one, round);
+    return reason === null ? [] : [{ node: one.member.name, reason }];
+  });
+  for (const { node, reason } of skipped) say(`${node}: skipped: ${reason}`);
+  const placeOf = ({ member, daemons }: MemberDaemons): number =>
+    whyUnready(daemons, type) === null ? Number(member.name === election.leader?.name) : -1;
+  const nodes = fleet
+    .filter((one) => whySkipped(one, round) === null)
+    .sort((a, b) => placeOf(a) - placeOf(b))
+    .map(({ member }) => member.name);
+  if (nodes.length === 0) throw new AgentError('not-found', `no member runs a managed ${title}`);
+  for (const [i, node] of nodes.entries())
+    try {
+      await round.work(node, (text) => say(`[${i + 1}/${nodes.length}] ${node}: ${text}`));
+    } catch (thrown) {
+      const rest = nodes.slice(i + 1);
+      if (rest.length > 0) say(`the round ends; not ${done}: ${firstOf(rest, namedMax)}`);
+      throw thrown;
+    }
+  const text = `${title} was ${done} on ${plural(nodes.length, 'machine')}`;
+  const missed = fleet.filter(({ error }) => error !== null).map(({ member }) => member.name);
+  if (missed.length > 0)
+    throw new ExitError('failure', `${text}, but ${firstOf(missed, namedMax)} could not be asked`);
+  print({ [done]: nodes, skipped }, () => `${text}\n`);
+}
