@@ -80,6 +80,7 @@ const stubs = containing(/\bvi\.(?!fn|waitFor)/);
  */
 const projects: [name: string, files: RegExp | ((file: string) => boolean), options: Options][] = [
   // .ci/long
+  ['lotus-chain', /^test\/filecoin\/fleet\//, slowAgents],
   ['filecoin', /^test\/filecoin\//, agents],
   ['opensearch', /^test\/opensearch\//, slowAgents],
   ['s3', /^test\/s3\//, slowAgents],

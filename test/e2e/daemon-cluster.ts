@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { adoptProcess } from '../../src/daemons/process.ts';
 import { type DaemonType, daemonTypes } from '../../src/wire/enums.ts';
-import { type Cluster, createCluster, getJson, until } from './cluster.ts';
+import { type Cluster, type ClusterOptions, createCluster, getJson, until } from './cluster.ts';
 
 export interface ReportedDaemon {
   readonly seq: number;
@@ -38,8 +38,9 @@ export interface DaemonCluster extends Cluster {
 export async function createDaemonCluster(
   names: readonly string[],
   daemons: Readonly<Record<string, unknown>>,
+  more: Partial<ClusterOptions> = {},
 ): Promise<DaemonCluster> {
-  const cluster = await createCluster({ names, daemons });
+  const cluster = await createCluster({ names, daemons, ...more });
   const urlOf = (name: string): string => cluster.node(name).url;
   const view = (name: string, type: DaemonType = 'ipfs'): Promise<DaemonView | null> =>
     getJson<DaemonView>(`${urlOf(name)}/v1/daemons/${type}`);

@@ -2,16 +2,14 @@
  * The manual's configuration in Debian's HAProxy, before two agents. Each watches a server that
  * speaks Lotus's recorded API. Only the addresses of the configuration are replaced.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
-import { debianServer } from '../debian-programs.ts';
+import { startHaproxy } from '../haproxy.ts';
 import { lotusMethods, rpcToken, startRpcServer } from '../unit/daemons/lotus/rpc-server.ts';
-import { createCluster, freePorts } from './cluster.ts';
+import { createCluster } from './cluster.ts';
 
 const names = ['master-1', 'worker-1'];
-const libraries = ['liblua5.3-0', 'libopentracing-c-wrapper0', 'libopentracing1'];
 const patiently = { timeout: 60_000, interval: 250 };
 
 async function startLotus(name: string) {
@@ -28,43 +26,26 @@ async function startLotus(name: string) {
   return node;
 }
 
-function manualsConfiguration(addresses: Readonly<Record<string, string>>): string {
-  const manual = readFileSync(new URL('../../docs/filecoin.md', import.meta.url), 'utf8');
-  let text = /```haproxy\n(.*?)```/s.exec(manual)?.[1] ?? '';
-  for (const [shown, real] of Object.entries(addresses)) text = text.replace(shown, real);
-  expect(text).not.toContain('10.0.0.');
-  return text;
-}
-
 test('calls reach only the nodes that answer and are synced', async () => {
   const [first, second] = [await startLotus('first'), await startLotus('second')];
   const cluster = await createCluster({ names });
   onTestFinished(() => cluster.stop());
   const file = join(cluster.dir, 'lotus.token');
   writeFileSync(file, rpcToken);
-  const [port] = await freePorts(1);
-  const addresses: Record<string, string> = { '10.0.0.10:1234': `127.0.0.1:${port}` };
+  const nodes = [];
   for (const [at, { server }] of [first, second].entries()) {
     const { name, url } = cluster.node(names[at] ?? '');
     const lotus = { mode: 'external', url: server.url, auth: { type: 'bearer', file } };
     const config = { openProbes: true, daemons: { lotus } };
     writeFileSync(join(cluster.dir, `${name}.yaml`), JSON.stringify(config));
-    addresses[`10.0.0.1${at + 1}:1234 port 9099`] =
-      `${new URL(server.url).host} port ${new URL(url).port}`;
+    nodes.push({ lotus: server.url, agent: url });
   }
   cluster.startAll();
-  writeFileSync(join(cluster.dir, 'haproxy.cfg'), manualsConfiguration(addresses));
-  const { program, env } = await debianServer('haproxy', libraries);
-  const words = ['-db', '-f', join(cluster.dir, 'haproxy.cfg')];
-  await execa(program, ['-c', ...words], { env });
-  const haproxy = execa(program, words, { env, reject: false });
-  onTestFinished(async () => {
-    haproxy.kill();
-    await haproxy;
-  });
+  const haproxy = await startHaproxy(cluster.dir, nodes);
+  onTestFinished(haproxy.stop);
 
   async function call(): Promise<unknown> {
-    const response = await fetch(`http://127.0.0.1:${port}/rpc/v1`, {
+    const response = await fetch(`${haproxy.url}/rpc/v1`, {
       method: 'POST',
       headers: { authorization: `Bearer ${rpcToken}` },
       body: JSON.stringify({ id: 1, method: 'Filecoin.Session', params: [] }),

@@ -1,0 +1,58 @@
+/** A fleet of one node, and a second machine with a small disk that joins it. */
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { freeBytesOf } from '../../../src/system/disk-space.ts';
+import { exportSnapshot } from '../chain/chain.ts';
+import { createFleet, managing, withinEpochs } from './fleet.ts';
+
+const master = 'master-1';
+const fresh = 'leecher-1';
+const reserveBytes = 100e6;
+const fleet = await createFleet([master, fresh], (chain, name) => ({
+  ...managing(name === master ? chain.following : chain.alone),
+  content: { reserveBytes },
+}));
+afterAll(fleet.stop);
+
+const renew = (...more: string[]) =>
+  fleet.cli(master, 'daemon', 'renew', 'lotus', '--yes', ...more);
+
+test("the fleet's last synced node is renewed only if forced", async () => {
+  fleet.start(master);
+  await fleet.allIsWell();
+  const file = join(fleet.dir, 'snapshot.car');
+  await exportSnapshot(fleet.chain.repo, file);
+  expect((await renew()).stderr).toContain('no other member has a synced Lotus');
+  expect((await renew('--from', file)).stderr).toContain('last synced');
+  const { exitCode, all } = await renew('--from', file, '--force');
+  expect(exitCode, all).toBe(0);
+  expect(existsSync(file)).toBe(true);
+});
+
+test('a new machine gets its chain from a member, and later discards it for room', async () => {
+  const blocks = join(fleet.repoOf(fresh), 'datastore/chain');
+  mkdirSync(blocks, { recursive: true });
+  await execa('mount', ['-t', 'tmpfs', '-o', 'size=300m', 'tmpfs', blocks]);
+  onTestFinished(async () => void (await execa('umount', ['--lazy', blocks])));
+  fleet.start(fresh);
+  const order = async () =>
+    (await fleet.act(fresh, 'POST', 'lotus/renew', { confirm: true })).status;
+  await expect.poll(order, withinEpochs(20)).toBe(200);
+  const renewal = async () => (await fleet.lotusOf(fresh)).renewal;
+  await expect
+    .poll(renewal, withinEpochs(30))
+    .toMatchObject({ step: 'done', source: master, detail: null });
+  await fleet.allIsWell();
+
+  const history = join(blocks, 'history');
+  writeFileSync(history, Buffer.alloc((await freeBytesOf(blocks)) - 20e6));
+  const texts = async () => (await fleet.pageOf(master))?.incidents.map(({ text }) => text).join();
+  await expect.poll(texts, withinEpochs(30)).toContain(`daemon renew lotus --node ${fresh}`);
+  expect((await renew('--node', fresh)).stderr).toContain('--discard-old');
+  expect(existsSync(history)).toBe(true);
+  const { exitCode, all } = await renew('--node', fresh, '--discard-old');
+  expect(exitCode, all).toBe(0);
+  expect(await freeBytesOf(blocks)).toBeGreaterThan(2 * reserveBytes);
+});
