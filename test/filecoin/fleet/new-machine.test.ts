@@ -34,6 +34,12 @@ test("the fleet's last synced node is renewed only if forced", async () => {
 test('a new machine gets its chain from a member, and later discards it for room', async () => {
   const blocks = join(fleet.repoOf(fresh), 'datastore/chain');
   mkdirSync(blocks, { recursive: true });
+  // Lotus does not initialise a folder that has a datastore.
+  mkdirSync(join(fleet.repoOf(fresh), 'keystore'), { mode: 0o700 });
+  writeFileSync(
+    join(fleet.repoOf(fresh), 'config.toml'),
+    '[Chainstore]\nEnableSplitstore = true\n',
+  );
   await execa('mount', ['-t', 'tmpfs', '-o', 'size=300m', 'tmpfs', blocks]);
   onTestFinished(async () => void (await execa('umount', ['--lazy', blocks])));
   fleet.start(fresh);

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,7 +13,10 @@ import { createFleet, managing, withinEpochs } from './fleet.ts';
 const master = 'master-1';
 const target = 'worker-2';
 const names = [master, 'worker-1', target];
-const fleet = await createFleet(names, (chain) => managing(chain.following));
+const fleet = await createFleet(names, (chain) => ({
+  ...managing(chain.following),
+  content: { sendBytesPerSecond: 80_000 },
+}));
 const wallets = new Map<string, string>();
 let secrets: unknown;
 
@@ -54,6 +58,15 @@ async function snapshotOf(repo: string): Promise<Buffer> {
 beforeAll(async () => {
   fleet.startAll();
   await fleet.allIsWell();
+  // With these, a snapshot takes six seconds under the send limit.
+  for (let count = 0; count < 10; count++) {
+    const Params = randomBytes(50_000).toString('base64');
+    await fleet.chain.rpc(
+      'MpoolPushMessage',
+      { From: worker, To: worker, Value: '0', Params },
+      null,
+    );
+  }
   for (const name of names) {
     const To = await fleet.rpcOf(name)('WalletNew', 'secp256k1');
     wallets.set(name, To);
@@ -127,17 +140,6 @@ const stageOf = (): string | undefined =>
     (path) => JSON.parse(readFileSync(path, 'utf8')).stage,
   )[0];
 
-async function limitSending(rate: string): Promise<void> {
-  const { exitCode, all } = await fleet.cli(
-    master,
-    'config',
-    'set',
-    'content.sendBytesPerSecond',
-    rate,
-  );
-  expect(exitCode, all).toBe(0);
-}
-
 // A moment is a step that the agent shows, or a stage in its note.
 test.for([
   { killed: 'agent', moment: 'fetching', ends: /old/ },
@@ -153,7 +155,6 @@ test.for([
   { killed: 'donor', moment: 'trial', ends: /new/ },
 ])('with the $killed killed at $moment, it ends on a whole chain', async (one) => {
   const store = mark(target);
-  if (one.moment === 'fetching') await limitSending('50000');
   const { body } = await fleet.act(target, 'POST', 'lotus/renew', { confirm: true });
   const isReached = async (): Promise<boolean> => {
     if (one.moment === 'ready') return stageOf() !== undefined;
@@ -168,7 +169,6 @@ test.for([
   if (one.killed !== 'agent') process.kill(pid ?? Number.NaN, 'SIGKILL');
   fleet.start(name);
   await fleet.leader();
-  if (one.moment === 'fetching') await limitSending('0');
   if (name !== target)
     await expect.poll(renewalOf, withinEpochs(45)).toMatchObject({ step: 'done' });
   await expectSettled();
