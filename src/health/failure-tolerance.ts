@@ -70,11 +70,12 @@ export function failureTolerance(
   votes: (peer: PeerId) => boolean,
   cuts: readonly Cut[] = [],
 ): number {
-  const spareLeaders = possibleLeaders(electorate, votes, cuts).length - 1;
-  const spare = Math.max(0, Math.min(spareVoters(electorate, votes), spareLeaders));
+  const voting = [...new Set([...electorate.voters, ...(electorate.outgoing ?? [])])].filter(votes);
+  const isVoting = (peer: PeerId): boolean => voting.includes(peer);
+  const spareLeaders = possibleLeaders(electorate, isVoting, cuts).length - 1;
+  const spare = Math.max(0, Math.min(spareVoters(electorate, isVoting), spareLeaders));
   // With all links up, the search below would reach this bound.
   if (cuts.length === 0) return spare;
-  const voting = [...new Set([...electorate.voters, ...(electorate.outgoing ?? [])])].filter(votes);
 
   /** Whether a leader is left after the loss of any `count` further voters, from `from` on. */
   function survives(lost: readonly PeerId[], count: number, from: number): boolean {

@@ -6,7 +6,7 @@
 import { performance } from 'node:perf_hooks';
 import type { Ms } from '../../base/brand.ts';
 
-const busyPeriodMs: Ms = 10;
+const busyPeriodMs: Ms = 40;
 const idlePeriodMs: Ms = 250;
 /** Above this event-loop utilization, the short period is used. */
 const busyShare = 0.25;

@@ -28,6 +28,6 @@ test('a busy loop is sampled often, and nothing is sampled once it is stopped', 
   expect(seen.length).toBeGreaterThanOrEqual(20);
   lag.stop();
   const { length } = seen;
-  await wait(20);
+  await wait(60);
   expect(seen).toHaveLength(length);
 });
