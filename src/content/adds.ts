@@ -22,7 +22,7 @@ import type { PutBlock } from './formats/file-nodes.ts';
 import { type ImportProfile, isOneRawBlock } from './formats/import-profile.ts';
 import { type Imported, importSmallFile, importUnixfs } from './formats/unixfs-import.ts';
 import type { AddedRoots } from './pins/added-roots.ts';
-import { completePin } from './pins/complete-pin.ts';
+import { completeNewPin, completePin } from './pins/complete-pin.ts';
 import { type DagTrace, traceAndRecord } from './pins/dag-trace.ts';
 import type { LeaseTable } from './pins/lease-table.ts';
 import { firstLostBlock } from './pins/lost-block.ts';
@@ -74,8 +74,8 @@ interface Stored {
   readonly skipped?: Set<NodeId>;
   /** Blocks that it has hashed and stored, and that need not be read back for their links. */
   readonly given?: ReadonlyMap<BlockKey, Uint8Array>;
-  /** The caller has put a lease for the root. */
-  readonly isLeased?: boolean;
+  /** The lease that a new pin gets. @default that of an add */
+  readonly lease?: LeasedDag['lease'];
 }
 
 const queuedStatus = (cid: CidText): PinStatus => ({
@@ -108,26 +108,37 @@ export function createAdds(deps: AddsDeps): Adds {
     }
   }
 
+  async function finishPin(id: number, trace: DagTrace): Promise<PinRow> {
+    await completePin(deps, id, trace, Date.now());
+    store.endGcLease(id);
+    return present(table.find(cidText(trace.root)), 'the pin just made');
+  }
+
+  async function pinNew(trace: DagTrace, putLease: () => void): Promise<PinRow> {
+    const made = await completeNewPin(deps, trace, Date.now(), putLease);
+    if (made !== null) return made;
+    putLease();
+    const { id } = present(table.ensure([cidText(trace.root)], Date.now())[0], 'the new pin');
+    return finishPin(id, trace).catch(async (thrown: unknown) => {
+      await table.remove(id);
+      throw thrown;
+    });
+  }
+
   /** Returns the pin, and whether it is new. */
   async function pinTraced(
     trace: DagTrace,
-    { isLeased }: Stored,
+    { lease }: Stored,
   ): Promise<{ row: PinRow; isNew: boolean }> {
     const cid = cidText(trace.root);
     const known = table.find(cid);
     const isNew = known === null;
     if (known?.state === 'pinned') return { row: known, isNew };
     // If the process ends before the add's entry, only the lease lets this copy go.
-    if (isNew && !isLeased) leases.putForAdds([cid]);
-    const { id } = known ?? present(table.ensure([cid], Date.now())[0], 'the new pin');
-    await completePin(deps, id, trace, Date.now()).catch(async (thrown: unknown) => {
-      if (isNew) await table.remove(id);
-      throw thrown;
-    });
-    store.endGcLease(id);
+    const putLease = (): void => (lease ? leases.put(cid, lease, false) : leases.putForAdds([cid]));
+    const row = await (isNew ? pinNew(trace, putLease) : finishPin(known.id, trace));
     runner.holes.forget(cid);
-    const row = present(table.find(cid), 'the pin just made');
-    deps.onPinChange(pinStatusOf(row), isNew && isLeased);
+    deps.onPinChange(pinStatusOf(row), isNew && lease !== undefined);
     return { row, isNew };
   }
 
@@ -244,15 +255,21 @@ export function createAdds(deps: AddsDeps): Adds {
     return [key, block.bytes];
   }
 
-  /** Pins the root if all its blocks are here. Nobody has hashed those that are not whole. */
-  async function pinIfStored(root: CID, how: Stored): Promise<void> {
+  /**
+   * Pins the root if all its blocks are here, and returns whether that made a new pin. Nobody has
+   * hashed the blocks that are not whole.
+   */
+  async function pinIfStored(root: CID, how: Stored): Promise<boolean> {
     const node = links.find(root, blockKey(root));
-    if (node === null) return;
+    if (node === null) return false;
     // The trace would hash a doubted pin up to that block, for longer than an editor waits.
-    if (table.anyLostBlock() !== null && (await firstLostBlock(deps, root, signal))) return;
-    await pinRoot(root, { ...how, skipped: new Set([node.id]) }).catch((thrown: unknown) => {
-      if (!(thrown instanceof AgentError) || thrown.code !== 'not-found') throw thrown;
-    });
+    if (table.anyLostBlock() !== null && (await firstLostBlock(deps, root, signal))) return false;
+    try {
+      return (await pinRoot(root, { ...how, skipped: new Set([node.id]) })).isNew === true;
+    } catch (thrown) {
+      if (thrown instanceof AgentError && thrown.code === 'not-found') return false;
+      throw thrown;
+    }
   }
 
   /** The pin begins anew, because its failures say nothing of an attempt without the holes. */
@@ -272,12 +289,13 @@ export function createAdds(deps: AddsDeps): Adds {
       if (blocks.length > 0) await store.flush(gcLease);
       watch.checkOpenFiles();
       const known = table.find(cid);
-      // The commit that completes a new pin syncs its lease too.
-      leases.put(cid, lease, known === null ? 'together' : 'durably');
-      if (more && known === null) return queuedStatus(cid);
-      const isWorthTrying = known === null || (known.state !== 'pinned' && blocks.length > 0);
-      if (isWorthTrying) await pinIfStored(root, { gcLease, given, isLeased: true });
+      if (known !== null) leases.put(cid, lease, true);
+      const isWorthTrying = known === null ? !more : known.state !== 'pinned' && blocks.length > 0;
+      const isLeased = isWorthTrying && (await pinIfStored(root, { gcLease, given, lease }));
       const row = table.find(cid);
+      // The commit that completes a new pin syncs its lease too.
+      if (known === null && !isLeased) leases.put(cid, lease, row !== null);
+      if (more && known === null) return queuedStatus(cid);
       if (row?.state === 'pinned') return pinStatusOf(row);
       if (holes && !runner.holes.has(cid, holes)) await allowHoles(cid, holes);
       deps.fetch(cid);

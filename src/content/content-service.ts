@@ -415,7 +415,8 @@ export async function openContentService(
         const root = wantedCid(cid);
         if (root === null) return false;
         const key = blockKey(root);
-        return store.has(key) && !table.refers(key) && table.find(cid) === null;
+        const isHeld = store.busy(key) || table.refers(key);
+        return store.has(key) && !isHeld && table.find(cid) === null;
       }),
     sizesOf: table.sizesOf,
     distinctBytes: createDistinctBytes(links, table),

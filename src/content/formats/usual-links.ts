@@ -152,7 +152,11 @@ export function usualEntryOf(
 /** A protobuf field with a one-byte tag and a length. */
 export const fieldBytes = (length: number): number => 1 + varint.encodingLength(length) + length;
 
-const lengthOf = (name: string): number => Buffer.byteLength(name, encodingOf(name));
+function lengthOf(name: string): number {
+  for (let at = 0; at < name.length; at++)
+    if (name.charCodeAt(at) > 0x7f) return Buffer.byteLength(name, encodingOf(name));
+  return name.length;
+}
 
 const innerBytes = ({ name, cid, bytes }: WrittenLink): number =>
   fieldBytes(cid.length) + fieldBytes(lengthOf(name)) + 1 + varint.encodingLength(bytes);
@@ -178,12 +182,20 @@ export function encodeBlock(links: readonly WrittenLink[], data: Uint8Array): Ui
     at += 1 + varint.encodingLength(value);
   }
 
+  /** For a short text, a loop is faster than a call into Buffer. */
+  function putLatin1(text: string): void {
+    for (let from = 0; from < text.length; from++) block[at + from] = text.charCodeAt(from);
+    at += text.length;
+  }
+
   for (const link of sortedByName(links)) {
     putNumber(linkTag, innerBytes(link));
     putNumber(linkTags.cid, link.cid.length);
-    at += block.write(link.cid, at, 'latin1');
-    putNumber(linkTags.name, lengthOf(link.name));
-    at += block.write(link.name, at, encodingOf(link.name));
+    putLatin1(link.cid);
+    const nameLength = lengthOf(link.name);
+    putNumber(linkTags.name, nameLength);
+    if (nameLength === link.name.length) putLatin1(link.name);
+    else at += block.write(link.name, at, encodingOf(link.name));
     putNumber(linkTags.size, link.bytes);
   }
   putNumber(dataTag, data.length);

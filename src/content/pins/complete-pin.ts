@@ -5,7 +5,7 @@ import type { Ms } from '../../base/brand.ts';
 import type { DagTrace, TraceDeps } from './dag-trace.ts';
 import type { ListDeps } from './legacy/list-dag.ts';
 import { listDag } from './legacy/list-dag.ts';
-import type { PinTable } from './pin-table.ts';
+import type { PinRow, PinTable } from './pin-table.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 export interface CompleteDeps extends TraceDeps {
@@ -25,4 +25,19 @@ export async function completePin(
   if (table.lists.areKept()) await table.lists.write(id, await listDag(trace.root, deps));
   const keys = trace.nodes.map(({ key }) => key);
   await verifiedBlocks.whileIntact(keys, () => table.complete(id, trace, nowMs));
+}
+
+/** The same for a pin that does not exist yet; see `PinTable.completeNew`. */
+export async function completeNewPin(
+  { table, verifiedBlocks }: CompleteDeps,
+  trace: DagTrace,
+  nowMs: Ms,
+  first: () => void,
+): Promise<PinRow | null> {
+  assert(trace.broken.length === 0, 'a complete pin has no holes');
+  const keys = trace.nodes.map(({ key }) => key);
+  const damageBefore = verifiedBlocks.damageCount();
+  const row = await verifiedBlocks.whileIntact(keys, () => table.completeNew(trace, nowMs, first));
+  // Damage may have requeued it since.
+  return row !== null && verifiedBlocks.damageCount() > damageBefore ? table.find(row.cid) : row;
 }

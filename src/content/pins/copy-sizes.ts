@@ -7,7 +7,7 @@ import type { BlockCount } from '../api.ts';
 import { createPace } from '../formats/pace.ts';
 import { type BlockLinks, rowsAtOnce, type StoredNode } from '../stores/block-links.ts';
 import type { NodeId } from '../stores/node-id.ts';
-import { blockOf, isPin, isSpan, nodeOfBlock } from '../stores/stored-states.ts';
+import { blockOf, isPin, isSpan, kindOfNode, nodeOfBlock } from '../stores/stored-states.ts';
 
 /** The search for the copies above a node climbs at most this far. */
 const depthMax = 256;
@@ -58,6 +58,9 @@ async function countOf(nodes: AsyncIterable<StoredNode>): Promise<BlockCount> {
   return { blocks: blocks.size, bytes };
 }
 
+/** Work that yields wherever it may be interrupted. */
+type Steps<T> = Generator<void, T>;
+
 /** One of two copies that are compared. */
 interface Side {
   /** Whether nodes lie below this copy, as far as that was asked. */
@@ -75,13 +78,12 @@ interface Side {
  * Both are walked level by level from their roots, so the many links that two versions of a block
  * share cancel out without a query.
  */
-async function countDifference(
+function* countDifference(
   links: BlockLinks,
   { parent, root }: Recorded,
   other: NodeId,
   stepsMax: number,
-): Promise<BlockCount | null> {
-  const pace = createPace();
+): Steps<BlockCount | null> {
   const sideOf = (top: NodeId, roots: NodeId[]): Side => ({
     has: new Map([[top, true]]),
     met: new Set(roots),
@@ -101,9 +103,10 @@ async function countDifference(
     return isBelow;
   }
 
-  async function descend(side: Side): Promise<void> {
+  function* descend(side: Side): Steps<void> {
     for (const node of side.level.splice(0)) {
-      await pace();
+      if (!isSpan(node) && kindOfNode(node) === 0) continue;
+      yield;
       for (const child of links.partIdsOf(node)) {
         if (!side.met.has(child)) side.level.push(child);
         side.met.add(child);
@@ -111,9 +114,9 @@ async function countDifference(
     }
   }
 
-  async function keepOwn(side: Side, rival: Side): Promise<void> {
+  function* keepOwn(side: Side, rival: Side): Steps<void> {
     for (const node of side.level.splice(0).filter((one) => !rival.met.has(one))) {
-      await pace();
+      yield;
       if (isIn(rival, node)) continue;
       side.level.push(node);
       if (!isSpan(node)) side.own.push(node);
@@ -121,10 +124,10 @@ async function countDifference(
   }
 
   /** The rival may have a block under another codec. */
-  async function countOwn({ own }: Side, rival: Side): Promise<BlockCount> {
+  function* countOwn({ own }: Side, rival: Side): Steps<BlockCount> {
     const sizes = new Map<number, number>();
     for (let at = 0; at < own.length; at += rowsAtOnce) {
-      await pace();
+      yield;
       for (const [node, bytes, nodes] of links.sizesOf(own.slice(at, at + rowsAtOnce))) {
         const block = blockOf(node);
         const kinds = nodes === 1 ? [] : [0, 1, 2, 3];
@@ -136,15 +139,42 @@ async function countDifference(
 
   const [mine, theirs] = sides;
   while (sides.some(({ level }) => level.length > 0)) {
-    await keepOwn(mine, theirs);
-    await keepOwn(theirs, mine);
+    yield* keepOwn(mine, theirs);
+    yield* keepOwn(theirs, mine);
     if (steps > stepsMax) return null;
-    for (const side of sides) await descend(side);
+    for (const side of sides) yield* descend(side);
   }
-  const more = await countOwn(mine, theirs);
-  const fewer = await countOwn(theirs, mine);
+  const more = yield* countOwn(mine, theirs);
+  const fewer = yield* countOwn(theirs, mine);
   if (steps > stepsMax) return null;
   return { blocks: more.blocks - fewer.blocks, bytes: more.bytes - fewer.bytes };
+}
+
+async function paced<T>(steps: Steps<T>): Promise<T> {
+  const pace = createPace();
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done) return step.value;
+    await pace();
+  }
+}
+
+const sumOf = (base: BlockCount, more: BlockCount): BlockCount => ({
+  blocks: base.blocks + more.blocks,
+  bytes: base.bytes + more.bytes,
+});
+
+/** Counts without a pause, as a transaction must. Returns null unless the difference is small. */
+export function countAtOnce(
+  links: BlockLinks,
+  pin: Recorded,
+  base: CountedCopy,
+): BlockCount | null {
+  const steps = countDifference(links, pin, base.parent, rowsAtOnce);
+  for (let taken = 0; taken < rowsAtOnce; taken++) {
+    const { done, value } = steps.next();
+    if (done) return value && sumOf(base, value);
+  }
+  return null;
 }
 
 /** Counts the blocks below the pin. A busy name may release a base during the count. */
@@ -159,10 +189,10 @@ export async function countCopy(
     if (base === null) break;
     const weight = [...links.childrenOf(parent)].reduce((sum, node) => sum + node.weight, 0);
     const stepsMax = Math.min(weight, base.blocks) * stepsShare;
-    const more = await countDifference(links, pin, base.parent, stepsMax);
+    const more = await paced(countDifference(links, pin, base.parent, stepsMax));
     if (!base.isUnchanged()) continue;
     if (more === null) break;
-    return { blocks: base.blocks + more.blocks, bytes: base.bytes + more.bytes };
+    return sumOf(base, more);
   }
   return countOf(links.below(parent));
 }

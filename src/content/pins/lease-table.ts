@@ -10,8 +10,8 @@ import type { ContentDb } from '../stores/content-db.ts';
 export interface LeaseTable {
   /** Lists all leases. Those that are put from now on belong to this epoch. */
   open(epoch: EpochId): StoredLease[];
-  /** The row is durable with the next durable transaction, or at once with `durably`. */
-  put(cid: CidText, lease: Lease, how: 'together' | 'durably'): void;
+  /** The row is durable with the next durable transaction, or at once with `isDurable`. */
+  put(cid: CidText, lease: Lease, isDurable: boolean): void;
   /** Leases the copies of adds, apart from those that have a lease. */
   putForAdds(cids: readonly CidText[]): void;
   remove(cids: readonly CidText[]): void;
@@ -44,7 +44,10 @@ export function createLeaseTable(db: ContentDb): LeaseTable {
         isOfEpoch: row.epoch === epoch,
       }));
     },
-    put: (cid, { name, index }, how) => db[how](() => void upsert.run(cid, name, index, current)),
+    put: (cid, { name, index }, isDurable) => {
+      const write = (): void => void upsert.run(cid, name, index, current);
+      return isDurable ? db.durably(write) : write();
+    },
     putForAdds: (cids) => void insertForAdds.run(JSON.stringify(cids), current),
     remove: (cids) => void remove.run(JSON.stringify(cids)),
     removeOfAdds: (cids) => void removeOfAdds.run(JSON.stringify(cids)),

@@ -31,7 +31,7 @@ import {
   parentOfPin,
   pinOfParent,
 } from '../stores/stored-states.ts';
-import { type CountedCopy, countCopy, ownBytesOf, pinsAbove } from './copy-sizes.ts';
+import { type CountedCopy, countAtOnce, countCopy, ownBytesOf, pinsAbove } from './copy-sizes.ts';
 import { type DagTrace, type NewNode, tooManyBlocks } from './dag-trace.ts';
 
 /** A page of unreferenced blocks has at most this many, and reads at most this many rows. */
@@ -63,6 +63,11 @@ export interface PinTable {
    * `conflict` if a block is lost or doubted by then.
    */
   complete(id: number, trace: DagTrace, nowMs: Ms): Promise<void>;
+  /**
+   * Makes a pin that does not exist, and completes it, in one durable transaction that begins with
+   * `first`. Returns null if that is too much at once; `ensure` and `complete` then do the rest.
+   */
+  completeNew(trace: DagTrace, nowMs: Ms, first: () => void): Promise<PinRow | null>;
   /**
    * Durably keeps all of a DAG with holes for its pin, which stays unfinished. The nodes above the
    * holes are recorded as broken and without links, so the pin links to their children itself.
@@ -153,6 +158,11 @@ const rowsOf = (statement: Statement, ...values: (string | number)[]): PinRow[] 
 export function pinStatusOf(row: PinRow): PinStatus {
   const { id: _, ...status } = row;
   return status;
+}
+
+function pinnedStatus(cid: CidText, { bytes, blocks }: BlockCount, sinceMs: Ms): PinStatus {
+  const sizes = { bytesDone: bytes, bytesTotal: bytes, blocks };
+  return { cid, state: 'pinned', sinceMs, attempts: 0, ...sizes, lastError: null };
 }
 
 /** Throws `not-found` unless the pin is complete here. */
@@ -337,15 +347,17 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     return null;
   }
 
+  function countedBaseOf(trace: DagTrace): CountedCopy | null {
+    const row = baseOf(trace);
+    if (row === null) return null;
+    const { blocks, bytesDone: bytes } = row;
+    return { parent: parentOfPin(row.id), blocks, bytes, isUnchanged: () => isUnchanged(row) };
+  }
+
   /** Counts a DAG whose nodes are recorded below the pin. */
   async function countOf(id: number, trace: DagTrace): Promise<BlockCount> {
-    function findBase(): CountedCopy | null {
-      const row = baseOf(trace);
-      if (row === null) return null;
-      const { blocks, bytesDone: bytes } = row;
-      return { parent: parentOfPin(row.id), blocks, bytes, isUnchanged: () => isUnchanged(row) };
-    }
-    const count = await countCopy(links, { parent: parentOfPin(id), root: trace.rootId }, findBase);
+    const pin = { parent: parentOfPin(id), root: trace.rootId };
+    const count = await countCopy(links, pin, () => countedBaseOf(trace));
     if (count.blocks > blocksMax) throw tooManyBlocks(trace.root);
     return count;
   }
@@ -366,6 +378,35 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     });
   }
 
+  async function completeNew(
+    trace: DagTrace,
+    nowMs: Ms,
+    first: () => void,
+  ): Promise<PinRow | null> {
+    const { rootId: root, nodes } = trace;
+    if (groupsOf(nodes).length > 1 || lists.areKept()) return null;
+    const cid = cidText(trace.root);
+    return db.soon((): PinRow | null => {
+      const { changes, lastInsertRowid } = q.insert.run(cid, nowMs);
+      if (changes === 0) return null;
+      first();
+      const id = Number(lastInsertRowid);
+      const parent = parentOfPin(id);
+      const base = trace.count === null ? countedBaseOf(trace) : null;
+      addNodes(nodes, links.floor());
+      const count = trace.count ?? (base && countAtOnce(links, { parent, root }, base));
+      if (count === null || count.blocks > blocksMax) {
+        links.attach(parent, [root]);
+        return null;
+      }
+      const { blocks, bytes } = count;
+      links.setRoot(parent, root, links.floor());
+      q.done.run(nowMs, bytes, bytes, blocks, id);
+      settleFound();
+      return { id, ...pinnedStatus(cid, count, nowMs) };
+    });
+  }
+
   async function keepAroundHoles(id: number, { nodes, broken }: DagTrace): Promise<void> {
     await addGroups(id, groupsOf(nodes), links.floor);
     await db.soon(() => {
@@ -382,8 +423,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     if (changes === 0) return [];
     links.add(id, [], links.floor());
     links.setRoot(parentOfPin(Number(lastInsertRowid)), id, links.floor());
-    const sizes = { bytesDone: bytes, bytesTotal: bytes, blocks: 1 };
-    return [{ cid, state: 'pinned', sinceMs, attempts: 0, ...sizes, lastError: null }];
+    return [pinnedStatus(cid, { bytes, blocks: 1 }, sinceMs)];
   }
 
   async function relink(row: PinRow, trace: DagTrace): Promise<void> {
@@ -467,6 +507,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     nextDueMs: () => (q.nextDue.get() as { at: number | null }).at,
     update,
     complete,
+    completeNew,
     keepAroundHoles,
     pinBlocks: (blocks, nowMs) =>
       db.durably(() => blocks.flatMap(({ cid, key }) => pinBlock(cid, key, nowMs))),

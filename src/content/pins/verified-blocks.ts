@@ -35,7 +35,7 @@ export interface VerifiedBlocks {
    * Runs `complete`, which makes a pin of these blocks `pinned`. A block may have failed since the
    * pin hashed it. Then this throws `damaged`, or requeues the pin if it failed during `complete`.
    */
-  whileIntact(keys: readonly BlockKey[], complete: () => Promise<void>): Promise<void>;
+  whileIntact<T>(keys: readonly BlockKey[], complete: () => Promise<T>): Promise<T>;
   /** Counts the damage that was found since the store was opened. */
   damageCount(): number;
   /** Describes a bad block that is needed and not repaired yet, by its place; or returns null. */
@@ -172,8 +172,9 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
         const seen = await inspect(key);
         if (typeof seen === 'string') throw new AgentError('damaged', `block ${key} ${seen}`);
       }
-      await complete();
+      const result = await complete();
       for (const key of badKeys()) requeueUsers(key, 'failed while its pin was recorded');
+      return result;
     },
     damageCount: () => damageCount,
     anyDefect,

@@ -195,12 +195,17 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     passId: '',
   };
   const wholeNodes = createWholeNodes(db);
-  const findSpans = createSpanFinder(db);
+  const spanFinder = createSpanFinder(db);
   let tag = 0;
   let releasing: Promise<void> | null = null;
 
-  function changed(): AgentError {
+  function forgetWhole(): void {
     wholeNodes.forget();
+    spanFinder.forget();
+  }
+
+  function changed(): AgentError {
+    forgetWhole();
     return new AgentError('conflict', 'a block was lost or doubted while its pin was recorded');
   }
 
@@ -241,7 +246,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
 
   /** Corrects the weights above a node that was recorded as a leaf (false-leaves.ts). */
   function reweighAbove(node: NodeId): void {
-    wholeNodes.forget();
+    forgetWhole();
     const heavier = [node];
     for (const child of heavier)
       for (const parent of parentsOf(child))
@@ -266,7 +271,7 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     for (const span of stored.filter(isSpan)) record(span, partIdsOf(span), stamp);
     if (stored.length > 0) return stored;
     const lists = cutIntoSpans(children);
-    const spans = findSpans(lists);
+    const spans = spanFinder.find(lists, stamp);
     return lists.flatMap((members, at) => {
       if (members.length === 1) return members;
       const span = present(spans[at], 'a span');
@@ -294,7 +299,8 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       const node = nodes.pop() as NodeId;
       const dropped = q.dropNode.get(node);
       if (dropped === undefined) continue;
-      if (!isSpan(node)) {
+      if (isSpan(node)) spanFinder.dropped(node);
+      else {
         wholeNodes.dropped(node);
         q.loosen.run(blockOf(node), tag);
       }
@@ -361,13 +367,13 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     },
     tag: () => tag,
     breakAbove: (key) => {
-      wholeNodes.forget();
+      forgetWhole();
       const ids = q.above.all(key).map(({ id }) => id as NodeId);
       for (const id of ids) if (!isPin(id)) q.breakNode.run(id);
       return ids.filter(isPin).map(pinOfParent);
     },
     doubtBelow: (parent) => {
-      wholeNodes.forget();
+      forgetWhole();
       q.doubtBelow.run(parent);
     },
     stampOf,

@@ -3,7 +3,8 @@
  * while a bounded number of bytes is in flight. `flush` resolves once all earlier puts are written,
  * synced and listed in the table. Only then may a pin become `pinned`. Each add or pin in progress
  * has a GC lease, a number under which its blocks are held against garbage collection until the
- * lease ends. The table `holds` stores that number in its column `holder`.
+ * lease ends. The table `holds` stores that number in its column `holder`. A restart ends the
+ * leases of adds anyway, so those with few holds keep them in memory until `settle`.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { AgentError, isDiskFull } from '../../base/error.ts';
@@ -15,10 +16,18 @@ import { createDiskQuota, type DiskQuotaDeps, type DiskQuotaOptions } from './di
 import type { BlockFiles } from './embedded/block-files.ts';
 import type { Generation } from './generation.ts';
 import type { NodeId } from './node-id.ts';
-import { blockOf, isLost, isStoredSql, lostBytes, neverLinkedTag } from './stored-states.ts';
+import {
+  blockOf,
+  gcLeaseKindOf,
+  isLost,
+  isStoredSql,
+  lostBytes,
+  neverLinkedTag,
+} from './stored-states.ts';
 
 const writingBytesMax = 8 * 1024 * 1024;
 const freshBlocksMax = 1024;
+const unwrittenHoldsMax = 256;
 
 export interface BlockStore {
   has(key: BlockKey): boolean;
@@ -39,7 +48,7 @@ export interface BlockStore {
   /** Indexes, with the next flush, a stored block that the table lacks. Returns false otherwise. */
   adopt(gcLease: number, key: BlockKey): boolean;
   flush(gcLease: number): Promise<void>;
-  /** Like flush, but a failure of the lease's writes is not thrown: it is about to be dropped. */
+  /** Like flush, but all holds are in the table afterwards, and a failed write is not thrown. */
   settle(gcLease: number): Promise<void>;
   /** Drops the lease's holds; the blocks stay until collected. */
   endGcLease(gcLease: number): void;
@@ -115,6 +124,7 @@ export function createBlockStore(
   let writeWaiters: (() => void)[] = [];
   let flushing: Promise<void> = Promise.resolve();
   let nextFlush: Promise<void> | null = null;
+  let writesAllHolds = false;
   const first = totalsRow.get() as { n: number; s: number };
   const totals = { blocks: first.n, bytes: first.s };
 
@@ -220,9 +230,13 @@ export function createBlockStore(
   }
 
   async function flushNow(): Promise<void> {
+    const keptMax = writesAllHolds ? 0 : unwrittenHoldsMax;
+    writesAllHolds = false;
     await Promise.all(writes);
     const done = [...fresh].filter(([, entry]) => entry.written);
-    const holds = [...freshHolds].map(([gcLease, keys]) => [gcLease, [...keys]] as const);
+    const holds = [...freshHolds]
+      .filter(([gcLease, keys]) => gcLeaseKindOf(gcLease) !== 'work' || keys.size > keptMax)
+      .map(([gcLease, keys]) => [gcLease, [...keys]] as const);
     if (done.length > 0) {
       await deps.files.sync();
       deps.generation.raise();
@@ -253,7 +267,7 @@ export function createBlockStore(
   }
 
   /** All callers that arrive during one flush share the next. */
-  function settle(): Promise<void> {
+  function flushSoon(): Promise<void> {
     if (nextFlush !== null) return nextFlush;
     nextFlush = flushing
       .then(() => nextTurn())
@@ -266,7 +280,7 @@ export function createBlockStore(
   }
 
   async function flush(gcLease: number): Promise<void> {
-    await settle();
+    await flushSoon();
     throwFailure(gcLease);
   }
 
@@ -324,7 +338,10 @@ export function createBlockStore(
     unlisted: (keys) => selectUnlisted.all(JSON.stringify(keys)).map(({ value }) => String(value)),
     adopt,
     flush,
-    settle,
+    settle: () => {
+      writesAllHolds = true;
+      return flushSoon();
+    },
     endGcLease,
     forget,
     isWriting: (key) => fresh.has(key),

@@ -52,7 +52,9 @@ export interface ContentDb {
    * Like `durably`, but the calls of one turn of the event loop share a transaction and an fsync.
    * That fsync blocks, so that no reader sees a state that a power loss could undo.
    */
-  soon(work: () => void): Promise<void>;
+  soon<T>(work: () => T): Promise<T>;
+  /** Calls the listener whenever a transaction has failed. */
+  onRollback(listener: () => void): void;
   close(): void;
 }
 
@@ -143,9 +145,18 @@ export function openContentDb(dir: string, keepsLists = false): ContentDb {
     },
   };
   const inTransaction = transactionsOf(file);
-  const together: ContentDb['together'] = (work) => guarded(() => inTransaction(work));
+  const rollbackListeners: (() => void)[] = [];
   const check = createDatabaseCheck({ path, contradictions }, discard);
   if (!isSmallDatabase(path)) check.doubt();
+
+  function together<T>(work: () => T): T {
+    try {
+      return guarded(() => inTransaction(work));
+    } catch (thrown) {
+      for (const listener of rollbackListeners) listener();
+      throw thrown;
+    }
+  }
 
   function durably<T>(work: () => T): T {
     sql.exec('PRAGMA synchronous = FULL');
@@ -156,15 +167,13 @@ export function openContentDb(dir: string, keepsLists = false): ContentDb {
     }
   }
 
-  type Waiting = { work: () => void; resolve: () => void; reject: (reason: unknown) => void };
+  type Waiting = { work(): unknown; resolve(result: unknown): void; reject(reason: unknown): void };
   const waiting: Waiting[] = [];
 
   function commit(group: readonly Waiting[]): void {
     try {
-      durably(() => {
-        for (const { work } of group) work();
-      });
-      for (const { resolve } of group) resolve();
+      const results = durably(() => group.map(({ work }) => work()));
+      for (const [at, { resolve }] of group.entries()) resolve(results[at]);
     } catch (thrown) {
       // One caller's failure must not fail the others, so each is tried alone.
       if (group.length === 1) group[0]?.reject(thrown);
@@ -172,8 +181,8 @@ export function openContentDb(dir: string, keepsLists = false): ContentDb {
     }
   }
 
-  const soon = (work: () => void): Promise<void> =>
-    new Promise((resolve, reject) => {
+  const soon = <T>(work: () => T): Promise<T> =>
+    new Promise<T>((resolve, reject) => {
       if (waiting.push({ work, resolve, reject }) === 1)
         setImmediate(() => commit(waiting.splice(0)));
     });
@@ -194,6 +203,7 @@ export function openContentDb(dir: string, keepsLists = false): ContentDb {
     durably,
     together,
     soon,
+    onRollback: (listener) => void rollbackListeners.push(listener),
     close,
   };
 }

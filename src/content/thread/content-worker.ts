@@ -77,6 +77,7 @@ const changed = new Map<string, PinStatus>();
 
 /** When the changes are posted at the latest. */
 let dueMs: Ms = Infinity;
+let postTimer: NodeJS.Timeout | undefined;
 
 function postChanges(): void {
   dueMs = Infinity;
@@ -88,8 +89,9 @@ function postChanges(): void {
 function postWithin(delayMs: Ms): void {
   if (dueMs <= performance.now() + delayMs) return;
   dueMs = performance.now() + delayMs;
+  clearTimeout(postTimer);
   if (delayMs === 0) setImmediate(postChanges);
-  else setTimeout(postChanges, delayMs).unref();
+  else postTimer = setTimeout(postChanges, delayMs).unref();
 }
 
 function onPinChange(status: PinStatus, canWait = false): void {

@@ -44,6 +44,7 @@ export function openMemoryStorage(format: 3 | 4 = 4) {
   async function hold(gcLease: number, blocks: readonly Block[]): Promise<void> {
     for (const block of blocks) await store.put(gcLease, keyOf(block), block.bytes);
     await store.flush(gcLease);
+    await store.settle(gcLease);
   }
 
   /** Stores blocks that nothing needs. */

@@ -192,6 +192,8 @@ export function openKuboStorage(
   const table: PinTable = {
     ...inner.table,
     remove,
+    // The row must exist before kubo's pin does.
+    completeNew: async () => null,
     // kubo pins no DAG with holes.
     keepAroundHoles: (id, trace) => {
       const keys = [...trace.nodes, ...trace.broken].map(({ key }) => key);

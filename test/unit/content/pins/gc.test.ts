@@ -115,7 +115,22 @@ test('a block that two leases hold is busy until both have ended', () => {
   expect(store.busy(key)).toBe(false);
 });
 
-test('a flush stores a hold, unless its lease has ended or its block is unwritten', async () => {
+test('a flush stores the holds of a pin and of a large add, and keeps the others in memory', async () => {
+  const { store, table } = setUp();
+  const held: [number, Block[]][] = [
+    [1, [leaf]],
+    [-1, many],
+    [-2, [junk]],
+  ];
+  for (const [gcLease, blocks] of held)
+    for (const block of blocks) await store.put(gcLease, keyOf(block), block.bytes);
+  await store.flush(-2);
+  const keys = [leaf, ...many.slice(-1), junk].map(keyOf);
+  expect(keys.map(table.refers)).toEqual([true, true, false]);
+  expect(keys.map(store.busy)).toEqual([false, false, true]);
+});
+
+test('settling stores a hold, unless its lease has ended or its block is unwritten', async () => {
   const { store, files, table, hold } = setUp();
   await hold(-1, [leaf]);
   expect([store.busy(keyOf(leaf)), table.refers(keyOf(leaf))]).toEqual([false, true]);

@@ -138,6 +138,42 @@ describe('a wide node', () => {
     expect([loose(), rows('nodes')]).toEqual([range(1, 202), 0]);
   });
 
+  /** Three versions, so that the spans of the first are found, and then remembered. */
+  function addVersions({ links }: ReturnType<typeof setUp>, children: number[]): void {
+    for (const node of children) links.add(node, [], 1);
+    for (const pin of [1, 2, 3]) {
+      links.add(folder(300 + pin), children, 1);
+      links.setRoot(-pin, folder(300 + pin), 1);
+    }
+  }
+
+  test.each(['released', 'rolled back'])('does not use a span that was %s', (how) => {
+    const setting = setUp(309);
+    const { db, links, add, addFiles, release } = setting;
+    const first = range(1, 100).map(file);
+    const others = range(101, 199).map(file);
+    function addAndFail(): void {
+      addVersions(setting, first);
+      throw new Error('full');
+    }
+    if (how === 'released') addVersions(setting, first);
+    else expect(() => db.together(addAndFail)).toThrow('full');
+    for (const pin of [1, 2, 3]) release(pin);
+    addFiles([...first, ...others]);
+    add(folder(304), others);
+    add(folder(305), first);
+    expect([...links.childrenOf(folder(305))].map(({ id }) => id)).toEqual(first);
+  });
+
+  test('stamps its remembered spans again after a doubt', () => {
+    const setting = setUp(309);
+    const children = range(1, 100).map(file);
+    addVersions(setting, children);
+    setting.links.doubtBelow(-1);
+    setting.addFiles(children);
+    expect(() => setting.add(folder(304), children)).not.toThrow();
+  });
+
   test('keeps spans that a search for them no longer finds', () => {
     const { db, links, add, addFiles } = setUp(201);
     addFiles(files);
