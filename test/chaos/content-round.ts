@@ -303,7 +303,11 @@ async function drain(): Promise<void> {
     await insist(`the name is edited without ${name}`, editFile);
     if (editedState !== null) checkCopiesWithout(name, [editedState]);
   });
-  await insistOn('DELETE', `/v1/drains/${name}`);
+  // If the answer to the first request is lost, each repeat gets 404.
+  await insist(`${name} is back in service`, async () => {
+    if ((await call('DELETE', `/v1/drains/${name}`)) !== null) return true;
+    return JSON.parse((await call('GET', `/v1/drains/${name}`)) ?? '{}').draining === false;
+  });
 }
 
 async function act(): Promise<void> {
