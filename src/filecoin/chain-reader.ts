@@ -16,11 +16,16 @@ export async function readGenesis(rpc: LotusRpc): Promise<string | null> {
 }
 
 /** All marks are ancestors of one head, even if the chain is reorganised meanwhile. */
-export async function readMarks(rpc: LotusRpc): Promise<ChainReport['marks']> {
+export async function readMarks(
+  rpc: LotusRpc,
+  alsoAt: number | null,
+): Promise<ChainReport['marks']> {
   const head = resultOf(await rpc.ask('Filecoin.ChainHead', [], tipsetSchema));
   if (head === null) return [];
   const marks: ChainReport['marks'] = [];
-  for (const height of markHeights(head.Height)) {
+  const heights = new Set(markHeights(head.Height));
+  if (alsoAt !== null && alsoAt <= head.Height) heights.add(alsoAt);
+  for (const height of heights) {
     const asked = rpc.ask('Filecoin.ChainGetTipSetByHeight', [height, head.Cids], tipsetSchema);
     const cids = resultOf(await asked)?.Cids.map((cid) => cid['/']);
     if (cids) marks.push({ height, key: hash('sha256', cids.sort().join()).slice(0, 16) });

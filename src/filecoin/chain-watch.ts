@@ -44,6 +44,7 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
   const planLinks = createLinkPlanner();
   let reading: Reading | null = null;
   let report: ChainReport | null = null;
+  let alsoAt: number | null = null;
   let nowEpochs = 0;
   let lookedMs = performance.now();
   let answeredEpochs = 0;
@@ -60,7 +61,7 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
     await withRpc(async (rpc) => {
       const genesis = (await readGenesis(rpc)) ?? reading?.genesis ?? null;
       const addresses = isOwnLotus(view) ? await readAddresses(rpc) : [];
-      const read = await readMarks(rpc);
+      const read = await readMarks(rpc, alsoAt);
       // A node on a fork must not pass for synced because one call was slow.
       const marks = read.length === 0 && reading?.pid === view.pid ? reading.marks : read;
       reading = { genesis, height, marks, addresses, pid: view.pid, atMs: lookedMs };
@@ -95,7 +96,7 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
     const { genesis, height, marks, addresses } = reading;
     const epochsBehind = Math.floor(lag + nowEpochs - answeredEpochs);
     const chain = { genesis, height, marks, epochsBehind };
-    const { state, isMoving, remedy } = judge({
+    const { state, isMoving, remedy, watchedHeight } = judge({
       nowEpochs,
       pid,
       answers,
@@ -104,6 +105,7 @@ export function createChainWatch(deps: ChainWatchDeps): ChainWatch {
       others: deps.others(),
       mayHeal: isOwnLotus(view) && held === null && !isRenewing(view),
     });
+    alsoAt = watchedHeight;
     const network = String(finding.facts.network).slice(0, 64);
     const canExport = isLotus(view) && deps.hasContentHost();
     report = { ...chain, network, state, isMoving, addresses, canExport };

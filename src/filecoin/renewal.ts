@@ -3,7 +3,11 @@ import { rm } from 'node:fs/promises';
 import type { Ms } from '../base/brand.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import type { DaemonView, Renewal } from '../daemons/api.ts';
-import { readRenewalNote, returnToOldStore } from '../daemons/lotus/chain-store.ts';
+import {
+  checkReplaceable,
+  readRenewalNote,
+  returnToOldStore,
+} from '../daemons/lotus/chain-store.ts';
 import { programOf } from '../daemons/lotus/launch.ts';
 import { programsIn } from '../daemons/lotus/node-folder.ts';
 import { isServing } from '../daemons/readiness.ts';
@@ -93,6 +97,7 @@ export function createRenewals(deps: RenewalDeps, onChange: (renewal: Renewal) =
     checkRenewable(daemon.view());
     if (running !== null || readRenewalNote(repo)?.discardsOld === false)
       throw new AgentError('conflict', "a renewal is under way; 'daemon status lotus' shows it");
+    await checkReplaceable(repo);
     const source = await checkSource(job, order.from);
     if (isServing(daemon.view()) && !order.force) await checkNotLast(job);
     if (!order.confirm)

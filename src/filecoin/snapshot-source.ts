@@ -44,7 +44,7 @@ export async function checkSource(job: RenewalJob, from: string | null): Promise
     if (donor !== undefined) return donor.name;
     throw new AgentError(
       'conflict',
-      'no other member has a synced Lotus on this network; give a snapshot with --from',
+      'no other member reports a synced Lotus with an undisputed chain; use --from',
     );
   }
   const url = urlOf(from);
@@ -95,7 +95,9 @@ async function mustDiscard(job: RenewalJob, order: RenewalOrder, bytes: number):
   const freeBytes = await freeBytesOf(blocksPath(job.repo));
   if (freeBytes >= neededBytes) return false;
   const oldBytes = await storeBytesOf(job.repo);
-  const lack = `the new store needs ${sizeOf(neededBytes)}, and ${sizeOf(freeBytes)} are free`;
+  const lack =
+    `the new store needs ${sizeOf(bytes * storeFactor)} beside the reserve of ` +
+    `${sizeOf(job.reserveBytes)}, and ${sizeOf(freeBytes)} are free`;
   if (freeBytes + oldBytes < neededBytes)
     throw new AgentError('disk-full', `${lack}; the old one has only ${sizeOf(oldBytes)}`);
   if (!order.discardOld)

@@ -104,7 +104,8 @@ async function goBack(job: RenewalJob, { discardsOld }: RenewalNote, why: string
     await awaitAnswer(job);
     return 'Lotus runs on its old chain store';
   } catch (thrown) {
-    return `The old chain store is kept, but not in use yet: ${errorText(thrown)}`;
+    const obstacle = errorText(thrown) === why ? '' : ` (${errorText(thrown)})`;
+    return `The old chain store was kept for its next start${obstacle}`;
   }
 }
 

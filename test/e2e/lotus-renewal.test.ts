@@ -13,6 +13,8 @@ import { nodeBinary } from './program.ts';
 
 const master = 'master-1';
 const target = 'worker-1';
+const old = '000001.sst';
+const imported = '000002.sst';
 const patiently = { timeout: 60_000, interval: 100 };
 const { car } = chainOf('main');
 const donor = await startRpcServer(followingMethods());
@@ -34,7 +36,7 @@ beforeAll(async () => {
   serveExports(donor.server, () => [exported]);
   for (const folder of ['keystore', 'datastore/chain']) {
     mkdirSync(join(repo, folder), { recursive: true });
-    writeFileSync(join(repo, folder, 'old'), 'old');
+    writeFileSync(join(repo, folder, old), 'old');
   }
   const binary = join(cluster.dir, 'lotus');
   const standIn = join(import.meta.dirname, '../unit/daemons/lotus/stand-in.ts');
@@ -61,6 +63,14 @@ test('it refuses an external daemon, a missing confirmation and a worker that re
   expect(await renewal()).toBeUndefined();
 });
 
+test("it refuses a store's folder that holds the operator's own file", async () => {
+  const from = join(repo, 'datastore/chain/snapshot.car');
+  writeFileSync(from, car);
+  const { stderr } = await renew('--node', target, '--yes', '--from', from, '--discard-old');
+  rmSync(from);
+  expect(stderr).toContain('move it out');
+});
+
 test.for([
   ['cut short', car.subarray(0, -9)],
   ['of another network', chainOf('other').car],
@@ -68,26 +78,26 @@ test.for([
   exported = bytes;
   const result = await renew('--node', target, '--yes', '--discard-old');
   expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining(cause) });
-  expect(blocks()).toEqual(['old']);
+  expect(blocks()).toEqual([old]);
 });
 
 test('the old store outlasts a stop during the import, and goes once the new one syncs', async () => {
   exported = car;
   writeFileSync(join(repo, 'hold'), '');
   await order();
-  await expect.poll(blocks, patiently).toContain('imported');
+  await expect.poll(blocks, patiently).toContain(imported);
   await cluster.act(target, 'POST', 'lotus/stop');
   await expect.poll(renewal, patiently).toMatchObject({ step: 'failed' });
   await cluster.act(target, 'POST', 'lotus/start');
-  expect(blocks()).toEqual(['old']);
+  expect(blocks()).toEqual([old]);
 
   await order();
-  await expect.poll(blocks, patiently).toContain('imported');
+  await expect.poll(blocks, patiently).toContain(imported);
   await cluster.signal(target, 'SIGKILL');
-  expect(blocks()).toContain('bellwether-old/old');
+  expect(blocks()).toContain(`bellwether-old/${old}`);
   rmSync(join(repo, 'hold'));
   cluster.start(target);
   await expect.poll(renewal, patiently).toMatchObject({ step: 'done' });
-  expect(blocks()).toEqual(['imported']);
-  expect(readFileSync(join(repo, 'keystore/old'), 'utf8')).toBe('old');
+  expect(blocks()).toEqual([imported]);
+  expect(readFileSync(join(repo, 'keystore', old), 'utf8')).toBe('old');
 });

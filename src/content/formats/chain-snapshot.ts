@@ -89,7 +89,10 @@ function headerOf(value: unknown): Header {
 
 async function scan(reader: Reader): Promise<SnapshotFacts> {
   const blake = await createBLAKE2b(256);
-  let wanted: CID | null = (await readHeader(reader, 1)).roots[0] ?? null;
+  const { roots } = await readHeader(reader, 1).catch((cause: unknown) => {
+    throw new Error('it does not begin as a CAR of version 1, plain or in zstd', { cause });
+  });
+  let wanted: CID | null = roots[0] ?? null;
   let head: Header | null = null;
   let genesis: CID | null = null;
   let hasState = false;

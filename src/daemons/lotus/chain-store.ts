@@ -13,7 +13,7 @@
 import { cp, lstat, mkdir, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { systemCode } from '../../base/error.ts';
+import { AgentError, systemCode } from '../../base/error.ts';
 import { syncPath, syncTree, writeDurably } from '../../system/durable-file.ts';
 import { createMutex } from '../../system/mutex.ts';
 import { checkedJson, readStoredJson } from '../../system/stored-file.ts';
@@ -38,6 +38,14 @@ const storeFolders = [blocksFolder, 'datastore/splitstore', 'datastore/f3', 'f3'
 const metadataFolder = 'datastore/metadata';
 const allFolders = [...storeFolders, metadataFolder];
 const aside = 'bellwether-old';
+
+/** What Badger, LevelDB, the split store, F3 and the chain index put into those folders. */
+const namesOfLotus = [
+  /^\d+\.(sst|vlog|mem|ldb|log|tmp)$/,
+  /^(REWRITE-)?(MANIFEST|KEYREGISTRY|DISCARD|LOCK|LOG|CURRENT)\b/,
+  /^(hot\.badger|markset\.(badger|map)|chainindex\.db)\b/,
+  /^(coldset|deadset|(prune-)?checkpoint|check\.txt|debug|wal)$/,
+];
 
 const exclusive = createMutex();
 const notePath = (repo: string): string => join(repo, 'bellwether-renewal.json');
@@ -106,14 +114,30 @@ export async function storeBytesOf(repo: string): Promise<number> {
   return bytes;
 }
 
-/** Has the next start import the snapshot. Old files without a note may be a node's only chain. */
+/**
+ * Refuses folders with anything but a chain store. An operator may keep files on that disk, such as
+ * the snapshot, and old files without a note may be the node's only chain.
+ */
+export const checkReplaceable = (repo: string): Promise<void> =>
+  inEach(repo, allFolders, async (folder, names) => {
+    const left = join(folder, aside);
+    if (await lstat(left).catch(ifMissing))
+      throw new AgentError(
+        'conflict',
+        `${left} is left from an earlier renewal; move its files up, or delete it`,
+      );
+    const foreign = names.find((name) => !namesOfLotus.some((pattern) => pattern.test(name)));
+    if (foreign === undefined) return;
+    throw new AgentError(
+      'conflict',
+      `a renewal empties ${folder}, but ${foreign} in it is no known file of Lotus; move it out`,
+    );
+  });
+
+/** Has the next start import the snapshot. */
 export const beginReplacing = (repo: string, note: Omit<RenewalNote, 'stage'>): Promise<void> =>
   exclusive(async () => {
-    await inEach(repo, allFolders, async (folder) => {
-      const left = join(folder, aside);
-      if (await lstat(left).catch(ifMissing))
-        throw new Error(`${left} is left from an earlier renewal; move its files up, or delete it`);
-    });
+    await checkReplaceable(repo);
     await writeNote(repo, { ...note, stage: 'ready' });
   });
 

@@ -3,7 +3,14 @@
  * it has lasted, and picks the next remedy for a stuck node. Time is counted in epochs.
  */
 import { type ChainState, syncedEpochsMax } from '../../wire/chain-report.ts';
-import { type Chain, compareChains } from './comparison.ts';
+import {
+  type Chain,
+  compareChains,
+  isAcquitted,
+  isOutvoted,
+  type Mark,
+  mayVote,
+} from './comparison.ts';
 
 export interface Look {
   /** On a monotonic clock, with fractions. */
@@ -22,6 +29,8 @@ export interface Judgement {
   readonly state: ChainState;
   readonly isMoving: boolean;
   readonly remedy: 'reconnect' | 'restart' | null;
+  /** The next looks must have a mark at this height too. */
+  readonly watchedHeight: number | null;
 }
 
 /** A dispute often ends with the next report of a third node. */
@@ -46,6 +55,17 @@ export function createChainJudge(): (look: Look) => Judgement {
   let state: ChainState = 'behind';
   /** Each remedy is tried once until the node is synced again. */
   let tried: { readonly remedy: Judgement['remedy']; readonly atEpochs: number } | null = null;
+  /** A verdict of two or more voters outlasts them. A fork would otherwise win when they stop. */
+  let verdict: { readonly state: ChainState; readonly mark: Mark } | null = null;
+
+  function compare(own: Chain, others: readonly Chain[]): ChainState {
+    if (verdict !== null && isAcquitted(own, others, verdict.mark)) verdict = null;
+    const seen = verdict?.state ?? compareChains(own, others);
+    const [mark] = own.marks;
+    if (isOutvoted(seen) && seen === state && mark && others.filter(mayVote).length > 1)
+      verdict ??= { state, mark };
+    return seen;
+  }
 
   function hasMoved({ pid, chain, download }: Look): boolean {
     if (last === null || chain.height !== last.chain.height) return true;
@@ -70,13 +90,13 @@ export function createChainJudge(): (look: Look) => Judgement {
     if (hasMoved(look)) movedEpochs = nowEpochs;
     last = look;
     const isMoving = nowEpochs - movedEpochs <= syncedEpochsMax;
-    const seen = answers ? compareChains({ ...chain, isMoving }, others) : 'silent';
+    const seen = answers ? compare({ ...chain, isMoving }, others) : 'silent';
     if (found?.state !== seen) found = { state: seen, sinceEpochs: nowEpochs };
     if (nowEpochs - found.sinceEpochs >= lastsEpochsMin[seen]) state = seen;
     else if (state === 'synced' && chain.epochsBehind > syncedEpochsMax) state = 'behind';
     if (state === 'synced') tried = null;
     const remedy = remedyFor(look);
     if (remedy !== null) tried = { remedy, atEpochs: nowEpochs };
-    return { state, isMoving, remedy };
+    return { state, isMoving, remedy, watchedHeight: verdict?.mark.height ?? null };
   };
 }

@@ -6,7 +6,13 @@
  */
 import { type ChainReport, type ChainState, syncedEpochsMax } from '../../wire/chain-report.ts';
 
-export type Chain = Pick<ChainReport, 'genesis' | 'height' | 'epochsBehind' | 'marks' | 'isMoving'>;
+export type Chain = Pick<
+  ChainReport,
+  'genesis' | 'height' | 'epochsBehind' | 'marks' | 'isMoving'
+> & {
+  readonly state?: string;
+};
+export type Mark = Chain['marks'][number];
 
 /** A reorganisation of up to this many epochs changes no mark. */
 const markDepth = 4;
@@ -28,6 +34,11 @@ export function markHeights(head: number): number[] {
 
 const isFresh = ({ epochsBehind }: Chain): boolean => epochsBehind <= syncedEpochsMax;
 
+export const isOutvoted = (state: string | undefined): boolean =>
+  state === 'forked' || state === 'other-network';
+
+export const mayVote = (chain: Chain): boolean => isFresh(chain) && !isOutvoted(chain.state);
+
 /** Gives null for a node that has not reported the value. */
 type Question = (chain: Chain) => string | null;
 
@@ -45,7 +56,7 @@ function majorityOf(voters: readonly Chain[], question: Question): string | null
 
 /** The genesis of most nodes with a fresh head, or null. */
 export const commonGenesis = (chains: readonly Chain[]): string | null =>
-  majorityOf(chains.filter(isFresh), genesisOf);
+  majorityOf(chains.filter(mayVote), genesisOf);
 
 function vote(
   own: Chain,
@@ -72,7 +83,8 @@ function progressOf(own: Chain, peers: readonly Chain[]): ChainState {
 
 /** `reports` are those of the other nodes that answer. */
 export function compareChains(own: Chain, reports: readonly Chain[]): ChainState {
-  const others = own.genesis === null ? [] : reports.filter(({ genesis }) => genesis !== null);
+  const counts = ({ genesis, state }: Chain): boolean => genesis !== null && !isOutvoted(state);
+  const others = own.genesis === null ? [] : reports.filter(counts);
   const network = vote(own, others, [genesisOf]);
   if (network === 'outvoted') return 'other-network';
   const peers = others.filter(({ genesis }) => genesis === own.genesis);
@@ -80,4 +92,13 @@ export function compareChains(own: Chain, reports: readonly Chain[]): ChainState
   const branch = vote(own, peers, marks);
   if (branch === 'outvoted') return 'forked';
   return network === 'disputed' || branch === 'disputed' ? 'disputed' : progressOf(own, peers);
+}
+
+/** Whether a node has left the branch on which it had this mark, or a voter has joined it there. */
+export function isAcquitted(own: Chain, others: readonly Chain[], outvoted: Mark): boolean {
+  const key = keyAt(outvoted.height)(own);
+  if (own.height < outvoted.height || (key !== null && key !== outvoted.key)) return true;
+  const isShared = ({ height, key }: Mark): boolean =>
+    height >= outvoted.height && keyAt(height)(own) === key;
+  return others.some((other) => mayVote(other) && other.marks.some(isShared));
 }

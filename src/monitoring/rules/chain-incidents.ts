@@ -58,7 +58,8 @@ function dispute(all: readonly ChainNode[]): Incident[] {
   const heads = sides.map(({ name, network, height }) => `${name} (${network}, height ${height})`);
   const text =
     `The members' Filecoin chains differ, and no majority says whether that of ${listOf(heads)} ` +
-    'is right. All keep serving. Compare `lotus chain head` with a block explorer.';
+    'is right. All keep serving. Compare `lotus chain head` with a block explorer, and run ' +
+    '`bellwether daemon renew lotus --from SNAPSHOT` on the node that is wrong.';
   const nodes = sides.map(({ name }) => name);
   return [{ code: 'lotus-disputed', severity: 'warning', nodes, forMs: null, text }];
 }

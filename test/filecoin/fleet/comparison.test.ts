@@ -83,6 +83,16 @@ test('a node on a fork is named, although its head is fresh', async () => {
   expect((await fleet.lotusOf(victim)).finding?.facts.sync_status).toBe('synced');
 });
 
+test('a fork does not win when the other nodes stop', async () => {
+  onTestFinished(await fork(fleet.rpcOf(victim)));
+  await expectVictimOut('lotus-forked');
+  for (const name of others) await fleet.act(name, 'POST', 'lotus/stop');
+  await expect.poll(height, withinEpochs(15)).toBeGreaterThan((await height()) + 8);
+  expect(await balancer.answerers()).toEqual([expect.stringContaining('503')]);
+  for (const name of others) await fleet.act(name, 'POST', 'lotus/start');
+  await expect.poll(balancer.answerers, withinEpochs(15)).toEqual(others);
+});
+
 test('a halt is one incident, and restarts nothing', async () => {
   const before = { pids: await pids(), term: (await fleet.pageOf(master))?.election.term };
   await fleet.chain.halt();

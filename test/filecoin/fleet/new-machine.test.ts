@@ -24,7 +24,7 @@ test("the fleet's last synced node is renewed only if forced", async () => {
   await fleet.allIsWell();
   const file = join(fleet.dir, 'snapshot.car');
   await exportSnapshot(fleet.chain.repo, file);
-  expect((await renew()).stderr).toContain('no other member has a synced Lotus');
+  expect((await renew()).stderr).toContain('no other member reports a synced Lotus');
   expect((await renew('--from', file)).stderr).toContain('last synced');
   const { exitCode, all } = await renew('--from', file, '--force');
   expect(exitCode, all).toBe(0);
@@ -52,7 +52,7 @@ test('a new machine gets its chain from a member, and later discards it for room
     .toMatchObject({ step: 'done', source: master, detail: null });
   await fleet.allIsWell();
 
-  const history = join(blocks, 'history');
+  const history = join(blocks, '999999.tmp');
   writeFileSync(history, Buffer.alloc((await freeBytesOf(blocks)) - 20e6));
   const texts = async () => (await fleet.pageOf(master))?.incidents.map(({ text }) => text).join();
   await expect.poll(texts, withinEpochs(30)).toContain(`daemon renew lotus --node ${fresh}`);

@@ -26,7 +26,7 @@ const renewalOf = async () => (await fleet.lotusOf(target)).renewal;
 
 /** Returns a function that tells whether the node still has this store. */
 function mark(name: string): () => 'old' | 'new' {
-  const path = join(fleet.repoOf(name), 'datastore/chain/mark');
+  const path = join(fleet.repoOf(name), 'datastore/chain/LOG.mark');
   writeFileSync(path, '');
   return () => (existsSync(path) ? 'old' : 'new');
 }

@@ -24,11 +24,11 @@ afterAll(() => rmSync(repo, { recursive: true }));
 const note = { startedAt: '', source: '', snapshot: '', height: 1, discardsOld: false };
 const filesOf = (age: string) => ({
   'keystore/wallet.dat': 'secret',
-  'datastore/metadata/channels.dat': 'vouchers',
-  'datastore/metadata/head.dat': age,
-  'datastore/chain/index.dat': age,
-  [`datastore/chain/${age}.dat`]: age,
-  [`datastore/splitstore/hot/${age}.dat`]: age,
+  'datastore/metadata/LOG.dat': 'vouchers',
+  'datastore/metadata/CURRENT.dat': age,
+  'datastore/chain/MANIFEST.dat': age,
+  [`datastore/chain/MANIFEST-${age}.dat`]: age,
+  [`datastore/splitstore/hot.badger/${age}.dat`]: age,
 });
 
 function write(files: readonly [string, string][]): void {

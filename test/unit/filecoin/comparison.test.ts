@@ -91,6 +91,24 @@ test('a fork is named within six epochs, and is not healed', () => {
   expect(story((epoch) => ({ chain: at(1000 + epoch, { forksAt: 1001 }) }))).toEqual(['7 forked']);
 });
 
+test('an outvoted node stays so without its voters, until it leaves the fork or they join it', () => {
+  const own = (epoch: number) => at(1000 + epoch, { forksAt: 1001 });
+  const alone = (epoch: number) => ({ chain: own(epoch), ...(epoch > 10 && { others: [] }) });
+  const until50 = (later: (epoch: number) => Partial<Look>): string[] =>
+    story((epoch) => ({ ...alone(epoch), ...(epoch >= 50 && later(epoch)) }));
+  expect(story(alone)).toEqual(['7 forked']);
+  expect(until50((epoch) => ({ others: [at(1000 + epoch)] }))).toEqual(['7 forked']);
+  expect(until50((epoch) => ({ others: [own(epoch)] }))).toEqual(['7 forked', '50 synced']);
+  const { marks } = at(1008);
+  expect(until50((epoch) => ({ chain: at(1000 + epoch, { marks }) }))).toContain('50 synced');
+});
+
+test('an outvoted node has no vote against a node that returns', () => {
+  const outvoted = at(1000, { forksAt: 900, state: 'forked' });
+  expect(compareChains(at(980, { epochsBehind: 20 }), [outvoted])).toBe('behind');
+  expect(compareChains(good, [outvoted])).toBe('synced');
+});
+
 test('a node counts as silent only after three epochs', () => {
   expect(story((epoch) => ({ answers: epoch % 4 === 0 }))).toEqual([]);
   expect(story((epoch) => ({ answers: epoch < 10 }))).toEqual(['13 silent']);

@@ -9,6 +9,7 @@ import {
   notesOf,
   rowsOf,
 } from '../../../src/status/fleet-daemons.ts';
+import { heightText } from '../../../src/wording/chain-text.ts';
 import {
   daemonCauseText,
   daemonStateLabel,
@@ -24,7 +25,6 @@ import { Badge, Blocked, Card, Empty, Facts, Loaded, Table, type Tone } from '..
 import { daemonTone } from '../parts/member-state.tsx';
 import { goTo, linkTo } from '../route.ts';
 import type { PageProps } from './page.ts';
-import { heightText } from '../../../src/wording/chain-text.ts';
 
 type Found = Readonly<Record<string, string | number | boolean | null | undefined>>;
 

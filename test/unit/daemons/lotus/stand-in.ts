@@ -30,7 +30,7 @@ if (flags.get('remove-existing-chain') === 'true') step('chain removed');
 if (flags.has('import-snapshot')) {
   step('import');
   mkdirSync(join(repo, 'datastore/chain'), { recursive: true });
-  writeFileSync(join(repo, 'datastore/chain/imported'), '');
+  writeFileSync(join(repo, 'datastore/chain/000002.sst'), '');
   while (existsSync(join(repo, 'hold'))) await wait(20);
   if (flags.get('halt-after-import') === 'true') process.exit(0);
 }
