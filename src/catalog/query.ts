@@ -3,6 +3,7 @@ import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite';
 import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
 import { firstIssues } from '../base/first-issues.ts';
+import { hot } from '../wire/hot-schema.ts';
 
 export type Query<Args, Result> = (db: DatabaseSync, args: Args) => Result;
 
@@ -16,7 +17,7 @@ export function defineQuery<S extends z.ZodType, Result>(
   answer: (db: DatabaseSync, args: z.output<S>) => Result,
 ): Query<InputOf<S>, Result> {
   return (db, args) => {
-    const parsed = schema.safeParse(args ?? {});
+    const parsed = hot(schema).safeParse(args ?? {});
     if (!parsed.success) throw new AgentError('bad-request', `query: ${firstIssues(parsed.error)}`);
     return answer(db, parsed.data);
   };

@@ -15,6 +15,7 @@ import { editCommands, leavingSchema, requestKeySchema } from './edit-command.ts
 import { entryBytesMax } from './entry.ts';
 import { clusterDaemonSchema } from './federation-message.ts';
 import { cid, fingerprintSchema, hex32, indexTypes, networkKeyHex, peerId } from './fields.ts';
+import { hot } from './hot-schema.ts';
 import { identityCommands } from './identity-command.ts';
 import { operationCommands } from './operation-command.ts';
 import { storedKinds } from './pin-kind.ts';
@@ -291,7 +292,7 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
   if (nestingOf(bytes) > nestingMax)
     throw new AgentError('bad-request', `command is nested deeper than ${nestingMax} levels`);
   const value = fromCbor('command', bytes);
-  const parsed = envelopeSchema.safeParse(value, briefly);
+  const parsed = hot(envelopeSchema).safeParse(value, briefly);
   if (parsed.success) return parsed.data;
   const type = unknownType(value);
   if (type !== null)

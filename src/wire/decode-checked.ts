@@ -7,6 +7,7 @@ import { AgentError } from '../base/error.ts';
 import { firstIssues } from '../base/first-issues.ts';
 import { decode as decodeCbor } from './cbor.ts';
 import { refuseCrowded } from './cbor-items.ts';
+import { hot } from './hot-schema.ts';
 
 /** The value of the bytes; throws `bad-request` when they are no CBOR. */
 export function fromCbor(what: string, bytes: Uint8Array): unknown {
@@ -31,7 +32,7 @@ export const briefly: z.core.ParseContextInternal<z.core.$ZodIssue> = { abortEar
 
 /** The value as the schema has it; throws `bad-request` that names the field. */
 export function checked<T>(what: string, schema: z.ZodType<T>, value: unknown): T {
-  const parsed = schema.safeParse(value, briefly);
+  const parsed = hot(schema).safeParse(value, briefly);
   if (parsed.success) return parsed.data;
   throw new AgentError('bad-request', `${what}: ${firstIssues(parsed.error)}`);
 }

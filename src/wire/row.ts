@@ -6,6 +6,7 @@ import { z } from 'zod';
 import type { LogIndex } from '../base/brand.ts';
 import type { SimpleCommand } from './command.ts';
 import type { IndexType } from './fields.ts';
+import { hot } from './hot-schema.ts';
 
 /** A row as the catalog's queries return it. */
 interface Entry {
@@ -56,7 +57,7 @@ export function defineRow<Value extends object>(
     write: (id, value, expectedVersion) =>
       value === null ? kind.remove(id, expectedVersion) : kind.put(id, value, expectedVersion),
     read(entry) {
-      if (!entry || !schema.safeParse(entry.value).success) return null;
+      if (!entry || !hot(schema).safeParse(entry.value).success) return null;
       const { key, value, version } = entry;
       return { id: kind.idOf(key), value: value as Value, version };
     },
