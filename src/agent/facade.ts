@@ -64,15 +64,22 @@ export function createFacade(context: Context, services: Services): Facade {
         since: null,
         reason: 'not joined or stopping',
       },
-    freshness: () => ({
-      appliedIndex: node.current()?.stores.catalog.appliedIndex() ?? 0,
-      staleMs: node.current()?.replica.staleMs() ?? null,
-    }),
+    freshness: () => {
+      const { stores, replica } = node.current() ?? {};
+      // A read from a cache asks only this.
+      void replica?.storage.beforeRead();
+      return {
+        appliedIndex: stores?.catalog.appliedIndex() ?? 0,
+        staleMs: replica?.staleMs() ?? null,
+      };
+    },
     readIndex: async (timeoutMs) => joined(node).replica.read(timeoutMs),
     propose: async (command, how) => joined(node).replica.proposer.propose(command, how),
     query: async (name, args, { consistency, timeoutMs }) => {
       const { replica, stores } = joined(node);
-      if (consistency === 'linearizable') await replica.read(timeoutMs);
+      await (consistency === 'linearizable'
+        ? replica.read(timeoutMs)
+        : replica.storage.beforeRead());
       const staleMs = consistency === 'linearizable' ? 0 : replica.staleMs();
       const { value, appliedIndex } = await stores.catalog.query(name, args);
       return { value, appliedIndex, staleMs };

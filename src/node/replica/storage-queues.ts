@@ -10,6 +10,7 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { AppliedResult } from '../../catalog/api.ts';
 import type { PersistJob, SnapshotMeta } from '../../consensus/api.ts';
 import type { CatalogStore, LogStore } from '../../store/api.ts';
+import { atMost } from '../../system/deadline.ts';
 import { looksLikeEdit } from '../../wire/edit-command.ts';
 import type { Entry } from '../../wire/entry.ts';
 
@@ -18,6 +19,8 @@ const applyEntriesMax = 1024;
 /** If nobody here waits for entries, applies begin this far apart, or once this many are there. */
 const gatherMs = 50;
 const gatherEntriesMax = 256;
+/** The same for edits while nobody here reads. No other node waits for their apply. */
+const unreadGatherMs = 250;
 /** An entry of this size is a batch itself, such as of adds whose clients wait for their copies. */
 const batchBytesMin = 2048;
 /** Jobs in one fsync. */
@@ -40,6 +43,8 @@ export interface StorageQueues {
   persist(job: PersistJob): void;
   /** `soon`: somebody waits for these entries or for earlier ones. */
   apply(entries: readonly Entry[], soon: boolean): void;
+  /** Tells of a local read. Resolves once the edits that have waited for a reader are applied. */
+  beforeRead(): Promise<void> | null;
   /**
    * Makes the applied state durable and returns its index; null once the store has failed. Only a
    * lack of space may be retried: after a failed sync, the next one succeeds although bytes were
@@ -98,6 +103,9 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
   let gathering: NodeJS.Timeout | null = null;
   let appliedMs: Ms = -Infinity;
   let soon = true;
+  /** Whether a read has come since the last apply began. */
+  let isRead = false;
+  let gatherEndMs: Ms = 0;
   let failed: string | null = null;
   let persisted = (_id: number, _lastIndex: LogIndex | null): void => undefined;
   let applied: AppliedListener = () => undefined;
@@ -165,7 +173,8 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
   function gatherLeftMs(): Ms {
     if (soon || entries.length >= gatherEntriesMax) return 0;
     if (entries.some(isBatch)) return 0;
-    return appliedMs + gatherMs - performance.now();
+    const isUnread = !isRead && entries.every(({ data }) => looksLikeEdit(data));
+    return appliedMs + (isUnread ? unreadGatherMs : gatherMs) - performance.now();
   }
 
   /** Starts only if there is work. A run that never awaits would end before `applying` is set. */
@@ -173,8 +182,25 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
     const next = entries[0];
     if (applying !== null || next === undefined || next.index > log.lastIndex()) return;
     const leftMs = gatherLeftMs();
-    if (leftMs > 0) gathering ??= setTimeout(applyGathered, leftMs);
+    if (leftMs > 0) gatherFor(leftMs);
     else applyGathered();
+  }
+
+  function gatherFor(leftMs: Ms): void {
+    const endMs = performance.now() + leftMs;
+    if (gathering !== null && gatherEndMs <= endMs + 1) return;
+    if (gathering !== null) clearTimeout(gathering);
+    gatherEndMs = endMs;
+    gathering = setTimeout(applyGathered, leftMs);
+  }
+
+  function beforeRead(): Promise<void> | null {
+    if (isRead) return null;
+    isRead = true;
+    if (gathering === null) return null;
+    startApply();
+    // A backlog that arrives meanwhile must not hold the reader.
+    return applying && atMost(gatherMs, applying);
   }
 
   function applyGathered(): void {
@@ -189,6 +215,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
       try {
         const before = catalog.changedIndex();
         appliedMs = performance.now();
+        isRead = false;
         const results = await catalog.apply(batch);
         applied(batch.at(-1)?.index ?? 0, results, catalog.changedIndex() !== before);
       } catch (error) {
@@ -220,6 +247,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
       for (const entry of more) entries.push(entry);
       startApply();
     },
+    beforeRead,
     checkpoint: async () => {
       if (failed !== null) return null;
       try {

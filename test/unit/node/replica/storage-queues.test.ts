@@ -191,7 +191,7 @@ describe('storage queues', () => {
     });
 
     /** Three entries are durable. The first was just applied, and the second is not urgent. */
-    async function gathering() {
+    async function gathering(second = entry(2)) {
       const bench = setUp();
       bench.queues.persist(job(1, 1, 2, 3));
       await bench.finish();
@@ -199,7 +199,7 @@ describe('storage queues', () => {
       expect(bench.happened.at(-1)).toBe('apply 1');
       await bench.finish();
       bench.happened.length = 0;
-      bench.queues.apply([entry(2)], false);
+      bench.queues.apply([second], false);
       return bench;
     }
 
@@ -212,6 +212,22 @@ describe('storage queues', () => {
       expect(happened).toEqual(['apply 2,3']);
       await finish();
       await queues.idle();
+    });
+
+    test.for([
+      ['nothing', 250],
+      ['a read', 50],
+      ['another entry', 50],
+    ] as const)('an edit that is followed by %s waits %i ms', async ([next, waitsMs]) => {
+      const edit = { ...entry(2), data: Buffer.from('edit.claim') };
+      const { queues, happened, finish } = await gathering(edit);
+      if (next === 'a read') await queues.beforeRead();
+      if (next === 'another entry') queues.apply([entry(3)], false);
+      vi.advanceTimersByTime(waitsMs - 1);
+      expect(happened).toEqual([]);
+      vi.advanceTimersByTime(1);
+      expect(happened).toEqual([expect.stringMatching(/^apply 2/)]);
+      await finish();
     });
 
     test('until somebody waits', async () => {
