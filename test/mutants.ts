@@ -87,12 +87,12 @@ export const targets: readonly Target[] = [
   { file: 'src/node/replica/commit.ts', tests: ['test/unit/node/replica/commit.test.ts'] },
   { file: 'src/system/batcher.ts', tests: ['test/unit/system/batcher.test.ts'] },
   { file: 'src/content/pins/small-pins.ts', tests: ['test/unit/content/pins/small-pins.test.ts'] },
-  { file: 'src/names/edit/editor.ts', except: /namesMax/, tests: editTests('editor') },
+  { file: 'src/names/edit/editor.ts', except: /namesMax/, tests: editTests('editor', 'holes') },
   {
     file: 'src/names/edit/copies.ts',
     // The sizes of requests.
     except: /block\.bytes|bytesMax|beyond/,
-    tests: editTests('copies', 'editor'),
+    tests: editTests('copies', 'editor', 'holes'),
   },
   { file: 'src/replication/holder/lease-rules.ts', tests: [leases] },
   {
@@ -101,7 +101,7 @@ export const targets: readonly Target[] = [
     only: /isReleased\(|isOpen\(lease\)\) return|lag === |isCatchingUp|rehashes|lease\.index < |isSpent\(/,
     tests: [leases],
   },
-  { file: 'src/names/edit/answers.ts', tests: editTests('copies', 'editor') },
+  { file: 'src/names/edit/answers.ts', tests: editTests('copies', 'editor', 'holes') },
   {
     file: 'src/names/edit/forwarder.ts',
     // The cache of holders only saves a query.
@@ -121,7 +121,7 @@ export const targets: readonly Target[] = [
   },
   {
     file: 'src/names/edit/rules.ts',
-    tests: [...editTests('editor'), 'test/unit/names/rules.test.ts'],
+    tests: [...editTests('editor', 'holes'), 'test/unit/names/rules.test.ts'],
   },
   // The choice among refusals only changes the message.
   { file: 'src/names/edit/uploads.ts', except: /isCut/, tests: editTests('uploads') },

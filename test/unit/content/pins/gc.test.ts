@@ -1,6 +1,7 @@
 /** Each condition for deleting a block, and the events in the middle of a collection. */
 import { describe, expect, test } from 'vitest';
 import { present } from '../../../../src/base/assert.ts';
+import { traceDag } from '../../../../src/content/pins/dag-trace.ts';
 import {
   collectGarbage,
   createCollector,
@@ -284,3 +285,12 @@ test.each(['completed', 'removed'])(
     expect(rows('holds WHERE holder >= 0')).toBe(1);
   },
 );
+
+test('a pin that is made in one transaction takes its orphans over too', async () => {
+  const setting = setUp();
+  const { hold, table } = setting;
+  await hold(orphansGcLease, [leaf, junk]);
+  const trace = await traceDag(setting, leaf.cid, { gcLease: -1 });
+  expect(await table.completeNew(trace, 0, () => undefined)).toEqual(table.find(`${leaf.cid}`));
+  expect(setting.rows('holds WHERE holder >= 0')).toBe(1);
+});

@@ -73,6 +73,7 @@ describe('a release', () => {
     add(file(4));
     setRoot(4, file(4));
     expect(links.nodesOfBlock(4)).toBe(2);
+    expect(links.sizesOf([file(4)])).toEqual([[file(4), 1, 2]]);
     for (const pin of [1, 2]) release(pin);
     expect([loose(), contradictions()]).toEqual([[1], []]);
   });
