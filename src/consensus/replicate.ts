@@ -30,8 +30,10 @@ const gatherMs: Ms = 2;
 const gatherEntriesMax = 128;
 /** A new commit index waits this long for an append to carry it, and is then sent alone. */
 const commitNoticeMs: Ms = 5;
-/** Edits this close together are a run, and the commit of one waits this long for the next. */
-const editRunMs: Ms = 50;
+/** Edits this close together are a run. */
+const editRunMs: Ms = 150;
+/** The commit of an edit in a run waits this long for the next. */
+const editNoticeMs: Ms = 50;
 /** A snapshot that was asked for and never came is asked for again after this. */
 const snapshotMsMax = 60_000;
 
@@ -101,7 +103,7 @@ export function noteAppended(core: RaftState, lead: LeaderState, { index, data }
 /** Whether the commit index must now be sent alone. If it can wait, schedules the flush. */
 function commitIsDue(core: RaftState, lead: LeaderState, progress: Progress): boolean {
   if (progress.sentCommit >= Math.min(core.commit, progress.match)) return false;
-  const waitMs = progress.sentCommit < lead.awaitedIndex ? commitNoticeMs : editRunMs;
+  const waitMs = progress.sentCommit < lead.awaitedIndex ? commitNoticeMs : editNoticeMs;
   progress.commitDueMs = Math.min(progress.commitDueMs ?? Infinity, core.now.monoMs + waitMs);
   if (core.now.monoMs >= progress.commitDueMs) return true;
   lead.flushAtMs = Math.min(lead.flushAtMs, progress.commitDueMs);
