@@ -14,13 +14,12 @@ const exitMeanings: Readonly<Record<ExitName, string>> = {
   failure: 'any error not listed below',
   usage: 'an invalid option, field or configuration',
   'not found': 'no such member, pin, entry, content or file',
-  conflict:
-    'a version mismatch, a daemon that is not managed, or a removal that needs confirmation',
+  conflict: 'a version mismatch, an unmanaged daemon, or a missing confirmation',
   'no leader': 'no leader is known, or it has no quorum; nothing was done',
   refused: 'a wrong token, certificate or network key, or a write to a leecher',
   'outcome unknown': 'the request may or may not have taken effect',
   'no agent': 'no responsive agent at the URL',
-  'not now': 'a temporary condition or a timeout; the same command may succeed later',
+  'not now': 'a temporary condition or a timeout; a repeat may succeed',
   'not built': 'the feature is not available in this build',
 };
 
@@ -135,15 +134,15 @@ export async function cliDocs(): Promise<string> {
   const parts = [
     '# Command line',
     'This page lists every command by topic. `npm run docs` generates it from the commands.',
-    '`bellwether --help` shows the everyday commands. `bellwether help TOPIC` lists the commands of one topic, ' +
-      '`bellwether help --all` lists all of them, and `bellwether help pin add` explains one, with more examples.',
+    '`bellwether --help` shows the everyday commands. `bellwether help TOPIC` lists one topic, ' +
+      '`bellwether help --all` lists all commands, and `bellwether help pin add` explains one, with more examples.',
     `The topics are ${topicLinks.join(', ')}.`,
     'Results go to standard output; progress, notices and errors go to standard error. With `--json`, ' +
       'a failure prints `{"ok": false, "code", "detail", "exit"}`.',
     '## Terminals',
-    'Help, tables and progress fit the terminal, or `$COLUMNS`. A table that is too wide leaves out minor columns, and moves long cells below their row. ' +
-      'In a pipe, lines are never broken unless `$COLUMNS` is set. `$NO_COLOR` turns colour off.',
-    '`top`, `members`, `health` and every command that ends in `ls`, `status` or `leader` take `-w, --watch [interval]`. It repeats them, by default every 2 s, until `q` or Ctrl-C.',
+    'Help, tables and progress fit the terminal, or `$COLUMNS`. A wider table leaves out minor columns, and moves long cells below their row. ' +
+      'In a pipe, only `$COLUMNS` breaks lines. `$NO_COLOR` turns colour off.',
+    '`top`, `members`, `health` and commands ending in `ls`, `status` or `leader` take `-w, --watch [interval]`. It repeats them, by default every 2 s, until `q` or Ctrl-C.',
     'An agent whose standard error is a terminal logs sentences. Anywhere else it logs JSON lines.',
     '## Connection options',
     `All commands take these, except ${offline.join(', ')}.`,

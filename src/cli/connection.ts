@@ -43,13 +43,13 @@ export function withConnection(command: Command): Command {
     .option('--json', 'print the result as JSON')
     .option(
       '--url <url>',
-      "URL of the agent's HTTP API, or several with commas, of which the first that answers is " +
+      "URL of the agent's HTTP API, or several with commas; the first that answers is " +
         'used (default: $BELLWETHER_URL, else that of the agent in --data or $BELLWETHER_DATA, ' +
         'else port $BELLWETHER_HTTP_PORT or 9099 of this machine)',
     )
     .option('--token <token>', 'API token, required for changes ($BELLWETHER_TOKEN)')
-    .option('--token-file <file>', 'file that holds the token')
-    .option('--data <folder>', 'data folder of the agent, which holds its token and its URL')
+    .option('--token-file <file>', 'file with the token')
+    .option('--data <folder>', 'data folder of the agent, with its token and URL')
     .option('--ca-file <file>', 'PEM file with the CAs to trust for https ($BELLWETHER_CA_FILE)');
 }
 

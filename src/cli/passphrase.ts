@@ -17,7 +17,7 @@ const bytesMax = 64 * 1024;
 
 export const withPassphraseOptions = (command: Command, purpose: string): Command =>
   command
-    .option('--key-file <file>', `${purpose} with the passphrase or the random bytes in this file`)
+    .option('--key-file <file>', `${purpose} with this file's passphrase or random bytes`)
     .addOption(
       new Option(
         '--ask-passphrase',

@@ -35,7 +35,7 @@ export const withSiteOptions = (command: Command): Command =>
   command
     .option(
       '--domain <domain>',
-      'a host name of its own at the public gateway; further ones redirect to the first',
+      'its own host name at the public gateway; further ones redirect to the first',
       domains,
     )
     .option('--listing', 'give visitors folder listings and archives (default for a new name)')

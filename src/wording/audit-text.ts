@@ -93,6 +93,7 @@ const changes: Readonly<Record<string, string>> = {
   'POST /v1/daemons/{daemon}/start': 'Start {daemon}[ on {node}]',
   'POST /v1/daemons/{daemon}/stop': 'Stop {daemon}[ on {node}]',
   'POST /v1/daemons/{daemon}/restart': 'Restart {daemon}[ on {node}]',
+  'POST /v1/daemons/{daemon}/renew': 'Renew the chain store of {daemon}[ on {node}]',
   'POST /v1/adoption/peers': 'Adopt the peers of an ipfs-cluster',
   'POST /v1/adoption/pins': 'Adopt pins of an ipfs-cluster',
   'POST /v1/adoption/removals': 'Adopt removals of an ipfs-cluster',

@@ -289,10 +289,7 @@ export function withAgentOptions(command: Command): Command {
     .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
     .option('--http-host <address>', 'listen address of the HTTP API (default: 127.0.0.1)')
     .option('--http-port <port>', 'port of the HTTP API (default: the last one given, or 9099)')
-    .option(
-      '--mcp-port <port>',
-      'port of the MCP server (default: the last one given, or a free one from 9998)',
-    )
+    .option('--mcp-port <port>', 'MCP port (default: the last one given, or a free one from 9998)')
     .option(
       '--gateway-port <port>',
       'port of the public gateway, or none (default: the last one given, or none)',

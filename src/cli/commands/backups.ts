@@ -129,10 +129,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
     .option('--existing', 'with --to: fail if the target is empty, as when its disk is not mounted')
     .option('--at <time>', 'for `schedule`: the local time of day (default: 02:20)')
     .option('--remove', 'for `schedule`: remove the timer, and end the alert backup-stale')
-    .option(
-      '--with-blocks',
-      'for a file: include the blocks of all pins; the agent fetches those that it lacks',
-    )
+    .option('--with-blocks', 'for a file: include the blocks of all pins, and fetch missing ones')
     .description(
       'back up a running cluster to a target or a file; list, verify or schedule backups',
     )

@@ -94,12 +94,12 @@ async function run(context: Context): Promise<void> {
 export function addRenewCommand(daemon: Command, act: Act): void {
   daemon
     .command('renew')
-    .description("replace Lotus's chain store with a snapshot from a synced member")
+    .description("replace Lotus's chain store with a synced member's snapshot")
     .argument('<daemon>', 'lotus')
-    .option('--from <source>', "use this URL, or this file on the daemon's machine")
+    .option('--from <source>', 'a URL, or a file on that machine')
     .addOption(new Option('--all', 'on every member in turn, until one fails').conflicts('node'))
-    .option('--discard-old', 'delete the old store first if the disk has no room for both')
-    .option('--force', "renew even the fleet's last synced node")
-    .option('--yes', 'confirm that older chain history is deleted')
+    .option('--discard-old', 'delete the old store first, if space is short')
+    .option('--force', 'renew even the last synced node')
+    .option('--yes', 'confirm deleting older chain history')
     .action(act(run));
 }

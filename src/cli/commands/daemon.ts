@@ -169,7 +169,7 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
     .command(what)
     .description(text)
     .argument('<daemon>', typeHelp)
-    .option('--timeout <duration>', 'how long to wait for the new state (default: 60s)', waitMs);
+    .option('--timeout <duration>', 'how long to wait (default: 60s)', waitMs);
   if (what !== 'stop') command.option('--force', 'skip the cool-down');
   if (what === 'restart') command.addOption(allOption('on every member in turn, until one fails'));
   command.action(
@@ -227,7 +227,7 @@ export function addDaemonCommands(program: Command, act: Act): void {
   addRenewCommand(daemon, act);
   daemon
     .command('logs')
-    .description('show the latest output of a daemon')
+    .description("show a daemon's latest output")
     .argument('<daemon>', typeHelp)
     .option('-n, --lines <count>', 'number of lines, at most 1000', parseWholeNumber, 100)
     .option('-f, --follow', 'keep printing new output')
@@ -257,5 +257,5 @@ export function addDaemonCommands(program: Command, act: Act): void {
       }),
     );
   for (const command of daemon.commands)
-    command.option('--node <name>', "the member whose daemon is meant (default: the agent's own)");
+    command.option('--node <name>', "the daemon's member (default: the agent's own)");
 }

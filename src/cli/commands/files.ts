@@ -183,7 +183,7 @@ export function addFileCommands(program: Command, act: Act): void {
     .command('du')
     .description(
       "show the largest names and pins, or a folder's largest entries; sizes are of one copy, " +
-        'and the total of all names and pins counts shared blocks once',
+        'and the overall total counts shared blocks once',
     )
     .argument('[target]', targetHelp)
     .option(

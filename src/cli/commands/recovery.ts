@@ -136,10 +136,7 @@ export function addRecoveryCommands(program: Command, io: Io, exit: Run): void {
   program
     .command('rejoin')
     .description('move a stopped node to a new epoch; archives its log and keeps its blocks')
-    .requiredOption(
-      '--accept-epoch <id>',
-      'id of the epoch to join, as `status` shows it on a node in that epoch',
-    )
+    .requiredOption('--accept-epoch <id>', 'the epoch to join, as `status` shows it on its nodes')
     .requiredOption('--data <folder>', 'data folder of the stopped agent')
     .option('--json', 'print the result as JSON')
     .action((options: Options) => runAndReport(io, exit, options, () => rejoin(options)));

@@ -141,9 +141,7 @@ export function addIndexCommands(program: Command, act: Act): void {
     .action(act((context) => put(context, context.args[2])));
   index
     .command('cas')
-    .description(
-      'write an entry if it is at VERSION (0: if it does not exist); exits with 4 if not',
-    )
+    .description('write an entry if it is at VERSION (0: absent); exits with 4 if not')
     .argument('<type>', typeHelp)
     .argument('<key>')
     .argument('<version>')

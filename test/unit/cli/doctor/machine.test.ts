@@ -51,11 +51,10 @@ test('the installer is named by a path that works from any folder', async () => 
   const script = join(import.meta.dirname, '../../../../scripts/install-daemons');
   const missing = (await look()).filter(({ state }) => state === 'missing');
   expect(missing).toHaveLength(4);
-  for (const { detail, remedy } of missing)
-    expect([detail, remedy]).toEqual([
-      expect.stringContaining(script),
-      expect.stringContaining(script),
-    ]);
+  for (const { what, detail, remedy } of missing) {
+    const advice = expect.stringContaining(what.includes('lotus') ? 'official release' : script);
+    expect([detail, remedy]).toEqual([advice, advice]);
+  }
 });
 
 test.each([

@@ -92,6 +92,7 @@ test('a synced node tells every field', async () => {
   expect(finding).toMatchObject({ ready: true, version: '1.33.0+mainnet+git.7bdccad3d' });
   expect(finding.problems).toEqual([]);
   expect(finding.facts).toEqual({
+    block_delay_s: 30,
     version: '1.33.0+mainnet+git.7bdccad3d',
     commit: '7bdccad3d',
     node_type: 'lotus',
