@@ -16,6 +16,7 @@ import { AgentError, errorText } from '../../base/error.ts';
 import type { Endpoint } from '../../daemons/daemon-client.ts';
 import { sweepAfter } from '../../system/buffer-sweeper.ts';
 import { atMost, withDeadline } from '../../system/deadline.ts';
+import { collectHeap } from '../../system/garbage-collector.ts';
 import type { SnapshotPull } from '../api.ts';
 import { type BlockRequests, type RequestHandler, snapshotMark } from './transport.ts';
 
@@ -29,14 +30,19 @@ const silenceMsMax: Ms = 30_000;
 const redialMs: Ms = 500;
 /** Under the send limit, a part takes this many turns at most, so that blocks pass in between. */
 const slicesPerPart = 10;
+/** Pieces that wait for the reader survive a minor collection, so only a major one frees them. */
+const piecesPerCollection = 12;
 
 /** Each piece becomes a frame of its own, which is how the public snapshots are made too. */
 async function* packedExport(endpoint: Endpoint, signal: AbortSignal): AsyncGenerator<Buffer> {
   const { exportChain } = await import('../../daemons/lotus/chain-export.ts');
+  let pieces = 0;
   for await (const bytes of exportChain(endpoint, signal)) {
     yield await promisify(zstdCompress)(bytes, { chunkSize: 256 * 1024 });
     // It was also a message, a text and a frame.
     sweepAfter(4 * bytes.length);
+    pieces += 1;
+    if (pieces % piecesPerCollection === 0) collectHeap('major');
   }
 }
 
