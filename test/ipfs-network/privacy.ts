@@ -73,6 +73,7 @@ export async function privacy(dir: string): Promise<void> {
       },
     }),
   });
+  await eventually(agents, 'the recording peer is dialled', recorder.wasDialled);
   const { open, hidden } = await storeContent(agents);
   await eventually(agents, 'the site and the pin are announced', () => areAnnounced(agents, 2));
   await eventually(agents, 'a round has seen the last name', async () => {

@@ -14,6 +14,7 @@ interface Inside {
 
 export interface RecordingPeer {
   readonly address: string;
+  wasDialled(): boolean;
   /** Whether anybody has asked for, or stored, a record of this CID or IPNS name. */
   hasHeardOf(id: string): boolean;
 }
@@ -38,8 +39,13 @@ export async function startRecordingPeer(): Promise<RecordingPeer> {
     keys.push(Buffer.from(message.key ?? []));
     return handle(peer, message);
   };
+  let wasDialled = false;
+  libp2p.addEventListener('peer:connect', () => {
+    wasDialled = true;
+  });
   return {
     address: `${libp2p.getMultiaddrs()[0]}`,
+    wasDialled: () => wasDialled,
     hasHeardOf: (id) =>
       keys.some((key) => key.includes(Buffer.from(CID.parse(id).multihash.bytes))),
   };

@@ -68,7 +68,10 @@ export function createDhtTable(libp2p: Libp2p, { dir, bootstrap }: NetworkSettin
       const signal = AbortSignal.timeout(dialMsMax);
       const { remotePeer, remoteAddr } = await libp2p.dial(multiaddr(address), { signal });
       const position = positionOf(remotePeer.toMultihash().bytes);
-      peers.push({ id: `${remotePeer}`, position, addresses: [withoutPeerId(`${remoteAddr}`)] });
+      const peer = { id: `${remotePeer}`, position, addresses: [withoutPeerId(`${remoteAddr}`)] };
+      peers.push(peer);
+      // One that connects too late for this walk serves the next.
+      known.set(peer.id, peer);
     }
     const dials = [...new Set([...bootstrap, ...rememberedPeers(file, bootstrap)])].map(dial);
     await Promise.any(dials).catch((cause: unknown) => {
