@@ -1,7 +1,7 @@
 /** Compiles a schema once it has been used often. That takes up to 30 ms, so most never are. */
 import { z } from 'zod';
 
-const usesMin = 200;
+export const usesMin = 200;
 const known = new WeakMap<z.ZodType, { uses: number; fastest: z.ZodType }>();
 
 /** Returns a schema with the same results. */

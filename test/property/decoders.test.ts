@@ -5,10 +5,11 @@
  */
 import { readdirSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentError } from '../../src/base/error.ts';
 import { createPrng } from '../../src/base/prng.ts';
 import { CauseError } from '../../src/daemons/cause.ts';
+import { usesMin } from '../../src/wire/hot-schema.ts';
 import { fuzzInputs, testSeed } from '../seed.ts';
 import { corpusFolder, type Kept, lineOf, readCorpus } from './decoders/corpus.ts';
 import { excessOf, heldBytes } from './decoders/cost.ts';
@@ -98,6 +99,13 @@ async function fuzz(subject: Subject, from: number, to: number): Promise<void> {
     if (i % turnEvery === 0) await turn();
   }
 }
+
+// A schema is compiled once in a process. That is no cost of the input that happens to come then.
+beforeAll(async () => {
+  for (const [name, decode] of Object.entries(fromPeers))
+    for (const { bytes } of keptFor(name).filter(({ valid }) => valid))
+      for (let use = 0; use < usesMin; use++) await decode(new Uint8Array(bytes));
+}, timeout);
 
 describe.each(all)('$name', { timeout }, (subject) => {
   test('takes what is valid, and bears what is kept', async () => {

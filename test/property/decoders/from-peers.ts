@@ -12,6 +12,7 @@ import { mendSizes } from '../../../src/content/formats/legacy/malformed-sizes.t
 import { usualShardLinks } from '../../../src/content/formats/usual-links.ts';
 import { decodeAnswers } from '../../../src/content/transfer/network/bitswap-messages.ts';
 import { decodeDhtAnswer } from '../../../src/content/transfer/network/dht-messages.ts';
+import { createSnapshotDonor } from '../../../src/content/transfer/snapshot-stream.ts';
 import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
@@ -205,6 +206,13 @@ export const slowFromPeers = (): Decoders => {
       const statement = Buffer.from(bytes).toString('utf8');
       const kind = 'revocation';
       await createFollower(clusterId, authority).follow([{ kind, statement, atIndex: 1 }]);
+    },
+    // Without the token, nothing else would be read. Offset 0 would start the export.
+    answerSnapshotRequest: async (bytes) => {
+      const donor = createSnapshotDonor(() => 1);
+      const token = Buffer.from(donor.offer({ url: '' }, 'member'), 'hex');
+      await donor.answer(Buffer.concat([Buffer.of(0x80), token, bytes, Buffer.of(1)]));
+      donor.close();
     },
     readCar: (bytes) =>
       readCar(

@@ -38,6 +38,8 @@ const fuzzed: Readonly<Record<string, string>> = {
   'cli/pin-lists/entry.ts': 'readPinLine',
   'cli/pin-lists/document.ts': 'readPinList',
   'content/formats/car-sections.ts': 'readCar',
+  'content/formats/chain-snapshot.ts': 'verifySnapshot',
+  'content/transfer/snapshot-stream.ts': 'answerSnapshotRequest',
   'content/formats/cid-text.ts': 'parseCid',
   'content/ipns/ipns-id.ts': 'ipnsIdOf',
   'content/ipns/records.ts': 'verifyRecord',
