@@ -28,6 +28,8 @@ export interface ReconcileLoopOptions {
 /** Short rounds take at most a tenth of the time, long ones at most a half. */
 const shareMax = 9;
 const pauseMsMax = 1500;
+/** Rounds with a period of twice this or more begin at its multiples, and share a wake-up. */
+const gridMs: Ms = 500;
 
 export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoop {
   const { gatherMs = 0, apartMs = 0 } = options;
@@ -38,9 +40,11 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
   let triggered = false;
   let started = false;
 
-  function arm(afterMs: Ms): void {
+  function arm(afterMs: Ms, isPeriodic = false): void {
     if (!started || running !== null) return;
-    const atMs = Math.max(performance.now() + afterMs, earliestMs);
+    const exactMs = Math.max(performance.now() + afterMs, earliestMs);
+    const isOnGrid = isPeriodic && afterMs >= 2 * gridMs;
+    const atMs = isOnGrid ? Math.round(exactMs / gridMs) * gridMs : exactMs;
     if (timer !== null && dueMs <= atMs) return;
     if (timer !== null) clearTimeout(timer);
     dueMs = atMs;
@@ -60,7 +64,7 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
         const factor = options.stretch?.() ?? 1;
         earliestMs = begunMs + Math.max(apartMs * factor, workedMs + pauseMs);
         running = null;
-        arm(triggered ? gatherMs : options.periodMs * factor);
+        arm(triggered ? gatherMs : options.periodMs * factor, !triggered);
       });
   }
 

@@ -17,6 +17,7 @@ import type {
   Ready,
 } from '../../consensus/api.ts';
 import type { Lane } from '../../mesh/api.ts';
+import { createAlarm } from '../../system/alarm.ts';
 import { encodeMessage, isBulk, type Message } from '../../wire/consensus-message.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createStageTimings } from './stage-timings.ts';
@@ -24,7 +25,6 @@ import type { StorageQueues } from './storage-queues.ts';
 
 /** The queue limit. Beyond it new frames from peers are dropped; the peers resend them. */
 const eventsMax = 65_536;
-const timerMsMax = 60_000;
 
 export interface EventLoopDeps {
   readonly consensus: Consensus;
@@ -59,8 +59,7 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
   let queue: Event[] = [];
   let oldestPostedMs = 0;
   let immediate: NodeJS.Immediate | null = null;
-  let timer: NodeJS.Timeout | null = null;
-  let timerAtMs = 0;
+  const alarm = createAlarm(wake);
   /** A tick was due when the timer fired. */
   let isDue = false;
   let running = false;
@@ -94,9 +93,8 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
     running = false;
     queue = [];
     if (immediate !== null) clearImmediate(immediate);
-    if (timer !== null) clearTimeout(timer);
+    alarm.clear();
     immediate = null;
-    timer = null;
   }
 
   function consume(): void {
@@ -150,23 +148,11 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
     }
   }
 
-  /**
-   * Each event may move the next wake-up, usually a little later. An earlier timer is kept, because
-   * an occasional needless wake-up costs less than a new timer per event.
-   */
   function arm(): void {
-    if (!running) return;
-    const wakeMs = consensus.nextWakeMs();
-    if (timer !== null && timerAtMs <= wakeMs) return;
-    if (timer !== null) clearTimeout(timer);
-    const nowMs = clock.now().monoMs;
-    const inMs = Math.min(Math.max(0, wakeMs - nowMs), timerMsMax);
-    timerAtMs = nowMs + inMs;
-    timer = setTimeout(wake, inMs);
+    if (running) alarm.set(consensus.nextWakeMs(), clock.now().monoMs);
   }
 
   function wake(): void {
-    timer = null;
     isDue = consensus.nextWakeMs() <= clock.now().monoMs;
     if (isDue) immediate ??= setImmediate(consume);
     else arm();

@@ -3,9 +3,9 @@
  * their outcomes back. It decides nothing. If a step throws, an invariant is broken and the process
  * ends, so that the node's lease expires and no copy is deleted on a wrong belief.
  */
-import type { Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
+import { createAlarm } from '../../system/alarm.ts';
 import type { ReplicationDeps } from '../deps.ts';
 import type {
   ArgsOf,
@@ -46,8 +46,7 @@ export function startDriver<Calls, Services, Event>(
   const inputs: Input<Services, Event>[] = [];
   const requests = new Map<number, (outcome: Outcome<unknown>) => void>();
   let lastRef = 0;
-  let timer: NodeJS.Timeout | undefined;
-  let timerAtMs: Ms = Infinity;
+  const alarm = createAlarm(tick);
   let stopped: AgentError | null = null;
 
   async function call({ ref, name, args }: Invocation<Calls>): Promise<void> {
@@ -69,17 +68,7 @@ export function startDriver<Calls, Services, Event>(
     }
   }
 
-  /** A timer that is due earlier stays, because a needless tick is cheaper than a new timer. */
-  function arm(): void {
-    const wakeMs = machine.nextWakeMs();
-    if (wakeMs >= timerAtMs || stopped !== null) return;
-    clearTimeout(timer);
-    timerAtMs = wakeMs;
-    timer = setTimeout(tick, Math.max(0, Math.ceil(wakeMs - clock.now().monoMs)));
-  }
-
   function tick(): void {
-    timerAtMs = Infinity;
     feed({ type: 'tick' });
   }
 
@@ -99,12 +88,12 @@ export function startDriver<Calls, Services, Event>(
       });
     }
     inputs.length = 0;
-    arm();
+    if (stopped === null) alarm.set(machine.nextWakeMs(), clock.now().monoMs);
   }
 
   function stop(error: AgentError): void {
     stopped ??= error;
-    clearTimeout(timer);
+    alarm.clear();
     for (const settle of requests.values()) settle({ ok: false, error });
     requests.clear();
   }

@@ -46,7 +46,10 @@ function moveOf(...cids: string[]) {
     onMoved: (copies) => steps.push(`moved ${copies}`),
     onFailure: (error) => steps.push(`${error}`),
   });
-  onTestFinished(moving.stop);
+  onTestFinished(async () => {
+    // A round that is under way needs the clock to end.
+    await Promise.all([moving.stop(), vi.advanceTimersByTimeAsync(100)]);
+  });
   /** Runs a few rounds, and returns the steps since the last call. */
   async function rounds(): Promise<string> {
     await vi.advanceTimersByTimeAsync(3500);

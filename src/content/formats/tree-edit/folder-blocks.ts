@@ -45,9 +45,9 @@ const murmurCode = 0x22n;
 const decoded = new LRUCache<WalkKey, FolderBlock>({
   maxSize: 75_000,
   sizeCalculation: ({ links }) => links.length + 1,
-  ttl: 10_000,
-  ttlAutopurge: true,
 });
+const idleMs = 10_000;
+let idle: NodeJS.Timeout | undefined;
 
 export interface FolderBlocks {
   /** null for a file. A folder that is sharded in another way is read whole, as a flat one. */
@@ -108,6 +108,7 @@ export function createFolderBlocks(loadStored: BlockLoader): FolderBlocks {
   const reads = new Map<WalkKey, Promise<FolderBlock | null>>();
   const load: BlockLoader = async (cid) => written.get(walkKey(cid)) ?? loadStored(cid);
   const pace = createPace();
+  idle = idle?.refresh() ?? setTimeout(() => decoded.clear(), idleMs).unref();
 
   async function readOnce(cid: CID, key: WalkKey): Promise<FolderBlock | null> {
     await pace();

@@ -212,11 +212,11 @@ describe('event loop', () => {
     expect(steps[1]).toEqual([{ type: 'tick' }]);
   });
 
-  test('an instant that moves on costs no timer for each event; an earlier one is kept', async () => {
+  test('a distant instant that moves on costs no timer for each event; an earlier one is kept', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
     const startMs = performance.now();
-    let wakeMs = 50;
-    let nextMs = 50;
+    let wakeMs = 1050;
+    let nextMs = 1050;
     const { loop, steps } = setUp({
       wakeMs: () => startMs + wakeMs,
       ready: () => {
@@ -227,28 +227,28 @@ describe('event loop', () => {
     stop = loop.stop;
     const timers = vi.spyOn(globalThis, 'setTimeout');
     // Other code in this process may set a timer meanwhile.
-    const made = () => timers.mock.calls.filter(([callback]) => callback.name === 'wake').length;
+    const made = () => timers.mock.calls.filter(([callback]) => callback.name === 'ring').length;
     loop.start();
     await turn();
-    for (const later of [60, 70, 80]) {
+    for (const later of [1060, 1070, 1080]) {
       nextMs = later;
       loop.post(propose(later));
       await turn();
     }
     expect([steps.length, made()]).toEqual([4, 1]);
     // It comes too early, and the next one on time.
-    vi.advanceTimersByTime(79);
+    vi.advanceTimersByTime(1079);
     await turn();
     expect([steps.length, made()]).toEqual([4, 2]);
     vi.advanceTimersByTime(1);
-    nextMs = 500;
+    nextMs = 1500;
     await turn();
     expect(steps.slice(4)).toEqual([[{ type: 'tick' }]]);
-    nextMs = 100;
+    nextMs = 1100;
     loop.post(propose(1));
     await turn();
     vi.advanceTimersByTime(20);
-    nextMs = 500;
+    nextMs = 1500;
     await turn();
     expect(steps.slice(6)).toEqual([[{ type: 'tick' }]]);
     const pending = vi.getTimerCount();
