@@ -11,7 +11,7 @@ import { parseCid } from '../content/formats/cid-text.ts';
 import type { BuiltFile } from '../content/formats/objects/joined-file.ts';
 import { encodeObjectNode, type ObjectFacts } from '../content/formats/objects/object-node.ts';
 import type { Linked } from '../content/formats/tree-edit/folder-blocks.ts';
-import { importFileNode } from '../content/formats/unixfs-import.ts';
+import { importSmallFile } from '../content/formats/unixfs-import.ts';
 import { localRead } from '../pins/api.ts';
 import type { PlacedPin } from '../pins/placement.ts';
 import { resolveTarget } from '../pins/references.ts';
@@ -119,9 +119,11 @@ export function createStaging(
     }
     if (rest !== null) return upload(Readable.from([{ path: 'file', content: content() }]));
     const keep = async (cid: CID, bytes: Uint8Array) => void blocks.push({ cid: `${cid}`, bytes });
-    const { cid, size } = await importFileNode(keep, content());
-    smallBytes += Number(size);
-    return { cid, size: Number(size) };
+    // A pooled buffer would be copied to the content thread with its whole pool.
+    const bytes = new Uint8Array(Buffer.concat(head));
+    const { root } = await importSmallFile(keep, { path: 'file', bytes });
+    smallBytes += bytes.length;
+    return { cid: root, size: bytes.length };
   }
 
   return {

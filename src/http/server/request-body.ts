@@ -1,16 +1,19 @@
 /** Reads the streamed body of an upload, and notices a client that leaves. */
 
+import type { IncomingMessage } from 'node:http';
 import { finished, PassThrough, type Readable } from 'node:stream';
 import type { FastifyReply } from 'fastify';
 import { AgentError } from '../../base/error.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
+
+const brokenOff = 'the body broke off before its end';
 
 /** A truncated body is the client's error, not an internal one. */
 export async function* whole(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   try {
     yield* swept(content);
   } catch (cause) {
-    throw new AgentError('bad-request', 'the body broke off before its end', { cause });
+    throw new AgentError('bad-request', brokenOff, { cause });
   }
 }
 
@@ -36,6 +39,25 @@ export async function reading<T>(
     request.unpipe(body);
     request.resume();
   }
+}
+
+const smallBytesMax = 64 * 1024;
+
+export const hasSmallBody = ({ headers }: IncomingMessage): boolean =>
+  Number(headers['content-length']) <= smallBytesMax;
+
+/** Reads a small body as one buffer, which takes a fraction of the steps of a stream. */
+export function readSmallBody(request: Readable): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const pieces: Buffer[] = [];
+    function onClose(): void {
+      if (!request.readableEnded) reject(new AgentError('bad-request', brokenOff));
+    }
+    request.on('data', (piece: Buffer) => pieces.push(piece));
+    request.on('end', () => resolve(Buffer.concat(pieces)));
+    request.on('close', onClose);
+    if (request.destroyed) onClose();
+  });
 }
 
 const clientGone = new AgentError('stopped', 'the client has gone');

@@ -21,7 +21,13 @@ import {
 import { listenOn, noSchemas } from '../../http/server/listening.ts';
 import { createReadGate } from '../../http/server/read-gate.ts';
 import { type Reader, readersOf } from '../../http/server/readers.ts';
-import { reading, whenGone, whole } from '../../http/server/request-body.ts';
+import {
+  hasSmallBody,
+  reading,
+  readSmallBody,
+  whenGone,
+  whole,
+} from '../../http/server/request-body.ts';
 import type { Exchange } from '../../http/server/route.ts';
 import { withSpaceAdvice } from '../../http/server/space-advice.ts';
 import { followCertificate, tlsOptions } from '../../http/server/tls.ts';
@@ -71,7 +77,8 @@ function shownPathOf(request: S3Request): string {
 async function* bodyOf({ request, reply }: Exchange, body: Readable): AsyncGenerator<Uint8Array> {
   if (/100-continue/i.test(request.headers.expect ?? '')) reply.raw.writeContinue();
   try {
-    yield* whole(body);
+    if (hasSmallBody(request.raw)) yield await readSmallBody(body);
+    else yield* whole(body);
   } catch {
     throw new S3Error('IncompleteBody', 'the body broke off before its end');
   }
@@ -174,7 +181,7 @@ function createResponder(agent: Agent, buckets: Buckets, { host, names, onBug }:
       throw new S3Error('AccessForbidden', "the bucket's CORS rules do not allow this request");
     }
     const signed = await authenticate(request, raw);
-    if (isRead(request)) return run(exchange, request, signed, raw);
+    if (isRead(request) || hasSmallBody(raw)) return run(exchange, request, signed, raw);
     return reading(raw, (body) => run(exchange, request, signed, body));
   }
 
