@@ -20,6 +20,8 @@ const basesMax = 3;
 interface Recorded {
   readonly parent: NodeId;
   readonly root: NodeId;
+  /** Nodes that are known to lie below no other pin. */
+  readonly unshared?: readonly NodeId[];
 }
 
 /** A complete copy, as a parent in the table of links. */
@@ -80,7 +82,7 @@ interface Side {
  */
 function* countDifference(
   links: BlockLinks,
-  { parent, root }: Recorded,
+  { parent, root, unshared = [] }: Recorded,
   other: NodeId,
   stepsMax: number,
 ): Steps<BlockCount | null> {
@@ -138,6 +140,7 @@ function* countDifference(
   }
 
   const [mine, theirs] = sides;
+  for (const node of unshared) theirs.has.set(node, false);
   while (sides.some(({ level }) => level.length > 0)) {
     yield* keepOwn(mine, theirs);
     yield* keepOwn(theirs, mine);

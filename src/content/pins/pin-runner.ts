@@ -353,7 +353,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
 
   async function exclusively<T>(cid: CidText, work: () => Promise<T>): Promise<T> {
     const before = claims.get(cid);
-    let isComplete = false;
+    let isSettled = false;
     const claim = (async () => {
       await before?.catch(() => undefined); // its own caller gets the error
       await smallPins.underWay(cid);
@@ -361,7 +361,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       job?.abort.abort(new Error('the pin is being changed'));
       await job?.done;
       const result = await work();
-      isComplete = table.find(cid)?.state === 'pinned';
+      isSettled = (table.stateOf(cid) ?? 'pinned') === 'pinned';
       return result;
     })();
     claims.set(cid, claim);
@@ -369,7 +369,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       return await claim;
     } finally {
       if (claims.get(cid) === claim) claims.delete(cid);
-      if (!isComplete) kick();
+      if (!isSettled) kick();
     }
   }
 

@@ -20,6 +20,7 @@ import { type BlockLinks, rowsAtOnce, type StoredNode } from '../stores/block-li
 import type { ContentDb, Statement } from '../stores/content-db.ts';
 import { belowParent, isLinked } from '../stores/content-schema.ts';
 import { createPinLists, type PinLists } from '../stores/legacy/pin-lists.ts';
+import type { NodeId } from '../stores/node-id.ts';
 import {
   brokenStamp,
   hasUncheckedListSql,
@@ -46,6 +47,7 @@ export interface PinTable {
   /** Makes sure that the pins exist; new ones start as queued. */
   ensure(cids: readonly CidText[], nowMs: Ms): PinRow[];
   find(cid: CidText): PinRow | null;
+  stateOf(cid: CidText): PinState | null;
   /** Returns the page of pins that follows `after`, in CID order. */
   page(after: CidText | null, limit: number): PinStatus[];
   /**
@@ -198,6 +200,7 @@ function prepareAll({ sql }: ContentDb) {
        blocks) VALUES (?1, 'pinned', ?2, ${linkedMark}, ?3, ?3, 1)`,
     ),
     find: sql.prepare(`SELECT ${columns} FROM pins WHERE cid = ?`),
+    state: sql.prepare('SELECT state FROM pins WHERE cid = ?'),
     byId: sql.prepare(`SELECT ${columns} FROM pins WHERE id = ?`),
     page: sql.prepare(`SELECT ${columns} FROM pins WHERE cid > ? ORDER BY cid LIMIT ?`),
     unfinishedPage: sql.prepare(
@@ -315,8 +318,9 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
     if (q.hasFound.get() !== undefined && q.unfinished.get() === undefined) q.dropFound.run();
   }
 
-  function addNodes(nodes: readonly NewNode[], stamp: number): void {
-    for (const { id, children } of nodes) links.add(id, children, stamp);
+  /** Returns those that no pin has needed so far. */
+  function addNodes(nodes: readonly NewNode[], stamp: number): NodeId[] {
+    return nodes.flatMap(({ id, children }) => (links.add(id, children, stamp) ? id : []));
   }
 
   /** Records these groups of nodes. The pin keeps those that have no parent yet. */
@@ -393,8 +397,8 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
       const id = Number(lastInsertRowid);
       const parent = parentOfPin(id);
       const base = trace.count === null ? countedBaseOf(trace) : null;
-      addNodes(nodes, links.floor());
-      const count = trace.count ?? (base && countAtOnce(links, { parent, root }, base));
+      const unshared = addNodes(nodes, links.floor());
+      const count = trace.count ?? (base && countAtOnce(links, { parent, root, unshared }, base));
       if (count === null || count.blocks > blocksMax) {
         links.attach(parent, [root]);
         return null;
@@ -496,6 +500,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
       return cids.flatMap((cid) => find(cid) ?? []);
     },
     find,
+    stateOf: (cid) => (q.state.get(cid)?.state as PinState | undefined) ?? null,
     page: (after, limit) => rowsOf(q.page, after ?? '', limit).map(pinStatusOf),
     unfinished: (after, limit) => {
       // Sorting all unfinished pins for every page is cheaper only while they are few.

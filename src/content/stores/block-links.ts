@@ -73,9 +73,9 @@ export interface BlockLinks {
   below(parent: NodeId, isSkipped?: (node: StoredNode) => boolean): AsyncGenerator<StoredNode>;
   /**
    * Records a hashed node in the caller's transaction. Throws `conflict` if the block is lost or a
-   * child's stamp is below `stamp`.
+   * child's stamp is below `stamp`. Returns true if the block was loose.
    */
-  add(node: NodeId, children: readonly NodeId[], stamp: number): void;
+  add(node: NodeId, children: readonly NodeId[], stamp: number): boolean;
   /** Keeps these nodes for a pin that is not complete yet. Throws `conflict` if one is gone. */
   attach(parent: NodeId, nodes: readonly NodeId[]): void;
   /**
@@ -280,10 +280,10 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
     });
   }
 
-  function add(node: NodeId, children: readonly NodeId[], stamp: number): void {
+  function add(node: NodeId, children: readonly NodeId[], stamp: number): boolean {
     const isWide = children.length >= spannedMin;
     record(node, isWide ? recordSpans(node, children, stamp) : children, stamp);
-    q.tighten.run(node);
+    return q.tighten.run(node).changes === 1;
   }
 
   function attach(parent: NodeId, nodes: readonly NodeId[]): void {
