@@ -19,3 +19,11 @@ export function setFirstHeapFlags(): void {
   // Threads free large buffers by collecting garbage themselves, and can't ask for this later.
   else setFlagsFromString('--expose-gc');
 }
+
+/**
+ * A write passes through thousands of functions, each a few times. V8's top compiler took a tenth
+ * of a busy agent's CPU time for them, and they ran no faster. Hot loops still reach it.
+ */
+export function optimizeOnlyHotCode(): void {
+  setHeapFlag('--invocation-count-for-turbofan=30000');
+}

@@ -8,7 +8,7 @@ import { setHeapFlag } from './heap-flags.ts';
 
 const checkMs: Ms = 500;
 /** An idle agent takes 1 to 5% of a core. */
-export const busyShare = 0.25;
+export const busyShare = 0.12;
 const quietChecksMin = 6;
 
 /**

@@ -9,8 +9,8 @@ import { collectHeap } from './garbage-collector.ts';
 
 const checkMs: Ms = 1000;
 const busyShare = 0.05;
-/** The process saves memory after three quiet seconds (memory-saver.ts). */
-const quietChecksMin = 5;
+/** A collection at rest also drops compiled code, which the next burst would compile again. */
+const quietChecksMin = 20;
 /** The heap may grow by a quarter between collections, and always by this much. */
 const growthBytesMin = { resting: 5 * 1024 * 1024, busy: 40 * 1024 * 1024 };
 

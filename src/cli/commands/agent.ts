@@ -19,6 +19,7 @@ import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { trialVariable } from '../../operations/update/state.ts';
 import { fileStamp } from '../../system/file-stamp.ts';
+import { optimizeOnlyHotCode } from '../../system/heap-flags.ts';
 import { saveMemoryWhenIdle } from '../../system/memory-saver.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
@@ -248,6 +249,7 @@ async function runUntilEnd(start: AgentStart, options: Options, io: Io): Promise
     () => {
       if (ownsProcess(io)) {
         limitYoungGeneration();
+        optimizeOnlyHotCode();
         saveMemoryWhenIdle();
       }
       return ended;

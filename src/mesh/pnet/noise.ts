@@ -23,8 +23,8 @@ function quieten<T>(secured: SecuredConnection<T>): SecuredConnection<T> {
   return secured;
 }
 
-type Decrypt = (
-  sealed: { readonly byteLength: number },
+type Cipher = (
+  input: { readonly byteLength: number },
   nonce: Uint8Array,
   data: Uint8Array,
   key: Uint8Array | KeyObject,
@@ -32,20 +32,23 @@ type Decrypt = (
 ) => unknown;
 
 /** Noise gives frames of this size to Node's cipher, and small ones to its own. */
-const nativeBytesMin = 4096;
+const nativeBytesMin = 1200;
 
-/** Node recognises a key of plain bytes by two exceptions, which cost more than the decryption. */
-function useKeyObjects(encrypter: object): void {
-  const { crypto } = encrypter as { crypto?: { decrypt?: Decrypt } };
-  const usual = crypto?.decrypt;
-  if (crypto === undefined || usual === undefined) return;
+/** Node recognises a key of plain bytes by two exceptions, which cost more than the cipher. */
+function withKeyObjects(usual: Cipher): Cipher {
   const keys = new WeakMap<object, KeyObject>();
-  crypto.decrypt = (sealed, nonce, data, key, output) => {
-    if (sealed.byteLength < nativeBytesMin) return usual(sealed, nonce, data, key, output);
+  return (input, nonce, data, key, output) => {
+    if (input.byteLength < nativeBytesMin) return usual(input, nonce, data, key, output);
     const known = keys.get(key) ?? createSecretKey(key as Uint8Array);
     keys.set(key, known);
-    return usual(sealed, nonce, data, known, output);
+    return usual(input, nonce, data, known, output);
   };
+}
+
+function useKeyObjects(encrypter: object): void {
+  const { crypto } = encrypter as { crypto?: { encrypt?: Cipher; decrypt?: Cipher } };
+  if (crypto?.encrypt) crypto.encrypt = withKeyObjects(crypto.encrypt);
+  if (crypto?.decrypt) crypto.decrypt = withKeyObjects(crypto.decrypt);
 }
 
 /** The encrypter of every connection between agents. */
