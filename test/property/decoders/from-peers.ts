@@ -210,8 +210,11 @@ export const slowFromPeers = (): Decoders => {
     // Without the token, nothing else would be read. Offset 0 would start the export.
     answerSnapshotRequest: async (bytes) => {
       const donor = createSnapshotDonor(() => 1);
-      const token = Buffer.from(donor.offer({ url: '' }, 'member'), 'hex');
-      await donor.answer(Buffer.concat([Buffer.of(0x80), token, bytes, Buffer.of(1)]));
+      const token = Buffer.from(
+        donor.offer({ url: '', authorization: null, tls: null }, 'member'),
+        'hex',
+      );
+      await donor.answer(Buffer.concat([Buffer.of(0x80), token, bytes, Buffer.of(1)]), 'member');
       donor.close();
     },
     readCar: (bytes) =>
