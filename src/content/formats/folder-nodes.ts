@@ -67,6 +67,10 @@ export interface NodeSource {
 export interface NodeReader {
   /** Yields the nodes in order, and loads several at a time. */
   nodesOf(keys: readonly WalkKey[]): AsyncGenerator<FolderNode[]>;
+  /** The same, and faster, for the inner shards of a folder. */
+  shardsOf(keys: readonly WalkKey[]): AsyncGenerator<FolderNode[]>;
+  /** Forgets a node that an edit has replaced, and returns it if it was kept. */
+  takeKept(key: WalkKey): FolderNode | undefined;
   /** The entries of a folder of any size, shard by shard. */
   pagesOf(folder: FolderNode): AsyncGenerator<readonly CompactEntry[]>;
   /** In no fixed order. Throws `too-large`. */
@@ -211,5 +215,11 @@ export function createNodeReader(kept: KeptNodes, source: NodeSource, pace: Pace
     return entries;
   }
 
-  return { nodesOf, pagesOf, entriesOf };
+  function takeKept(key: WalkKey): FolderNode | undefined {
+    const node = kept.get(key);
+    kept.delete(key);
+    return node;
+  }
+
+  return { nodesOf, shardsOf, takeKept, pagesOf, entriesOf };
 }

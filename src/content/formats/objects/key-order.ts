@@ -1,16 +1,26 @@
 /**
  * Gives the entries of a folder in the order of their names' UTF-8 bytes. A sharded folder is
  * stored in the order of hashes, so all of it is read, and a sorted window of it is kept for later
- * pages.
+ * pages. After an edit, the new folder's window is made from the old one and their difference.
  */
 import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../../base/brand.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
 import type { WalkKey } from '../dag-walk.ts';
-import { type CompactEntry, folderEntriesMax, type NodeReader } from '../folder-nodes.ts';
+import { compareFolders, type FolderDifference } from '../folder-difference.ts';
+import {
+  type CompactEntry,
+  type FolderNode,
+  folderEntriesMax,
+  type NodeReader,
+} from '../folder-nodes.ts';
+import type { ListedObject } from './stored-object.ts';
 
 const keptMs: Ms = 60_000;
 const shardedAtOnce = 2;
+/** A flat folder with fewer entries is simply read again. */
+const comparedEntriesMin = 64;
+const changesMax = 2000;
 
 /** A text whose order in JavaScript is that of the name's UTF-8 bytes. */
 export function orderKeyOf(name: string): string {
@@ -24,6 +34,8 @@ export function orderKeyOf(name: string): string {
 export interface OrderedEntry {
   readonly order: string;
   readonly entry: CompactEntry;
+  /** What a listing has read of this file, so that the next one need not read it. */
+  facts: Omit<ListedObject, 'key'> | null;
 }
 
 /** All entries of a folder from `from` up to the last of `entries`. */
@@ -31,7 +43,18 @@ interface Window {
   readonly from: string;
   readonly entries: readonly OrderedEntry[];
   readonly isLast: boolean;
+  /** Some links of the folder, by which a later version finds it. None if it can't be updated. */
+  readonly marks: readonly WalkKey[];
 }
+
+const linksOf = ({ isShard, shards, entries }: FolderNode): readonly WalkKey[] =>
+  isShard ? shards : entries.length < comparedEntriesMin ? [] : entries.map(({ cid }) => cid);
+
+const marksOf = (folder: FolderNode): readonly WalkKey[] =>
+  linksOf(folder).filter((_link, at) => folder.isShard || at % comparedEntriesMin === 0);
+
+const hasNameTwice = (entries: readonly OrderedEntry[]): boolean =>
+  entries.some(({ order }, at) => order === entries[at + 1]?.order);
 
 const byOrder = (a: OrderedEntry, b: OrderedEntry): number =>
   a.order < b.order ? -1 : Number(a.order > b.order);
@@ -45,6 +68,21 @@ function placeOf(entries: readonly OrderedEntry[], from: string): number {
     else high = middle;
   }
   return low;
+}
+
+/** Returns null if a scan is better, or if a name would occur twice. */
+function withDifference(old: Window, { removed, added }: FolderDifference): OrderedEntry[] | null {
+  if (removed.length + added.length > Math.min(changesMax, old.entries.length)) return null;
+  // A running listing may still read the old window.
+  const entries = old.entries.slice();
+  for (const { name } of removed) entries.splice(placeOf(entries, orderKeyOf(name)), 1);
+  for (const entry of added) {
+    const order = orderKeyOf(entry.name);
+    const at = placeOf(entries, order);
+    if (entries[at]?.order === order) return null;
+    entries.splice(at, 0, { order, entry, facts: null });
+  }
+  return entries;
 }
 
 export interface KeyOrder {
@@ -64,24 +102,43 @@ export function createKeyOrder(windowMax = folderEntriesMax): KeyOrder {
     maxSize: windowMax + 1,
     sizeCalculation: ({ entries }) => entries.length + 1,
     ttl: keptMs,
+    updateAgeOnGet: true,
     ttlAutopurge: true,
   });
   const turns = createSemaphore(shardedAtOnce);
 
-  async function scan(pages: AsyncIterable<readonly CompactEntry[]>, wanted: string) {
+  async function scan(reader: NodeReader, folder: FolderNode, wanted: string): Promise<Window> {
     let entries: OrderedEntry[] = [];
     let from = '';
     let end: string | undefined;
-    for await (const page of pages)
+    for await (const page of reader.pagesOf(folder))
       for (const entry of page) {
         const order = orderKeyOf(entry.name);
         if (order < from || (end !== undefined && order >= end)) continue;
-        if (entries.push({ order, entry }) <= windowMax) continue;
+        if (entries.push({ order, entry, facts: null }) <= windowMax) continue;
         from = wanted;
         entries = entries.filter((one) => one.order >= wanted).sort(byOrder);
         end = entries.splice(Math.ceil(windowMax / 2))[0]?.order ?? end;
       }
-    return { from, entries: entries.sort(byOrder), isLast: end === undefined };
+    entries.sort(byOrder);
+    const isLast = end === undefined;
+    const isUpdatable = from === '' && isLast && !hasNameTwice(entries);
+    return { from, entries, isLast, marks: isUpdatable ? marksOf(folder) : [] };
+  }
+
+  /** Takes over the window of a folder that shares a link with this one. */
+  async function update(reader: NodeReader, folder: FolderNode): Promise<Window | null> {
+    const links = new Set(linksOf(folder));
+    if (links.size === 0) return null;
+    for (const [key, old] of windows.entries()) {
+      if (!old.marks.some((mark) => links.has(mark))) continue;
+      const difference = await compareFolders(reader, key, folder);
+      const entries = difference && withDifference(old, difference);
+      if (entries === null || entries.length > windowMax) return null;
+      windows.delete(key);
+      return { ...old, entries, marks: marksOf(folder) };
+    }
+    return null;
   }
 
   function keptFor(key: WalkKey, from: string): Window | undefined {
@@ -92,9 +149,10 @@ export function createKeyOrder(windowMax = folderEntriesMax): KeyOrder {
 
   async function read(reader: NodeReader, key: WalkKey, from: string): Promise<Window> {
     const [folder] = (await Array.fromAsync(reader.nodesOf([key]))).flat();
-    if (folder === undefined) return { from: '', entries: [], isLast: true };
+    if (folder === undefined) return { from: '', entries: [], isLast: true, marks: [] };
     const scanOnce = async (): Promise<Window> => {
-      const window = keptFor(key, from) ?? (await scan(reader.pagesOf(folder), from));
+      const window =
+        keptFor(key, from) ?? (await update(reader, folder)) ?? (await scan(reader, folder, from));
       windows.set(key, window);
       return window;
     };

@@ -38,8 +38,9 @@ export interface ListingDeps {
   readonly source: NodeSource;
 }
 
+/** A file has its facts, and a folder its node. */
 interface Child extends OrderedEntry {
-  readonly node: EntryNode;
+  readonly node?: EntryNode;
 }
 
 /** The part of a folder that is walked. */
@@ -60,7 +61,7 @@ type Items = AsyncGenerator<readonly Item[]>;
 
 const isName = ({ name }: CompactEntry): boolean => !/^\.{0,2}$|\//.test(name);
 
-const isFolder = ({ node }: Child): boolean => node.type === 'folder';
+const isFolder = ({ node }: Child): boolean => node !== undefined;
 
 /** The names that sort up to `after`, although their keys as folders may not. */
 function namesAround(after: string): string[] {
@@ -73,23 +74,39 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
   const { load, peek } = source;
   const pageEntries = Math.min(pageEntriesMax, query.limit + 1);
 
-  async function childrenOf(page: readonly OrderedEntry[]): Promise<Child[]> {
-    const unsized = page.filter(({ entry }) => !entry.isSized).map(({ entry }) => entry.cid);
+  async function readChild(
+    ordered: OrderedEntry,
+    block: Uint8Array | null | undefined,
+  ): Promise<Child | null> {
+    const { entry } = ordered;
+    const node = block ? decodeEntryNode(block) : await entryNodeOf(cidOfWalkKey(entry.cid), load);
+    if (node === null || !isName(entry)) return null;
+    if (node.type === 'folder') return { ...ordered, node };
+    const { bytes, modifiedAtMs, etag } = await objectOf('', entry, node);
+    ordered.facts = { bytes, modifiedAtMs, etag };
+    return ordered;
+  }
+
+  async function childrenOf(page: readonly OrderedEntry[]): Promise<readonly Child[]> {
+    const unread = page.filter(({ facts }) => facts === null);
+    if (unread.length === 0) return page;
+    const unsized = unread.filter(({ entry }) => !entry.isSized).map(({ entry }) => entry.cid);
     const peeked = peek?.(unsized) ?? [];
     let next = 0;
-    const nodes = await Promise.all(
-      page.map(({ entry: { cid, isSized } }) => {
-        const block = isSized ? null : peeked[next++];
-        return block ? decodeEntryNode(block) : entryNodeOf(cidOfWalkKey(cid), load);
-      }),
+    const children = await Promise.all(
+      page.map((one) =>
+        one.facts ? one : readChild(one, one.entry.isSized ? null : peeked[next++]),
+      ),
     );
-    return page
-      .map(({ order, entry }, at) => ({ order, entry, node: nodes[at] ?? null }))
-      .filter((child): child is Child => child.node !== null && isName(child.entry));
+    return children.filter((child) => child !== null);
   }
 
   /** In the order of their names. It may include some whose keys are not after `after`. */
-  async function* candidatesOf({ folder, namePrefix, after }: Range): AsyncGenerator<Child[]> {
+  async function* candidatesOf({
+    folder,
+    namePrefix,
+    after,
+  }: Range): AsyncGenerator<readonly Child[]> {
     const fits = ({ order: name }: OrderedEntry): boolean => name.startsWith(namePrefix);
     for (const name of namesAround(after))
       for await (const page of order.pagesFrom(reader, folder, name, 1)) {
@@ -111,7 +128,7 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
     }
   }
 
-  function objectOf(key: string, { entry, node }: Child): Promise<ListedObject> {
+  function objectOf(key: string, entry: CompactEntry, node: EntryNode): Promise<ListedObject> {
     const link = () => ({ cid: cidOfWalkKey(entry.cid), size: entry.linkBytes ?? 0 });
     return listedOf(key, node, link, load);
   }
@@ -122,7 +139,8 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
     const isAhead = own > range.after;
     if (query.delimiter === '/') return yield isAhead ? [path] : [];
     if (range.depth >= depthMax || !(isAhead || range.after.startsWith(own))) return;
-    if (isAhead && isMarker(child.node)) yield [await objectOf(path, child)];
+    if (isAhead && child.node && isMarker(child.node))
+      yield [await objectOf(path, child.entry, child.node)];
     const after = isAhead ? '' : range.after.slice(own.length);
     yield* walk({ folder: child.entry.cid, path, namePrefix: '', after, depth: range.depth + 1 });
   }
@@ -141,9 +159,9 @@ function createWalk({ order, reader, source }: ListingDeps, query: ObjectQuery) 
           yield objects.splice(0);
           yield* folderItems(range, folders.pop() as Child);
         }
-        if (isFolder(child)) folders.push(child);
+        if (child.facts === null) folders.push(child);
         else if (child.order > range.after)
-          objects.push(await objectOf(range.path + child.entry.name, child));
+          objects.push({ key: range.path + child.entry.name, ...child.facts });
       }
       yield objects;
     }

@@ -11,6 +11,7 @@ import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { sha256 } from 'multiformats/hashes/sha2';
 import type { Ms } from '../../../base/brand.ts';
+import { hot } from '../../../wire/hot-schema.ts';
 import { type ObjectInfo, objectInfoSchema } from '../../../wire/object-info.ts';
 import { attributeFields, mtimeOfMs } from '../attributes.ts';
 import { dagPbCode } from '../cid-text.ts';
@@ -67,7 +68,7 @@ function infoFieldOf(data: Uint8Array): Uint8Array | null {
 export function infoOf(data: Uint8Array): ObjectInfo | null {
   try {
     const field = infoFieldOf(data);
-    return field && objectInfoSchema.parse(JSON.parse(utf8.decode(field)));
+    return field && hot(objectInfoSchema).parse(JSON.parse(utf8.decode(field)));
   } catch {
     return null;
   }

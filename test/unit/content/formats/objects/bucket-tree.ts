@@ -53,6 +53,7 @@ export function createBucketTree(windowMax?: number) {
   return {
     change,
     listed,
+    objectCid: `${object.cid}`,
     put: (key: string): TreeChange =>
       key.endsWith('/')
         ? { type: 'mark-folder', path: key.slice(0, -1), mtime: '1' }

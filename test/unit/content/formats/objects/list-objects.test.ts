@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../../../src/base/prng.ts';
 import type { ObjectQuery } from '../../../../../src/content/formats/objects/list-objects.ts';
+import type { TreeChange } from '../../../../../src/wire/edit-message.ts';
 import { fuzzInputs, testSeed } from '../../../../seed.ts';
 import { createBucketTree, leaf } from './bucket-tree.ts';
 
@@ -112,4 +113,33 @@ test('a page that one folder fills reads only few of the folders after it', asyn
   await tree.change(...[...own, ...others].map(tree.put));
   expect((await tree.list({ limit: 50 })).objects).toHaveLength(50);
   expect(tree.listed.size).toBeLessThan(10);
+});
+
+test.each([
+  ['a flat folder', 300],
+  ['a folder at the size where it is sharded', 915],
+  ['a sharded folder', 1500],
+])('listings follow the edits of %s, and read only what has changed', async (_what, count) => {
+  const prng = createPrng(count);
+  const tree = createBucketTree();
+  const keyOf = (n: number) => `${n}`.padEnd(240, '_');
+  const keys = Array.from({ length: count }, (_, n) => keyOf(n));
+  const dates = new Map<string, number | null>(keys.map((key) => [key, 1500]));
+  await tree.change(...keys.map(tree.put));
+  await tree.list({ limit: 2000 });
+  for (let step = 0; step < 12; step++) {
+    const path = prng.pick([...dates.keys()]);
+    const changes: TreeChange[] = [{ type: 'put', path, cid: `${leaf.cid}`, size: 1 }];
+    dates.set(path, null);
+    for (const key of prng.shuffle([...keys]).slice(0, 5))
+      if (dates.delete(key)) changes.push(tree.remove(key));
+    const added = keyOf(count + step);
+    dates.set(added, null);
+    await tree.change(...changes, { type: 'put', path: added, cid: `${leaf.cid}`, size: 1 });
+    tree.listed.clear();
+    const { objects } = await tree.list({ limit: 2000 });
+    const lines = objects.map(({ key, modifiedAtMs }) => `${key} ${modifiedAtMs}`);
+    expect(lines).toEqual([...dates].map(([key, ms]) => `${key} ${ms}`).sort());
+    if (count !== 915) expect(tree.listed).not.toContain(tree.objectCid);
+  }
 });
