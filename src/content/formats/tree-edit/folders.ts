@@ -118,6 +118,28 @@ async function entriesUpTo(
   }
 }
 
+/** The flat size of the entries behind links to shards. An edit keeps most of those links. */
+const knownBytes = new WeakMap<Link, number>();
+const hashBytes = 8;
+
+/** The bytes that a shard's entries take in a flat block. The count stops beyond `bytesMax`. */
+async function flatBytesOf(
+  blocks: FolderBlocks,
+  links: readonly Link[],
+  bytesMax: number,
+  depth = 0,
+): Promise<number> {
+  let bytes = 0;
+  for (const link of depth < hashBytes ? links : []) {
+    let own = leadsToShard(link) ? knownBytes.get(link) : linkBytes(entryOf(link));
+    own ??= await flatBytesOf(blocks, await shardAt(blocks, link), bytesMax - bytes, depth + 1);
+    bytes += own;
+    if (bytes > bytesMax) break;
+    if (leadsToShard(link)) knownBytes.set(link, own);
+  }
+  return Math.max(bytes, shardBytesMin);
+}
+
 /** The links of about a million entries. */
 const listedBytesMax = 64 * 1024 * 1024;
 
@@ -183,7 +205,8 @@ export async function replaceEntries(
   const added = [...replacements].map(([name, to]) => [name, to && linkTo(name, to)] as const);
   if (isShard) {
     const top = await replaceInShard(blocks, links, await hashed(added), 0);
-    const flat = await entriesUpTo(blocks, top, roomBytes);
+    const fits = (await flatBytesOf(blocks, top, roomBytes)) <= roomBytes;
+    const flat = fits ? await entriesUpTo(blocks, top, roomBytes) : null;
     return blocks.write({ isShard: flat === null, links: flat ?? top, attributes });
   }
   const entries = links.filter(({ name }) => !replacements.has(name));
