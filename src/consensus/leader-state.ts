@@ -90,6 +90,8 @@ export interface LeaderState {
   uncommittedBytes: number;
   /** The newest entry whose commit a follower may be waiting for. */
   awaitedIndex: LogIndex;
+  /** Since when entries have waited without any commit. */
+  uncommittedSinceMs: Ms;
   appendedMs: Ms;
   reads: WaitingRead[];
   transfer: Transfer | null;

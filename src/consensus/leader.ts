@@ -27,7 +27,13 @@ import {
 } from './progress.ts';
 import { isVoter, reached } from './quorum.ts';
 import { abandonOwnReads, parts, resolveReads } from './read-index.ts';
-import { checkForLoss, chooseDirect, noteAppended, progressOf } from './replicate.ts';
+import {
+  checkForLoss,
+  chooseDirect,
+  noteAppended,
+  noteCommitted,
+  progressOf,
+} from './replicate.ts';
 import { maybeResign, stalledMs } from './resignation.ts';
 import { cannotLead, header, type RaftState, rankOfPeer, send } from './state.ts';
 import { cooldownAtStart, noteLeadershipEnded } from './takeover.ts';
@@ -72,6 +78,7 @@ export function becomeLeader(core: RaftState, campaign: Campaign): void {
     remote: new Map(),
     uncommittedBytes: 0,
     awaitedIndex: 0,
+    uncommittedSinceMs: nowMs,
     appendedMs: core.now.monoMs,
     reads: [],
     transfer: null,
@@ -265,6 +272,7 @@ export function advanceAsLeader(core: RaftState, lead: LeaderState): void {
   }
   assert(index >= lead.termStart, 'a leader counts replicas only for its own entries');
   advanceCommit(core, index);
+  noteCommitted(core, lead);
   lead.dirty = true;
   if (!lead.committedOwn) {
     lead.committedOwn = true;

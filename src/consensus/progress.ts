@@ -32,6 +32,10 @@ export interface Progress {
   waitingSinceMs: Ms | null;
   /** When an empty append last asked whether those in flight were lost. */
   checkedMs: Ms;
+  /** When entries were last sent. */
+  sentMs: Ms;
+  /** The last commit was made without this peer. */
+  isSpare: boolean;
   sentCommit: LogIndex;
   /** When to send the commit index in an empty append; null if none is pending. */
   commitDueMs: Ms | null;
@@ -60,6 +64,8 @@ export function createProgress(peer: PeerId, lastIndex: LogIndex, nowMs: Ms): Pr
     inflightBytes: 0,
     waitingSinceMs: null,
     checkedMs: nowMs,
+    sentMs: Number.NEGATIVE_INFINITY,
+    isSpare: false,
     sentCommit: 0,
     commitDueMs: null,
     ackedRound: 0,
@@ -112,6 +118,7 @@ export function noteSent(progress: Progress, end: LogIndex, bytes: number, nowMs
   progress.inflight.push({ end, bytes, sentMs: nowMs });
   progress.inflightBytes += bytes;
   progress.next = end + 1;
+  progress.sentMs = nowMs;
 }
 
 export function hasWindowSpace(progress: Progress): boolean {

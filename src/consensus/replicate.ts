@@ -8,6 +8,7 @@ import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Append } from '../wire/consensus-message.ts';
 import { looksLikeEdit } from '../wire/edit-command.ts';
 import type { Entry } from '../wire/entry.ts';
+import { looksLikeIndexWrite } from '../wire/index-write.ts';
 import type { LeaderState } from './leader-state.ts';
 import { holdLogFor } from './log-retention.ts';
 import {
@@ -20,7 +21,7 @@ import {
   toProbe,
 } from './progress.ts';
 import { votersOf } from './quorum.ts';
-import { header, type RaftState, send } from './state.ts';
+import { header, type RaftState, rankOfPeer, send } from './state.ts';
 
 /** Standbys that the leader itself keeps up to date, so that one is ready for a swap. */
 const directStandbysMax = 3;
@@ -30,10 +31,14 @@ const gatherMs: Ms = 2;
 const gatherEntriesMax = 128;
 /** A new commit index waits this long for an append to carry it, and is then sent alone. */
 const commitNoticeMs: Ms = 5;
-/** Edits this close together are a run. */
-const editRunMs: Ms = 150;
-/** The commit of an edit in a run waits this long for the next. */
-const editNoticeMs: Ms = 50;
+/** Edits and index writes that are this close together are a run. */
+const runMs: Ms = 150;
+/** A commit in a run waits this long for the next entry. */
+const runNoticeMs: Ms = 50;
+/** A peer that the majority does not need gets the entries of a run in groups this far apart. */
+const spareMs: Ms = 100;
+/** It gets them at once if the others have committed nothing for this long. */
+const slowCommitMs: Ms = 15;
 /** A snapshot that was asked for and never came is asked for again after this. */
 const snapshotMsMax = 60_000;
 
@@ -82,28 +87,53 @@ export function flushAppends(core: RaftState, lead: LeaderState): void {
   }
 }
 
+/** Until when a peer that the majority does not need may go without the entries of a run. */
+function spareUntilMs(core: RaftState, lead: LeaderState, progress: Progress): Ms {
+  const isAwaited = progress.sentCommit < lead.awaitedIndex || lead.transfer !== null;
+  if (!progress.isSpare || isAwaited) return Number.NEGATIVE_INFINITY;
+  const groupMs = progress.sentMs + spareMs;
+  // A group leaves with a new entry if it can, so that a faster peer wins its place back.
+  if (core.commit === core.log.lastIndex) return lead.appendedMs + runNoticeMs;
+  return Math.min(groupMs, lead.uncommittedSinceMs + slowCommitMs);
+}
+
 /** Whether to delay the next entries for batching. If so, schedules the flush. */
 function gathers(core: RaftState, lead: LeaderState, progress: Progress): boolean {
-  const last = progress.inflight.at(-1);
   if (lead.transfer?.closed) return false;
-  if (!last || core.log.lastIndex - progress.next >= gatherEntriesMax) return false;
-  const dueMs = last.sentMs + gatherMs;
+  if (core.log.lastIndex - progress.next >= gatherEntriesMax) return false;
+  const busyUntilMs = (progress.inflight.at(-1)?.sentMs ?? Number.NEGATIVE_INFINITY) + gatherMs;
+  const dueMs = Math.max(busyUntilMs, spareUntilMs(core, lead, progress));
   if (core.now.monoMs >= dueMs) return false;
   lead.flushAtMs = Math.min(lead.flushAtMs, dueMs);
   return true;
 }
 
-/** No follower waits for an edit, because its copies are stored before its entry. */
+/** No follower waits for an index write, or for an edit, whose copies precede its entry. */
 export function noteAppended(core: RaftState, lead: LeaderState, { index, data }: Entry): void {
-  const isInRun = core.now.monoMs - lead.appendedMs < editRunMs && looksLikeEdit(data);
+  const nowMs = core.now.monoMs;
+  const isInRun =
+    nowMs - lead.appendedMs < runMs && (looksLikeIndexWrite(data) || looksLikeEdit(data));
   if (!isInRun) lead.awaitedIndex = index;
-  lead.appendedMs = core.now.monoMs;
+  if (index === core.commit + 1) lead.uncommittedSinceMs = nowMs;
+  lead.appendedMs = nowMs;
+}
+
+/** A peer is spare only if one of no lower rank has the entry, so the next leader never lags. */
+export function noteCommitted(core: RaftState, lead: LeaderState): void {
+  lead.uncommittedSinceMs = core.now.monoMs;
+  const all = lead.direct.map((peer) => progressOf(core, lead, peer));
+  const ranks = all.flatMap(({ peer, match }) =>
+    match < core.commit ? [] : rankOfPeer(core, peer),
+  );
+  const bestRank = Math.max(...ranks);
+  for (const progress of all)
+    progress.isSpare = progress.match < core.commit && rankOfPeer(core, progress.peer) <= bestRank;
 }
 
 /** Whether the commit index must now be sent alone. If it can wait, schedules the flush. */
 function commitIsDue(core: RaftState, lead: LeaderState, progress: Progress): boolean {
   if (progress.sentCommit >= Math.min(core.commit, progress.match)) return false;
-  const waitMs = progress.sentCommit < lead.awaitedIndex ? commitNoticeMs : editNoticeMs;
+  const waitMs = progress.sentCommit < lead.awaitedIndex ? commitNoticeMs : runNoticeMs;
   progress.commitDueMs = Math.min(progress.commitDueMs ?? Infinity, core.now.monoMs + waitMs);
   if (core.now.monoMs >= progress.commitDueMs) return true;
   lead.flushAtMs = Math.min(lead.flushAtMs, progress.commitDueMs);
@@ -135,7 +165,8 @@ function flushTo(core: RaftState, lead: LeaderState, progress: Progress, made: A
     return;
   }
   while (progress.next <= core.log.lastIndex && hasWindowSpace(progress)) {
-    if (gathers(core, lead, progress)) break;
+    // The delayed entries will carry the commit index.
+    if (gathers(core, lead, progress)) return;
     const entries = take(core, progress);
     sendAppend(core, progress, entries, made);
     const end = present(entries.at(-1), 'an entry to send').index;

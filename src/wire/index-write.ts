@@ -52,6 +52,16 @@ const valueName = text(named('value'));
 const expectedName = text(named('expectedVersion'));
 const typeNames = indexTypes.map((type) => ({ type, bytes: text(named(type)) }));
 
+const loneWriteMark = Buffer.concat([commandName, putHead]);
+/** The envelope's fields before its command take less than this. */
+const headBytesMax = 64;
+
+/** Guesses without decoding whether the entry is one `index.put`. It may decide only timing. */
+export const looksLikeIndexWrite = (data: Uint8Array): boolean =>
+  Buffer.from(data.buffer, data.byteOffset, Math.min(data.length, headBytesMax)).includes(
+    loneWriteMark,
+  );
+
 /** What is being read, and how far that has come. */
 let bytes: Buffer = Buffer.alloc(0);
 let at = 0;

@@ -59,6 +59,50 @@ describe('replication', () => {
     expect(noticesFor('pin.put')).toBe(20);
   });
 
+  describe('in a run of edits', () => {
+    /** `c` misses the first entry, so that the majority is made without it. */
+    function runWith(roles: Parameters<typeof formed>[0]) {
+      const appends = { b: 0, c: 0 };
+      let isCutOff = false;
+      const cluster = formed(roles, {
+        drop: (from, to, { type }) => {
+          if (type === 'append' && (to === 'b' || to === 'c')) appends[to] += 1;
+          return isCutOff && from === 'c' && type === 'append-reply';
+        },
+      });
+      cluster.run(1000);
+      Object.assign(appends, { b: 0, c: 0 });
+      for (let at = 0; at < 100; at++) {
+        isCutOff = at === 0;
+        cluster.propose('a', `edit.claim ${at}`);
+        cluster.run(10);
+      }
+      return { cluster, appends };
+    }
+
+    test('the follower that the majority does not need gets groups, and all entries', () => {
+      const { cluster, appends } = runWith(three);
+      expect(appends.b + appends.c).toBeLessThan(130);
+      cluster.run(150);
+      for (const name of 'bc')
+        expect(cluster.node(name).catalog).toEqual(cluster.node('a').catalog);
+    });
+
+    test('the follower that would lead next gets each entry at once', () => {
+      expect(runWith({ ...three, c: 'master' }).appends.c).toBeGreaterThanOrEqual(100);
+    });
+
+    test.each(['b', 'c'])('the loss of %s delays a commit by less than 30 ms', (lost) => {
+      const { cluster } = runWith(three);
+      cluster.kill(lost);
+      for (let at = 0; at < 5; at++) {
+        cluster.propose('a', 'edit.claim');
+        cluster.run(30);
+        expect(cluster.status('a').commitIndex).toBe(cluster.status('a').lastIndex);
+      }
+    });
+  });
+
   test('a lost append is sent again', () => {
     let lost = 0;
     let losing = false;
