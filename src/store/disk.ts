@@ -3,7 +3,7 @@
  * that loses unsynced writes at any point. Nothing is durable before `sync` (contents) or `syncDir`
  * (names), and the store never assumes otherwise.
  */
-import { type BigIntStats, constants, promises as fs } from 'node:fs';
+import { type BigIntStats, constants, promises as fs, statSync } from 'node:fs';
 import { platform } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -109,9 +109,10 @@ function fileOf(handle: fs.FileHandle): DiskFile {
     truncate: (bytes) => handle.truncate(bytes),
     isAt: (path) =>
       unless('ENOENT', false, async () => {
-        const [mine, named] = await Promise.all([own ?? handle.stat(exact), fs.stat(path, exact)]);
-        own = mine;
-        return mine.dev === named.dev && mine.ino === named.ino;
+        own ??= await handle.stat(exact);
+        // The kernel keeps the path of an open file in memory, so this reads no disk.
+        const named = statSync(path, exact);
+        return own.dev === named.dev && own.ino === named.ino;
       }),
     close: () => handle.close(),
   };
