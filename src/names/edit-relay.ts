@@ -17,9 +17,9 @@ import {
 import {
   endUploadRequest,
   endUploadSchema,
+  patchedSchema,
   preparedSchema,
   prepareRequest,
-  prepareSchema,
   standInsAnswerSchema,
   standInsRequest,
   standInsWantedSchema,
@@ -31,6 +31,7 @@ import {
 } from '../wire/edit-protocol.ts';
 import { decodeNodeMessage } from '../wire/node-message.ts';
 import type { EditCalls } from './edit/api.ts';
+import { createPatchReceiver, createPatchSender } from './edit-patches.ts';
 
 const endUploadTimeoutMs = 5000;
 
@@ -46,18 +47,19 @@ export function serveEdits(
   editor: Editor,
   holder: Holder,
 ): void {
-  function serve(name: string, answer: (body: Uint8Array) => Promise<object>): void {
+  function serve(name: string, answer: (body: Uint8Array, from: PeerId) => Promise<object>): void {
     peers.serve(name, 'member', async (from, body) => {
       if ((trust.judge(from).certificate?.role ?? 'leecher') === 'leecher')
         throw new AgentError('forbidden', "a leecher can't edit a name");
-      return encode(await answer(body));
+      return encode(await answer(body, from));
     });
   }
 
   serve(takeRequest, (body) => editor.takeEdits(decodeNodeMessage('edits', takeSchema, body)));
-  serve(prepareRequest, async (body) => {
-    return { copy: await holder.prepare(decodeNodeMessage('prepare', prepareSchema, body)) };
-  });
+  const prepare = createPatchReceiver((request) => holder.prepare(request));
+  serve(prepareRequest, (body, from) =>
+    prepare(from, decodeNodeMessage('prepare', patchedSchema, body)),
+  );
   serve(endUploadRequest, async (body) => {
     await holder.endUpload(decodeNodeMessage('upload', endUploadSchema, body));
     return {};
@@ -75,6 +77,7 @@ export function relayedCalls(
   { mesh, self }: Pick<Node, 'mesh' | 'self'>,
   holder: Holder & Pick<Replication, 'sendLimit'>,
 ): Pick<Handlers<EditCalls>, 'take' | 'prepare' | 'endUpload' | 'standIns'> {
+  const sendPatched = createPatchSender();
   return {
     take: async ({ to, request, timeoutMs }) => {
       const bytes = encode(request);
@@ -84,10 +87,13 @@ export function relayedCalls(
     },
     prepare: async ({ to, request, timeoutMs }) => {
       if (to === self) return holder.prepare(request);
-      const blockBytes = request.blocks.reduce((sum, { bytes }) => sum + bytes.length, 0);
-      await holder.sendLimit.turn(to, blockBytes);
-      const body = await mesh.request(to, prepareRequest, encode(request), { timeoutMs });
-      return decodeNodeMessage('prepare answer', preparedSchema, body).copy;
+      return sendPatched(to, request, async (sent) => {
+        const bytes = encode(sent);
+        const hasContent = request.blocks.length > 0;
+        await holder.sendLimit.turn(to, hasContent ? bytes.length : 0);
+        const body = await mesh.request(to, prepareRequest, bytes, { timeoutMs });
+        return decodeNodeMessage('prepare answer', preparedSchema, body);
+      });
     },
     standIns: async ({ to, request, timeoutMs }) => {
       if (to === self) return holder.standIns(request);

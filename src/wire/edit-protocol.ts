@@ -1,5 +1,6 @@
 /** The requests between the door of an edit, the editor of its name, and the name's holders. */
 import { z } from 'zod';
+import { patchSchema } from './block-patch.ts';
 import { editsMax, requestKeySchema, ticketSchema } from './edit-command.ts';
 import { blocksSchema, editSchema, outcomeSchema } from './edit-message.ts';
 import { cid, peerId } from './fields.ts';
@@ -38,7 +39,7 @@ export type Taken = z.infer<typeof takenSchema>;
 const upload = z.string().min(1).max(200);
 
 /** Asks a holder to store a DAG on a lease. The holder fetches what `blocks` leave out. */
-export const prepareSchema = z.looseObject({
+const prepareSchema = z.looseObject({
   cid,
   blocks: blocksSchema,
   /** Further blocks follow in another request, so the answer does not wait for the copy. */
@@ -52,7 +53,23 @@ export const prepareSchema = z.looseObject({
 });
 export type Prepare = z.infer<typeof prepareSchema>;
 
-export const preparedSchema = z.looseObject({ copy: pinStatusSchema });
+export const patchesMax = 8;
+
+/** On the wire, some blocks may be differences from those of the previous request. */
+export const patchedSchema = prepareSchema.extend({
+  patches: z
+    .array(z.object({ cid, base: cid, patch: patchSchema }))
+    .max(patchesMax)
+    .optional(),
+});
+export type Patched = z.infer<typeof patchedSchema>;
+
+export const preparedSchema = z.looseObject({
+  /** null: the base of a patch is unknown, and nothing was stored. */
+  copy: pinStatusSchema.nullable(),
+  takesPatches: z.boolean().optional(),
+});
+export type Prepared = z.infer<typeof preparedSchema>;
 
 /** An upload no longer needs the copy that it has had prepared. */
 export const endUploadSchema = z.looseObject({ cid, upload });

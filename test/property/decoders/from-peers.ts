@@ -35,8 +35,8 @@ import { fromCbor } from '../../../src/wire/decode-checked.ts';
 import { editAnswerSchema, editRequestSchema } from '../../../src/wire/edit-message.ts';
 import {
   endUploadSchema,
+  patchedSchema,
   preparedSchema,
-  prepareSchema,
   standInsAnswerSchema,
   standInsWantedSchema,
   takenSchema,
@@ -87,7 +87,7 @@ const schemas = Object.entries<unknown>({
   editAnswerSchema,
   takeSchema,
   takenSchema,
-  prepareSchema,
+  patchedSchema,
   preparedSchema,
   endUploadSchema,
   standInsAnswerSchema,
@@ -214,7 +214,10 @@ export const slowFromPeers = (): Decoders => {
         donor.offer({ url: '', authorization: null, tls: null }, 'member'),
         'hex',
       );
-      await donor.answer(Buffer.concat([Buffer.of(0x80), token, bytes, Buffer.of(1)]), 'member');
+      await donor.answer(
+        Buffer.concat([Buffer.of(0x80), token, bytes, Buffer.of(1)]),
+        new AbortController().signal,
+      );
       donor.close();
     },
     readCar: (bytes) =>
