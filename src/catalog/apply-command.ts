@@ -165,7 +165,7 @@ export function createApplyCommand(db: DatabaseSync): ApplyCommand {
         values.push(result.value);
         continue;
       }
-      pins.discard();
+      context.tables.forget();
       rollback.run();
       release.run();
       digest.load(before.digest);

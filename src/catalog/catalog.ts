@@ -65,6 +65,7 @@ export function openCatalog(
     const applied = meta.applied();
     if (memoryAt !== applied) {
       applyEntry.reset();
+      tables.forget();
       tables.roles.reset();
       tables.counters.load();
       if (meta.counted() !== applied) tables.counters.recount();
@@ -85,7 +86,7 @@ export function openCatalog(
     } catch (thrown) {
       memoryAt = null;
       tables.placements.returnTo(0);
-      tables.pins.discard();
+      tables.forget();
       if (db.isTransaction) db.exec('ROLLBACK');
       throw thrown;
     }

@@ -57,7 +57,8 @@ const countAll = [...sources]
 
 export function createCounters(db: DatabaseSync): Counters {
   let totals = new Map<string, number>();
-  let changed = new Set<string>();
+  /** The stored values of the totals that have changed. */
+  const stored = new Map<string, number | undefined>();
   /** The value before each unwritten change. */
   const undo: { readonly name: string; readonly value: number }[] = [];
   const write = db.prepare(
@@ -67,8 +68,8 @@ export function createCounters(db: DatabaseSync): Counters {
   const all = db.prepare('SELECT name, value FROM counters ORDER BY name');
   const set = (name: string, value: number): void => {
     undo.push({ name, value: totals.get(name) ?? 0 });
+    if (!stored.has(name)) stored.set(name, totals.get(name));
     totals.set(name, value);
-    changed.add(name);
   };
   return {
     get: (name) => totals.get(name) ?? 0,
@@ -80,13 +81,14 @@ export function createCounters(db: DatabaseSync): Counters {
       for (const { name, value } of undo.splice(mark).reverse()) totals.set(name, value);
     },
     flush: () => {
-      for (const name of changed) write.run(name, totals.get(name) ?? 0);
-      changed = new Set();
+      for (const [name, value] of stored)
+        if (value !== totals.get(name)) write.run(name, totals.get(name) ?? 0);
+      stored.clear();
       undo.length = 0;
     },
     load: () => {
       totals = new Map(all.all().map((row) => [String(row.name), Number(row.value)]));
-      changed = new Set();
+      stored.clear();
       undo.length = 0;
       for (const name of sources.keys()) if (!totals.has(name)) set(name, 0);
     },
@@ -98,6 +100,8 @@ export function createCounters(db: DatabaseSync): Counters {
         for (const [kind, rows] of rowsInPack(value as Uint8Array))
           packed.set(`indexing.${kind}`, (packed.get(`indexing.${kind}`) ?? 0) + rows);
       for (const [name, rows] of packed) set(name, (totals.get(name) ?? 0) + rows);
+      // A restore has emptied the table.
+      for (const name of stored.keys()) stored.set(name, undefined);
     },
   };
 }

@@ -2,19 +2,18 @@
  * Merges consecutive puts of one row within a batch. An add creates a pin and allocates it, which
  * would otherwise write the row, its indexes and its hash twice.
  */
-import type { Row, Table } from './table.ts';
+import type { CachedTable } from './row-cache.ts';
+import type { Row } from './table.ts';
 
-export interface DeferredPuts<R extends Row> extends Table<R> {
+export interface DeferredPuts<R extends Row> extends CachedTable<R> {
   /** From now on the last put waits in memory. Only `get`, `put` and `remove` may be used. */
   defer(): void;
   /** Writes the waiting put, and ends the deferral. */
   flush(): void;
-  /** Drops the waiting put, and ends the deferral. */
-  discard(): void;
 }
 
 /** The table's key must be a single column. */
-export function withDeferredPuts<R extends Row>(table: Table<R>): DeferredPuts<R> {
+export function withDeferredPuts<R extends Row>(table: CachedTable<R>): DeferredPuts<R> {
   const [column = ''] = table.spec.key;
   let isDeferring = false;
   let waiting: { readonly row: R; readonly stored: R | null } | null = null;
@@ -50,6 +49,9 @@ export function withDeferredPuts<R extends Row>(table: Table<R>): DeferredPuts<R
       write();
       discard();
     },
-    discard,
+    forget: () => {
+      discard();
+      table.forget();
+    },
   };
 }

@@ -11,6 +11,7 @@ import { withDeferredPuts } from './deferred-puts.ts';
 import { createSetDigest, emptyDigest, type SetDigest } from './digest.ts';
 import { createIndexChanges, type IndexChanges } from './index-changes.ts';
 import { createPlacementCounts, type PlacementCounts } from './placement-counts.ts';
+import { withRowCache } from './row-cache.ts';
 import type {
   BallotRow,
   CertificateRow,
@@ -45,6 +46,8 @@ export interface Tables extends Readonly<ReturnType<typeof createStateTables>> {
   allocate(peer: string, cid: string): void;
   deallocate(peer: string, cid: string): void;
   clear(): void;
+  /** Drops the rows that are kept in memory, after a rollback or when another connection wrote. */
+  forget(): void;
   /** Fills the derived tables again from the rows. */
   rebuildDerived(): void;
 }
@@ -76,9 +79,9 @@ function createStateTables(db: DatabaseSync, digest: SetDigest) {
     createTable<R>(db, digest, specs[name]);
   return {
     members: table<MemberRow>('members'),
-    pins: withDeferredPuts(table<PinRow>('pins')),
+    pins: withDeferredPuts(withRowCache(table<PinRow>('pins'))),
     tombstones: table<TombstoneRow>('tombstones'),
-    index: table<IndexRow>('index'),
+    index: withRowCache(table<IndexRow>('index')),
     sessions: table<SessionRow>('sessions'),
     results: table<SessionResultRow>('results'),
     idempotency: table<IdempotencyRow>('idempotency'),
@@ -90,7 +93,7 @@ function createStateTables(db: DatabaseSync, digest: SetDigest) {
     revocations: table<RevocationRow>('revocations'),
     certificates: table<CertificateRow>('certificates'),
     statements: table<StatementRow>('statements'),
-    federation: table<FederationRow>('federation'),
+    federation: withRowCache(table<FederationRow>('federation')),
     federationPeers: table<FederationPeerRow>('federationPeers'),
     networkKeys: table<NetworkKeyRow>('networkKeys'),
   };
@@ -125,6 +128,9 @@ export function createTables(db: DatabaseSync): Tables {
       for (const one of state) one.clear();
       db.exec('DELETE FROM allocated; DELETE FROM counters');
       digest.load(emptyDigest);
+    },
+    forget: () => {
+      for (const table of [named.pins, named.index, named.federation]) table.forget();
     },
     rebuildDerived: () => {
       counters.recount();
