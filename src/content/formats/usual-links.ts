@@ -165,13 +165,16 @@ const innerBytes = ({ name, cid, bytes }: WrittenLink): number =>
 export const linkBytes = (link: WrittenLink): number => fieldBytes(innerBytes(link));
 
 /** dag-pb orders names by their UTF-8 bytes. Below U+D800 that is the order of JavaScript. */
-function sortedByName(links: readonly WrittenLink[]): WrittenLink[] {
+export function sortedByName(links: readonly WrittenLink[]): WrittenLink[] {
   if (links.some(({ name }) => /[\ud800-\uffff]/.test(name)))
     return links.toSorted((a, b) => Buffer.compare(nameBytes(a.name), nameBytes(b.name)));
   return links.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
 }
 
-export function encodeBlock(links: readonly WrittenLink[], data: Uint8Array): Uint8Array {
+export const encodeBlock = (links: readonly WrittenLink[], data: Uint8Array): Uint8Array =>
+  encodeSorted(sortedByName(links), data);
+
+export function encodeSorted(links: readonly WrittenLink[], data: Uint8Array): Uint8Array {
   const total = links.reduce((sum, link) => sum + linkBytes(link), fieldBytes(data.length));
   const block = Buffer.alloc(total);
   let at = 0;
@@ -188,7 +191,7 @@ export function encodeBlock(links: readonly WrittenLink[], data: Uint8Array): Ui
     at += text.length;
   }
 
-  for (const link of sortedByName(links)) {
+  for (const link of links) {
     putNumber(linkTag, innerBytes(link));
     putNumber(linkTags.cid, link.cid.length);
     putLatin1(link.cid);

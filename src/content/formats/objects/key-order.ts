@@ -4,6 +4,7 @@
  * pages. After an edit, the new folder's window is made from the old one and their difference.
  */
 import { LRUCache } from 'lru-cache';
+import { firstNotBefore } from '../../../base/binary-search.ts';
 import type { Ms } from '../../../base/brand.ts';
 import { createSemaphore } from '../../../system/semaphore.ts';
 import type { WalkKey } from '../dag-walk.ts';
@@ -60,15 +61,8 @@ const byOrder = (a: OrderedEntry, b: OrderedEntry): number =>
   a.order < b.order ? -1 : Number(a.order > b.order);
 
 /** The place of the first entry that is not before `from`. */
-function placeOf(entries: readonly OrderedEntry[], from: string): number {
-  let low = 0;
-  for (let high = entries.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((entries[middle] as OrderedEntry).order < from) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
+const placeOf = (entries: readonly OrderedEntry[], from: string): number =>
+  firstNotBefore(entries, ({ order }) => order < from);
 
 /** Returns null if a scan is better, or if a name would occur twice. */
 function withDifference(old: Window, { removed, added }: FolderDifference): OrderedEntry[] | null {

@@ -78,7 +78,7 @@ async function merged(
   if (from === null) throw conflict(names, "is a folder, so a file can't replace it");
   if (names.length > mergeDepthMax)
     throw new AgentError('too-large', `folders are merged to a depth of ${mergeDepthMax}`);
-  const changed = new Map(into.changed);
+  let { changed } = into;
   let hasLoss = false;
   const entries = await allEntries(blocks, from);
   for (const [given, link] of entries) {
@@ -87,7 +87,7 @@ async function merged(
     const name = entries.has(stored) ? given : stored;
     const child = await draftChildOf(blocks, into, name);
     const result = await merged(blocks, [...names, name], child, targetOfLink(link));
-    changed.set(name, result.root);
+    changed = changed.with(name, result.root);
     hasLoss ||= result.hasLoss;
   }
   return { root: { base: into.base, changed }, hasLoss };

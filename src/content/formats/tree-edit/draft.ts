@@ -6,16 +6,17 @@ import { AgentError } from '../../../base/error.ts';
 import { isAscii, otherSpellings } from '../link-names.ts';
 import type { FolderBlock, FolderBlocks, Linked } from './folder-blocks.ts';
 import { emptyFolder, findEntry, replaceEntries } from './folders.ts';
+import { VersionedMap } from './versioned-map.ts';
 
 export interface DraftFolder {
   readonly base: FolderBlock;
   /** The entries that differ from those of `base`. null: removed. */
-  readonly changed: ReadonlyMap<string, Draft | null>;
+  readonly changed: VersionedMap<Draft | null>;
 }
 
 export type Draft = Linked | DraftFolder;
 
-export const newFolder: DraftFolder = { base: emptyFolder, changed: new Map() };
+export const newFolder: DraftFolder = { base: emptyFolder, changed: new VersionedMap() };
 
 export const shownPath = (names: readonly string[]): string => `/${names.join('/').toWellFormed()}`;
 
@@ -104,7 +105,7 @@ export async function withEntry(
     if (name === undefined) return entry;
     const folder = await parentOf(blocks, draft, names, at);
     const child = at + 1 < names.length ? await draftChildOf(blocks, folder, name) : null;
-    const changed = new Map(folder.changed).set(name, await below(child ?? newFolder, at + 1));
+    const changed = folder.changed.with(name, await below(child ?? newFolder, at + 1));
     return { base: folder.base, changed };
   }
   return (await below(root, 0)) ?? newFolder;

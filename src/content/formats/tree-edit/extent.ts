@@ -93,7 +93,7 @@ export function createExtentCheck(blocks: FolderBlocks): ExtentCheck {
     if (!base.isShard)
       return ofBlock({ ...base, links: base.links.filter(({ name }) => !changed.has(name)) }, 0);
     let { entries, characters } = await ofBlock(base, 0);
-    for (const name of changed.keys()) {
+    for (const [name] of changed) {
       const old = await findEntry(blocks, base, name);
       if (old === null) continue;
       const gone = asEntry(name.length, await ofLinked(old, 0));

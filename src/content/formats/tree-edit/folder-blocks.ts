@@ -3,16 +3,23 @@ import { UnixFS } from 'ipfs-unixfs';
 import { LRUCache } from 'lru-cache';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
+import { firstNotBefore } from '../../../base/binary-search.ts';
 import { AgentError } from '../../../base/error.ts';
 import { type Attributes, attributeFields, attributesOfEntry } from '../attributes.ts';
 import type { BlockLoader } from '../car-file.ts';
 import { dagPbCode, rawCode } from '../cid-text.ts';
 import { cidOfWalkKey, type WalkKey, walkKey } from '../dag-walk.ts';
 import { childrenOf, isSharded, linksIn, sourceOf } from '../folder-entries.ts';
-import { exactName } from '../link-names.ts';
+import { exactName, isAscii } from '../link-names.ts';
 import { createPace } from '../pace.ts';
 import { loadEntry, readError } from '../resolve-path.ts';
-import { encodeBlock, fieldBytes, usualShardLinks, type WrittenLink } from '../usual-links.ts';
+import {
+  encodeSorted,
+  fieldBytes,
+  sortedByName,
+  usualShardLinks,
+  type WrittenLink,
+} from '../usual-links.ts';
 
 /** A file or folder as its parent links to it. `size` is that of all its blocks. */
 export interface Linked {
@@ -48,6 +55,16 @@ const decoded = new LRUCache<WalkKey, FolderBlock>({
 });
 const idleMs = 10_000;
 let idle: NodeJS.Timeout | undefined;
+
+/** The links that were written here. An imported block may have them in any order. */
+const sorted = new WeakSet<readonly WrittenLink[]>();
+
+export function linkNamed({ links }: FolderBlock, name: string): WrittenLink | undefined {
+  // Only an ASCII name compares alike with all others in JavaScript and by its bytes.
+  if (!sorted.has(links) || !isAscii(name)) return links.find((link) => link.name === name);
+  const link = links[firstNotBefore(links, (one) => one.name < name)];
+  return link?.name === name ? link : undefined;
+}
 
 export interface FolderBlocks {
   /** null for a file. A folder that is sharded in another way is read whole, as a flat one. */
@@ -128,10 +145,12 @@ export function createFolderBlocks(loadStored: BlockLoader): FolderBlocks {
     },
     write: async (block) => {
       await pace();
-      const bytes = encodeBlock(block.links, dataOf(block));
+      const links = sortedByName(block.links);
+      const bytes = encodeSorted(links, dataOf(block));
       const cid = CID.createV1(dagPbCode, await sha256.digest(bytes));
       written.set(walkKey(cid), bytes);
-      decoded.set(walkKey(cid), block);
+      decoded.set(walkKey(cid), { ...block, links });
+      sorted.add(links);
       return { cid, size: block.links.reduce((sum, link) => sum + link.bytes, bytes.length) };
     },
   };

@@ -14,6 +14,7 @@ import {
   type FolderBlock,
   type FolderBlocks,
   type Linked,
+  linkNamed,
   linkTo,
   targetOfLink,
 } from './folder-blocks.ts';
@@ -67,7 +68,7 @@ export async function findEntry(
   name: string,
 ): Promise<Linked | null> {
   if (!folder.isShard) {
-    const link = folder.links.find((one) => one.name === name);
+    const link = linkNamed(folder, name);
     return link === undefined ? null : targetOfLink(link);
   }
   const hash = await hashOf(name);

@@ -27,7 +27,7 @@ const withMtime = ({ base, changed }: DraftFolder, mtime: string | undefined): D
 });
 
 async function isEmpty(blocks: FolderBlocks, { base, changed }: DraftFolder): Promise<boolean> {
-  for (const draft of changed.values()) if (draft !== null) return false;
+  for (const [, draft] of changed) if (draft !== null) return false;
   return !(await hasEntryBesides(blocks, base, changed));
 }
 
@@ -83,7 +83,7 @@ export async function deleteObject(
     entry = withMtime(folder, undefined);
   }
   for (const [at, { base, changed }] of [...parents.entries()].reverse()) {
-    const parent: DraftFolder = { base, changed: new Map(changed).set(names[at] ?? '', entry) };
+    const parent: DraftFolder = { base, changed: changed.with(names[at] ?? '', entry) };
     const stays: boolean = at === 0 || hasMtime(parent) || !(await isEmpty(blocks, parent));
     entry = stays ? parent : null;
   }
