@@ -2,6 +2,7 @@
 import type { Logger } from 'pino';
 import { createBackups } from '../backup/feature.ts';
 import { present } from '../base/assert.ts';
+import type { LogIndex, Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import type { NetworkService } from '../content/transfer/network/network-service.ts';
 import type { NameDeps } from '../names/api.ts';
@@ -38,17 +39,19 @@ export function createPinset(deps: NameDeps, { gateways, network, onBug }: Pinse
     const isBug = asAgentError(error).code === 'internal' && !stopped.signal.aborted;
     if (isBug) onBug('a round of the upkeep of names and pins failed', error);
   };
-  const loopOf = ({ run: round, everyMs: periodMs }: Round): ReconcileLoop =>
-    createReconcileLoop({
-      periodMs,
-      apartMs: periodMs,
-      run: async () => {
-        const begunMs = performance.now();
-        await round();
-        return Math.min(periodMs, performance.now() - begunMs);
-      },
-      onFailure,
-    });
+
+  function loopOf({ run: round, everyMs: periodMs }: Round): ReconcileLoop {
+    let restsAt: LogIndex | null = null;
+    async function run(): Promise<Ms> {
+      // On a follower this question would count as a read, and hurry its applies.
+      const appliedIndex = deps.leader().acting ? deps.freshness().appliedIndex : null;
+      if (restsAt !== null && restsAt === appliedIndex) return 0;
+      const begunMs = performance.now();
+      if ((await round()) === 'rest') restsAt = appliedIndex;
+      return Math.min(periodMs, performance.now() - begunMs);
+    }
+    return createReconcileLoop({ periodMs, apartMs: periodMs, run, onFailure });
+  }
 
   const pins = createPins(deps);
   const names = createNames(deps, { gateways, dht, stop: stopped.signal, onFailure });

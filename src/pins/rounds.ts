@@ -1,8 +1,11 @@
 /** The background work that a feature hands to the agent, which runs it. */
 import type { Ms } from '../base/brand.ts';
 
+/** `rest`: the round has no work, and can get some only through a change of the catalog. */
+export type RoundEnd = 'rest' | 'repeat';
+
 export interface Round {
-  readonly run: () => Promise<void>;
+  readonly run: () => Promise<RoundEnd> | Promise<void>;
   readonly everyMs: Ms;
 }
 

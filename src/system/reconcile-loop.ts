@@ -28,7 +28,7 @@ export interface ReconcileLoopOptions {
 /** Short rounds take at most a tenth of the time, long ones at most a half. */
 const shareMax = 9;
 const pauseMsMax = 1500;
-/** Rounds with a period of twice this or more begin at its multiples, and share a wake-up. */
+/** Rounds with a period of this or more begin at its multiples, and share a wake-up. */
 const gridMs: Ms = 500;
 
 export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoop {
@@ -43,7 +43,7 @@ export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoo
   function arm(afterMs: Ms, isPeriodic = false): void {
     if (!started || running !== null) return;
     const exactMs = Math.max(performance.now() + afterMs, earliestMs);
-    const isOnGrid = isPeriodic && afterMs >= 2 * gridMs;
+    const isOnGrid = isPeriodic && afterMs >= gridMs;
     const atMs = isOnGrid ? Math.round(exactMs / gridMs) * gridMs : exactMs;
     if (timer !== null && dueMs <= atMs) return;
     if (timer !== null) clearTimeout(timer);

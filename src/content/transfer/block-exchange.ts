@@ -121,8 +121,8 @@ export function createBlockExchange(
    */
   let singleBytes = blockBytesGuess;
   let hasReceived = false;
-  const timer = setInterval(tick, tickMs);
-  timer.unref();
+  /** It runs only while blocks are sought. */
+  let timer: NodeJS.Timeout | undefined;
   const keeping = setInterval(links.keepLinked, keepLinkedMs);
   keeping.unref();
 
@@ -236,6 +236,7 @@ export function createBlockExchange(
   }
 
   function tick(): void {
+    const isIdle = wants.size === 0 && lookups.isEmpty();
     const nowMs = monoMs();
     for (const [peer, state] of peers) {
       const isStalled =
@@ -249,6 +250,19 @@ export function createBlockExchange(
     lookups.check();
     outbox.flush();
     pump();
+    if (!isIdle) return;
+    clearInterval(timer);
+    timer = undefined;
+  }
+
+  function startTicks(): void {
+    timer ??= setInterval(tick, tickMs).unref();
+  }
+
+  async function lookup(cid: CID, signal: AbortSignal, pin = cid): Promise<FetchSession> {
+    if (impliedBytes(cid) !== null) return { peers: new Set() };
+    startTicks();
+    return lookups.find(cid, signal, pin);
   }
 
   function resizeWindow(state: PeerState, want: BlockWant): void {
@@ -337,6 +351,7 @@ export function createBlockExchange(
       hasDialled: false,
     };
     wants.set(key, want);
+    startTicks();
     waiting.add(want);
     return want;
   }
@@ -359,10 +374,7 @@ export function createBlockExchange(
 
   return {
     setProviders: (providers) => links.set(providers),
-    lookup: (cid, signal, pin = cid) =>
-      impliedBytes(cid) === null
-        ? lookups.find(cid, signal, pin)
-        : Promise.resolve({ peers: new Set() }),
+    lookup,
     fetch,
     connect: links.connect,
     callers: links.callers,

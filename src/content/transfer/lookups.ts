@@ -52,6 +52,7 @@ export interface Lookups {
   linked(peer: string): void;
   /** Re-evaluates all lookups, periodically and after a change of a provider's connection. */
   check(): void;
+  isEmpty(): boolean;
   drop(peer: string): void;
   stop(reason: unknown): void;
 }
@@ -210,5 +211,5 @@ export function createLookups(deps: LookupDeps): Lookups {
     lookups.clear();
   }
 
-  return { find, answer, heard, linked, check, drop, stop };
+  return { isEmpty: () => lookups.size === 0, find, answer, heard, linked, check, drop, stop };
 }

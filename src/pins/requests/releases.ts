@@ -3,6 +3,7 @@ import type { Row } from '../../wire/row.ts';
 import { latestRead, localRead, type PinDeps } from '../api.ts';
 import { pinNow } from '../listing.ts';
 import { createTryCommit, mayRelease, type TryCommit } from '../release-rounds.ts';
+import type { RoundEnd } from '../rounds.ts';
 import { supersedes } from '../rules.ts';
 import { planRequestRelease } from './requests.ts';
 import { type Replaced, readRequestRow, replacedRows, requestRows, rowPages } from './rows.ts';
@@ -35,12 +36,15 @@ async function settle(deps: PinDeps, row: Row<Replaced>, tryCommit: TryCommit): 
   }
 }
 
-export async function releaseReplacedPins(deps: PinDeps): Promise<void> {
-  if (!deps.leader().acting) return;
+export async function releaseReplacedPins(deps: PinDeps): Promise<RoundEnd> {
+  if (!deps.leader().acting) return 'repeat';
   const tryCommit = createTryCommit(deps);
+  let end: RoundEnd = 'rest';
   for await (const page of rowPages(deps, replacedRows, localRead))
     for (const row of page) {
-      if (!(await mayRelease(deps))) return;
+      if (!(await mayRelease(deps))) return 'repeat';
       await settle(deps, row, tryCommit);
+      end = 'repeat';
     }
+  return end;
 }

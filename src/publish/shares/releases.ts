@@ -8,6 +8,7 @@ import { localRead } from '../../pins/api.ts';
 import { pinCountOf } from '../../pins/changes.ts';
 import { pinNow } from '../../pins/listing.ts';
 import { createTryCommit, mayRelease } from '../../pins/release-rounds.ts';
+import type { RoundEnd } from '../../pins/rounds.ts';
 import { supersedes } from '../../pins/rules.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { Row } from '../../wire/row.ts';
@@ -37,13 +38,15 @@ async function planShare(deps: PublishDeps, row: Row<ShareRow>): Promise<SimpleC
   return [settled, ...(await planRelease(deps, [sourceCid]))];
 }
 
-export async function releaseShares(deps: PublishDeps): Promise<void> {
-  if (!deps.leader().acting) return;
+export async function releaseShares(deps: PublishDeps): Promise<RoundEnd> {
+  if (!deps.leader().acting) return 'repeat';
   const tryCommit = createTryCommit(deps);
-  for (const row of await allShares(deps, localRead)) {
+  const rows = await allShares(deps, localRead);
+  for (const row of rows) {
     const commands = await planShare(deps, row);
     if (commands.length === 0) continue;
-    if (!(await mayRelease(deps))) return;
+    if (!(await mayRelease(deps))) return 'repeat';
     await tryCommit(commands);
   }
+  return rows.length === 0 ? 'rest' : 'repeat';
 }

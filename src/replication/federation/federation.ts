@@ -23,6 +23,8 @@ import {
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { Node } from '../../node/node.ts';
+import { createCachedQuery } from '../../node/replica/cached-query.ts';
+import type { CatalogQuery } from '../../store/api.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { EmitEvent } from '../../wire/event.ts';
@@ -151,9 +153,10 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     return node;
   };
 
+  let query: CatalogQuery | undefined;
   async function read(): Promise<FederationRecord> {
-    const { value } = await joined().stores.catalog.query('federation.get', {});
-    record = value;
+    query ??= createCachedQuery(joined().stores.catalog);
+    record = await query('federation.get', {});
     return record;
   }
 
