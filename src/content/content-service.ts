@@ -403,9 +403,8 @@ export async function openContentService(
     unpin,
     pins: (after = null, limit = pinPageMax) => table.page(after, limit),
     pinsOf: (cids) =>
-      cids.flatMap((cid) => {
-        const row = table.find(cid);
-        if (row === null) return [];
+      table.findMany(cids).map((row) => {
+        const { cid } = row;
         if (row.state === 'pinned') return pinStatusOf(row);
         return { ...pinStatusOf(row), ...runner.progressOf(cid), ...runner.holes.statusOf(cid) };
       }),

@@ -22,6 +22,8 @@ interface Recorded {
   readonly root: NodeId;
   /** Nodes that are known to lie below no other pin. */
   readonly unshared?: readonly NodeId[];
+  /** The parts of some nodes, which then need no query. */
+  readonly parts?: ReadonlyMap<NodeId, readonly NodeId[]>;
 }
 
 /** A complete copy, as a parent in the table of links. */
@@ -82,7 +84,7 @@ interface Side {
  */
 function* countDifference(
   links: BlockLinks,
-  { parent, root, unshared = [] }: Recorded,
+  { parent, root, unshared = [], parts }: Recorded,
   other: NodeId,
   stepsMax: number,
 ): Steps<BlockCount | null> {
@@ -109,7 +111,7 @@ function* countDifference(
     for (const node of side.level.splice(0)) {
       if (!isSpan(node) && kindOfNode(node) === 0) continue;
       yield;
-      for (const child of links.partIdsOf(node)) {
+      for (const child of parts?.get(node) ?? links.partIdsOf(node)) {
         if (!side.met.has(child)) side.level.push(child);
         side.met.add(child);
       }

@@ -20,6 +20,7 @@ import { type BlockLinks, rowsAtOnce, type StoredNode } from '../stores/block-li
 import type { ContentDb, Statement } from '../stores/content-db.ts';
 import { belowParent, isLinked } from '../stores/content-schema.ts';
 import { createPinLists, type PinLists } from '../stores/legacy/pin-lists.ts';
+import { spannedMin } from '../stores/link-spans.ts';
 import type { NodeId } from '../stores/node-id.ts';
 import {
   brokenStamp,
@@ -47,6 +48,8 @@ export interface PinTable {
   /** Makes sure that the pins exist; new ones start as queued. */
   ensure(cids: readonly CidText[], nowMs: Ms): PinRow[];
   find(cid: CidText): PinRow | null;
+  /** Those of the pins that exist, in this order. */
+  findMany(cids: readonly CidText[]): PinRow[];
   stateOf(cid: CidText): PinState | null;
   /** Returns the page of pins that follows `after`, in CID order. */
   page(after: CidText | null, limit: number): PinStatus[];
@@ -200,6 +203,9 @@ function prepareAll({ sql }: ContentDb) {
        blocks) VALUES (?1, 'pinned', ?2, ${linkedMark}, ?3, ?3, 1)`,
     ),
     find: sql.prepare(`SELECT ${columns} FROM pins WHERE cid = ?`),
+    findMany: sql.prepare(
+      `SELECT ${columns} FROM (SELECT value FROM json_each(?)) CROSS JOIN pins ON cid = value`,
+    ),
     state: sql.prepare('SELECT state FROM pins WHERE cid = ?'),
     byId: sql.prepare(`SELECT ${columns} FROM pins WHERE id = ?`),
     page: sql.prepare(`SELECT ${columns} FROM pins WHERE cid > ? ORDER BY cid LIMIT ?`),
@@ -398,7 +404,10 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
       const parent = parentOfPin(id);
       const base = trace.count === null ? countedBaseOf(trace) : null;
       const unshared = addNodes(nodes, links.floor());
-      const count = trace.count ?? (base && countAtOnce(links, { parent, root, unshared }, base));
+      const narrow = nodes.filter(({ children }) => children.length < spannedMin);
+      const parts = new Map(narrow.map((node) => [node.id, node.children]));
+      const count =
+        trace.count ?? (base && countAtOnce(links, { parent, root, unshared, parts }, base));
       if (count === null || count.blocks > blocksMax) {
         links.attach(parent, [root]);
         return null;
@@ -500,6 +509,7 @@ export function createPinTable(db: ContentDb, links: BlockLinks): PinTable {
       return cids.flatMap((cid) => find(cid) ?? []);
     },
     find,
+    findMany: (cids) => rowsOf(q.findMany, JSON.stringify(cids)),
     stateOf: (cid) => (q.state.get(cid)?.state as PinState | undefined) ?? null,
     page: (after, limit) => rowsOf(q.page, after ?? '', limit).map(pinStatusOf),
     unfinished: (after, limit) => {

@@ -106,6 +106,9 @@ interface Stamps {
   readonly passId: string;
 }
 
+const isRecordable = `(${isSpanSql('?1')}
+  OR EXISTS (SELECT 1 FROM blocks WHERE id = ?1 >> 2 AND ${isStoredSql}))`;
+
 function prepareAll({ sql }: ContentDb) {
   return {
     find: sql.prepare(
@@ -133,9 +136,10 @@ function prepareAll({ sql }: ContentDb) {
        AND child >> 2 NOT IN (SELECT id FROM blocks WHERE ${isLostSql})`,
     ),
     addNode: sql.prepare(
-      `INSERT INTO nodes SELECT ?1, ?2, ?3, ?4 WHERE ${isSpanSql('?1')}
-       OR EXISTS (SELECT 1 FROM blocks WHERE id = ?1 >> 2 AND ${isStoredSql})
-       ON CONFLICT DO UPDATE SET stamp = max(stamp, ?4)`,
+      `INSERT INTO nodes SELECT ?1, ?2, ?3, ?4 WHERE ${isRecordable} ON CONFLICT DO NOTHING`,
+    ),
+    raiseStamp: sql.prepare(
+      `UPDATE nodes SET stamp = max(stamp, ?2) WHERE id = ?1 AND ${isRecordable}`,
     ),
     mendLeaf: sql.prepare('UPDATE nodes SET links = ?2, weight = ?3 WHERE id = ?1 AND links = 0'),
     reweigh: sql.prepare(
@@ -260,9 +264,11 @@ export function createBlockLinks(db: ContentDb): BlockLinks {
       const whole = q.wholeChildren.get(node, stamp) as { count: number; weight: number };
       if (whole.count !== parts.length) throw changed();
       weight = Math.min(weightMax, weight + whole.weight);
-      if (q.mendLeaf.run(node, parts.length, weight).changes === 1) reweighAbove(node);
     }
-    if (q.addNode.run(node, parts.length, weight, stamp).changes !== 1) throw changed();
+    if (q.addNode.run(node, parts.length, weight, stamp).changes === 1) return;
+    if (q.raiseStamp.run(node, stamp).changes !== 1) throw changed();
+    if (parts.length > 0 && q.mendLeaf.run(node, parts.length, weight).changes === 1)
+      reweighAbove(node);
   }
 
   /** Records the spans of a wide node, and returns its parts. A stored node keeps its own. */

@@ -90,19 +90,20 @@ export function createBlockStore(
     `SELECT value FROM json_each(?) e
      WHERE NOT EXISTS (SELECT 1 FROM blocks b WHERE b.key = e.value AND ${isStoredSql})`,
   );
-  const insertBlock = sql.prepare(
-    `INSERT INTO blocks (key, bytes) VALUES (?, ?)
+  const among = 'key IN (SELECT value FROM json_each(?))';
+  const insertBlocks = sql.prepare(
+    `INSERT INTO blocks (key, bytes) SELECT value ->> 0, value ->> 1 FROM json_each(?) WHERE TRUE
      ON CONFLICT (key) DO UPDATE SET bytes = excluded.bytes`,
   );
   const insertLoose = sql.prepare(
     `INSERT OR IGNORE INTO loose SELECT id, ${neverLinkedTag} FROM blocks b
-     WHERE key = ? AND NOT ${isLinked('b.id')}`,
+     WHERE ${among} AND NOT ${isLinked('b.id')}`,
   );
   const deleteLoose = sql.prepare(
-    'DELETE FROM loose WHERE block = (SELECT id FROM blocks WHERE key = ?)',
+    `DELETE FROM loose WHERE block IN (SELECT id FROM blocks WHERE ${among})`,
   );
   const loseBlock = sql.prepare(`UPDATE blocks SET bytes = ${lostBytes} WHERE key = ?`);
-  const deleteBlock = sql.prepare('DELETE FROM blocks WHERE key = ?');
+  const deleteBlocks = sql.prepare(`DELETE FROM blocks WHERE ${among} RETURNING bytes`);
   const insertHold = sql.prepare(
     'INSERT OR IGNORE INTO holds (holder, block) SELECT ?, id FROM blocks WHERE key = ?',
   );
@@ -119,6 +120,8 @@ export function createBlockStore(
   const failures = new Map<number, unknown>();
   const deleting = new Map<BlockKey, Promise<void>>();
   const writes = new Set<Promise<void>>();
+  /** A new block is asked for several times before it is put. */
+  let lastUnlisted: BlockKey | null = null;
   let writingBytes = 0;
   let freshBytes = 0;
   let writeWaiters: (() => void)[] = [];
@@ -134,7 +137,9 @@ export function createBlockStore(
   function bytesOf(key: BlockKey): number | null {
     const waiting = fresh.get(key);
     if (waiting !== undefined) return waiting.bytes;
+    if (key === lastUnlisted) return null;
     const row = selectBlock.get(key) as { bytes: number } | undefined;
+    if (row === undefined) lastUnlisted = key;
     return row === undefined || isLost(row) ? null : row.bytes;
   }
 
@@ -244,12 +249,11 @@ export function createBlockStore(
     // The commit that completes a pin syncs these records too. Until then a crash may lose them,
     // which leaves blocks without records.
     deps.db.together(() => {
-      for (const [key, entry] of done) {
-        insertBlock.run(key, entry.bytes);
-        insertLoose.run(key);
-      }
+      insertBlocks.run(JSON.stringify(done.map(([key, { bytes }]) => [key, bytes])));
+      insertLoose.run(JSON.stringify(done.map(([key]) => key)));
       for (const [gcLease, keys] of holds) for (const key of keys) insertHold.run(gcLease, key);
     });
+    lastUnlisted = null;
     for (const [key, entry] of done) {
       fresh.delete(key);
       freshBytes -= entry.bytes;
@@ -310,18 +314,14 @@ export function createBlockStore(
   }
 
   async function remove(keys: readonly BlockKey[]): Promise<void> {
-    const sizes = keys.map((key) => bytesOf(key));
-    deps.db.durably(() => {
-      for (const key of keys) {
-        deleteLoose.run(key);
-        deleteBlock.run(key);
-      }
+    const rows = deps.db.durably(() => {
+      deleteLoose.run(JSON.stringify(keys));
+      return deleteBlocks.all(JSON.stringify(keys)) as { bytes: number }[];
     });
-    sizes.forEach((bytes) => {
-      if (bytes === null) return;
+    for (const { bytes } of rows.filter((row) => !isLost(row))) {
       totals.blocks -= 1;
       totals.bytes -= bytes;
-    });
+    }
     await Promise.all(keys.map(removeFile));
     quota.askAgain();
   }
