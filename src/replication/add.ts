@@ -9,7 +9,6 @@
  * never reached a log. If the process ends first, the copy's lease decides (holder/leases.ts).
  */
 
-import { hash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { present } from '../base/assert.ts';
 import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
@@ -129,8 +128,6 @@ export interface Adding {
   addCar<T>(car: CarSource, options: AddOptions, plan: PlanAdd<T>): Promise<AddResult<T>>;
 }
 
-type Idempotency = ProposeOptions['idempotency'];
-
 /** One add in progress. */
 interface Add {
   readonly options: AddOptions;
@@ -164,7 +161,7 @@ export function createAdding(deps: AddingDeps): Adding {
   async function rootOf(
     stored: StoredItem,
     { options, seen, placement, relay }: Add,
-    attempt: number,
+    { attempt, mayAllocate }: { readonly attempt: number; readonly mayAllocate: boolean },
   ): Promise<StoredRoot> {
     const isHere = relay === null;
     const { isNew, ...item } = stored;
@@ -193,23 +190,11 @@ export function createAdding(deps: AddingDeps): Adding {
       ? []
       : [{ ...metadata, ...(isGuess && { expectedVersion: 0 }) }];
     // Known content probably has an allocation, or copies that the leader would rather keep.
-    if (there !== null || !isNew) return { ...item, isNew: false, isHere, commands };
+    if (there !== null || !isNew || !mayAllocate)
+      return { ...item, isNew: false, isHere, commands };
     const { peers, term } = await placement.settle(stored);
     if (peers.length > 0) commands.push(firstAllocation(item.cid, peers, term));
     return { ...item, isNew: isGuess, isHere, commands };
-  }
-
-  /** Proposes a batch, and again without its allocations if only those were refused. */
-  async function proposeBatch(command: Command, idempotency: Idempotency, retry: Retry) {
-    const propose = (commands: SimpleCommand[], key: Idempotency): Promise<CommandResult> => {
-      const how = { idempotency: key, timeoutMs: proposeTimeoutMs, isAdd: true };
-      return proposeLong(() => deps.propose({ type: 'batch', commands }, how), retry);
-    };
-    const commands = [...simpleCommandsOf(command)];
-    const result = await propose(commands, idempotency);
-    if (!isAllocationRefused(result)) return result;
-    const plain = commands.filter(({ type }) => type !== 'allocation.set');
-    return propose(plain, idempotency && secondOf(idempotency));
   }
 
   /** Commits the pins of stored roots. `tookMs` is how long the storing took. */
@@ -222,16 +207,22 @@ export function createAdding(deps: AddingDeps): Adding {
     let end: AddEnd = { type: 'refused', index: 0 };
     let entry: CommandResult = { ok: true, index: above, version: null, value: null };
     let isProposed = false;
+    let mayAllocate = true;
     const retry = { tookMs, before: async () => add.relay?.renew(cids) };
 
     async function propose(command: Command, attempt: number): Promise<CommandResult> {
       const idempotency = idempotencyOf(idempotencyKey, request, attempt);
-      const result = await proposeBatch(command, idempotency, retry).catch((thrown: unknown) => {
-        if (!neverAppended.has(asAgentError(thrown).code)) end = { type: 'unknown' };
-        throw thrown;
-      });
+      const batch: Command = { type: 'batch', commands: [...simpleCommandsOf(command)] };
+      const how = { idempotency, timeoutMs: proposeTimeoutMs, isAdd: true };
+      const result = await proposeLong(() => deps.propose(batch, how), retry).catch(
+        (thrown: unknown) => {
+          if (!neverAppended.has(asAgentError(thrown).code)) end = { type: 'unknown' };
+          throw thrown;
+        },
+      );
       entry = result;
       isProposed = true;
+      mayAllocate &&= !isAllocationRefused(result);
       if (!result.ok) end = { type: 'refused', index: result.index };
       return result;
     }
@@ -244,9 +235,10 @@ export function createAdding(deps: AddingDeps): Adding {
     try {
       result = await commit(propose, async (attempt) => {
         const [first, ...others] = await Promise.all(
-          items.map((item) => rootOf(item, add, attempt)),
+          items.map((item) => rootOf(item, add, { attempt, mayAllocate })),
         );
-        return plan([present(first, 'a root'), ...others], attempt);
+        const planned = await plan([present(first, 'a root'), ...others], attempt);
+        return { ...planned, isAvoidable: isAllocationRefused };
       });
       end = { type: 'committed', index: isProposed ? entry.index : deps.appliedIndex() };
     } finally {
@@ -389,15 +381,6 @@ async function proposeLong(propose: () => Promise<CommandResult>, { tookMs, befo
       await before();
     }
 }
-
-/**
- * The key of the entry without allocations. The first key keeps the refusal, so a repeated request
- * comes here too and gets the same result.
- */
-const secondOf = ({ key, requestHash }: NonNullable<Idempotency>): Idempotency => ({
-  key: `unallocated ${hash('sha256', key, 'hex')}`,
-  requestHash,
-});
 
 /** What the entries showed on their way into the engine, for the metadata. */
 interface Seen {

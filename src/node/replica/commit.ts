@@ -16,6 +16,8 @@ export interface Plan<T> {
   readonly commands: readonly SimpleCommand[];
   /** The caller chose an expected version, so a conflict is the answer and is not retried. */
   readonly isConditional?: boolean;
+  /** Whether a new plan can avoid this refusal, although no version was outdated. */
+  readonly isAvoidable?: (refusal: CommandResult) => boolean;
   /** `index` is that of the entry, or null if nothing was proposed. `value` is its result. */
   readonly result: (index: LogIndex | null, value?: unknown) => T;
 }
@@ -57,13 +59,13 @@ export async function commit<T>(
   subject = 'the same records',
 ): Promise<T> {
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
-    const { commands, isConditional = false, result } = await plan(attempt);
+    const { commands, isConditional = false, isAvoidable, result } = await plan(attempt);
     const [first] = commands;
     if (first === undefined) return result(null);
     const command: Command =
       commands.length === 1 ? first : { type: 'batch', commands: [...commands] };
     const outcome = await propose(command, attempt);
-    if (isOutdated(outcome) && !isConditional) continue;
+    if ((isOutdated(outcome) && !isConditional) || isAvoidable?.(outcome)) continue;
     const { index, value } = appliedOf(outcome);
     return result(index, value);
   }
