@@ -2,7 +2,7 @@
 // puts and gets, a multipart upload, and the listing of a large bucket. Payloads are not signed.
 // --count is the size of that bucket, and scales the other loads. --only takes some of the loads.
 // --release COMMIT adds agents of that commit, and compares their CPU time.
-import { hash, randomBytes } from 'node:crypto';
+import { hash, randomBytes, randomInt } from 'node:crypto';
 import { createCluster, freePorts } from '../../test/e2e/cluster.ts';
 import { send } from '../../test/e2e/requests.ts';
 import { xmlTexts } from '../../test/e2e/s3-requests.ts';
@@ -95,22 +95,32 @@ const multipart = (bytes) => async (s3) => {
   };
 };
 
-/** The objects lie in 100 folders. Before each round one of them changes. */
+/** The objects lie in 100 folders. One client overwrites them during the listing. */
 function listing(count) {
   const filled = new Set();
   const put = (s3, n) => s3(`PUT /many/${Math.floor((100 * n) / count)}/${n}`, freshName());
+
+  async function list(s3) {
+    let keys = 0;
+    for (let token = ''; token !== undefined; ) {
+      const from = token && `continuation-token=${encodeURIComponent(token)}&`;
+      const page = await s3(`GET /many?${from}list-type=2`);
+      keys += Number(xmlTexts(page, 'KeyCount'));
+      [token] = xmlTexts(page, 'NextContinuationToken');
+    }
+    if (keys !== count) throw new Error(`the listing has ${keys} keys`);
+  }
+
+  async function overwrite(s3, signal) {
+    while (!signal.aborted) await put(s3, randomInt(count));
+  }
+
   return async (s3) => {
-    await inLanes(filled.has(s3) ? 1 : count, 256, (n) => put(s3, n));
+    if (!filled.has(s3)) await inLanes(count, 256, (n) => put(s3, n));
     filled.add(s3);
     return async () => {
-      let keys = 0;
-      for (let token = ''; token !== undefined; ) {
-        const from = token && `continuation-token=${encodeURIComponent(token)}&`;
-        const page = await s3(`GET /many?${from}list-type=2`);
-        keys += Number(xmlTexts(page, 'KeyCount'));
-        [token] = xmlTexts(page, 'NextContinuationToken');
-      }
-      if (keys !== count) throw new Error(`the listing has ${keys} keys`);
+      const listed = new AbortController();
+      await Promise.all([list(s3).finally(() => listed.abort()), overwrite(s3, listed.signal)]);
       return count;
     };
   };
@@ -121,13 +131,13 @@ function loadsOf(listed) {
   const scaled = (usual) => Math.ceil(Math.min(1, listed / listedUsual) * usual);
   const load = (id, what, unit, share, prepare) => ({ id, what, unit, share, prepare });
   return [
-    load('puts', '1 kB puts, 64 clients', '1/s', 0.8, puts(64, scaled(3000))),
-    load('puts', '1 kB puts, 4 clients', '1/s', 0.4, puts(4, scaled(600))),
-    load('puts', '1 kB puts, 1 client', '1/s', 0.8, puts(1, scaled(150))),
+    load('puts', '1 kB puts, 64 clients', '1/s', 1, puts(64, scaled(3000))),
+    load('puts', '1 kB puts, 4 clients', '1/s', 0.6, puts(4, scaled(600))),
+    load('puts', '1 kB puts, 1 client', '1/s', 1.2, puts(1, scaled(150))),
     load('gets', '1 kB gets of 500 objects, 16 clients', '1/s', 0.7, gets(scaled(10_000), 500)),
     load('first-gets', 'the same, each object once', '1/s', 0.7, gets(scaled(3000), Infinity)),
     load('multipart', `multipart upload of ${scaled(1000)} MB`, 'MB/s', 1, multipart(scaled(1e9))),
-    load('listing', `listing of ${listed} objects`, '1/s', 0.5, listing(listed)),
+    load('listing', `listing of ${listed} objects under writes`, '1/s', 1, listing(listed)),
   ];
 }
 

@@ -51,11 +51,11 @@ function withClient(node) {
   };
 }
 
-async function startAgents(say, { count, config: { logLevel, ...config } }) {
+async function startAgents(say, { count, program = programOf(), config: { logLevel, ...config } }) {
   const ending = new Set();
   const agents = await createCluster({
     names: names.slice(0, count),
-    program: programOf(),
+    program,
     logLevel,
     configOf: () => config,
     endsWithParent: true,
@@ -108,9 +108,9 @@ export async function startCluster(say, config = { logLevel: 'warn' }) {
 }
 
 /** The five agents of the demo, with the demo's timing, once they are settled. */
-export async function startFive(say) {
+export async function startFive(say, program) {
   const config = { logLevel: 'info', timing: demoTiming };
-  const started = await startAgents(say, { count: 5, config });
+  const started = await startAgents(say, { count: 5, config, program });
   const { cluster } = started;
   const first = await until('a leader', 60_000, () => actingLeader(cluster));
   await until('all five members', 60_000, () => allThere(cluster, cluster.node(first.name)));

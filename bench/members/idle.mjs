@@ -1,13 +1,15 @@
 // What an agent costs while nothing happens: memory and processor time of five agents as the demo
 // starts them, some seconds after the last of them has joined. The leader beats for four others, a
 // voter answers and beats back, a learner only listens.
+// With `--release COMMIT`, five agents of that commit rest beside them, and CPU times are compared.
 // With `--only daemons [--count PINS]`, it runs idle-daemons.mjs instead.
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { actingLeader, until, votersKnownTo } from '../../src/cli/demo/wait.ts';
+import { programOfCommit } from '../../test/upgrade/releases.ts';
 import { startFive } from '../harness/cluster.mjs';
 import { cpuSecondsOf, threadSecondsOf } from '../harness/cpu-time.mjs';
-import { rounded, row } from '../harness/figures.mjs';
+import { median, rounded, row } from '../harness/figures.mjs';
 import { idleWithDaemons } from './idle-daemons.mjs';
 
 /**
@@ -53,9 +55,38 @@ async function settled(cluster, settleMs) {
   return { leader: leader.name, voters: voters ?? [] };
 }
 
-export async function run({ seconds, say, only, count = 0 }) {
+async function besideRelease({ release, rounds, seconds, settleMs, say }) {
+  const systems = [];
+  const cpuSeconds = ({ cluster }) =>
+    cluster.nodes.reduce((sum, node) => sum + cpuSecondsOf(node.pid()), 0);
+  async function percentOf(system) {
+    const shares = [];
+    for (let round = 0; round < rounds; round++) {
+      const before = cpuSeconds(system);
+      await wait(seconds * 1000);
+      shares.push((100 * (cpuSeconds(system) - before)) / seconds);
+    }
+    return median(shares);
+  }
+  try {
+    for (const program of [programOfCommit(release), undefined])
+      systems.push(await startFive(say, program));
+    await wait(settleMs);
+    const [peer, ours] = await Promise.all(systems.map(percentOf));
+    const what = 'processor of five resting agents';
+    return {
+      rows: [row({ what, unit: '% of a core', ours, peer, peerName: release })],
+      profileText: '',
+    };
+  } finally {
+    for (const { end } of systems) await end();
+  }
+}
+
+export async function run({ release, rounds, seconds, say, only, count = 0 }) {
   const settleMs = Number(process.env.IDLE_SETTLE_MS ?? settleMsUsual);
   if (only === 'daemons') return idleWithDaemons({ count: Number(count), seconds, settleMs, say });
+  if (release) return besideRelease({ release, rounds, seconds, settleMs, say });
   const { cluster, end } = await startFive(say);
   try {
     const { leader, voters } = await settled(cluster, settleMs);
