@@ -5,6 +5,7 @@ import { lchown, mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/pr
 import { dirname, join } from 'node:path';
 import { AgentError, isDiskFull, systemCode } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
+import { diskSpaceOf } from '../../system/disk-space.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import type { Target, TargetFile, Throttle } from './api.ts';
 
@@ -62,6 +63,17 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
     await syncPath(dirname(folder));
   }
 
+  async function freeBytesAt(folder: string): Promise<number | null> {
+    try {
+      const { totalBytes, freeBytes } = await diskSpaceOf(folder);
+      // Some shares report no size at all.
+      return totalBytes === 0 ? null : freeBytes;
+    } catch (cause) {
+      const isToBeMade = systemCode(cause) === 'ENOENT' && folder !== dirname(root);
+      return isToBeMade ? freeBytesAt(dirname(folder)) : null;
+    }
+  }
+
   return {
     shown: root,
     list: () => filesIn(''),
@@ -97,7 +109,9 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
       // Only an empty folder goes.
       for (let folder = dirname(path); folder !== '.'; folder = dirname(folder))
         await Promise.allSettled([rmdir(join(root, folder))]);
+      return { isOnlyHidden: false };
     },
+    freeBytes: (folder = '') => freeBytesAt(join(root, folder)),
     close: async () => undefined,
   };
 }

@@ -9,6 +9,7 @@ import { SignatureV4 } from '@smithy/signature-v4';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, type ErrorCode } from '../../base/error.ts';
 import { createHttpClient, type HttpRequest, type HttpResponse } from '../../system/http-client.ts';
+import { ArchivedError } from './api.ts';
 
 export type Env = Readonly<Record<string, string | undefined>>;
 
@@ -185,6 +186,11 @@ export function createS3Requests(bucket: string, env: Env, shown: string): S3Req
     if (status < 300 || status === 416) return response;
     const xml = await response.body.text();
     const code = xmlText(xml, 'Code') ?? '';
+    if (code === 'InvalidObjectState')
+      throw new ArchivedError(
+        `s3://${bucket}/${key} is archived; have the provider restore it, and exempt ${shown} ` +
+          'from lifecycle rules that archive files',
+      );
     const message = (xmlText(xml, 'Message') ?? '').slice(0, 300).replace(/\.$/, '');
     const failure = codeOf(status, code, message);
     const answer = [status, code, message && `(${message})`].filter(Boolean).join(' ');

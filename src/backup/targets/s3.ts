@@ -5,12 +5,15 @@ import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Span } from '../../content/api.ts';
 import { pagesOf } from '../../system/pages.ts';
-import type { Target, TargetFile, Throttle } from './api.ts';
+import { ArchivedError, type Target, type TargetFile, type Throttle } from './api.ts';
 import { createS3Requests, type Env, xmlText } from './s3-requests.ts';
 
 /** A server that has answered before gets about two minutes to come back. */
 const triesMax = { first: 3, later: 10 };
 const backoff: Backoff = { firstMs: 250, maxMs: 30_000 };
+
+/** Amazon's, Alibaba's and Tencent's. `GLACIER_IR` is read like any other class. */
+const archiveClass = /^(GLACIER|(DEEP_?)?(COLD)?ARCHIVE)$/i;
 
 function placeOf(url: string): { readonly bucket: string; readonly prefix: string } {
   const [bucket = '', ...names] = url.slice('s3://'.length).split('/');
@@ -33,6 +36,7 @@ export function createS3Target(url: string, env: Env, throttle: Throttle): Targe
 
   /** Waits before the next try, or throws. */
   async function afterFailure(cause: unknown, failures: number): Promise<void> {
+    if (cause instanceof ArchivedError) throw cause;
     if (cause instanceof AgentError && cause.code !== 'unavailable') throw cause;
     if (!isClosed && failures < triesMax[hasAnswered ? 'later' : 'first'])
       return wait(backoffMs(backoff, failures));
@@ -62,6 +66,7 @@ export function createS3Target(url: string, env: Env, throttle: Throttle): Targe
     const files = [...xml.matchAll(/<Contents>(.*?)<\/Contents>/gs)].map(([, item = '']) => ({
       path: (xmlText(item, 'Key') ?? '').slice(prefix.length),
       bytes: Number(xmlText(item, 'Size')),
+      ...(archiveClass.test(xmlText(item, 'StorageClass') ?? '') && { isArchived: true as const }),
     }));
     const isTruncated = xmlText(xml, 'IsTruncated') === 'true';
     return {
@@ -129,8 +134,11 @@ export function createS3Target(url: string, env: Env, throttle: Throttle): Targe
     },
     remove: (path) =>
       repeating(async () => {
-        await (await requests.send({ method: 'DELETE', key: prefix + path })).body.dump();
+        const { headers, body } = await requests.send({ method: 'DELETE', key: prefix + path });
+        await body.dump();
+        return { isOnlyHidden: headers['x-amz-delete-marker'] === 'true' };
       }),
+    freeBytes: async () => null,
     close: () => {
       isClosed = true;
       return requests.close();
