@@ -1,15 +1,16 @@
 /**
- * Signs and sends requests to an S3 bucket, and explains their failures. The credentials come only
- * from the environment, so that they appear in no process list.
+ * Signs and sends requests to an S3 bucket. The credentials come only from the environment, so that
+ * they appear in no process list.
  */
 import { createHash, createHmac } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { Readable } from 'node:stream';
 import { SignatureV4 } from '@smithy/signature-v4';
 import type { Ms } from '../../base/brand.ts';
-import { AgentError, type ErrorCode } from '../../base/error.ts';
+import { AgentError } from '../../base/error.ts';
 import { createHttpClient, type HttpRequest, type HttpResponse } from '../../system/http-client.ts';
 import { ArchivedError } from './api.ts';
+import { errorOf, PassingError, refusalOf, wantsBucketInHost } from './s3-answers.ts';
 
 export type Env = Readonly<Record<string, string | undefined>>;
 
@@ -73,46 +74,19 @@ const escaped = (text: string): string =>
     (letter) => `%${letter.charCodeAt(0).toString(16).toUpperCase()}`,
   );
 
-const entities: Readonly<Record<string, string>> = {
-  amp: '&',
-  lt: '<',
-  gt: '>',
-  quot: '"',
-  apos: "'",
-};
-
-/** The text of the first element with this name, or null. */
-export function xmlText(xml: string, name: string): string | null {
-  const [, text] = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml) ?? [];
-  const decoded = text?.replace(/&(#x?)?(\w+);/g, (all, kind: string | undefined, word: string) =>
-    kind
-      ? String.fromCodePoint(Number.parseInt(word, kind === '#' ? 10 : 16))
-      : (entities[word] ?? all),
-  );
-  return decoded ?? null;
+/** null if that gives no host name, or one that a wildcard certificate does not cover. */
+function withBucketInHost(bucket: string, { protocol, host, pathname }: URL): URL | null {
+  if (!/^[a-z0-9-]+$/.test(bucket)) return null;
+  return URL.parse(`${protocol}//${bucket}.${host}${pathname.replace(/\/$/, '')}/`);
 }
 
-function codeOf(status: number, code: string, message: string): ErrorCode {
-  if (status === 507 || /quota|StorageFull/i.test(`${code} ${message}`)) return 'disk-full';
-  if (code === 'NoSuchKey') return 'not-found';
-  if (status >= 500 || status === 429 || ['RequestTimeout', 'BadDigest'].includes(code))
-    return 'unavailable';
-  return status === 401 || status === 403 ? 'forbidden' : 'bad-request';
-}
-
-function adviceOn(status: number, code: string, failure: ErrorCode): string {
-  if (failure === 'disk-full') return '; it is full';
-  if (code === 'NoSuchBucket') return '; create the bucket first';
-  if (status < 400 || code === 'AuthorizationHeaderMalformed') return '; check AWS_REGION';
-  if (failure !== 'forbidden' || code === 'RequestTimeTooSkewed') return '';
-  return '; check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the rights of that key';
-}
-
-/** A server other than Amazon's has the bucket in the path. So has a bucket with dots, for TLS. */
-function bucketUrlOf(bucket: string, region: string, env: Env): URL {
+/** The bucket's URL, and the one for a server that refuses a bucket in the path. */
+function bucketUrlsOf(
+  bucket: string,
+  region: string,
+  env: Env,
+): { first: URL; inHost: URL | null } {
   const endpoint = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL;
-  if (!endpoint && !bucket.includes('.'))
-    return new URL(`https://${bucket}.s3.${region}.amazonaws.com/`);
   const url = URL.parse(endpoint || `https://s3.${region}.amazonaws.com`);
   // The value is not repeated, because it may hold a password.
   if (url === null || !/^https?:$/.test(url.protocol) || url.username || url.password || url.search)
@@ -120,7 +94,9 @@ function bucketUrlOf(bucket: string, region: string, env: Env): URL {
       'bad-request',
       'AWS_ENDPOINT_URL takes a URL without a login, such as https://s3.example.org',
     );
-  return new URL(`${url.pathname.replace(/\/$/, '')}/${bucket}/`, url);
+  const inPath = new URL(`${url.pathname.replace(/\/$/, '')}/${bucket}/`, url);
+  const inHost = withBucketInHost(bucket, url);
+  return { first: endpoint ? inPath : (inHost ?? inPath), inHost };
 }
 
 function credentialsOf(env: Env, shown: string) {
@@ -144,7 +120,8 @@ export function createS3Requests(bucket: string, env: Env, shown: string): S3Req
       'bad-request',
       `AWS_REGION: got '${region}'. It takes a name such as eu-west-1`,
     );
-  const base = bucketUrlOf(bucket, region, env);
+  const { first, inHost } = bucketUrlsOf(bucket, region, env);
+  let current = first;
   const signer = new SignatureV4({
     credentials,
     region,
@@ -163,6 +140,7 @@ export function createS3Requests(bucket: string, env: Env, shown: string): S3Req
     headers,
     body,
   }: S3Request): Promise<HttpResponse> {
+    const base = current;
     const below = `${base.pathname}${key.split('/').map(escaped).join('/')}`;
     const path = below.replace(/(?<=.)\/$/, '');
     const signed = await signer.sign({
@@ -184,22 +162,22 @@ export function createS3Requests(bucket: string, env: Env, shown: string): S3Req
     });
     const status = response.statusCode;
     if (status < 300 || status === 416) return response;
-    const xml = await response.body.text();
-    const code = xmlText(xml, 'Code') ?? '';
-    if (code === 'InvalidObjectState')
+    const refusal = refusalOf(status, await response.body.text());
+    if (refusal.code === 'InvalidObjectState')
       throw new ArchivedError(
         `s3://${bucket}/${key} is archived; have the provider restore it, and exempt ${shown} ` +
           'from lifecycle rules that archive files',
       );
-    const message = (xmlText(xml, 'Message') ?? '').slice(0, 300).replace(/\.$/, '');
-    const failure = codeOf(status, code, message);
-    const answer = [status, code, message && `(${message})`].filter(Boolean).join(' ');
-    const text = `the target ${shown} at ${base.origin} answers ${answer}`;
-    throw new AgentError(failure, text + adviceOn(status, code, failure));
+    const error = errorOf(refusal, `${shown} at ${base.origin}`);
+    if (inHost === null || base === inHost || !wantsBucketInHost(refusal)) throw error;
+    current = inHost;
+    throw new PassingError(error.message);
   }
 
   return {
-    origin: base.origin,
+    get origin() {
+      return current.origin;
+    },
     send,
     close: () => {
       closed.abort();

@@ -1,14 +1,17 @@
 /** A target in an S3 bucket. A request that fails on the way is repeated, and a read goes on. */
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
+import { present } from '../../base/assert.ts';
 import { type Backoff, backoffMs } from '../../base/backoff.ts';
+import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Span } from '../../content/api.ts';
 import { pagesOf } from '../../system/pages.ts';
-import { ArchivedError, type Target, type TargetFile, type Throttle } from './api.ts';
-import { createS3Requests, type Env, xmlText } from './s3-requests.ts';
+import { ArchivedError, type Removal, type Target, type TargetFile, type Throttle } from './api.ts';
+import { errorOf, PassingError, refusalOf, xmlText } from './s3-answers.ts';
+import { createS3Requests, type Env, type S3Request } from './s3-requests.ts';
 
-/** A server that has answered before gets about two minutes to come back. */
+/** A server that has answered, if only with a 503, gets about two minutes to come back. */
 const triesMax = { first: 3, later: 10 };
 const backoff: Backoff = { firstMs: 250, maxMs: 30_000 };
 
@@ -18,7 +21,8 @@ const archiveClass = /^(GLACIER|(DEEP_?)?(COLD)?ARCHIVE)$/i;
 function placeOf(url: string): { readonly bucket: string; readonly prefix: string } {
   const [bucket = '', ...names] = url.slice('s3://'.length).split('/');
   const isPlain = names.every((name) => name !== '.' && name !== '..');
-  if (/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket) && isPlain)
+  // Wider than Amazon's rule: Backblaze allows capitals, and Google underscores and longer names.
+  if (/^[\w-][\w.-]{0,254}$/.test(bucket) && isPlain)
     return { bucket, prefix: names.flatMap((name) => (name === '' ? [] : `${name}/`)).join('') };
   // The URL is not repeated, because it may hold a password.
   throw new AgentError(
@@ -27,7 +31,15 @@ function placeOf(url: string): { readonly bucket: string; readonly prefix: strin
   );
 }
 
-export function createS3Target(url: string, env: Env, throttle: Throttle): Target {
+const isMissing = (thrown: unknown): boolean =>
+  thrown instanceof AgentError && thrown.code === 'not-found';
+
+export function createS3Target(
+  url: string,
+  env: Env,
+  throttle: Throttle,
+  pause: (ms: Ms) => Promise<unknown> = wait,
+): Target {
   const { bucket, prefix } = placeOf(url);
   const shown = `s3://${bucket}/${prefix}`.slice(0, -1);
   const requests = createS3Requests(bucket, env, shown);
@@ -35,26 +47,46 @@ export function createS3Target(url: string, env: Env, throttle: Throttle): Targe
   let isClosed = false;
 
   /** Waits before the next try, or throws. */
-  async function afterFailure(cause: unknown, failures: number): Promise<void> {
+  async function afterFailure(cause: unknown, failures: number): Promise<unknown> {
     if (cause instanceof ArchivedError) throw cause;
     if (cause instanceof AgentError && cause.code !== 'unavailable') throw cause;
+    if (cause instanceof PassingError) hasAnswered = true;
     if (!isClosed && failures < triesMax[hasAnswered ? 'later' : 'first'])
-      return wait(backoffMs(backoff, failures));
+      return pause(backoffMs(backoff, failures));
     if (cause instanceof AgentError) throw cause;
     const why = errorText(cause instanceof AggregateError ? cause.errors[0] : cause);
     const text = `the target ${shown} can't be reached at ${requests.origin}: ${why}`;
     throw new AgentError('unavailable', text, { cause });
   }
 
-  async function repeating<T>(work: () => Promise<T>): Promise<T> {
+  /** Starts `attempt` again until one reaches its end. Progress resets the count of failures. */
+  async function* resuming<T>(
+    attempt: () => AsyncIterable<T> | Iterable<Promise<T>>,
+  ): AsyncGenerator<T> {
     for (let failures = 1; ; failures++)
       try {
-        const result = await work();
-        hasAnswered = true;
-        return result;
+        for await (const item of attempt()) {
+          hasAnswered = true;
+          failures = 1;
+          yield item;
+        }
+        return;
       } catch (thrown) {
         await afterFailure(thrown, failures);
       }
+  }
+
+  async function repeating<T extends object>(work: () => Promise<T>): Promise<T> {
+    const [result] = await Array.fromAsync(resuming(() => [work()]));
+    return present(result, 'the result of a request');
+  }
+
+  /** Sends a write or a delete, and resolves with the headers of the answer. */
+  async function change(request: S3Request): Promise<Readonly<Record<string, unknown>>> {
+    const { statusCode, headers, body } = await requests.send(request);
+    const xml = await body.text();
+    if (/<Error[ >]/.test(xml)) throw errorOf(refusalOf(statusCode, xml), shown);
+    return headers;
   }
 
   async function page(after: string | null): Promise<{ files: TargetFile[]; next: string | null }> {
@@ -68,11 +100,17 @@ export function createS3Target(url: string, env: Env, throttle: Throttle): Targe
       bytes: Number(xmlText(item, 'Size')),
       ...(archiveClass.test(xmlText(item, 'StorageClass') ?? '') && { isArchived: true as const }),
     }));
-    const isTruncated = xmlText(xml, 'IsTruncated') === 'true';
+    const isTruncated = xmlText(xml, 'IsTruncated')?.trim().toLowerCase();
+    const next = isTruncated === 'false' ? null : xmlText(xml, 'NextContinuationToken') || null;
+    if (next === null ? isTruncated === 'true' : next === after)
+      throw new AgentError(
+        'bad-request',
+        `${requests.origin} lists only a part of ${shown}; the server must support ListObjectsV2`,
+      );
     return {
       // Some tools mark a folder with an empty object.
       files: files.filter(({ path }) => path !== '' && !path.endsWith('/')),
-      next: isTruncated ? xmlText(xml, 'NextContinuationToken') : null,
+      next,
     };
   }
 
@@ -96,19 +134,25 @@ export function createS3Target(url: string, env: Env, throttle: Throttle): Targe
   async function* get(path: string, span?: Span): AsyncGenerator<Uint8Array> {
     const end = span ? span.offset + span.length : Infinity;
     let at = span?.offset ?? 0;
-    for (let failures = 1; at < end; failures++)
-      try {
-        for await (const chunk of getOnce(path, at, end)) {
-          at += chunk.length;
-          failures = 1;
-          yield chunk;
-        }
-        return;
-      } catch (cause) {
-        if (cause instanceof AgentError && cause.code === 'not-found')
-          throw new AgentError('not-found', `${path} is missing`, { cause });
-        await afterFailure(cause, failures);
+    try {
+      for await (const chunk of resuming(() => (at < end ? getOnce(path, at, end) : []))) {
+        at += chunk.length;
+        yield chunk;
       }
+    } catch (cause) {
+      throw isMissing(cause) ? new AgentError('not-found', `${path} is missing`, { cause }) : cause;
+    }
+  }
+
+  async function remove(path: string): Promise<Removal> {
+    try {
+      const headers = await repeating(() => change({ method: 'DELETE', key: prefix + path }));
+      return { isOnlyHidden: headers['x-amz-delete-marker'] === 'true' };
+    } catch (thrown) {
+      // Some servers answer so when a delete is repeated.
+      if (isMissing(thrown)) return { isOnlyHidden: false };
+      throw thrown;
+    }
   }
 
   return {
@@ -125,19 +169,11 @@ export function createS3Target(url: string, env: Env, throttle: Throttle): Targe
         bytes += chunk.length;
       }
       const headers = { 'content-length': String(bytes), 'content-md5': md5.digest('base64') };
-      await repeating(async () => {
-        const body = throttle(open());
-        await (
-          await requests.send({ method: 'PUT', key: prefix + path, headers, body })
-        ).body.dump();
-      });
+      await repeating(() =>
+        change({ method: 'PUT', key: prefix + path, headers, body: throttle(open()) }),
+      );
     },
-    remove: (path) =>
-      repeating(async () => {
-        const { headers, body } = await requests.send({ method: 'DELETE', key: prefix + path });
-        await body.dump();
-        return { isOnlyHidden: headers['x-amz-delete-marker'] === 'true' };
-      }),
+    remove,
     freeBytes: async () => null,
     close: () => {
       isClosed = true;

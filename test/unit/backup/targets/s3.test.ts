@@ -1,14 +1,21 @@
 /** The S3 target against a server that fails. Real servers are in test/e2e/backup-s3.long.test.ts. */
 import { buffer } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
+import { ArchivedError } from '../../../../src/backup/targets/api.ts';
 import { createThrottle, openTarget } from '../../../../src/backup/targets/open-target.ts';
+import { createS3Target } from '../../../../src/backup/targets/s3.ts';
 import { serve } from '../../../http-server.ts';
 
 const login = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'very-secret' };
 
-async function targetOn(answer: Parameters<typeof serve>[0]) {
+async function targetOn(
+  answer: Parameters<typeof serve>[0],
+  url = 's3://bucket/a&b/',
+  envOf = (mock: string): Record<string, string> => ({ AWS_ENDPOINT_URL: mock }),
+) {
   const server = await serve(answer);
-  const target = await openTarget('s3://bucket/a&b/', { ...login, AWS_ENDPOINT_URL: server.url });
+  const env = { ...login, ...envOf(server.url) };
+  const target = createS3Target(url, env, createThrottle(Infinity), async () => undefined);
   onTestFinished(() => target.close().then(server.close));
   return target;
 }
@@ -79,3 +86,89 @@ test('all uploads share the rate', async () => {
   // The last piece of 100 bytes leaves at the beginning of its time.
   expect(nowMs).toBe(4900);
 });
+
+const errorXml = (code: string, message = ''): string =>
+  `<Error><Code>${code}</Code><Message>${message}</Message></Error>`;
+
+test.each([
+  [400, 'InvalidRequest', 'The request body was too small'],
+  [400, 'IncompleteBody', ''],
+  [408, '', ''],
+  [409, 'OperationAborted', ''],
+  [429, 'TooManyRequests', 'Quota of requests exceeded'],
+  [503, 'SlowDown', ''],
+  [200, 'InternalError', ''],
+])('%i %s is tried ten times, also as the first answer', async (status, code, message) => {
+  let failuresLeft = 9;
+  const target = await targetOn(async (request, response) => {
+    await buffer(request);
+    if (failuresLeft-- > 0) response.writeHead(status).end(errorXml(code, message));
+    else response.end();
+  });
+  await target.put('x', () => [Buffer.from('abc')]);
+  expect(failuresLeft).toBe(-1);
+  failuresLeft = 10;
+  await expect(target.remove('x')).rejects.toMatchObject({ code: 'unavailable' });
+});
+
+test.each([
+  '<NextMarker>x</NextMarker>',
+  '<NextContinuationToken></NextContinuationToken>',
+  '<NextContinuationToken>always</NextContinuationToken>',
+])('a truncated listing with %s is an error', async (rest) => {
+  const target = await targetOn((_, response) =>
+    response.end(`<ListBucketResult><IsTruncated>true</IsTruncated>${rest}</ListBucketResult>`),
+  );
+  await expect(Array.fromAsync(target.list())).rejects.toThrow('lists only a part');
+});
+
+test('an archived file is flagged, and its read is not repeated', async () => {
+  let reads = 0;
+  const items = ['STANDARD', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'].map(
+    (one) => `<Contents><Key>a&amp;b/${one}</Key><StorageClass>${one}</StorageClass></Contents>`,
+  );
+  const target = await targetOn(({ url = '' }, response) => {
+    if (url.includes('list-type'))
+      return response.end(`<ListBucketResult>${items.join('')}</ListBucketResult>`);
+    reads++;
+    return response.writeHead(403).end(errorXml('InvalidObjectState'));
+  });
+  const archived = (await Array.fromAsync(target.list())).filter((file) => file.isArchived);
+  expect(archived.map(({ path }) => path)).toEqual(['GLACIER', 'DEEP_ARCHIVE']);
+  await expect(buffer(target.get('GLACIER'))).rejects.toThrow(ArchivedError);
+  expect(reads).toBe(1);
+});
+
+test.each([
+  [204, { 'x-amz-delete-marker': 'true' }, true],
+  [204, {}, false],
+  [404, {}, false],
+])(
+  'a delete that gets %i %j has only hidden the file: %s',
+  async (status, headers, isOnlyHidden) => {
+    const target = await targetOn((_, response) =>
+      response.writeHead(status, headers).end(status === 404 ? errorXml('NoSuchKey') : ''),
+    );
+    expect(await target.remove('x')).toEqual({ isOnlyHidden });
+  },
+);
+
+test.each(['MyBackups', 'my_backups'])('the bucket %s keeps its spelling', async (bucket) => {
+  const target = await targetOn(({ url }, response) => response.end(url), `s3://${bucket}/p`);
+  expect(String(await buffer(target.get('x')))).toBe(`/${bucket}/p/x`);
+});
+
+test.each(['SecondLevelDomainForbidden', 'PathStyleDomainForbidden'])(
+  'after %s the bucket goes into the host name',
+  async (code) => {
+    // As the proxy, the mock gets the requests for both names, and neither is looked up.
+    const target = await targetOn(
+      ({ url = '' }, response) =>
+        url.includes('/bucket/') ? response.writeHead(403).end(errorXml(code)) : response.end(url),
+      's3://bucket',
+      (mock) => ({ AWS_ENDPOINT_URL: 'http://s3.invalid', HTTP_PROXY: mock }),
+    );
+    const urls = await Promise.all(['x', 'y'].map((path) => buffer(target.get(path))));
+    expect(urls.map(String)).toEqual(['http://bucket.s3.invalid/x', 'http://bucket.s3.invalid/y']);
+  },
+);
