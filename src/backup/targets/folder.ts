@@ -1,7 +1,17 @@
 /** A target in a folder. A file is written under a temporary name, synced, and then renamed. */
 import { randomBytes } from 'node:crypto';
-import { createReadStream, existsSync, statSync } from 'node:fs';
-import { lchown, mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { createReadStream, type Dirent, existsSync, statSync } from 'node:fs';
+import {
+  lchown,
+  mkdir,
+  readdir,
+  readlink,
+  realpath,
+  rename,
+  rm,
+  rmdir,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError, isDiskFull, systemCode } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
@@ -14,6 +24,27 @@ const readBytes = 1024 * 1024;
 /** What a killed run may leave behind. */
 export const isDraft = (path: string): boolean => /\.[0-9a-f]{16}\.part$/.test(path);
 
+/** Folders that a file system or a NAS keeps for itself, and that a user often can't read. */
+const systemFolders = [
+  /^(lost\+found|\.zfs|[#.]snapshots?|#recycle|@eaDir)$/,
+  /^(System Volume Information|\$RECYCLE\.BIN)$/,
+  /^\.(Trash.*|Spotlight-V100|fseventsd|TemporaryItems)$/,
+];
+
+/** A generation or one of its folders. No other link is followed, so a listing always ends. */
+const linkableFolder = /^g\d+(\/\w+)?$/;
+
+/** How a file system refuses a call that it lacks. */
+const unsupportedCodes = ['EPERM', 'EACCES', 'ENOTSUP', 'ENOSYS', 'ENOTTY', 'EINVAL'];
+
+/** For `catch`. */
+function ignoreUnsupported(thrown: unknown): void {
+  if (!unsupportedCodes.includes(systemCode(thrown))) throw thrown;
+}
+
+/** Some SMB and FUSE mounts can't sync a folder. */
+const syncFolder = (folder: string): Promise<void> => syncPath(folder).catch(ignoreUnsupported);
+
 export function createFolderTarget(root: string, throttle: Throttle): Target {
   function failure(cause: unknown, what: string): unknown {
     if (!(cause instanceof Error && 'syscall' in cause)) return cause;
@@ -25,28 +56,49 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
     return new AgentError(code, `the target ${root}: ${text}`, { cause });
   }
 
-  async function* filesIn(folder: string): AsyncGenerator<TargetFile> {
-    const entries = await readdir(join(root, folder), { withFileTypes: true }).catch((cause) => {
-      if (systemCode(cause) === 'ENOENT') return [];
-      throw failure(cause, `${folder || 'it'} can't be listed`);
-    });
-    for (const entry of entries) {
-      const path = join(folder, entry.name);
-      if (entry.name === 'lost+found') continue;
-      const stats = statSync(join(root, path), { throwIfNoEntry: false });
-      if (entry.isDirectory()) yield* filesIn(path);
-      else if (stats !== undefined) yield { path, bytes: stats.size };
+  /** `seen` has the folders so far, by their real paths. */
+  async function* filesIn(folder: string, seen: Map<string, string>): AsyncGenerator<TargetFile> {
+    try {
+      const real = await realpath(join(root, folder));
+      // A prune would delete the files of the one as leftovers of the other.
+      if (seen.has(real))
+        throw new AgentError(
+          'bad-request',
+          `the target ${root}: ${seen.get(real) || '.'} and ${folder} are the same folder; ` +
+            'give each its own',
+        );
+      seen.set(real, folder);
+      for (const entry of await readdir(real, { withFileTypes: true }))
+        if (!systemFolders.some((name) => name.test(entry.name)))
+          yield* filesAt(join(folder, entry.name), entry, seen);
+    } catch (cause) {
+      if (systemCode(cause) !== 'ENOENT') throw failure(cause, `${folder || 'it'} can't be listed`);
     }
+  }
+
+  async function* filesAt(
+    path: string,
+    entry: Dirent,
+    seen: Map<string, string>,
+  ): AsyncGenerator<TargetFile> {
+    const stats = statSync(join(root, path), { throwIfNoEntry: false });
+    const isLinked = entry.isSymbolicLink() && linkableFolder.test(path);
+    if (isLinked && stats === undefined)
+      throw new AgentError(
+        'unavailable',
+        `the target ${root}: ${path} is a link to ${await readlink(join(root, path))}, which is ` +
+          'not there; mount its disk, or remove the link if that is lost',
+      );
+    if (entry.isDirectory() || (isLinked && stats?.isDirectory())) yield* filesIn(path, seen);
+    else if (stats !== undefined) yield { path, bytes: stats.size };
   }
 
   /** A nightly job may run as another user, who must still be able to use what root adds. */
   async function handOver(path: string): Promise<void> {
     const { uid, gid } = statSync(root);
     if (process.geteuid?.() !== 0 || uid === 0) return;
-    await lchown(path, uid, gid).catch((cause: unknown) => {
-      // Some file systems have no owners, and an NFS server may refuse root.
-      if (!['EPERM', 'ENOTSUP', 'EINVAL'].includes(systemCode(cause))) throw cause;
-    });
+    // Some file systems have no owners, and an NFS server may refuse root.
+    await lchown(path, uid, gid).catch(ignoreUnsupported);
   }
 
   /** Makes no folder above the target: a missing one is probably a disk that is not mounted. */
@@ -60,7 +112,7 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
       );
     await mkdir(folder, { recursive: true, mode: 0o700 });
     await handOver(folder);
-    await syncPath(dirname(folder));
+    await syncFolder(dirname(folder));
   }
 
   async function freeBytesAt(folder: string): Promise<number | null> {
@@ -76,7 +128,7 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
 
   return {
     shown: root,
-    list: () => filesIn(''),
+    list: () => filesIn('', new Map()),
     async *get(path, span) {
       const range = span && { start: span.offset, end: span.offset + span.length - 1 };
       try {
@@ -96,7 +148,7 @@ export function createFolderTarget(root: string, throttle: Throttle): Target {
         await writeFile(draft, throttle(open()), { mode: 0o600, flag: 'wx', flush: true });
         await handOver(draft);
         await rename(draft, file);
-        await syncPath(dirname(file));
+        await syncFolder(dirname(file));
       } catch (cause) {
         await Promise.allSettled([rm(draft, { force: true })]);
         throw failure(cause, `${path} can't be written`);
