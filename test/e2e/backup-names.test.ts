@@ -48,6 +48,14 @@ async function targetAt(node: string): Promise<string | number> {
   return answer.ok ? 'no record' : answer.status;
 }
 
+async function sequenceAt(node: string): Promise<bigint> {
+  const answer = await fetch(
+    `http://127.0.0.1:${ports[names.indexOf(node)]}/routing/v1/ipns/${ipns}`,
+  );
+  const isRecord = answer.headers.get('content-type')?.includes('ipns-record');
+  return isRecord ? (await verifyRecord(ipns, await answer.bytes())).sequence : 0n;
+}
+
 const nameAt = (node: string): Promise<Name | null> =>
   getJson<Name>(`${cluster.node(node).url}/v1/names/site`);
 
@@ -82,12 +90,18 @@ test('with its passphrase, a restored cluster signs under the same IPNS name', a
   expect(wrong).toMatchObject({ exit: 6, err: expect.stringContaining('does not open') });
   expect(existsSync(cluster.node('master-9').data)).toBe(false);
 
+  const saved = await targetAt('master-1');
+  const lost = jsonOf<{ cid: string }>(await sync('master-1', 'lost', '--json'));
+  await expect.poll(() => targetAt('master-1'), deadline).toBe(`/ipfs/${lost.cid}`);
+
   const words = ['restore', sealed, '--name', 'master-9', '--key-file', keyFile];
   const { out } = await cli('master-9', ...words);
   expect(out).toContain('\nrestored: the IPNS key of @site');
   expect(out).toMatch(new RegExp(`PUBLIC again.*\\n  @site\\n  ${pin}\\n`));
   expect(out).toContain('Rules of 1 pin name nodes of the old cluster: master-1.');
   await start('master-9');
+  await expect.poll(() => targetAt('master-9'), deadline).toBe(saved);
+  expect(await sequenceAt('master-9')).toBeGreaterThan(await sequenceAt('master-1'));
   const { cid } = jsonOf<{ cid: string }>(await sync('master-9', 'two', '--json'));
   await expect.poll(() => targetAt('master-9'), deadline).toBe(`/ipfs/${cid}`);
   const advice = async (): Promise<string> => (await run('master-9', ['status', '--json'])).out;

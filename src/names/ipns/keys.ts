@@ -2,6 +2,7 @@
 
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { isDue, lifetimeMs, ttlMs } from '../../catalog/ipns-schedule.ts';
 import { noName } from '../../catalog/name-versions.ts';
 import { type Ipns, type NameRecord, wantsRecord, writeName } from '../../catalog/names.ts';
 import {
@@ -14,7 +15,6 @@ import { latestRead, localRead } from '../../pins/api.ts';
 import { existingName } from '../../pins/references.ts';
 import type { NameDeps } from '../api.ts';
 import { changeName, type NameChange } from '../changes.ts';
-import { isDue, lifetimeMs, ttlMs } from './schedule.ts';
 
 const missingKey = (name: string): AgentError =>
   new AgentError(

@@ -10,12 +10,12 @@
 import { LRUCache } from 'lru-cache';
 import type { Ms } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
+import { isDue } from '../../catalog/ipns-schedule.ts';
 import { currentRecordOf, type NameRecord, namesMax } from '../../catalog/names.ts';
 import { localRead, timeoutMsDefault } from '../../pins/api.ts';
 import { runningKubo } from '../../pins/running-kubo.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { NameDeps } from '../api.ts';
-import { isDue } from './schedule.ts';
 import { putRecord, type Sources } from './sources.ts';
 
 /** How long a name is left alone after a failure, and after a check of what it follows. */

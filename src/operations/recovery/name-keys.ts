@@ -4,7 +4,9 @@
  * sealed with the operator's passphrase, and a restore encrypts them for the new CA.
  */
 import { randomBytes, scrypt } from 'node:crypto';
+import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { afterLoss } from '../../catalog/ipns-schedule.ts';
 import { type Ipns, type NameRecord, writeName } from '../../catalog/names.ts';
 import type { RowRewrite } from '../../catalog/restore-fixup.ts';
 import { beginVault, vaultRow } from '../../node/trust/ca/vault.ts';
@@ -86,23 +88,33 @@ export function entryFor(
   return secret && (name !== null || seedIdOf(secret) === id) ? [key, secret] : null;
 }
 
+/** The rows that make a restored cluster or a forced epoch sign all its IPNS records anew. */
+export function ipnsRewrites(
+  names: readonly NameRecord[],
+  wallMs: Ms,
+  withKey = (ipns: Ipns): Ipns => ipns,
+): RowRewrite[] {
+  return names.flatMap((old) => {
+    if (old.settings.ipns === null) return [];
+    const settings = { ...old.settings, ipns: afterLoss(withKey(old.settings.ipns), wallMs) };
+    const commands = writeName(old.name, old, { versions: old.versions, settings });
+    return commands.filter((command) => command.type === 'index.put');
+  });
+}
+
 /** The rows that give the new CA these secrets, and mark the other keys as missing. */
 export function keyRewrites(
   names: readonly NameRecord[],
   secrets: Secrets,
   authority: AuthorityPair,
+  wallMs: Ms,
 ): RowRewrite[] {
   const vault = beginVault(authority);
   function restored({ isKeyMissing: _, ...ipns }: Ipns): Ipns {
     const secret = secrets.get(ipns.id);
     return secret ? { ...ipns, sealedKey: vault.seal(secret) } : { ...ipns, isKeyMissing: true };
   }
-  const rows = names.flatMap((old) => {
-    if (old.settings.ipns === null) return [];
-    const settings = { ...old.settings, ipns: restored(old.settings.ipns) };
-    const commands = writeName(old.name, old, { versions: old.versions, settings });
-    return commands.filter((command) => command.type === 'index.put');
-  });
+  const rows = ipnsRewrites(names, wallMs, restored);
   const seed = secrets.get(seedInBackup);
   const value = seed && { id: seedIdOf(seed), sealed: vault.seal(seed) };
   const all = value ? [...rows, { ...s3SeedRow.at(), value }] : rows;

@@ -19,7 +19,8 @@ import { openStores, type Stores } from '../../node/datadir/stores.ts';
 import { clashFile } from '../../node/trust/identity-clash.ts';
 import { type Configuration, stateVersionKnown, stateVersionOf } from '../../wire/configuration.ts';
 import type { Certificate } from '../../wire/member.ts';
-import { fixUpCatalog, installCatalog, seedLog } from './seed-log.ts';
+import { ipnsRewrites } from './name-keys.ts';
+import { fixUpCatalog, installCatalog, namesIn, seedLog } from './seed-log.ts';
 
 const batchEntriesMax = 512;
 
@@ -106,8 +107,9 @@ export async function forceNewEpoch(
     const next = await openOwnStores(folder, member, options.identity, catalogDir);
     try {
       await applyAll(next);
+      const rewrites = ipnsRewrites(await namesIn(next.catalog), options.wallMs);
       // Keep a pause, which may be intended. `recover` warns of it beforehand.
-      await fixUpCatalog(next.catalog, { wallMs: options.wallMs, endsPause: false });
+      await fixUpCatalog(next.catalog, { wallMs: options.wallMs, endsPause: false, rewrites });
     } finally {
       await next.close();
     }

@@ -321,7 +321,7 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
     bootstrap: false,
   };
   await writeDurably(join(dir, nodeFile), `${JSON.stringify(member, null, 1)}\n`);
-  const rewrites = keyRewrites(catalog.names, secrets, pair);
+  const rewrites = keyRewrites(catalog.names, secrets, pair, options.wallMs);
   const fixed = await finish(dir, member, catalog, { wallMs: options.wallMs, rewrites });
   await mustBeEmpty(data);
   await putInPlace(dir, data);

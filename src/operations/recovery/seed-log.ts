@@ -84,7 +84,7 @@ export interface CatalogInfo {
   readonly neededSeed: string | null;
 }
 
-async function namesIn(catalog: CatalogStore): Promise<NameRecord[]> {
+export async function namesIn(catalog: CatalogStore): Promise<NameRecord[]> {
   const names: NameRecord[] = [];
   const pages = pagesOf(async (after) => (await catalog.query('names.list', { after })).value);
   for await (const page of pages) names.push(...page.names);

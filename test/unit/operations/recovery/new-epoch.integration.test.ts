@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { present } from '../../../../src/base/assert.ts';
+import { settingsDefault, writeName } from '../../../../src/catalog/names.ts';
 import { pinPut } from '../../../../src/catalog/pin-request.ts';
 import { loadIdentity } from '../../../../src/mesh/identity.ts';
 import { archiveName } from '../../../../src/node/datadir/atomic-swap.ts';
@@ -113,6 +114,26 @@ test('whoever goes into another epoch may vote there, whatever copies did in the
   await writeDurably(join(dir, clashFile), mark);
   await rejoinEpoch({ data: dir, epoch: 'a'.repeat(32), wallMs });
   expect(marked()).toBe(false);
+});
+
+test('a new epoch drops its IPNS records, since the lost entries may have had later ones', async () => {
+  const cid = 'bafkreisite';
+  const record = { cid, expiresAtMs: wallMs + 7 * 86_400_000, base64: '' };
+  const ipns = { id: 'k51', sealedKey: 'sealed', sequence: wallMs, record };
+  const commands = writeName('site', null, {
+    versions: [{ cid }],
+    settings: { ...settingsDefault, ipns },
+  });
+  const append = entriesAfter(present(entriesOf(peerId).at(-1), 'the last entry'), epoch, commands);
+  const before = await opened(epoch);
+  await before.log.persist([
+    { hardState: null, cutBackTo: null, installSnapshot: null, id: 1, append },
+  ]);
+  await before.close();
+  await forceNewEpoch(dir, { epoch: nextEpoch, identity: peerId, wallMs: wallMs + 5000 });
+  const { catalog, close } = await opened(nextEpoch);
+  const { value } = await catalog.query('names.get', { name: 'site' }).finally(close);
+  expect(value?.settings.ipns).toEqual({ ...ipns, sequence: wallMs + 5000, record: null });
 });
 
 test('a new epoch deletes nothing on the word of its log, and stays paused', async () => {
