@@ -4,9 +4,9 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { wrongField } from '../../../base/problem-error.ts';
+import { ttlMs } from '../../../catalog/ipns-schedule.ts';
 import { currentRecordOf, type NameRecord } from '../../../catalog/names.ts';
 import { ipnsIdOf } from '../../../content/ipns/ipns-id.ts';
-import { ttlMs } from '../../../names/ipns/schedule.ts';
 import type { Exchange } from '../../server/route.ts';
 import { formatTypes } from '../formats.ts';
 
