@@ -22,9 +22,11 @@ test('the guide leads to a private fleet with a follower, and replaces a machine
   await follow(blocks.slice(at));
 
   await run("ssh m1 'umask 077; echo many green meadows > key'");
-  await expect(
-    run('ssh m1 bellwether backup schedule --to backups --key-file key'),
-  ).rejects.toThrow(/crontab -e:\n20 2 \* \* \* flock .* backup --existing/);
+  // The machines share the host's cron and logind, so both get a stand-in.
+  await run(`printf '#!/bin/sh\\n[ "$1" = -l ] || cp "$1" ~/table\\n' > programs/crontab`);
+  await run('chmod 755 programs/crontab; cp /bin/false programs/loginctl');
+  await run('ssh m1 bellwether backup schedule --to backups --key-file key');
+  expect(await run('ssh m1 cat table')).toMatch(/^20 2 \* \* \* .*flock .*nightly-backup\.sh/m);
 
   const token = '$(ssh m1 bellwether token create --name w3 --role worker)';
   expect(await run(`ssh w3 bellwether join ${token} --no-start`)).toContain(

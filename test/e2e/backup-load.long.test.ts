@@ -178,7 +178,7 @@ test('the job that `schedule` installs backs up, and the alert fires until it ha
     io,
     machine,
   );
-  expect(readFileSync(join(etc, 'cron.d/bellwether-nightly-backup'), 'utf8')).toContain(target);
+  expect(readFileSync(join(etc, 'bellwether-nightly-backup.sh'), 'utf8')).toContain(target);
 
   const firing = async (): Promise<string[]> =>
     (await client.listAlerts()).alerts.flatMap((one) =>

@@ -1,119 +1,94 @@
 /**
- * The files of the nightly backup: a systemd service with its timer, or else a cron job. Every user
- * can read those, so the credentials are in a third file that only root can read.
+ * Installs and removes the nightly backup: a systemd timer, or else a cron job. Root's job belongs
+ * to the machine. Any other user's is in that user's own systemd or crontab.
  */
-import { accessSync, constants, existsSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { chmodSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { errorText } from '../../base/error.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
+import { expandHome } from '../../system/home.ts';
 import { type RunResult, tryRun } from '../../system/run.ts';
 import { ExitError } from '../exit-code.ts';
-import { shellArgument } from '../program-name.ts';
-import { commandArgument, systemFolders, unitArgument } from '../service-unit.ts';
+import type { Io } from '../io.ts';
+import { systemFolders } from '../service-unit.ts';
+import {
+  cronFileText,
+  crontabLine,
+  inUtc,
+  type NightlyJob,
+  scriptText,
+  serviceText,
+  startLine,
+  timeOf,
+  timerText,
+  variablesText,
+} from './nightly-texts.ts';
 
 const name = 'bellwether-nightly-backup';
 const timerName = `${name}.timer`;
 
-export interface NightlyJob {
-  readonly command: readonly string[];
-  readonly variables: Readonly<Record<string, string>>;
-  /** null: root. */
-  readonly user: string | null;
-  readonly hour: number;
-  readonly minute: number;
-}
-
 /** The parts of the machine that the installation uses. */
 export interface Machine {
+  /** Whether systemd runs the timers in `units` while nobody is logged in. */
   readonly hasSystemd: boolean;
   readonly units: string;
+  /** The folder of the script and the variables. */
   readonly etc: string;
   readonly systemctl: (args: readonly string[]) => Promise<Pick<RunResult, 'status' | 'stderr'>>;
+  readonly withoutRoot?: {
+    readonly crontab: (argument: string) => Promise<RunResult>;
+    /** Whether root has installed a job already. */
+    readonly hasRootJob: boolean;
+  };
 }
-
-export const thisMachine = (): Machine => ({
-  hasSystemd: existsSync(systemFolders.running),
-  units: systemFolders.units,
-  etc: '/etc',
-  systemctl: (args) => tryRun('systemctl', args),
-});
 
 const pathsOn = ({ units, etc }: Machine) => ({
   service: join(units, `${name}.service`),
   timer: join(units, timerName),
+  enabled: join(units, 'timers.target.wants', timerName),
   cron: join(etc, 'cron.d', name),
+  script: join(etc, `${name}.sh`),
   variables: join(etc, `${name}.env`),
 });
 
-export const timeOf = ({ hour, minute }: Pick<NightlyJob, 'hour' | 'minute'>): string =>
-  [hour, minute].map((count) => String(count).padStart(2, '0')).join(':');
-
-/** systemd and the shell read this form alike. */
-const variablesText = ({ variables }: NightlyJob): string =>
-  Object.entries(variables)
-    .map(([variable, value]) => `${variable}="${value.replace(/["\\`$]/g, '\\$&')}"\n`)
-    .join('');
-
-function serviceText(
-  { command: [binary = '', ...args], user }: NightlyJob,
-  variables: string,
-): string {
-  return `[Unit]
-Description=Bellwether nightly backup
-Wants=network-online.target
-After=network-online.target
-
-[Service]
-Type=oneshot
-ExecStart=${[unitArgument(binary), ...args.map(commandArgument)].join(' ')}
-EnvironmentFile=${variables.replaceAll('%', '%%')}
-${user === null ? '' : `User=${user}\n`}Nice=10
-`;
+/** Without lingering, a user's systemd ends with the last session. */
+async function lingers(uid: number): Promise<boolean> {
+  const { stdout } = await tryRun('loginctl', ['show-user', String(uid), '--property=Linger']);
+  return stdout.trim() === 'Linger=yes';
 }
 
-const timerText = (job: NightlyJob): string => `[Unit]
-Description=Nightly Bellwether backup
-
-[Timer]
-OnCalendar=*-*-* ${timeOf(job)}:00
-Persistent=true
-
-[Install]
-WantedBy=timers.target
-`;
-
-/** cron mails what a job prints, so only errors are printed. `flock` skips a night if one runs. */
-function cronText({ command, user, hour, minute }: NightlyJob, variables: string): string {
-  const asUser = user === null ? [] : ['runuser', '-u', user, '--'];
-  const words = ['flock', '-n', variables, 'nice', ...asUser, ...command].map(shellArgument);
-  const line = `set -a; . ${shellArgument(variables)}; ${words.join(' ')} >/dev/null`;
-  return `# Written by \`bellwether backup schedule\`.
-SHELL=/bin/sh
-PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-${minute} ${hour} * * * root ${line.replaceAll('%', '\\%')}
-`;
+export async function thisMachine(env: Io['env']): Promise<Machine> {
+  const system: Machine = {
+    hasSystemd: existsSync(systemFolders.running),
+    units: systemFolders.units,
+    etc: '/etc',
+    systemctl: (args) => tryRun('systemctl', args),
+  };
+  const uid = process.geteuid?.() ?? 0;
+  if (uid === 0) return system;
+  // Not XDG_CONFIG_HOME: systemd does not see what a shell has set.
+  const config = expandHome('~/.config', env);
+  // `su` and `sudo` leave this unset.
+  const session = { XDG_RUNTIME_DIR: `/run/user/${uid}` };
+  return {
+    hasSystemd: system.hasSystemd && (await lingers(uid)),
+    units: join(config, 'systemd', 'user'),
+    etc: join(config, 'bellwether'),
+    systemctl: (args) => tryRun('systemctl', ['--user', ...args], { env: session }),
+    withoutRoot: {
+      crontab: (argument) => tryRun('crontab', [argument], { env: { LC_ALL: 'C' } }),
+      hasRootJob: existsSync(pathsOn(system).variables),
+    },
+  };
 }
 
-export function mayInstall({ etc }: Machine): boolean {
-  try {
-    accessSync(etc, constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-/** What a user without root does instead. The variables may be secret, so it only names them. */
-export function crontabAdvice(
-  { command, variables, hour, minute }: NightlyJob,
-  lock: string,
-): string {
-  const words = ['flock', '-n', lock, 'nice', ...command].map(shellArgument).join(' ');
-  const names = Object.keys(variables).join(', ');
-  return (
-    `Add this line with crontab -e${names && `, and set ${names} above it`}:\n` +
-    `${minute} ${hour} * * * ${words.replaceAll('%', '\\%')} >/dev/null\n`
-  );
+/** A user can neither replace nor remove root's job, and a second one would run beside it. */
+export function refuseRootJob({ withoutRoot }: Machine): void {
+  if (withoutRoot?.hasRootJob)
+    throw new ExitError(
+      'failure',
+      "root has installed this machine's nightly backup; run it as root",
+    );
 }
 
 async function control(machine: Machine, ...args: string[]): Promise<void> {
@@ -122,40 +97,95 @@ async function control(machine: Machine, ...args: string[]): Promise<void> {
     throw new ExitError('failure', `systemctl ${args.join(' ')} failed: ${stderr.trim()}`);
 }
 
-function asRoot(change: () => void): void {
+function changing(change: () => void): void {
   try {
     change();
   } catch (cause) {
-    const text = `the nightly backup can't be changed: ${errorText(cause)}; run it as root`;
     // With the cause, the message would advise a chown of the data folder.
-    throw new ExitError('failure', text);
+    throw new ExitError('failure', `the nightly backup can't be changed: ${errorText(cause)}`);
   }
+}
+
+const write = (path: string, text: string, mode = 0o644): void =>
+  changing(() => {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    writeDurablySync(path, text, mode);
+    // The job's user must read the script under any umask.
+    chmodSync(path, mode);
+  });
+
+const remove = (...paths: string[]): void =>
+  changing(() => {
+    for (const path of paths) rmSync(path, { force: true });
+  });
+
+/**
+ * Replaces or removes the job's line in a user's crontab, and keeps all others. Resolves with null,
+ * or with why the crontab can't be read; it is then left alone.
+ */
+async function setCrontabLine(machine: Machine, line: string | null): Promise<string | null> {
+  if (machine.withoutRoot === undefined) return null;
+  const { crontab } = machine.withoutRoot;
+  const { stdout, stderr, failure, code } = await crontab('-l');
+  if (code === 'ENOENT') return 'cron is not installed';
+  if (failure !== null && !/no crontab for|can't open.*No such file/.test(stderr)) return failure;
+  const old = stdout === '' ? [] : stdout.replace(/\n$/, '').split('\n');
+  const others = old.filter((one) => !one.includes(`/${name}.sh`));
+  if (line === null && others.length === old.length) return null;
+  const lines = line === null ? others : [...others, line];
+  const draft = join(machine.etc, 'crontab');
+  write(draft, lines.map((one) => `${one}\n`).join(''), 0o600);
+  const written = await crontab(draft);
+  remove(draft);
+  if (written.failure !== null) throw new ExitError('failure', written.failure);
+  return null;
+}
+
+async function installTimer(job: NightlyJob, machine: Machine): Promise<string> {
+  const paths = pathsOn(machine);
+  const utc = inUtc(job, new Date());
+  write(paths.service, serviceText(job, paths));
+  write(paths.timer, timerText(utc));
+  await control(machine, 'daemon-reload');
+  await control(machine, 'enable', '--now', timerName);
+  remove(paths.cron);
+  await setCrontabLine(machine, null);
+  const whose = machine.withoutRoot ? ' --user' : '';
+  return (
+    `The timer stays at ${timeOf(utc)} UTC when the clocks change\n` +
+    `Run it now: systemctl${whose} start --no-block ${name}; its log: journalctl${whose} -u ${name}`
+  );
+}
+
+async function installInCrontab(job: NightlyJob, machine: Machine): Promise<string> {
+  const paths = pathsOn(machine);
+  const why = await setCrontabLine(machine, crontabLine(job, paths));
+  if (why !== null)
+    throw new ExitError(
+      'failure',
+      `the cluster now expects backups, but nothing starts the job: ${why}. With systemd, run ` +
+        "'loginctl enable-linger' and repeat this. Or have your scheduler run: " +
+        startLine(job, paths),
+    );
+  remove(paths.enabled, paths.timer, paths.service);
+  return 'It is in your crontab, so cron must be running; it mails errors to you';
 }
 
 /** Replaces an earlier job. Resolves with a sentence on where its output goes. */
 export async function installJob(job: NightlyJob, machine: Machine): Promise<string> {
   const paths = pathsOn(machine);
-  if (job.command.some((word) => word.includes('\n')))
-    throw new ExitError('usage', 'a path of the nightly backup has a line break');
-  if (!machine.hasSystemd && !existsSync(join(machine.etc, 'cron.d')))
+  write(paths.variables, variablesText(job), 0o600);
+  write(paths.script, scriptText(job));
+  if (machine.hasSystemd) return installTimer(job, machine);
+  if (machine.withoutRoot) return installInCrontab(job, machine);
+  if (!existsSync(dirname(paths.cron)))
     throw new ExitError(
       'failure',
-      `this machine has neither systemd nor cron; have your scheduler run: ` +
-        job.command.map(shellArgument).join(' '),
+      'this machine has neither systemd nor cron; ' +
+        `have your scheduler run: ${startLine(job, paths)}`,
     );
-  asRoot(() => {
-    writeDurablySync(paths.variables, variablesText(job), 0o600);
-    if (!machine.hasSystemd)
-      return writeDurablySync(paths.cron, cronText(job, paths.variables), 0o644);
-    writeDurablySync(paths.service, serviceText(job, paths.variables), 0o644);
-    writeDurablySync(paths.timer, timerText(job), 0o644);
-    rmSync(paths.cron, { force: true });
-  });
-  if (!machine.hasSystemd)
-    return `It is in ${paths.cron}, so cron must be running; it mails errors to root`;
-  await control(machine, 'daemon-reload');
-  await control(machine, 'enable', '--now', timerName);
-  return `Run it now: systemctl start --no-block ${name}; its log: journalctl -u ${name}`;
+  write(paths.cron, cronFileText(job, paths));
+  return `It is in ${paths.cron}, so cron must be running; it mails errors to root`;
 }
 
 /** Resolves with whether there was one. */
@@ -164,9 +194,8 @@ export async function removeJob(machine: Machine): Promise<boolean> {
   const found = Object.values(paths).filter((path) => existsSync(path));
   const hasTimer = machine.hasSystemd && found.includes(paths.timer);
   if (hasTimer) await control(machine, 'disable', '--now', timerName);
-  asRoot(() => {
-    for (const path of found) rmSync(path);
-  });
+  await setCrontabLine(machine, null);
+  remove(...found);
   if (hasTimer) await control(machine, 'daemon-reload');
   return found.length > 0;
 }

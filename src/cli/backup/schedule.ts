@@ -2,33 +2,34 @@
  * `backup schedule` installs or removes this machine's nightly backup. It first tries the key, the
  * target and the token as the job will have them, and tells the cluster to expect backups.
  */
-import { statSync } from 'node:fs';
+import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { claimRepository } from '../../backup/repository.ts';
 import type { Target } from '../../backup/targets/api.ts';
 import { s3Variables } from '../../backup/targets/s3-requests.ts';
+import { systemReason } from '../../base/system-reason.ts';
+import type { Client } from '../../client/index.ts';
 import { runExecutable, tryRun } from '../../system/run.ts';
+import { idInToken } from '../../wire/api-token.ts';
 import { localFolder, type Outcome, withAgentClient } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { foreignVariable, serviceProgramOf } from '../service-unit.ts';
 import type { Options } from './file-backup.ts';
-import {
-  crontabAdvice,
-  installJob,
-  type Machine,
-  mayInstall,
-  type NightlyJob,
-  removeJob,
-  thisMachine,
-  timeOf,
-} from './nightly-job.ts';
+import { installJob, type Machine, refuseRootJob, removeJob, thisMachine } from './nightly-job.ts';
+import { type NightlyJob, type TimeOfDay, timeOf } from './nightly-texts.ts';
 import { isBucket, onlyNamesOf, refuseOwnBucket, withTarget } from './target-options.ts';
 
 const agentVariables = ['BELLWETHER_TOKEN', 'BELLWETHER_URL', 'BELLWETHER_HTTP_PORT'];
 
 /** A job for a folder gets no S3 key. */
 function variablesFor(target: Target, { env }: Io): NightlyJob['variables'] {
+  if (isBucket(target) && env.AWS_SESSION_TOKEN?.trim())
+    throw new ExitError(
+      'usage',
+      'AWS_SESSION_TOKEN is set, so this S3 key is temporary, and the nightly backup would fail ' +
+        'once it expires; use a key that needs no such token',
+    );
   const passedOn = new Set([...agentVariables, ...(isBucket(target) ? s3Variables : [])]);
   const pairs = Object.entries(env).flatMap(([name, value]) =>
     value && (passedOn.has(name) || foreignVariable.test(name)) ? [[name, value]] : [],
@@ -36,7 +37,7 @@ function variablesFor(target: Target, { env }: Io): NightlyJob['variables'] {
   return Object.fromEntries(pairs);
 }
 
-function timeIn({ at = '02:20' }: Options): Pick<NightlyJob, 'hour' | 'minute'> {
+function timeIn({ at = '02:20' }: Options): TimeOfDay {
   const [, hour, minute] = /^([01]?\d|2[0-3]):([0-5]\d)$/.exec(String(at)) ?? [];
   if (hour === undefined)
     throw new ExitError('usage', `--at: got '${at}'. It takes a time such as 02:20`);
@@ -75,17 +76,80 @@ async function userOf(
     if ((await tryRun('runuser', ['-u', user, '--', 'test', '-r', file])).status !== 0)
       throw new ExitError(
         'usage',
-        `the backup runs as ${user}, who owns the program; ` +
-          `run this as root, and let that user read ${file}`,
+        `the backup runs as ${user}, who owns the program; ` + `let that user read ${file}`,
       );
   return user;
 }
 
-export async function installSchedule(
-  options: Options,
-  io: Io,
-  machine: Machine = thisMachine(),
-): Promise<Outcome> {
+/** Throws unless the job will be able to use the folder. */
+async function prepareFolder(folder: string, user: string | null): Promise<void> {
+  try {
+    accessSync(folder, constants.W_OK);
+  } catch (thrown) {
+    if (user === null)
+      throw new ExitError(
+        'refused',
+        `the backup can't write to ${folder}: ${systemReason(thrown)}`,
+      );
+  }
+  if (user === null) return;
+  // exFAT and many shares refuse this, and may let the user write all the same.
+  await tryRun('chown', ['-R', `${user}:`, realpathSync(folder)]);
+  const closed = [
+    '(',
+    '!',
+    '-readable',
+    '-o',
+    '-type',
+    'd',
+    '!',
+    '-writable',
+    ')',
+    '-print',
+    '-quit',
+  ];
+  const own = ['-regex', String.raw`\.\(/key\.age\|/g[0-9]+\(/.*\)?\)?`];
+  const find = ['find', '-L', '.', '!', ...own, '-prune', '-o', ...closed];
+  const { status, stdout } = await tryRun('runuser', [
+    '-u',
+    user,
+    '--',
+    'env',
+    '-C',
+    folder,
+    ...find,
+  ]);
+  if (status === 0 && stdout === '') return;
+  throw new ExitError(
+    'refused',
+    `the backup runs as ${user}, who owns the program; ` +
+      `let that user read and write ${resolve(folder, stdout.trim())}`,
+  );
+}
+
+/** Unlike a temporary S3 key, an API token may last for months, so it is not refused. */
+async function warnOfExpiry(client: Client, { tokenFile, data }: Options, io: Io): Promise<void> {
+  const inVariable = data === undefined ? io.env.BELLWETHER_TOKEN : undefined;
+  const text = tokenFile === undefined ? inVariable : readFileSync(String(tokenFile), 'utf8');
+  const id = idInToken(text?.trim() ?? '');
+  if (id === null) return;
+  const { tokens } = await client.listApiTokens();
+  const expiresAt = tokens.find((token) => token.id === id)?.expiresAt;
+  if (expiresAt)
+    io.err(
+      `bellwether: the token expires at ${expiresAt}, and the nightly backup fails from then on\n`,
+    );
+}
+
+/** `--keep-for` as the job passes it on, or null. */
+function keepForOf({ keepFor }: Options): string | null {
+  if (typeof keepFor !== 'number' || keepFor === Infinity) return null;
+  const days = keepFor / 86_400_000;
+  return Number.isInteger(days) ? `${days}d` : `${Math.ceil(keepFor / 1000)}s`;
+}
+
+export async function installSchedule(options: Options, io: Io, given?: Machine): Promise<Outcome> {
+  const keepFor = keepForOf(options);
   const only = onlyNamesOf(options);
   const time = timeIn(options);
   const pathOf = (value: unknown): string | undefined =>
@@ -99,17 +163,19 @@ export async function installSchedule(
     '--ca-file': pathOf(options.caFile ?? io.env.BELLWETHER_CA_FILE),
   };
   const program = serviceProgramOf(files['--data'] ?? '');
-  const installs = mayInstall(machine);
+  const machine = given ?? (await thisMachine(io.env));
+  refuseRootJob(machine);
   const read = Object.values(files).filter((file) => file !== undefined);
-  const user = installs ? await userOf(program, read) : null;
+  const user = machine.withoutRoot ? null : await userOf(program, read);
   return withTarget(options, io, ({ target, passphrase }) =>
     withAgentClient(options, io, async (client) => {
+      const variables = variablesFor(target, io);
       await refuseOwnBucket(client, target, io);
       const clusterId = (await client.getStatus()).cluster.id;
       for (const name of only ?? []) await client.getName({ name });
       await claimRepository(target, { passphrase, clusterId });
-      if (user !== null && !isBucket(target))
-        await runExecutable('chown', ['-R', `${user}:`, target.shown]);
+      const folders = isBucket(target) ? [] : [target.shown];
+      for (const folder of folders) await prepareFolder(folder, user);
       const flags = [
         ['--to', target.shown],
         ...Object.entries(files),
@@ -120,31 +186,30 @@ export async function installSchedule(
       const command = [...program, 'backup', '--existing', ...flags.flat().map(String)];
       // This comes first, since it also shows that the token has the scope `admin`.
       await client.putBackupSchedule({ body: { only } });
-      const job = { command, variables: variablesFor(target, io), user, ...time };
-      if (!installs) {
-        io.err(crontabAdvice(job, files['--key-file']));
-        throw new ExitError(
-          'failure',
-          'only root can install the job; add that line, since the cluster now expects backups',
-        );
-      }
-      const where = await installJob(job, machine);
+      await warnOfExpiry(client, options, io);
+      const from = ['--from', target.shown, '--key-file', files['--key-file']];
+      const prune =
+        keepFor === null ? null : [...program, 'backup', 'prune', ...from, '--keep-for', keepFor];
+      const needs = [...folders, ...read]
+        .filter((path) => existsSync(path))
+        .map((path) => realpathSync(path));
+      const where = await installJob({ command, prune, variables, needs, user, ...time }, machine);
+      const pruning = keepFor === null ? '' : `, and prunes what is older than ${keepFor}`;
       return {
-        value: { target: target.shown, at: timeOf(time), command },
+        value: { target: target.shown, at: timeOf(time), command, pruneCommand: prune },
         text:
-          `this machine backs up to ${target.shown} every day at ${timeOf(time)}\n${where}\n` +
+          `this machine backs up to ${target.shown} every day at ${timeOf(time)}${pruning}\n` +
+          `${where}\n` +
           `Keep a copy of ${files['--key-file']} elsewhere: nothing can be restored without it\n`,
       };
     }),
   );
 }
 
-export async function removeSchedule(
-  options: Options,
-  io: Io,
-  machine: Machine = thisMachine(),
-): Promise<Outcome> {
+export async function removeSchedule(options: Options, io: Io, given?: Machine): Promise<Outcome> {
+  const machine = given ?? (await thisMachine(io.env));
   const removed = await removeJob(machine);
+  refuseRootJob(machine);
   await withAgentClient(options, io, (client) => client.deleteBackupSchedule());
   const job = removed ? 'the nightly backup is removed' : 'this machine has no nightly backup';
   return { value: { removed }, text: `${job}; the cluster expects none until the next backup\n` };

@@ -12,7 +12,7 @@ import { type Outcome, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import { versionsAdvice } from '../help-texts.ts';
 import type { Io } from '../io.ts';
-import { bytesPerSecond, repeated } from '../option-values.ts';
+import { bytesPerSecond, durationMsOrNever, repeated } from '../option-values.ts';
 import { passphraseOf, withPassphraseOptions, withSpellings } from '../passphrase.ts';
 
 const backupFlags = [
@@ -24,6 +24,7 @@ const backupFlags = [
   'existing',
   'withBlocks',
   'at',
+  'keepFor',
   'remove',
 ];
 const restoreFlags = ['only', 'missing', 'snapshot', 'name', 'blocks', 'yes'];
@@ -66,7 +67,7 @@ async function runBackup(words: readonly string[], options: Options, io: Io): Pr
     return (await import('../backup/schedule.ts')).removeSchedule(options, io);
   }
   if (words.join() === 'schedule' && options.to !== undefined) {
-    takes('schedule', 'to', 'only', 'limitRate', 'at');
+    takes('schedule', 'to', 'only', 'limitRate', 'at', 'keepFor');
     return (await import('../backup/schedule.ts')).installSchedule(options, io);
   }
   const isInspection = first === 'ls' || first === 'verify' || first === 'prune';
@@ -127,8 +128,9 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
       'with --to: send everything again, so that `prune` can delete the older sets',
     )
     .option('--existing', 'with --to: fail if the target is empty, as when its disk is not mounted')
-    .option('--at <time>', 'for `schedule`: the local time of day (default: 02:20)')
-    .option('--remove', 'for `schedule`: remove the timer, and end the alert backup-stale')
+    .option('--at <time>', 'for `schedule`: local time (default: 02:20)')
+    .option('--keep-for <duration>', 'for `schedule`: prune older snapshots', durationMsOrNever)
+    .option('--remove', 'for `schedule`: end the job and backup-stale')
     .option('--with-blocks', 'for a file: include the blocks of all pins, and fetch missing ones')
     .description(
       'back up a running cluster to a target or a file; list, verify or schedule backups',

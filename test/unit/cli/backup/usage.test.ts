@@ -15,6 +15,7 @@ test.each([
   ['backup ls --from T --key-file K', 3, 'there is no backup in'],
   ['backup ls --from T --key-file /dev/null', 2, 'key file is empty'],
   ['backup schedule --to T --at 25:00', 2, 'such as 02:20'],
+  ['backup schedule --to T --keep-for 30', 2, 'with its unit'],
   ['backup schedule --to T --ask-passphrase', 2, 'needs --key-file'],
   ['backup schedule --to T --key-file K', 2, 'every user can read the key'],
   ['backup schedule --to T --token x', 2, 'process list'],
