@@ -91,7 +91,8 @@ test('a job that starts before the agent and the disk waits for both', async () 
 test('--keep-for adds a prune', async () => {
   const to = newFolder();
   const { value } = await schedule({ to, keepFor: 30 * 86_400_000 });
-  const words = ['backup', 'prune', '--from', to, '--key-file', keyFile, '--keep-for', '30d'];
+  const files = ['--key-file', keyFile, '--data', data];
+  const words = ['backup', 'prune', '--yes', '--from', to, ...files, '--keep-for', '30d'];
   expect(value).toMatchObject({ pruneCommand: [expect.any(String), cluster.program, ...words] });
 });
 

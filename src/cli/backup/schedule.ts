@@ -141,6 +141,10 @@ async function warnOfExpiry(client: Client, { tokenFile, data }: Options, io: Io
     );
 }
 
+/** Those of the flags that have a value. */
+const wordsOf = (flags: readonly (readonly unknown[])[]): string[] =>
+  flags.filter(([, value]) => value !== undefined).flatMap((flag) => flag.map(String));
+
 /** `--keep-for` as the job passes it on, or null. */
 function keepForOf({ keepFor }: Options): string | null {
   if (typeof keepFor !== 'number' || keepFor === Infinity) return null;
@@ -176,18 +180,25 @@ export async function installSchedule(options: Options, io: Io, given?: Machine)
       await claimRepository(target, { passphrase, clusterId });
       const folders = isBucket(target) ? [] : [target.shown];
       for (const folder of folders) await prepareFolder(folder, user);
-      const flags = [
-        ['--to', target.shown],
-        ...Object.entries(files),
-        ['--url', options.url],
+      const shared = wordsOf([...Object.entries(files), ['--url', options.url]]);
+      const limits = wordsOf([
         ['--limit-rate', options.limitRate && `${options.limitRate}B`],
         ...(only ?? []).map((name) => ['--only', `@${name}`]),
-      ].filter(([, value]) => value !== undefined);
-      const command = [...program, 'backup', '--existing', ...flags.flat().map(String)];
+      ]);
+      const command = [
+        ...program,
+        'backup',
+        '--existing',
+        '--to',
+        target.shown,
+        ...shared,
+        ...limits,
+      ];
       // This comes first, since it also shows that the token has the scope `admin`.
       await client.putBackupSchedule({ body: { only } });
       await warnOfExpiry(client, options, io);
-      const from = ['--from', target.shown, '--key-file', files['--key-file']];
+      // Nobody is there to confirm that a removed name loses its last snapshot.
+      const from = ['--yes', '--from', target.shown, ...shared];
       const prune =
         keepFor === null ? null : [...program, 'backup', 'prune', ...from, '--keep-for', keepFor];
       const needs = [...folders, ...read]
