@@ -15,8 +15,8 @@ import { cidOfWalkKey, type DagLink, type WalkKey, walkKey } from './dag-walk.ts
 
 const rootsMax = 100;
 const blocksMax = 2_000_000;
-/** Larger blocks can't be exchanged with IPFS nodes. */
-const sectionBytesMax = 2 * 1024 * 1024;
+/** As large as the blocks that a pin can fetch, so that every export and backup comes back. */
+const sectionBytesMax = 4 * 1024 * 1024;
 const candidatesShownMax = 3;
 
 function refusal(file: string, why: string, cause?: unknown): AgentError {
