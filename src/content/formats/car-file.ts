@@ -21,6 +21,7 @@ import {
 } from './cid-text.ts';
 import { linksOf } from './dag.ts';
 import { cidOfWalkKey, createDagWalk, type DagLink, type WalkKey, walkKey } from './dag-walk.ts';
+import { hashedAhead } from './hash-ahead.ts';
 import { createPace } from './pace.ts';
 import {
   aheadBlockBytes,
@@ -145,12 +146,17 @@ export function createCarScan(keep: KeepBlock, rules: CarRules) {
   const pace = createPace();
   let bytes = 0;
 
-  async function take(cid: CID, data: Uint8Array, refuse: Refuse): Promise<void> {
+  async function take(
+    cid: CID,
+    data: Uint8Array,
+    refuse: Refuse,
+    hasMatched = false,
+  ): Promise<void> {
     await pace();
     const key = blockKey(cid);
     const why = whyUnsupported(cid);
     if (why !== null) throw refuse(`block ${cidText(cid)} ${why}`);
-    if (!(await matchesKey(key, data)))
+    if (!hasMatched && !(await matchesKey(key, data)))
       throw refuse(`block ${cidText(cid)} does not match its hash`);
     const links = linksOf(cid, data);
     rules.onBlock(cid, links);
@@ -170,10 +176,13 @@ export function createCarScan(keep: KeepBlock, rules: CarRules) {
         `it is no CAR file, or has a block over ${sectionBytesMax} bytes: one claims ${length}`,
       );
     try {
-      if ('blocks' in source) source.roots.forEach(rules.onRoot);
-      const sections =
-        'blocks' in source ? source.blocks : carSections(source, sectionBytesMax, tooLarge);
-      for await (const section of sections)
+      if ('blocks' in source) {
+        source.roots.forEach(rules.onRoot);
+        for await (const { cid, bytes, hasMatched } of hashedAhead(source.blocks))
+          await take(cid, bytes, refuse, hasMatched);
+        return;
+      }
+      for await (const section of carSections(source, sectionBytesMax, tooLarge))
         if ('roots' in section) section.roots.forEach(rules.onRoot);
         else await take(section.cid, section.bytes, refuse);
     } catch (thrown) {
