@@ -253,7 +253,7 @@ function viewOf(context: Context, services: Services): NodeView {
     kuboDown: () => state.kuboDown,
     warnings: services.access.warnings,
     alerts: () => services.monitoring.current()?.knownAlerts() ?? [],
-    backup: () => services.monitoring.current()?.backups.status() ?? null,
+    backups: () => services.monitoring.current()?.backups,
     events: context.events.newest,
     holdsContent: () => (services.content.current()?.provider() ?? null) !== null,
     maintenanceState: () => services.maintenance.current()?.maintenanceState ?? null,

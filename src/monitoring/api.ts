@@ -5,6 +5,7 @@ import type { Ms } from '../base/brand.ts';
 import type { Setting } from '../node/config/setting-list.ts';
 import type { RuleName } from '../wire/alert-rules.ts';
 import type { Answer } from '../wire/answers/answer.ts';
+import type { TargetCondition } from '../wire/monitoring-rows.ts';
 
 export type Alert = Answer<'Alert'>;
 export type Silence = Answer<'Silence'>;
@@ -65,12 +66,21 @@ export interface CompleteBackup {
   readonly only: readonly string[] | null;
 }
 
+/** An absent field stays as it is. */
+interface ConditionChange {
+  readonly damage?: string | null | undefined;
+  readonly shortage?: string | null | undefined;
+}
+
 export interface BackupRecords {
   /** null until a backup is recorded or scheduled. It is answered from memory. */
   status(): BackupStatus | null;
   record(backup: CompleteBackup, timeoutMs: Ms): Promise<void>;
   schedule(only: string[] | null, timeoutMs: Ms): Promise<void>;
-  /** Forgets the last backup too. */
+  /** The targets that are damaged or short of room. */
+  conditions(): readonly TargetCondition[];
+  setCondition(id: string, change: ConditionChange, timeoutMs: Ms): Promise<void>;
+  /** Forgets the last backup and the conditions too. */
   unschedule(timeoutMs: Ms): Promise<void>;
 }
 

@@ -1,21 +1,28 @@
 /**
- * What the cluster knows of its backups: the last complete one, and whether a timer is to make
- * them. The command writes both, and the alert `backup-stale` is judged on their age.
+ * What the cluster knows of its backups: the last complete one, whether a timer is to make them,
+ * and what is wrong with their targets. The commands write all three.
  */
 import type { Ms } from '../base/brand.ts';
 import { timeText } from '../system/time-text.ts';
 import type { BackupRecords, BackupStatus } from './api.ts';
 import type { SharedRows } from './shared-rows.ts';
 
+/** The members' clocks may differ by this much. */
+const skewMsMax: Ms = 600_000;
+const targetsMax = 8;
+
 export function createBackupRecords(rows: SharedRows, wallMs: () => Ms): BackupRecords {
   function status(): BackupStatus | null {
     const { last, schedule } = rows.now().backup;
     const sinceMs = last?.atMs ?? schedule?.sinceMs;
     if (sinceMs === undefined) return null;
+    const ageMs = Math.round(wallMs() - sinceMs);
+    const isFromFuture = ageMs < -skewMsMax;
     return {
       snapshot: last?.snapshot ?? null,
       at: last && timeText(last.atMs),
-      ageMs: Math.max(0, Math.round(wallMs() - sinceMs)),
+      ageMs: isFromFuture ? -ageMs : Math.max(0, ageMs),
+      ...(isFromFuture && { isFromFuture }),
     };
   }
 
@@ -28,11 +35,24 @@ export function createBackupRecords(rows: SharedRows, wallMs: () => Ms): BackupR
         (row) => {
           // A backup of some names stands for a whole one only if the timer is limited to them.
           const counts = only === null || row.schedule?.only?.every((name) => only.includes(name));
-          return counts && last.atMs >= (row.last?.atMs ?? 0) ? { ...row, last } : row;
+          return counts ? { ...row, last } : row;
         },
         timeoutMs,
       );
     },
+    conditions: () => rows.now().backup.targets,
+    setCondition: (id, change, timeoutMs) =>
+      rows.update(
+        'backup',
+        (row) => {
+          const old = row.targets.find((one) => one.id === id);
+          const { damage = old?.damage ?? null, shortage = old?.shortage ?? null } = change;
+          const own = damage === null && shortage === null ? [] : [{ id, damage, shortage }];
+          const others = row.targets.filter((one) => one !== old);
+          return { ...row, targets: [...others, ...own].slice(-targetsMax) };
+        },
+        timeoutMs,
+      ),
     schedule: (only, timeoutMs) =>
       rows.update(
         'backup',
@@ -40,6 +60,10 @@ export function createBackupRecords(rows: SharedRows, wallMs: () => Ms): BackupR
         timeoutMs,
       ),
     unschedule: (timeoutMs) =>
-      rows.update('backup', (row) => ({ ...row, last: null, schedule: null }), timeoutMs),
+      rows.update(
+        'backup',
+        (row) => ({ ...row, last: null, schedule: null, targets: [] }),
+        timeoutMs,
+      ),
   };
 }

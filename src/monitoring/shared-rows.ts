@@ -52,7 +52,7 @@ export function createSharedRows(deps: SharedRowsDeps): SharedRows {
     settings: { values: {}, changes: [] },
     silences: { silences: [] },
     alerts: { alerts: [], deliveries: [] },
-    backup: { last: null, schedule: null },
+    backup: { last: null, schedule: null, targets: [] },
   };
   let readIndex = -1;
 

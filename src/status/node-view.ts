@@ -9,7 +9,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Status } from '../consensus/api.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
-import type { Alert, BackupStatus } from '../monitoring/api.ts';
+import type { Alert, BackupRecords } from '../monitoring/api.ts';
 import { incidentsOf } from '../monitoring/rules/incidents.ts';
 import type { Config } from '../node/config/config.ts';
 import { hasCopiesInKubo } from '../node/config/engine.ts';
@@ -63,7 +63,7 @@ export interface NodeViewDeps {
   /** The warnings about API access and TLS. */
   readonly warnings: () => Warning[];
   readonly alerts: () => readonly Alert[];
-  readonly backup: () => BackupStatus | null;
+  readonly backups: () => Pick<BackupRecords, 'status' | 'conditions'> | undefined;
   readonly health: HealthWatch;
   readonly replication: () => ReplicationSummary | null;
   /** Why this machine's kubo can't be used, or null. */
@@ -289,8 +289,9 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
   async function build(): Promise<StatusPage> {
     const known = await input();
     const page = statusPage(known);
-    const incidents = incidentsOf(await situationOf(known, page));
-    const backup = deps.backup();
+    const backupTargets = deps.backups()?.conditions() ?? [];
+    const incidents = incidentsOf({ ...(await situationOf(known, page)), backupTargets });
+    const backup = deps.backups()?.status();
     return { incidents, ...page, ...(backup && { backup }) };
   }
 

@@ -56,6 +56,16 @@ const delivery = z.looseObject({
 });
 export type StoredDelivery = z.infer<typeof delivery>;
 
+export const conditionTextMax = 600;
+
+/** What is wrong with a backup target. Each text begins with the target's path. */
+const targetCondition = z.looseObject({
+  id: z.string(),
+  damage: z.string().nullable(),
+  shortage: z.string().nullable(),
+});
+export type TargetCondition = z.infer<typeof targetCondition>;
+
 /** A missing or unreadable field counts as empty. */
 const listOf = <Item extends z.ZodType>(item: Item) => z.array(item).catch(() => []);
 
@@ -73,6 +83,8 @@ export const monitoringRowSchemas = {
       .looseObject({ sinceMs: wallMs, only: z.array(z.string()).nullable() })
       .nullable()
       .catch(null),
+    /** Release 0.5 keeps and ignores it. */
+    targets: listOf(targetCondition),
   }),
 };
 export type MonitoringRowName = keyof typeof monitoringRowSchemas;

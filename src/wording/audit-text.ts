@@ -66,6 +66,7 @@ const changes: Readonly<Record<string, string>> = {
   'DELETE /v1/backup/holds/{id}': 'End the hold of the backup {id}',
   'POST /v1/backup/blocks': 'Read blocks for a backup',
   'PUT /v1/backup/last': 'Record a complete backup',
+  'PUT /v1/backup/targets/{id}': 'Record the condition of the backup target {id}',
   'PUT /v1/backup/schedule': 'Schedule backups',
   'DELETE /v1/backup/schedule': 'End the schedule of backups',
   'POST /v1/backup/lacking': 'Find the pins that have no copy',

@@ -122,10 +122,13 @@ function canLeadText({ canLead, cannotLeadReason }: Status['node']): string {
   return `${lastResort.test(reason) ? 'only as a last resort' : 'no'}: ${obstacleText(reason)}`;
 }
 
-const backupText = ({ snapshot, ageMs }: NonNullable<Status['backup']>): string =>
-  snapshot === null
-    ? `none is complete yet; scheduled ${spanOf(ageMs)} ago`
-    : `${spanOf(ageMs)} old, snapshot ${snapshot}`;
+function backupText({ snapshot, ageMs, isFromFuture }: NonNullable<Status['backup']>): string {
+  if (snapshot === null) return `none is complete yet; scheduled ${spanOf(ageMs)} ago`;
+  const age = isFromFuture
+    ? `of unknown age, dated ${spanOf(ageMs)} ahead`
+    : `${spanOf(ageMs)} old`;
+  return `${age}, snapshot ${snapshot}`;
+}
 
 /** Agents of release 0.1.0 leave some of the fields out. */
 function statusText(page: Status): string {

@@ -193,6 +193,7 @@ export const operations = {
     answer: 'download',
   },
   recordBackup: { method: 'PUT', path: '/v1/backup/last', effect: 'cluster' },
+  putBackupCondition: { method: 'PUT', path: '/v1/backup/targets/{id}', effect: 'cluster' },
   putBackupSchedule: { method: 'PUT', path: '/v1/backup/schedule', effect: 'cluster' },
   deleteBackupSchedule: { method: 'DELETE', path: '/v1/backup/schedule', effect: 'cluster' },
   findPinsWithoutCopy: { method: 'POST', path: '/v1/backup/lacking', effect: 'cluster' },

@@ -2272,6 +2272,17 @@ export interface Operations {
     };
     answer: BackupState;
   };
+  /** Records that a target is damaged or short of room; null ends that incident */
+  putBackupCondition: {
+    input: {
+      id: string;
+      body: {
+        damage?: string | null;
+        shortage?: string | null;
+      };
+    };
+    answer: BackupState;
+  };
   /** Records that a timer makes backups, so that `backup-stale` fires if none is made */
   putBackupSchedule: {
     input: {
@@ -2996,6 +3007,8 @@ export interface BackupStatus {
   at: string | null;
   /** The time since then, or else since the timer was installed */
   ageMs: number;
+  /** A wrong clock has dated it `ageMs` ahead */
+  isFromFuture?: boolean;
 }
 export interface MemberList {
   members: Member[];
@@ -4151,6 +4164,8 @@ export interface BackupStatus1 {
   at: string | null;
   /** The time since then, or else since the timer was installed */
   ageMs: number;
+  /** A wrong clock has dated it `ageMs` ahead */
+  isFromFuture?: boolean;
 }
 export interface BackupCids {
   cids: string[];

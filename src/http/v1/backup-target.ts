@@ -1,4 +1,5 @@
 /** The routes with which `backup --to` and `restore --from` work on a running cluster. */
+
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
@@ -8,6 +9,7 @@ import { timeoutMsDefault } from '../../pins/api.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { timeText } from '../../system/time-text.ts';
 import { heldSnapshotSchema } from '../../wire/backup-hold.ts';
+import { conditionTextMax } from '../../wire/monitoring-rows.ts';
 import { ruleSchema } from '../../wire/pin-rule.ts';
 import type { Agent } from '../agent.ts';
 import { callerOf } from '../server/access.ts';
@@ -23,6 +25,7 @@ const wantedBlock = z.strictObject({
   root: cid.describe('The pin that it belongs to'),
   bytes: z.int().min(0).describe('The largest size of the block, as far as that is known'),
 });
+const condition = z.string().min(1).max(conditionTextMax).nullable().optional();
 const state = { 200: { description: 'Committed and applied', schema: 'BackupState' } } as const;
 
 export function createBackupTargetRoutes(
@@ -87,6 +90,18 @@ export function createBackupTargetRoutes(
       answers: state,
       handle: ({ body }) =>
         agent.monitoring().backups.record(body, timeoutMsDefault).then(stateNow),
+    }),
+    route({
+      operationId: 'putBackupCondition',
+      method: 'PUT',
+      url: '/v1/backup/targets/{id}',
+      summary: 'Records that a target is damaged or short of room; null ends that incident',
+      access: 'write',
+      params: z.object({ id: z.string().regex(/^[0-9a-f]{32}$/, 'It takes 32 hex digits') }),
+      body: z.strictObject({ damage: condition, shortage: condition }),
+      answers: state,
+      handle: ({ params: { id }, body }) =>
+        agent.monitoring().backups.setCondition(id, body, timeoutMsDefault).then(stateNow),
     }),
     route({
       operationId: 'putBackupSchedule',

@@ -42,7 +42,11 @@ export interface Facts {
   /** When the record of each public name's current version ends; null if it has none. */
   readonly ipnsEnds?: readonly { readonly name: string; readonly endMs: Ms | null }[] | null;
   /** null if no backup was recorded or scheduled. `snapshot` is null before the first. */
-  readonly backup?: { readonly snapshot: string | null; readonly ageMs: Ms } | null;
+  readonly backup?: {
+    readonly snapshot: string | null;
+    readonly ageMs: Ms;
+    readonly isFromFuture?: boolean | undefined;
+  } | null;
 }
 
 /** A description of the problem, false if there is none, or null if that is unknown. */
@@ -188,6 +192,8 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
   });
   check('backup-stale', null, (threshold) => {
     const { backup } = facts;
+    if (backup?.isFromFuture)
+      return `the last record is dated ${spanOf(backup.ageMs)} ahead, so its age is unknown`;
     if (!backup || backup.ageMs <= threshold * 3_600_000) return false;
     const age = spanOf(backup.ageMs);
     return backup.snapshot === null

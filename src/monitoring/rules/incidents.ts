@@ -14,9 +14,11 @@ import type { Answer } from '../../wire/answers/answer.ts';
 import { knownHomeFile, repositoryDamaged, repositoryLost } from '../../wire/daemon-repository.ts';
 import { supports } from '../../wire/features.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
+import type { TargetCondition } from '../../wire/monitoring-rows.ts';
 import { daemonStateText, daemonTitle } from '../../wording/daemon-text.ts';
 import { alertText } from '../../wording/event-text.ts';
 import { capitalized } from '../../wording/phrases.ts';
+import { backupIncidents } from './backup-incidents.ts';
 import { chainIncidents } from './chain-incidents.ts';
 import { type Clocks, clockIncidents } from './clock-incidents.ts';
 import { failingDaemons } from './conditions.ts';
@@ -71,6 +73,7 @@ export interface Situation {
     readonly threshold?: number | null | undefined;
   };
   readonly clocks?: Clocks;
+  readonly backupTargets?: readonly TargetCondition[];
   /** The members whose stores count as full; see full-stores.ts. */
   readonly fullStores: readonly string[];
   /** Members in another epoch. */
@@ -828,6 +831,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...rulesUnmet(situation),
     ...namesStranded(situation),
     ...versionsHeldBack(situation),
+    ...backupIncidents(situation.backupTargets ?? []),
     ...otherAlerts(situation, ofStores),
   ];
   const all = [...faults, ...membersUnhealthy(situation, faults), ...maintenance(situation)];

@@ -14,5 +14,5 @@ export async function backupRowRewrites(catalog: CatalogStore, wallMs: Ms): Prom
   if (stored === null) return [];
   const row = monitoringRowSchemas.backup.parse(stored.value);
   const schedule = row.schedule && { ...row.schedule, sinceMs: wallMs };
-  return [{ ...place, value: { ...row, last: null, schedule } }];
+  return [{ ...place, value: { ...row, last: null, schedule, targets: [] } }];
 }

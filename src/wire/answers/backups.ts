@@ -6,6 +6,7 @@ export const BackupStatus = z.object({
   snapshot: text.nullable().describe('The last complete one; null if a timer has made none yet'),
   at: time.nullable().describe('When that snapshot was taken'),
   ageMs: int.describe('The time since then, or else since the timer was installed'),
+  isFromFuture: z.boolean().optional().describe('A wrong clock has dated it `ageMs` ahead'),
 });
 
 export const BackupState = z.object({ backup: BackupStatus.nullable() });

@@ -25,7 +25,7 @@ function createWorld(receivers = [hook('ops')]) {
       settings: { values: {}, changes: [] },
       silences: { silences: [] },
       alerts: { alerts: [], deliveries: [] },
-      backup: { last: null, schedule: null },
+      backup: { last: null, schedule: null, targets: [] },
     } as MonitoringRows,
     behaviour: new Map<string, 'refuses' | 'hangs'>(),
     refusals: new Map<string, number>(),

@@ -93,7 +93,11 @@ function Figures({ status, isBackupStale }: { status: StatusPage; isBackupStale:
       {backup && (
         <Stat
           label="Last backup"
-          value={backup.snapshot === null ? 'none yet' : `${spanOf(backup.ageMs)} ago`}
+          value={
+            backup.snapshot === null
+              ? 'none yet'
+              : `${spanOf(backup.ageMs)} ${backup.isFromFuture ? 'ahead' : 'ago'}`
+          }
           note={backup.snapshot ?? `scheduled ${spanOf(backup.ageMs)} ago`}
           tone={isBackupStale ? 'warn' : 'plain'}
         />

@@ -74,6 +74,10 @@ test.each<[string, Facts]>([
     'backup-stale null: no backup has completed since the timer was installed 2 days ago',
     factsWith({}, { backup: { snapshot: null, ageMs: 48 * 3_600_000 } }),
   ],
+  [
+    'backup-stale null: the last record is dated 5 h ahead, so its age is unknown',
+    factsWith({}, { backup: { snapshot: 's', ageMs: 5 * 3_600_000, isFromFuture: true } }),
+  ],
   ['storage-damage b: entry 7', reporting({ reasons: [corrupt] })],
   [
     'storage-damage b: damaged data was found 2 times within an hour',
